@@ -167,6 +167,7 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
         .has_lock = true,
         .stop_fd = open_stop_fd(),
         .seed = random_seed(),
+        .log_secret = random_seed(),
         .read_clocks = read_clocks,
         .measure_us = clock_boot_us,
         .measure_cpu_us = clock_cpu_us,

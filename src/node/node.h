@@ -24,6 +24,8 @@ struct node_options {
     bool has_lock;     /* lock the data directory against other processes */
     int stop_fd;       /* a signalfd that becomes readable when the process must stop; -1: none */
     uint64_t seed;     /* for random ids, timeouts and choices */
+    /* wal_options.new_secret. It does not come from `seed`, because commands show those ids. */
+    uint64_t log_secret;
     /* Commands with at least this much work run on a helper thread; 0: the default. */
     uint64_t long_work_min;
     /* Log entries with more than eight times this size are sent to other nodes in parts; 0: the

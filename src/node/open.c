@@ -202,6 +202,7 @@ static bool open_wal(struct node *node, struct buf *error)
         .segment_size = health_found_full_disk(node->health) ? SEGMENT_SIZE_FULL : segment_size,
         .sync = sync_mode_of(node->config),
         .store_id = node->identity.store_id,
+        .new_secret = node->options.log_secret,
         .was_begun = node_log_exists(node),
     };
     enum wal_err err = wal_open(&node->wal, node->disk, &options, &node->recovery, &note, error);

@@ -14,6 +14,7 @@ enum {
     NUMBER_AT = 16,
     SYNCED_AT = 24,
     SIZE_AT = 32,
+    SECRET_AT = 48,
     FORMAT_AT = 4,
     RESERVED_AT = 6,
     NAME_DIGITS = 16,
@@ -26,6 +27,7 @@ void wal_put_header(uint8_t *out, const struct wal_header *header)
 {
     ASSERT(header->number > 0 && header->synced < header->number);
     ASSERT(header->size >= WAL_HEADER_SIZE && header->size % WAL_ALIGN == 0);
+    ASSERT(header->secret != 0);
     put_le32(out, WAL_MAGIC);
     put_le16(out + FORMAT_AT, WAL_FORMAT);
     put_le16(out + RESERVED_AT, 0);
@@ -34,6 +36,7 @@ void wal_put_header(uint8_t *out, const struct wal_header *header)
     put_le64(out + SYNCED_AT, header->synced);
     put_le64(out + SIZE_AT, header->size);
     put_le64(out + WAL_CHECKSUM_AT, 0);
+    put_le64(out + SECRET_AT, header->secret);
 }
 
 void wal_put_checksum(uint8_t *header, uint64_t checksum)
@@ -45,13 +48,18 @@ void wal_put_checksum(uint8_t *header, uint64_t checksum)
  * invalid at any other offset. Reused files therefore need not be overwritten with zeroes. */
 static uint64_t checksum_of(struct hash_stream *stream, struct bytes batch, uint64_t offset)
 {
-    ASSERT(batch.size >= WAL_HEADER_SIZE);
-    static const uint8_t no_checksum[WAL_HEADER_SIZE - WAL_CHECKSUM_AT] = {0};
+    ASSERT(batch.size >= SECRET_AT);
+    static const uint8_t no_checksum[SECRET_AT - WAL_CHECKSUM_AT] = {0};
     hash_stream_start(stream, offset);
     hash_stream_add(stream, bytes_of(batch.data, WAL_CHECKSUM_AT));
     hash_stream_add(stream, bytes_of(no_checksum, sizeof(no_checksum)));
-    hash_stream_add(stream, bytes_of(batch.data + WAL_HEADER_SIZE, batch.size - WAL_HEADER_SIZE));
+    hash_stream_add(stream, bytes_of(batch.data + SECRET_AT, batch.size - SECRET_AT));
     return hash_stream_value(stream);
+}
+
+static size_t header_size(const struct wal_header *header)
+{
+    return header->secret == 0 ? WAL_HEADER_SIZE_1 : WAL_HEADER_SIZE;
 }
 
 /* Returns whether the fields of a batch header have possible values. `space` is the number of bytes
@@ -59,13 +67,13 @@ static uint64_t checksum_of(struct hash_stream *stream, struct bytes batch, uint
 static bool header_fields_are_valid(const struct wal_header *header, uint64_t space)
 {
     return header->number > 0 && header->number < WAL_NUMBER_MAX &&
-           header->synced < header->number && header->size >= WAL_HEADER_SIZE &&
+           header->synced < header->number && header->size >= header_size(header) &&
            header->size <= space && header->size % WAL_ALIGN == 0;
 }
 
 bool wal_looks_like_batch(struct bytes segment, uint64_t segment_number, uint64_t offset)
 {
-    if (offset > segment.size || segment.size - offset < WAL_HEADER_SIZE)
+    if (offset > segment.size || segment.size - offset < WAL_HEADER_SIZE_1)
         return false;
     const uint8_t *in = segment.data + offset;
     return get_le32(in) == WAL_MAGIC && get_le64(in + SEGMENT_AT) == segment_number;
@@ -73,24 +81,31 @@ bool wal_looks_like_batch(struct bytes segment, uint64_t segment_number, uint64_
 
 /* Looks for a valid batch at an offset of a segment. A header is trusted only after its checksum
  * was verified. The size in the header determines how many bytes the checksum covers. So this size
- * is checked first: the batch must end within the segment. */
+ * is checked first: the batch must end within the segment. The secret is also checked first.
+ * Otherwise each of many forged headers could make a start compute the checksum of a segment. */
 enum wal_found wal_check_batch(struct bytes segment, uint64_t segment_number, uint64_t offset,
-                               struct wal_header *header)
+                               uint64_t secret, struct wal_header *header)
 {
     ASSERT(segment_number > 0);
     ASSERT(offset % WAL_ALIGN == 0);
     if (!wal_looks_like_batch(segment, segment_number, offset))
         return WAL_FOUND_NOTHING;
     const uint8_t *in = segment.data + offset;
-    if (get_le16(in + FORMAT_AT) > WAL_FORMAT)
+    uint16_t format = get_le16(in + FORMAT_AT);
+    /* A segment has one format, so a higher number at another offset is damage or forged. */
+    if (format > WAL_FORMAT && offset == 0)
         return WAL_FOUND_NEWER;
+    bool has_secret = format == WAL_FORMAT && segment.size - offset >= WAL_HEADER_SIZE;
     *header = (struct wal_header){
         .segment = segment_number,
         .number = get_le64(in + NUMBER_AT),
         .synced = get_le64(in + SYNCED_AT),
         .size = get_le64(in + SIZE_AT),
+        .secret = has_secret ? get_le64(in + SECRET_AT) : 0,
     };
-    if (get_le16(in + FORMAT_AT) != WAL_FORMAT || get_le16(in + RESERVED_AT) != 0 ||
+    if (offset > 0 && secret != 0 && header->secret != secret)
+        return WAL_FOUND_NOTHING;
+    if (format != (header->secret == 0 ? 1 : WAL_FORMAT) || get_le16(in + RESERVED_AT) != 0 ||
         !header_fields_are_valid(header, segment.size - offset))
         return WAL_FOUND_NOTHING;
     struct hash_stream *stream = hash_stream_new();
@@ -100,6 +115,14 @@ enum wal_found wal_check_batch(struct bytes segment, uint64_t segment_number, ui
 }
 
 /* ---- records ---- */
+
+struct bytes wal_batch_records(struct bytes segment, uint64_t offset,
+                               const struct wal_header *header)
+{
+    size_t skipped = header_size(header);
+    ASSERT(header->size >= skipped && offset + header->size <= segment.size);
+    return bytes_of(segment.data + offset + skipped, (size_t)header->size - skipped);
+}
 
 void wal_append_record(struct buf *out, const struct wal_record *record, size_t payload_size)
 {

@@ -6,13 +6,14 @@
 #include "wal/wal.h"
 
 enum {
-    WAL_FORMAT = 1,
-    WAL_HEADER_SIZE = 48,
-    WAL_CHECKSUM_AT = 40, /* offset in the header; the checksum counts these bytes as zero */
-    WAL_RECORD_SIZE = 28, /* size of the fixed part of a record */
-    WAL_ALIGN = 8,        /* batches begin and end at multiples of this */
-    WAL_PAGE = 4096,      /* segment sizes are multiples of this */
-    WAL_NAME_SIZE = 24,   /* size of a file name with its terminator */
+    WAL_FORMAT = 2,
+    WAL_HEADER_SIZE = 56,
+    WAL_HEADER_SIZE_1 = 48, /* format 1 has no secret */
+    WAL_CHECKSUM_AT = 40,   /* offset in the header; the checksum counts these bytes as zero */
+    WAL_RECORD_SIZE = 28,   /* size of the fixed part of a record */
+    WAL_ALIGN = 8,          /* batches begin and end at multiples of this */
+    WAL_PAGE = 4096,        /* segment sizes are multiples of this */
+    WAL_NAME_SIZE = 24,     /* size of a file name with its terminator */
 };
 
 #define WAL_MAGIC ((uint32_t)0x4c415751) /* the bytes "QWAL" */
@@ -42,6 +43,9 @@ struct wal_header {
     uint64_t number; /* number of the batch: from 1, consecutive over the whole log */
     uint64_t synced; /* all batches up to this number were synced before this one was written */
     uint64_t size;   /* size of the batch, including this header and the padding */
+    /* A random number that is the same in all batches of a log, and that no command shows. Without
+     * it, a client could store a value that looks like a batch. 0: the batch has format 1. */
+    uint64_t secret;
 };
 
 struct wal_record {
@@ -58,21 +62,27 @@ static inline uint64_t wal_round_up(uint64_t size, uint64_t unit)
     return (size + unit - 1) / unit * unit;
 }
 
-/* Writes the WAL_HEADER_SIZE bytes with a zero checksum. */
+/* Writes the WAL_HEADER_SIZE bytes with a zero checksum. REQUIRES: the secret is not 0. */
 void wal_put_header(uint8_t *out, const struct wal_header *header);
 void wal_put_checksum(uint8_t *header, uint64_t checksum);
 
 enum wal_found {
     WAL_FOUND_BATCH,
     WAL_FOUND_NOTHING, /* no batch of this segment, or one with a wrong checksum */
-    /* A batch of this segment in a newer format, which this version cannot check. */
+    /* The segment begins with a batch in a newer format, which this version cannot check. */
     WAL_FOUND_NEWER,
 };
 
-/* Checks whether the segment contains a valid batch at offset; sets header if so. O(size of the
- * batch). */
+/* Checks whether the segment contains a valid batch at offset; sets header if so. `secret` is that
+ * of the previous batch, or 0 if there is none. After offset 0, where bytes of clients can be, a
+ * batch must have this secret unless it is 0. O(size of the batch) if the header is valid, else
+ * O(1). */
 enum wal_found wal_check_batch(struct bytes segment, uint64_t segment_number, uint64_t offset,
-                               struct wal_header *header);
+                               uint64_t secret, struct wal_header *header);
+
+/* Returns the records and the padding of the valid batch at offset. Borrows from `segment`. */
+struct bytes wal_batch_records(struct bytes segment, uint64_t offset,
+                               const struct wal_header *header);
 
 /* Returns whether the bytes at offset look like a header of this segment. The checksum is not
  * verified. */

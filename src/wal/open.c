@@ -332,6 +332,9 @@ static struct wal *build_log(const struct wal_options *options, struct found *fo
     found->segments = (struct buf){0};
     uint64_t size = options->segment_size == 0 ? WAL_SEGMENT_SIZE_DEFAULT : options->segment_size;
     wal_writer_init(&wal->writer, found->disk, wal->dir, wal_round_up(size, WAL_PAGE));
+    /* The secret never changes: if the opening of a segment is damaged, the scan recognizes the
+     * other batches of the segment by the secret of the previous one. */
+    wal->writer.secret = scan->secret != 0 ? scan->secret : options->new_secret | 1;
     wal->writer.segment = scan->segment;
     wal->writer.number = wal->writer.synced = scan->expected == 0 ? 0 : scan->expected - 1;
     return wal;

@@ -32,10 +32,8 @@ static void append_file_and_offset(const struct wal_scan *scan, uint64_t segment
 static enum wal_err replay_batch(struct wal_scan *scan, struct bytes segment, uint64_t offset,
                                  const struct wal_header *header, struct buf *error)
 {
-    ASSERT(header->size >= WAL_HEADER_SIZE && offset + header->size <= segment.size);
     ASSERT(scan->expected == 0 || header->number == scan->expected);
-    struct bytes records =
-        bytes_of(segment.data + offset + WAL_HEADER_SIZE, (size_t)header->size - WAL_HEADER_SIZE);
+    struct bytes records = wal_batch_records(segment, offset, header);
     size_t before = error->size;
     append_file_and_offset(scan, header->segment, offset, error);
     enum wal_err err =
@@ -45,6 +43,7 @@ static enum wal_err replay_batch(struct wal_scan *scan, struct bytes segment, ui
     error->size = before;
     scan->expected = header->number + 1;
     scan->segment = header->segment;
+    scan->secret = header->secret;
     scan->end = scan->torn_end = offset + header->size;
     return WAL_OK;
 }
@@ -75,7 +74,7 @@ static enum wal_err read_batches(struct wal_scan *scan, uint64_t number, struct 
     ASSERT(*offset == 0);
     for (;;) {
         struct wal_header header = {0};
-        enum wal_found found = wal_check_batch(segment, number, *offset, &header);
+        enum wal_found found = wal_check_batch(segment, number, *offset, scan->secret, &header);
         if (found == WAL_FOUND_NEWER) {
             append_file_and_offset(scan, number, *offset, error);
             buf_append_string(error, "the batch has a newer format than this version supports");
@@ -109,7 +108,7 @@ static enum wal_err search_later_batches(struct wal_scan *scan, uint64_t number,
         scan->torn_end = bad + WAL_HEADER_SIZE;
     for (uint64_t offset = bad + WAL_ALIGN; offset < segment.size; offset += WAL_ALIGN) {
         struct wal_header header = {0};
-        if (wal_check_batch(segment, number, offset, &header) != WAL_FOUND_BATCH)
+        if (wal_check_batch(segment, number, offset, scan->secret, &header) != WAL_FOUND_BATCH)
             continue;
         if (header.synced >= scan->expected) {
             append_file_and_offset(scan, number, bad, error);

@@ -13,6 +13,7 @@ struct wal_scan {
     const char *dir;   /* for error texts; borrowed */
     uint64_t expected; /* number of the next batch; 0: no batch was read yet */
     uint64_t segment;  /* the segment of the last valid batch; 0: none */
+    uint64_t secret;   /* the secret of the last valid batch; 0: none */
     /* The offset after the last valid batch. The log ends here unless a later segment continues
      * it. */
     uint64_t end;

@@ -57,6 +57,8 @@ struct wal_options {
     uint64_t segment_size;
     enum wal_sync sync;
     uint64_t store_id; /* written to every segment; a log with another id is refused */
+    /* Becomes the secret of a log that has none yet. Clients must be unable to find it out. */
+    uint64_t new_secret;
     /* An earlier start created a log here, so a missing log is an error (WAL_GONE). */
     bool was_begun;
 };

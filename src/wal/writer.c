@@ -158,6 +158,7 @@ static void write_header(struct wal_writer *writer, struct wal_batch *batch)
         .number = writer->number + 1,
         .synced = writer->synced,
         .size = wal_batch_size(batch),
+        .secret = writer->secret,
     };
     wal_put_header(batch->bytes.data, &header);
     hash_stream_start(writer->hash, writer->offset);

@@ -28,6 +28,7 @@ struct wal_writer {
     struct disk *disk;
     const char *dir; /* borrowed from struct wal */
     uint64_t segment_size;
+    uint64_t secret; /* see struct wal_header */
 
     struct disk_file *file; /* the current segment */
     uint64_t segment;       /* number of the current segment */

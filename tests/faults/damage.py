@@ -5,8 +5,10 @@ A refusal exits with an error and names the file (and the offset, inside the log
 test-timeout: 300
 """
 
+import ctypes
 import os
 import shutil
+import struct
 import subprocess
 import sys
 
@@ -77,6 +79,32 @@ def garbage_behind_the_last_batch_is_no_batch():
             file.write(b"QWAL" + os.urandom(4000))
         server.start()
         same(keys_left(server), COUNT)
+
+
+def forged_batch(segment, offset, version):
+    """An empty batch with a correct checksum. It claims that a million batches were synced."""
+    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
+    xxh3.restype = ctypes.c_uint64
+    xxh3.argtypes = [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64]
+    secret = b"" if version == 1 else struct.pack("<Q", 1)
+    head = b"QWAL" + struct.pack("<HHQQQQ", version, 0, segment, 1000001, 1000000, 48 + len(secret))
+    plain = head + bytes(8) + secret
+    return head + struct.pack("<Q", xxh3(plain, len(plain), offset)) + secret
+
+
+@test
+def a_value_that_looks_like_a_batch_does_not_keep_the_server_from_starting():
+    """Old values of clients follow the last batch of a reused segment."""
+    for version in (1, 2):
+        with filled() as server:
+            path = last_segment(server)
+            segment = int(os.path.basename(path).split(".")[0], 16)
+            offset = sum(batches(path)[-1][:2]) + 8192
+            with open(path, "r+b") as file:
+                file.seek(offset)
+                file.write(forged_batch(segment, offset, version))
+            server.start()
+            same(keys_left(server), COUNT)
 
 
 @test

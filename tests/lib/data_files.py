@@ -5,7 +5,7 @@ import struct
 
 from quoin import StartFailed
 
-BATCH_HEADER = 48  # of src/wal/FORMAT.md
+BATCH_HEADER = 56  # of src/wal/FORMAT.md
 
 
 def files(server, ending):

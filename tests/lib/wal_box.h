@@ -32,8 +32,11 @@ struct box {
 BOX_UNUSED static void box_init(struct box *box, uint32_t groups, uint64_t segment_size)
 {
     *box = (struct box){.disk = sim_disk_new(), .worker = worker_new_manual(8)};
-    box->options = (struct wal_options){
-        .dir = "/wal", .group_count = groups, .segment_size = segment_size, .store_id = 77};
+    box->options = (struct wal_options){.dir = "/wal",
+                                        .group_count = groups,
+                                        .segment_size = segment_size,
+                                        .store_id = 77,
+                                        .new_secret = 0x1122334455667789};
 }
 
 BOX_UNUSED static void box_drop(struct box *box)

@@ -40,7 +40,7 @@ static struct layout layout_of(const struct box *box)
     struct bytes content = sim_disk_content(box->disk, FIRST);
     struct wal_header header;
     uint64_t offset = 0;
-    while (wal_check_batch(content, 1, offset, &header) == WAL_FOUND_BATCH) {
+    while (wal_check_batch(content, 1, offset, 0, &header) == WAL_FOUND_BATCH) {
         layout.starts[layout.count++] = offset;
         offset += header.size;
     }
@@ -85,7 +85,7 @@ static void a_scan_cuts_the_torn_tail_of_the_last_segment_only_and_says_so(void 
     box_assert_entries(box, 0, 1, 2, 1, 60);
     char want[128];
     (void)snprintf(want, sizeof(want),
-                   FIRST ": removed an incomplete write of about 48 bytes at offset %llu",
+                   FIRST ": removed an incomplete write of about 56 bytes at offset %llu",
                    (unsigned long long)layout.starts[3]);
     assert_non_null(strstr(box_note(box), want));
     assert_true(box->recovery->cut_bytes > 0);
@@ -180,7 +180,7 @@ static void a_newer_format_is_told_from_damage(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 0, 1, 2, 60);
-    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, WAL_FORMAT ^ 0x02));
+    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, WAL_FORMAT ^ (WAL_FORMAT + 1)));
     assert_int_equal(box_try_open(box), WAL_NEWER_FORMAT);
     assert_non_null(strstr(box_error(box), FIRST ": offset 0: the batch has a newer format"));
 }
@@ -200,6 +200,97 @@ static void other_files_in_the_directory_are_left_alone(void **state)
     box_assert_entries(box, 0, 1, 2, 1, 60);
     for (size_t i = 0; i < COUNT_OF(names); i++)
         assert_true(sim_disk_exists(box->disk, names[i]));
+}
+
+/* ---- values of clients that look like batches ---- */
+
+/* Writes an empty batch of segment 1 with a correct checksum. Format 1 has no secret. */
+static void write_empty_batch(struct box *box, uint64_t offset, uint64_t number, uint16_t format,
+                              uint64_t secret)
+{
+    uint8_t batch[WAL_HEADER_SIZE];
+    size_t size = format == 1 ? WAL_HEADER_SIZE_1 : WAL_HEADER_SIZE;
+    struct wal_header header = {1, number, number - 1, WAL_HEADER_SIZE, secret};
+    wal_put_header(batch, &header);
+    put_le16(batch + 4, format);
+    put_le64(batch + 32, size);
+    wal_put_checksum(batch, hash_bytes(bytes_of(batch, size), offset));
+    struct disk_file *file = NULL;
+    assert_int_equal(box->disk->ops->open(box->disk, FIRST, false, &file), DISK_OK);
+    assert_int_equal(file->ops->write(file, offset, &(struct iovec){batch, size}, 1), DISK_OK);
+    file->ops->close(file);
+}
+
+/* A reused segment has old values of clients after its last batch. */
+static void a_batch_without_the_secret_of_the_log_is_ignored(void **state)
+{
+    for (int variant = 0; variant < 6; variant++) {
+        struct box *box = *state;
+        box_append_each(box, 0, 1, 3, 60);
+        struct layout layout = layout_of(box);
+        uint64_t end = layout.starts[layout.count], offset = end + (variant % 2 == 0 ? 0 : 4096);
+        write_empty_batch(box, offset, 1000, (uint16_t)(variant / 2 + 1), 12345);
+        box_open(box);
+        box_assert_entries(box, 0, 1, 3, 1, 60);
+        teardown(state);
+        setup(state);
+    }
+    /* Only the secret is missing: with it, the same batch proves that the log is damaged. */
+    struct box *box = *state;
+    write_empty_batch(box, 4096, 1000, WAL_FORMAT, box->options.new_secret);
+    assert_int_equal(box_try_open(box), WAL_DAMAGED);
+}
+
+static void a_log_keeps_its_secret_so_that_a_damaged_opening_is_still_noticed(void **state)
+{
+    struct box *box = *state;
+    box_append_each(box, 0, 1, 3, 60);
+    box->options.new_secret += 2;
+    box_open(box);
+    box_append_each(box, 0, 4, 5, 60);
+    assert_true(sim_disk_flip_bits(box->disk, "/wal/0000000000000002.wal", 60, 1));
+    assert_int_equal(box_try_open(box), WAL_DAMAGED);
+}
+
+/* Replaces the first segment by one of format 1 with the same records. */
+static void rewrite_in_format_1(struct box *box)
+{
+    struct layout layout = layout_of(box);
+    struct bytes content = sim_disk_content(box->disk, FIRST);
+    struct buf old = {0};
+    for (size_t i = 0; i < layout.count; i++) {
+        const uint8_t *batch = content.data + layout.starts[i];
+        size_t start = old.size, size = (size_t)(layout.starts[i + 1] - layout.starts[i]);
+        buf_append(&old, bytes_of(batch, WAL_HEADER_SIZE_1));
+        buf_append(&old, bytes_of(batch + WAL_HEADER_SIZE, size - WAL_HEADER_SIZE));
+        put_le16(old.data + start + 4, 1);
+        put_le64(old.data + start + 32, old.size - start);
+        wal_put_checksum(old.data + start, 0);
+        wal_put_checksum(old.data + start,
+                         hash_bytes(bytes_of(old.data + start, old.size - start), start));
+    }
+    size_t rest = content.size - old.size;
+    memset(buf_extend(&old, rest), 0, rest);
+    struct disk_file *file = NULL;
+    assert_int_equal(box->disk->ops->open(box->disk, FIRST, false, &file), DISK_OK);
+    assert_int_equal(file->ops->write(file, 0, &(struct iovec){old.data, old.size}, 1), DISK_OK);
+    file->ops->close(file);
+    buf_free(&old);
+}
+
+static void a_log_of_format_1_is_read_and_continued_in_the_new_format(void **state)
+{
+    struct box *box = *state;
+    box_append_each(box, 0, 1, 3, 60);
+    rewrite_in_format_1(box);
+    box_open(box);
+    box_assert_entries(box, 0, 1, 3, 1, 60);
+    box_append_each(box, 0, 4, 5, 60);
+    assert_true(sim_disk_flip_bits(box->disk, "/wal/0000000000000002.wal", 60, 1));
+    assert_int_equal(box_try_open(box), WAL_DAMAGED);
+    assert_true(sim_disk_flip_bits(box->disk, "/wal/0000000000000002.wal", 60, 1));
+    box_open(box);
+    box_assert_entries(box, 0, 1, 5, 1, 60);
 }
 
 /* ---- invalid records, which the server never writes ---- */
@@ -222,8 +313,11 @@ static void forge(struct forged *forged, const struct wal_record *records, size_
         buf_append_u8(&forged->bytes, 0);
     size_t size = forged->bytes.size - start;
     uint8_t *batch = forged->bytes.data + start;
-    struct wal_header header = {
-        .segment = 1, .number = forged->number + 1, .synced = forged->number, .size = size};
+    struct wal_header header = {.segment = 1,
+                                .number = forged->number + 1,
+                                .synced = forged->number,
+                                .size = size,
+                                .secret = 9};
     forged->number++;
     wal_put_header(batch, &header);
     wal_put_checksum(batch, hash_bytes(bytes_of(batch, size), start));
@@ -347,12 +441,13 @@ static void forged_records_that_a_writer_could_make_are_taken(void **state)
 static void the_example_of_the_format_document_is_what_is_written(void **state)
 {
     static const uint8_t batch[] = {
-        0x51, 0x57, 0x41, 0x4c, 0x01, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00,
+        0x51, 0x57, 0x41, 0x4c, 0x02, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00,
         0x00, 0x00, 0x00, 0x00, //
         0x02, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00,
         0x00, 0x00, 0x00, 0x00, //
-        0x68, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x3f, 0x1c, 0xe5, 0x0c,
-        0xef, 0x98, 0x48, 0x5c, //
+        0x70, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0xa8, 0x2f, 0xe9, 0x06,
+        0x44, 0xe2, 0x12, 0xff,                         //
+        0x89, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11, //
         0x03, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
         0x02, 0x00, 0x00, 0x00,                                                 //
         0x00, 0x00, 0x00, 0x00, 0x05, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, //
@@ -369,7 +464,7 @@ static void the_example_of_the_format_document_is_what_is_written(void **state)
     entry_release(noop);
     box_settle(box);
     struct layout layout = layout_of(box);
-    assert_int_equal(layout.starts[1], 248);
+    assert_int_equal(layout.starts[1], 256);
     const uint8_t *written = sim_disk_content(box->disk, FIRST).data + layout.starts[1];
     assert_memory_equal(written, batch, sizeof(batch));
     /* The checksum is the XXH3 of the whole batch, with zeros instead of the checksum. */
@@ -395,6 +490,9 @@ int main(void)
         TEST(a_missing_segment_is_damage),
         TEST(a_newer_format_is_told_from_damage),
         TEST(other_files_in_the_directory_are_left_alone),
+        TEST(a_batch_without_the_secret_of_the_log_is_ignored),
+        TEST(a_log_keeps_its_secret_so_that_a_damaged_opening_is_still_noticed),
+        TEST(a_log_of_format_1_is_read_and_continued_in_the_new_format),
         cmocka_unit_test(records_that_no_writer_makes_are_refused_and_say_why),
         cmocka_unit_test(a_segment_without_its_store_record_is_refused),
         cmocka_unit_test(a_record_cut_anywhere_cannot_be_read),

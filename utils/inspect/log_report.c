@@ -25,11 +25,10 @@ static void count_records(struct log_report *log, struct bytes records)
 static void count_batches(struct log_report *log, struct segment_report *report,
                           struct bytes content)
 {
-    struct wal_header header;
-    while (wal_check_batch(content, report->number, report->end, &header) == WAL_FOUND_BATCH) {
-        const uint8_t *batch = content.data + report->end;
-        count_records(log,
-                      bytes_of(batch + WAL_HEADER_SIZE, (size_t)header.size - WAL_HEADER_SIZE));
+    struct wal_header header = {0};
+    while (wal_check_batch(content, report->number, report->end, header.secret, &header) ==
+           WAL_FOUND_BATCH) {
+        count_records(log, wal_batch_records(content, report->end, &header));
         if (report->batches++ == 0)
             report->first = header.number;
         report->last = header.number;
