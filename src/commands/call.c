@@ -304,6 +304,8 @@ static struct object *find_object(struct call *c, struct bytes key, bool needs_v
 
 static void count_result(const struct call *c, bool exists)
 {
+    if (c->is_aborted)
+        return;
     c->env->keyspace_hits += exists;
     c->env->keyspace_misses += !exists;
 }
@@ -311,7 +313,7 @@ static void count_result(const struct call *c, bool exists)
 static void count_lookup(struct call *c, bool exists, struct bytes key)
 {
     count_result(c, exists);
-    if (!exists && !c->is_aborted)
+    if (!exists)
         call_notify(c, 'm', "keymiss", key);
 }
 
@@ -713,9 +715,11 @@ bool call_run_offloaded(struct call *c, struct call_offload *offload)
     return c->env->run_offloaded(c, offload);
 }
 
+/* Commands report their events without checking whether the change was made. */
 void call_notify(struct call *c, char event_class, const char *event, struct bytes key)
 {
-    c->env->notify(c, event_class, event, key);
+    if (!c->is_aborted)
+        c->env->notify(c, event_class, event, key);
 }
 
 int64_t call_expire_ms(const struct call *c, const struct object *object)

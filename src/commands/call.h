@@ -93,7 +93,8 @@ struct call {
     bool has_failed;       /* an error reply was written */
     bool is_error_counted; /* INFO has already counted this error (only in scripts) */
     /* True after a key could not be read. From then on, the functions of this header report all
-     * keys as missing and change nothing. call_run replaces the reply by an error. */
+     * keys as missing, and change, count and notify nothing. call_run replaces the reply by an
+     * error. */
     bool is_aborted;
     bool wrong_shard; /* the run was aborted because a key belongs to another shard */
     uint64_t changes; /* number of keys changed so far */

@@ -98,7 +98,8 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
     run->has_published |= exec_command_publishes(c->command);
     exec_add_busy_time(run->exec, run->request);
-    report_inner_command(run, container, reply_begin, run->request->busy_us - before_us);
+    if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
+        report_inner_command(run, container, reply_begin, run->request->busy_us - before_us);
 }
 
 /* ---- EXEC ---- */

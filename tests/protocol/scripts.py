@@ -468,6 +468,25 @@ def keys_of_other_shards_are_refused(_):
 
 
 @test
+def a_command_for_another_shard_has_no_event_and_counts_no_lookup(_):
+    if ON_REDIS:
+        return
+    commands = ["SET k 1", "SETEX k 9 1", "APPEND k 1", "INCR k", "SETRANGE k 1 x", "SETBIT k 1 1",
+                "GETSET k 1", "MSET k 1", "PFADD k a", "RPUSH k 1", "SADD k 1", "HSET k f 1",
+                "ZADD k 1 a", "XADD k * f 1", "XGROUP CREATE k g 0 MKSTREAM", "GET k", "EXISTS k"]
+    with Server(shards=2, notify_keyspace_events="KEAmn") as server, server.client() as r, \
+            server.client() as listener:
+        listener("PSUBSCRIBE", "__keyspace*")
+        for command in commands:
+            words = ["{t0}b" if word == "k" else word for word in command.split()]
+            found = r("EVAL", "return redis.call(unpack(ARGV))", 1, "{t2}a", *words)
+            assert found.startswith(b"CROSSSLOT "), (command, found)
+        assert b"keyspace_misses:0\r" in r("INFO", "stats")
+        ask(r, "SET {t0}last 1", "OK")
+        same(listener.read()[2], b"__keyspace@0__:{t0}last")
+
+
+@test
 def a_script_that_exceeds_an_entry_gets_an_error(_):
     if ON_REDIS:
         return
