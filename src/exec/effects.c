@@ -58,7 +58,8 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
     /* Without its reply, the effect still tells the home not to send the request again. The home
      * returns the reply as soon as it has applied the entry, so the reply must not show entries of
      * other shards (L1). */
-    if (es->hot->open_size + effect.reply.size > es->exec->limits.entry_size_max ||
+    bool is_truncated = request->reply.bound != NULL && request->reply.bound->is_exceeded;
+    if (is_truncated || es->hot->open_size + effect.reply.size > es->exec->limits.entry_size_max ||
         shows_open_entries_of_other_shards(es, request->wait.run)) {
         effect.flags |= EFFECT_LACKS_REPLY;
         effect.reply = bytes_of(NULL, 0);

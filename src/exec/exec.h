@@ -98,7 +98,7 @@ struct exec_redirect {
     uint16_t slot; /* slot of the requested key */
     uint32_t shard;
     /* "host:port" of the shard's leader, or "" if none is known. Borrowed from exec:
-     * exec_set_leader changes the text. */
+     * exec_set_leader changes the text. NULL unless the reason is EXEC_REDIRECT_LEADER. */
     const char *leader;
 };
 

@@ -569,9 +569,6 @@ void serving_finish_request(struct serving *serving, struct serving_client *clie
     make_ready(serving, client);
 }
 
-static const char *const LARGE_REPLY =
-    "-ERR The command was executed, but its reply is too large for another node\r\n";
-
 void serving_answer(struct serving *serving, struct serving_client *client, uint64_t number,
                     const struct serving_result *result)
 {
@@ -592,7 +589,7 @@ void serving_answer(struct serving *serving, struct serving_client *client, uint
         .database = result->database,
         .term = result->term,
         .index = result->index,
-        .payload = fits ? result->reply : bytes_of_string(LARGE_REPLY),
+        .payload = fits ? result->reply : bytes_of_string(SERVING_LARGE_REPLY),
     };
     transport_send(serving->transport, client->visit->node, client->identity.client, &message);
 }

@@ -26,6 +26,10 @@ enum {
     SERVING_ANSWERS_MAX = 64 << 20,
 };
 
+/* Replaces a reply of more than FORWARD_MESSAGE_MAX bytes. */
+#define SERVING_LARGE_REPLY                                                                        \
+    "-ERR The command was executed, but its reply is too large for another node\r\n"
+
 struct serving;
 struct serving_client; /* a client of another node, as far as it uses one shard */
 

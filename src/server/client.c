@@ -6,6 +6,7 @@
 #include "server/client.h"
 
 #include "base/mem.h"
+#include "forward/message.h"
 #include "server/client_texts.h"
 #include "server/monitor.h"
 #include "server/state.h"
@@ -60,6 +61,7 @@ void client_close_soon(struct client *client)
     if (client->is_closing_soon)
         return;
     ASSERT(!client->is_closed && list_is_empty(&client->closing_link));
+    ASSERT(client->proxy == NULL); /* Only the home of a proxy ends it (proxy.h). */
     client->is_closing_soon = true;
     list_remove(&client->run_link);
     list_remove(&client->write_link);
@@ -190,6 +192,8 @@ void client_free_disconnected(struct client *client)
 void client_close_after_output(struct client *client)
 {
     ASSERT(!client->is_closed);
+    if (client->proxy != NULL)
+        return; /* The connection belongs to another node. */
     client->is_closing = true;
     list_remove(&client->run_link);
     client_update_socket_events(client);
@@ -219,9 +223,10 @@ static bool is_above_limit(uint64_t size, uint64_t limit)
 
 const struct config_output_limit *client_output_limit(const struct client *client)
 {
-    static const struct config_output_limit none = {0};
+    /* The home applies the configured limits. A larger reply than this cannot be sent there. */
+    static const struct config_output_limit of_proxy = {.hard = FORWARD_MESSAGE_MAX};
     if (client->proxy != NULL)
-        return &none; /* The home of the client applies the limits. */
+        return &of_proxy;
     enum config_client_class class =
         pubsub_is_subscribed(client) ? CONFIG_CLIENT_PUBSUB : CONFIG_CLIENT_NORMAL;
     return &client->server->config->client_output_buffer_limit[class];
@@ -317,7 +322,8 @@ void client_handle_output_change(struct client *client)
     struct server *server = client->server;
     if (client->is_closing_soon)
         return;
-    check_output_limits(client);
+    if (client->proxy == NULL)
+        check_output_limits(client);
     if (client->is_closing_soon)
         return;
     update_stalled_state(client);

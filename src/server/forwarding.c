@@ -36,9 +36,10 @@ void server_set_home(struct server *server, struct home *home)
 
 bool forwarding_applies(const struct client *client, const struct exec_redirect *redirect)
 {
-    bool is_followed = client->follows_redirects && redirect->leader[0] != 0 &&
-                       redirect->shard != (uint32_t)EXEC_ALL_SHARDS;
-    return client->home != NULL && redirect->reason == EXEC_REDIRECT_LEADER && !is_followed;
+    if (client->home == NULL || redirect->reason != EXEC_REDIRECT_LEADER)
+        return false;
+    return !client->follows_redirects || redirect->leader[0] == 0 ||
+           redirect->shard == (uint32_t)EXEC_ALL_SHARDS;
 }
 
 /* ---- holding requests ---- */

@@ -304,6 +304,7 @@ static void end_session(struct client *client)
     pubsub_unsubscribe_all(client);
     tracking_stop(client);
     client->reply_mode = REPLY_ON;
+    client->is_readonly = false;
 }
 
 /* Keeps the result until its gates are open, and until all earlier results are sent. */
@@ -328,7 +329,8 @@ void proxy_finish_request(struct client *client, const struct exec_gate *gates, 
     struct proxy *proxy = client->proxy;
     struct serving *serving = client->server->proxies.serving;
     struct bytes reply = output_get_unfinished_reply(&client->output);
-    list_remove(&client->age_link); /* The client is not idle as long as it exists at its home. */
+    if (output_is_truncated(&client->output))
+        reply = bytes_of_string(SERVING_LARGE_REPLY);
     list_remove(&proxy->blocked_link);
     if (proxy->replies_left > 0 && --proxy->replies_left == 0) {
         struct serving_result result = {

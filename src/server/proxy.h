@@ -3,7 +3,9 @@
  * the same rules as those of all other clients, such as their order, transactions, permissions and
  * statistics. forward/serving.h has the protocol.
  *
- * Proxies are not on server->clients, and no list or number of clients includes them. */
+ * Proxies are not on server->clients, and no list or number of clients includes them. The home has
+ * the connection, so only the home closes it: for `timeout`, CLIENT KILL, a limit or a deleted
+ * user. A proxy ends when forward/serving.h drops its client, and never by client_close_soon. */
 #pragma once
 
 #include "net/address.h"

@@ -295,12 +295,13 @@ static void execute_request(struct client *client)
     client->request_stats = parsed->stats;
     client->last_command = command;
     client->last_container = container;
-    if (command == NULL && is_http_request(client)) {
+    bool may_be_foreign = command == NULL && client->proxy == NULL;
+    if (may_be_foreign && is_http_request(client)) {
         close_foreign_client(client, "it sent an HTTP request. This may be an attack by a web page "
                                      "that uses a visitor's browser to send commands");
         return;
     }
-    if (command == NULL && has_sent_tls(client)) {
+    if (may_be_foreign && has_sent_tls(client)) {
         close_foreign_client(client, TLS_ON_PLAIN_PORT);
         return;
     }
@@ -432,7 +433,8 @@ void client_execute_requests(struct client *client)
         client->created_us = server->now.boot_us;
     client->last_active_us = server->now.boot_us;
     list_remove(&client->age_link);
-    list_push_back(&server->active, &client->age_link);
+    if (client->proxy == NULL) /* Only the home can tell whether its client is idle. */
+        list_push_back(&server->active, &client->age_link);
     int count = 0;
     while (count < SERVER_REQUESTS_PER_TURN && !execute_next_request(client))
         count++;

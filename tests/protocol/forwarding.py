@@ -13,7 +13,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import Nodes  # noqa: E402
-from quoin import main, same, test, wait_for  # noqa: E402
+from quoin import Server, main, same, test, wait_for  # noqa: E402
 from resp import NULL_ARRAY, Client, ConnectionClosed, Error, Push, typed  # noqa: E402
 
 NODES = None
@@ -152,6 +152,47 @@ def a_blocked_client_receives_an_element_that_is_pushed_through_another_node(_):
         same(second.read(), [b"queue", b"b"])
         same(first("LRANGE", "queue", 0, -1), [b"c"])
         same(first("DEL", "queue"), 1)
+
+
+@test(only="quoin")
+def only_its_own_node_closes_a_client(_):
+    leader = nodes().leader()
+    with nodes()[follower()].client() as client, nodes()[leader].client() as admin:
+        same(admin("CONFIG", "SET", "client-output-buffer-limit", "normal 1kb 1kb 0"), b"OK")
+        same(client("EVAL", "return ('x'):rep(5000)", 0), b"x" * 5000)
+        same(admin("CONFIG", "SET", "client-output-buffer-limit", "normal 0 0 0"), b"OK")
+        same(client("BLPOP", "nothing", 0.01), NULL_ARRAY)
+        admin("CLIENT", "KILL", "TYPE", "normal")
+        same(admin("CONFIG", "SET", "timeout", 1), b"OK")
+        wait_for(admin.is_closed, 30, "the timeout of a client that was active later")
+        configure(leader, "timeout", 0)
+        same(client("GET", "nothing"), None)
+    same(nodes().leader(), leader)
+
+
+@test(only="quoin")
+def a_reply_that_no_message_can_contain_does_not_fill_the_memory_of_the_leader(_):
+    # The leader needs more than 1 GiB of memory for the larger reply.
+    count = 100000 if os.environ.get("QUOIN_SOAK") else 2
+    member = b"x" * (1 << 20)
+    with nodes()[follower()].client(timeout=120) as client:
+        same(client("SADD", "wide", member), 1)
+        too_large = b"ERR The command was executed, but its reply is too large for another node"
+        assert client("SRANDMEMBER", "wide", -count) == (too_large if count > 2 else [member] * 2)
+        same(client("DEL", "wide"), 1)
+
+
+@test(only="quoin")
+def a_client_that_follows_redirects_gets_crossslot_for_keys_of_two_shards(_):
+    requests = [("MGET", "a", "b"), ("WATCH", "a", "b"), ("ONCE", "token", "DEL", "a", "b"),
+                ("EVAL", "return 1", 2, "a", "b"), ("BLPOP", "a", "b", 0)]
+    with Server(shards=2) as single, Nodes(3, shards=2, **{"cluster-enabled": "no"}) as three:
+        for server in [single, *three.servers.values()]:
+            with server.client() as client:
+                same(client("CLIENT", "CAPA", "redirect"), b"OK")
+                replies = client.pipeline(*requests, ("MULTI",), ("MGET", "a", "b"), ("EXEC",))
+                same([reply.split()[0] for reply in replies],
+                     [b"CROSSSLOT"] * len(requests) + [b"OK", b"CROSSSLOT", b"EXECABORT"])
 
 
 def blocked_clients(number):

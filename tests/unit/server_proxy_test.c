@@ -174,6 +174,19 @@ static void a_committed_transaction_that_showed_a_lost_entry_is_not_to_be_repeat
     assert_memory_equal(answer, "-INDETERMINATE ", strlen("-INDETERMINATE "));
 }
 
+static void a_request_that_would_close_a_connection_does_not_end_the_proxy(void **state)
+{
+    struct served *s = *state;
+    const char *const closing[] = {"QUIT", "POST /", "Host: localhost"};
+    for (size_t i = 0; i < COUNT_OF(closing); i++) {
+        request(s, 1, &closing[i], 1);
+        assert_non_null(take_answer(s));
+        REQUEST(s, 1, "GET missing");
+        assert_string_equal(take_answer(s), "$-1\r\n");
+    }
+    assert_int_equal(server_client_count(s->box.server), 0);
+}
+
 #define SERVED_TEST(name) cmocka_unit_test_setup_teardown(name, open_served, close_served)
 
 int main(void)
@@ -182,6 +195,7 @@ int main(void)
         SERVED_TEST(a_repeated_transaction_does_not_change_the_session_of_later_requests),
         SERVED_TEST(results_that_wait_for_the_log_have_a_limited_size),
         SERVED_TEST(a_committed_transaction_that_showed_a_lost_entry_is_not_to_be_repeated),
+        SERVED_TEST(a_request_that_would_close_a_connection_does_not_end_the_proxy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
