@@ -10,7 +10,8 @@ const OUTPUT_MAX = 1 << 30;
 // last line of a run begins with the number of generated states.
 const FINAL_COUNT = /^\d+ states generated, (\d+) distinct states found, 0 states left on queue/m;
 const BROKEN_INVARIANT = /^Error: Invariant (\w+) is violated/m;
-const BROKEN_PROPERTY = /^Error: (?:Temporal properties were violated|Property \w+ is violated)/m;
+const BROKEN_PROPERTY =
+  /^Error: (?:Temporal properties were|Temporal property \w+ was|Property \w+ is) violated/m;
 const NO_ERROR = /^Model checking completed\. No error has been found/m;
 
 function statesIn(text) {
