@@ -209,7 +209,7 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
         uint64_t order = object->order;
         struct buf name = {0};
         buf_append(&name, key);
-        hot_expire_elements(c->hot, c->keyspace, object, c->now_ms);
+        c->env->expired_subkeys += hot_expire_elements(c->hot, c->keyspace, object, c->now_ms);
         object = table_find(&c->keyspace->table, order, buf_bytes(&name));
         if (object == NULL || !object_is_present(object))
             c->env->notify(c, 'g', "del", buf_bytes(&name));

@@ -73,7 +73,7 @@ struct call_env {
     bool refuses_writes;      /* writes are refused now; see call_may_store_result */
     bool has_many_shards;     /* there are several shards; a run can use the keys of only one */
     bool keeps_expired;       /* expired keys are not deleted now (CLIENT PAUSE) */
-    uint64_t keyspace_hits, keyspace_misses, expired_keys;
+    uint64_t keyspace_hits, keyspace_misses, expired_keys, expired_subkeys;
 };
 
 struct call {

@@ -17,6 +17,7 @@ struct exec_counters exec_counters(const struct exec *exec)
     counters.keyspace_hits = exec->env.keyspace_hits;
     counters.keyspace_misses = exec->env.keyspace_misses;
     counters.expired_keys = exec->env.expired_keys;
+    counters.expired_subkeys = exec->env.expired_subkeys;
     counters.freeing += exec_garbage_count(exec);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         const struct exec_shard *es = &exec->shards[id];
@@ -38,7 +39,8 @@ struct exec_delays exec_collect_new_delays(struct exec *exec)
 void exec_reset_counters(struct exec *exec)
 {
     exec->counters = (struct exec_counters){.freeing = exec->counters.freeing};
-    exec->env.keyspace_hits = exec->env.keyspace_misses = exec->env.expired_keys = 0;
+    exec->env.keyspace_hits = exec->env.keyspace_misses = 0;
+    exec->env.expired_keys = exec->env.expired_subkeys = 0;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         exec_take_shard_back(&exec->shards[id]);
         exec->shards[id].hot->paged_out = 0;

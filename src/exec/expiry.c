@@ -102,7 +102,7 @@ static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspa
     }
     uint64_t order = object->order;
     exec_record_event(es, keyspace->database, 'h', "hexpired", name);
-    hot_expire_elements(es->hot, keyspace, object, now_ms);
+    es->exec->env.expired_subkeys += hot_expire_elements(es->hot, keyspace, object, now_ms);
     if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
         exec_record_event(es, keyspace->database, 'g', "del", name);
 }

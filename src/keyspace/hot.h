@@ -287,9 +287,10 @@ struct object *hot_set_value(struct hot *hot, struct keyspace *keyspace, uint64_
                              struct bytes key, struct object *object, struct value *value,
                              int64_t expire_ms);
 
-/* Removes expired elements from a loaded value, and the key if no element is left. */
-void hot_expire_elements(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                         int64_t now_ms);
+/* Removes expired elements from a loaded value, and the key if no element is left. Returns the
+ * number of removed elements. */
+uint32_t hot_expire_elements(struct hot *hot, struct keyspace *keyspace, struct object *object,
+                             int64_t now_ms);
 
 /* Replicas only: removes expired elements from a loaded value in memory, so that no read shows
  * them. Only the leader may delete their rows (L10). After this, the object is no longer the fold

@@ -120,8 +120,8 @@ void hot_hide_expired_elements(struct hot *hot, struct keyspace *keyspace, struc
     object->is_pruned = 1;
 }
 
-void hot_expire_elements(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                         int64_t now_ms)
+uint32_t hot_expire_elements(struct hot *hot, struct keyspace *keyspace, struct object *object,
+                             int64_t now_ms)
 {
     const struct type *type = type_of(object->type);
     struct edit edit;
@@ -130,8 +130,9 @@ void hot_expire_elements(struct hot *hot, struct keyspace *keyspace, struct obje
     /* The value stores its earliest expiry time, which may be too early. type->expire corrects this
      * time. Such a correction counts as a change, too, because the T row contains the time. */
     int64_t due_ms = value_earliest_expiry_ms(edit.value);
-    bool has_changed =
-        type->expire(&edit, now_ms) > 0 || value_earliest_expiry_ms(edit.value) != due_ms;
+    uint32_t removed = type->expire(&edit, now_ms);
+    bool has_changed = removed > 0 || value_earliest_expiry_ms(edit.value) != due_ms;
     (void)hot_edit_end(hot, keyspace, object->order, object_key(object), object, &edit,
                        has_changed);
+    return removed;
 }

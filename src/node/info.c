@@ -44,15 +44,16 @@ static void append_stats_section(struct buf *out, void *context)
     struct exec_counters counters = exec_counters(node->exec);
     buf_printf(
         out,
+        "expired_subkeys:%llu\r\n"
         "expired_keys:%llu\r\nexpired_stale_perc:0.00\r\nexpired_time_cap_reached_count:%llu\r\n"
         "expire_cycle_cpu_milliseconds:%llu\r\nevicted_keys:%llu\r\nkeyspace_hits:%llu\r\n"
         "keyspace_misses:%llu\r\n"
         "keys_changed:%llu\r\ncold_loads:%llu\r\ncold_load_errors:%llu\r\n"
         "suspended_runs:%llu\r\npaged_out_objects:%llu\r\n",
-        (ull)counters.expired_keys, (ull)counters.expiry_cuts, (ull)(counters.expiry_us / 1000),
-        (ull)counters.evicted_keys, (ull)counters.keyspace_hits, (ull)counters.keyspace_misses,
-        (ull)counters.changes, (ull)counters.loads, (ull)counters.load_errors,
-        (ull)counters.suspensions, (ull)counters.paged_out);
+        (ull)counters.expired_subkeys, (ull)counters.expired_keys, (ull)counters.expiry_cuts,
+        (ull)(counters.expiry_us / 1000), (ull)counters.evicted_keys, (ull)counters.keyspace_hits,
+        (ull)counters.keyspace_misses, (ull)counters.changes, (ull)counters.loads,
+        (ull)counters.load_errors, (ull)counters.suspensions, (ull)counters.paged_out);
     append_replication_traffic(out, node);
 }
 
@@ -67,16 +68,17 @@ static void append_memory_section(struct buf *out, void *context)
     for (uint32_t id = 0; id < node->shard_count; id++)
         buffers += shard_buffer(node->shards[id]).memory;
     struct hot_filters filters = exec_key_filter_state(node->exec);
-    buf_printf(out,
-               "hot_memory:%llu\r\nhot_memory_budget:%llu\r\ndata_size:%llu\r\nmaxdata:%"
-               "llu\r\nfilter_memory:%llu\r\n"
-               "filter_keys:%llu\r\nfilters_incomplete:%d\r\nvalue_positions_memory:%llu\r\n"
-               "row_buffer_memory:%llu\r\n"
-               "lazyfree_pending_objects:%llu\r\nlazyfreed_objects:%llu\r\n",
-               (ull)exec_hot_memory(node->exec), (ull)node_object_memory_max(node),
-               (ull)exec_data_size(node->exec), (ull)node->config->maxdata, (ull)filters.memory,
-               (ull)filters.keys, filters.incomplete, (ull)node_positions_memory(node),
-               (ull)buffers, (ull)counters.freeing, (ull)counters.freed);
+    buf_printf(
+        out,
+        "hot_memory:%llu\r\nhot_memory_budget:%llu\r\ndata_size:%llu\r\nmaxdata:%"
+        "llu\r\nfilter_memory:%llu\r\n"
+        "filter_keys:%llu\r\nfilters_incomplete:%d\r\nvalue_positions_memory:%llu\r\n"
+        "row_buffer_memory:%llu\r\n"
+        "lazyfree_pending_objects:%llu\r\nlazyfreed_objects:%llu\r\nactive_defrag_running:%d\r\n",
+        (ull)exec_hot_memory(node->exec), (ull)node_object_memory_max(node),
+        (ull)exec_data_size(node->exec), (ull)node->config->maxdata, (ull)filters.memory,
+        (ull)filters.keys, filters.incomplete, (ull)node_positions_memory(node), (ull)buffers,
+        (ull)counters.freeing, (ull)counters.freed, exec_is_defragmenting(node->exec));
 }
 
 static const char *sync_mode_name(enum wal_sync sync)
@@ -128,18 +130,24 @@ static void add_store_counters(struct store_counters *sum, struct store_counters
 }
 
 /* The fields with which Redis describes its last save. Here they describe the flushes: how many
- * rows are not in LevelDB yet, and the time up to which all changes are in LevelDB. */
+ * changes of keys are not in LevelDB yet, and the time up to which all changes are in LevelDB. */
 static void append_last_save_fields(struct buf *out, const struct node *node)
 {
     ASSERT(node->shard_count > 0);
-    uint64_t rows = 0;
-    for (uint32_t id = 0; id < node->shard_count; id++)
-        rows += shard_buffer(node->shards[id]).rows;
+    uint64_t changes = 0;
+    bool has_rows = false;
+    for (uint32_t id = 0; id < node->shard_count; id++) {
+        struct shard_buffer buffer = shard_buffer(node->shards[id]);
+        changes += buffer.key_rows;
+        has_rows |= buffer.rows > 0;
+    }
+    if (changes == 0 && has_rows)
+        changes = 1; /* FLUSHALL and ACL SETUSER, for instance, write no K row */
     buf_printf(out,
                "rdb_changes_since_last_save:%llu\r\nrdb_last_save_time:%llu\r\n"
                "rdb_bgsave_in_progress:%d\r\nrdb_last_bgsave_status:%s\r\n"
                "aof_rewrite_in_progress:%d\r\n",
-               (ull)rows, (ull)node_saved_until_s(node), node_is_saving(node),
+               (ull)changes, (ull)node_saved_until_s(node), node_is_saving(node),
                node_saving_error(node) == NULL ? "ok" : "err", node_is_saving(node));
 }
 

@@ -150,7 +150,7 @@ void info_memory_append_section(struct buf *out, void *ctx)
     buf_printf(out,
                "mem_replication_backlog:0\r\nmem_total_replication_buffers:0\r\n"
                "mem_clients_normal:%llu\r\nmem_clients_slaves:0\r\nmem_cluster_links:0\r\n"
-               "mem_aof_buffer:0\r\nmem_allocator:%s\r\nactive_defrag_running:0\r\n",
+               "mem_aof_buffer:0\r\nmem_allocator:%s\r\n",
                (ull)info_clients_memory(server),
                figures.allocator.allocated > 0 ? "jemalloc" : "libc");
 }

@@ -60,6 +60,7 @@ struct shard_buffer shard_buffer(const struct shard *shard)
     return (struct shard_buffer){
         .bytes = store_buffered_bytes(fsm->store),
         .rows = store_buffered_rows(fsm->store),
+        .key_rows = store_buffered_key_rows(fsm->store),
         .memory = store_buffer_memory(fsm->store),
         .oldest_ms = fsm->frozen_ms != 0 ? fsm->frozen_ms : fsm->oldest_ms,
     };

@@ -281,9 +281,10 @@ bool shard_mark_is_durable(const struct shard *shard);
 
 /* Applied entries that are not in LevelDB yet. */
 struct shard_buffer {
-    size_t bytes;  /* payload bytes */
-    size_t rows;   /* number of rows, without those that are being flushed */
-    size_t memory; /* bytes of the row buffer, including its index */
+    size_t bytes;    /* payload bytes */
+    size_t rows;     /* number of rows, without those that are being flushed */
+    size_t key_rows; /* number of K rows, also of those that are being flushed */
+    size_t memory;   /* bytes of the row buffer, including its index */
     /* when the oldest entry was applied, in milliseconds since boot; 0: there is none */
     uint64_t oldest_ms;
 };

@@ -50,6 +50,7 @@ void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
         if (row.key.data[0] == ROW_KIND_REQUEST)
             continue; /* only for the node that has forwarded the request */
         counts->rows++;
+        counts->key_rows += row.key.data[0] == ROW_KIND_KEY;
         if (meta_is_reserved_key(row.key)) {
             counts->ignored++;
             continue;
@@ -70,6 +71,7 @@ static void add_entry(struct row_buffer *buffer, struct entry *entry,
                       const struct row_counts *counts)
 {
     buffer->row_count += counts->rows;
+    buffer->key_row_count += counts->key_rows;
     buffer->names_garbage |= counts->names_garbage;
     ASSERT(tree_count_max(buffer->rows) <= buffer->row_count);
     retain_entry(buffer, entry);

@@ -22,7 +22,8 @@ struct row_buffer {
     /* Number of rows in the entries. Replaced rows are included, because a restart would read them
      * as well. */
     size_t row_count;
-    bool names_garbage; /* the buffer has a new G row, which names rows to sweep */
+    size_t key_row_count; /* how many of these are K rows */
+    bool names_garbage;   /* the buffer has a new G row, which names rows to sweep */
 };
 
 struct row_buffer *row_buffer_new(void); /* returns an empty buffer with one reference */
@@ -33,7 +34,8 @@ size_t row_buffer_add(struct row_buffer *buffer, struct entry *entry);
 
 /* The rows that row_buffer_collect_rows has found in an entry. */
 struct row_counts {
-    size_t rows;    /* replaced and ignored rows are included */
+    size_t rows; /* replaced and ignored rows are included */
+    size_t key_rows;
     size_t ignored; /* rows whose keys only the store may write (FORMAT.md) */
     bool names_garbage;
 };

@@ -370,6 +370,12 @@ size_t store_buffered_rows(const struct store *store)
     return store->active->row_count;
 }
 
+size_t store_buffered_key_rows(const struct store *store)
+{
+    const struct row_buffer *frozen = store->frozen.buffer;
+    return store->active->key_row_count + (frozen == NULL ? 0 : frozen->key_row_count);
+}
+
 /* Includes retired buffers until they are freed, so that the memory statistics show a slow
  * release. */
 size_t store_buffer_memory(const struct store *store)

@@ -136,6 +136,8 @@ enum store_found store_find_buffered_row(const struct store *store, struct bytes
 size_t store_buffered_bytes(const struct store *store);
 /* Returns the number of applied rows, without those that are being flushed. */
 size_t store_buffered_rows(const struct store *store);
+/* Returns the number of K rows in both buffers, which is the number of changes of keys. */
+size_t store_buffered_key_rows(const struct store *store);
 /* Returns the memory of both buffers, including their indexes, in bytes. */
 size_t store_buffer_memory(const struct store *store);
 

@@ -18,6 +18,20 @@ def persistence(r):
     return parse_info(r("INFO", "persistence"))
 
 
+@test(only="quoin")
+def each_change_of_a_key_counts_once(_):
+    with Server(flush_age_ms=600000) as server, server.client() as client:
+        for request, changes in (("SET a 1", 1), ("SET a 2 EX 100", 1), ("MSET b 1 c 2", 2),
+                                 ("DEL a", 1), ("GET b", 0)):
+            before = int(persistence(client)["rdb_changes_since_last_save"])
+            client(*request.split())
+            same(int(persistence(client)["rdb_changes_since_last_save"]) - before, changes)
+        same(client("SAVE"), b"OK")
+        same(persistence(client)["rdb_changes_since_last_save"], "0")
+        same(client("FLUSHALL"), b"OK")
+        same(persistence(client)["rdb_changes_since_last_save"], "1")
+
+
 @test
 def save_waits_until_everything_is_saved(r):
     r.pipeline(*[("SET", f"k{i}", "x" * 100) for i in range(1000)])
