@@ -41,6 +41,11 @@ PRELOAD := $(patsubst tests/preload/%.c,$(BUILD)/preload/%.so,$(wildcard tests/p
 BENCH   := $(patsubst utils/benchlib/%.c,$(BUILD)/bench/%,$(wildcard utils/benchlib/*.c))
 TOOLS   := $(patsubst tests/tools/%.c,$(BUILD)/tools/%,$(wildcard tests/tools/*.c))
 
+# A server that counts its work instead of measuring time. The linker redirects these functions.
+COUNTING := $(BUILD)/counting/quoin-server
+COUNTING_OBJ := $(patsubst %.c,$(BUILD)/counting/%.o,$(SRC) src/node/main.c)
+COUNTING_CALLS = node_open $(shell sed -n 's/^COUNTED[A-Z_]*.\([a-z_]*\),.*/\1/p' tests/counting/steps.c)
+
 COMMA := ,
 
 # Objects that only a pattern asks for are kept.
@@ -115,6 +120,13 @@ $(FORWARD_TRACE): tests/faults/forward_trace.c $(SIM_PARTS) $(STEPS_OBJ) $(TESTL
 	$(CC) $(CFLAGS_ALL) -DDURABLE_STEPS -DNODE_MUTANTS -DFORWARD_MUTANTS -MMD -MP -MF $@.d $< $(SIM_PARTS) \
 	    $(STEPS_OBJ) $(TESTLIB_OBJ) $(LIB) $(patsubst %,-Wl$(COMMA)--wrap=%,$(FORWARD_TRACE_CALLS)) -o $@ -lcmocka $(LIBS)
 
+$(BUILD)/counting/%.o: %.c Makefile | $(BUILD)/packages-build
+	@mkdir -p $(@D)
+	$(CC) $(CFLAGS_ALL) -O1 -w -fsanitize-coverage=trace-pc -MMD -MP -c $< -o $@
+
+$(COUNTING): $(COUNTING_OBJ) $(BUILD)/tests/counting/steps.o
+	$(CC) $(CFLAGS_ALL) $^ $(patsubst %,-Wl$(COMMA)--wrap=%,$(COUNTING_CALLS)) -o $@ $(LIBS)
+
 # A simulator is one file with main; parts of it stand in a folder beside it.
 $(BUILD)/sim/%: tests/sim/%.c $(SIM_PARTS) $(TESTLIB_OBJ) $(LIB) Makefile
 	@mkdir -p $(@D)
@@ -153,6 +165,7 @@ $(BUILD)/preload/%.so: tests/preload/%.c Makefile
 	$(CC) $(CFLAGS_ALL) -shared -fPIC $< -o $@ -ldl
 
 -include $(OBJ:.o=.d) $(INSPECT_OBJ:.o=.d) $(TESTLIB_OBJ:.o=.d) $(SIM_PARTS:.o=.d) $(STEPS_PARTS:.o=.d) $(STEPS_OBJ:.o=.d) $(BUILD)/src/node/main.d $(BUILD)/tests/fuzz/driver.d
+-include $(COUNTING_OBJ:.o=.d) $(BUILD)/tests/counting/steps.d
 -include $(addsuffix .d,$(UNIT) $(TRAPS) $(FORWARD_TRACE) $(SIM) $(FUZZ) $(TOOLS) $(BENCH))
 
 # --- Running ---------------------------------------------------------------------------------
@@ -184,6 +197,7 @@ RUN     := tests/run -j $(JOBS) --timeout 300
 OR_NAME := || { deps/install --dry-run clients; exit 1; }
 SEEDS   ?= 1:300
 export QUOIN_SERVER ?= $(SERVER)
+export QUOIN_COUNTING := $(COUNTING)
 export QUOIN_INSPECT ?= $(INSPECT)
 export QUOIN_TOOLS ?= $(BUILD)/tools
 export QUOIN_SANITIZED
@@ -206,7 +220,7 @@ TLA_RUN      := $(if $(wildcard tla/models.txt),tla/tlc_test.mjs tla/check \
                 "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace" "tla/trace Forwarding $(FORWARD_TRACE)")
 
 # The clients of the benchmark are only compiled.
-TEST_BUILT   := $(SERVER) $(INSPECT) $(UNIT) $(FUZZ) $(SIM) $(TRAPS) $(STEPS) $(FORWARD_TRACE) $(TOOLS) $(PRELOAD) $(BENCH)
+TEST_BUILT   := $(SERVER) $(COUNTING) $(INSPECT) $(UNIT) $(FUZZ) $(SIM) $(TRAPS) $(STEPS) $(FORWARD_TRACE) $(TOOLS) $(PRELOAD) $(BENCH)
 
 .PHONY: test
 test: deps-clients ## everything that must hold before a commit; ends with "N passed, N failed"
@@ -240,7 +254,7 @@ tla: deps-test ## the models in tla/, and traces of the C against them
 	@$(RUN) $(TLA_RUN) $(OR_NAME)
 
 .PHONY: protocol
-protocol: $(SERVER) ## the protocol and every command against a running server
+protocol: $(SERVER) $(COUNTING) ## the protocol and every command against a running server
 	@$(RUN) $(PROTOCOL_RUN) $(MEMORY_ONLY_RUN) $(OR_NAME)
 
 .PHONY: clients
@@ -249,7 +263,7 @@ clients: deps-clients ## redis-cli, client libraries, job queues and web session
 	@$(RUN) $(CLIENTS_RUN) $(OR_NAME)
 
 .PHONY: faults
-faults: $(SERVER) $(INSPECT) $(TRAPS) $(TOOLS) $(PRELOAD) ## kill -9, full disk, damaged files, data beyond memory
+faults: $(SERVER) $(COUNTING) $(INSPECT) $(TRAPS) $(TOOLS) $(PRELOAD) ## kill -9, full disk, damaged files, data beyond memory
 	@$(RUN) $(FAULTS_RUN) $(OR_NAME)
 
 .PHONY: diff
@@ -268,7 +282,7 @@ diff: $(SERVER) ## COMMANDS=n random commands of each family, and CASES=n with s
 	done) $(OR_NAME)
 
 .PHONY: soak
-soak: $(SERVER) $(INSPECT) $(TRAPS) $(BUILD)/faults/durable_trace $(FORWARD_TRACE) $(TOOLS) $(PRELOAD) ## the fault tests at full size, more seeds, a long comparison
+soak: $(SERVER) $(COUNTING) $(INSPECT) $(TRAPS) $(BUILD)/faults/durable_trace $(FORWARD_TRACE) $(TOOLS) $(PRELOAD) ## the fault tests at full size, more seeds, a long comparison
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) tests/protocol/churn.py "tests/protocol/differential.py --commands $(COMMANDS)" \
 	    "tests/protocol/connections_differential.py --cases $(CASES)" \
 	    "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace 3:40" "tla/trace Forwarding $(FORWARD_TRACE) 7:200" \
@@ -281,7 +295,7 @@ asan: ## unit, fuzz, simulator and protocol tests with sanitizers
 	    QUOIN_SERVER=$(BUILD)/asan/quoin-server QUOIN_SANITIZED=1 sanitized
 
 .PHONY: sanitized
-sanitized: $(BUILD)/quoin-server $(UNIT) $(FUZZ) $(SIM)
+sanitized: $(BUILD)/quoin-server $(COUNTING) $(UNIT) $(FUZZ) $(SIM)
 	@$(RUN) $(UNIT) $(FUZZ) $(foreach program,$(SIM),"$(program) --seeds 1:30") $(PROTOCOL_RUN) $(OR_NAME)
 
 # Assertions and the hooks of planted bugs are not branches that a test should take. Simulators run a few seeds

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 """Big values: how long the loop stands still while they are loaded, deleted, dumped, paged out.
 
-The figures are the server's own: what the longest turn had of a processor (INFO's
-eventloop_cpu_max), so that it is not blamed for others on the machine. What this finds is work that
-came back onto the loop.
+The figures are the steps of the longest turn (work.py), so the speed of the machine does not
+matter. What this finds is work that came back onto the loop.
 
 test-timeout: 600
 """
@@ -16,11 +15,11 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from cluster import Cluster  # noqa: E402
 from quoin import Server, ask, main, parse_info, same, test, wait_for  # noqa: E402
+from work import TURN_STEPS, longest_turn  # noqa: E402
 
-COUNT = int(os.environ.get("QUOIN_BIG", 1000000))
-SOME = COUNT // 5  # where the time of the suite does not allow for more
+COUNT = int(os.environ.get("QUOIN_BIG", 1000000 if os.environ.get("QUOIN_SOAK") else 300000))
+SOME = 200000  # where the time of the suite does not allow for more
 BATCH = 1000
-TURN_MS = 20
 TYPES = ("list", "hash", "set", "zset", "stream")
 
 ADD = {
@@ -56,8 +55,8 @@ def fill(client, kind, key, count=COUNT):
 class Stall:
     """with Stall(client, "what"): measures, prints and checks the longest turn inside."""
 
-    def __init__(self, client, what, bound=TURN_MS):
-        self.client, self.what, self.bound = client, what, bound
+    def __init__(self, client, what):
+        self.client, self.what = client, what
 
     def __enter__(self):
         ask(self.client, "CONFIG RESETSTAT", "OK")
@@ -68,11 +67,10 @@ class Stall:
         if kind is not None:
             return
         seconds = time.monotonic() - self.begin
-        longest = int(parse_info(self.client("INFO", "stats"))["eventloop_cpu_max"]) / 1000
-        print(f"# {self.what:<28} longest turn {longest:7.1f} ms, took {seconds:6.3f} s")
+        longest = longest_turn(self.client)
+        print(f"# {self.what:<28} longest turn {longest:9} steps, took {seconds:6.3f} s")
         sys.stdout.flush()
-        if self.bound is not None:
-            assert longest <= self.bound, f"{self.what}: a turn took {longest} ms"
+        assert longest <= TURN_STEPS, f"{self.what}: a turn took {longest} steps"
 
 
 def settle(client):
@@ -86,7 +84,7 @@ def swept(client):
 
 
 def new_server(**directives):
-    return Server(appendfsync="everysec", flush_age_ms=500, **directives)
+    return Server(counting=True, appendfsync="everysec", flush_age_ms=500, **directives)
 
 
 @test
@@ -205,7 +203,7 @@ def big_values_leave_memory_without_stopping_the_loop(_):
 
 @test
 def a_follower_applies_big_values_without_stopping_its_loop(_):
-    with Cluster(3, appendfsync="everysec") as cluster:
+    with Cluster(3, counting=True, appendfsync="everysec") as cluster:
         leader = cluster.wait_for_leader()
         follower = next(number for number in cluster.nodes if number != leader)
         with cluster.nodes[leader].client(timeout=120) as client, \

@@ -15,8 +15,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from cluster import Cluster, Follower, Unknown  # noqa: E402
 from quoin import main, same, test, wait_for  # noqa: E402
+from work import TURN_STEPS, longest_turn  # noqa: E402
 
-TURN_MS = 20
 KEPT_SECONDS = 4    # MEMBER_STILL_US in src/transfer/log_retention.c, less one second
 MB = 1 << 20
 
@@ -100,9 +100,8 @@ def keeps_up(cluster, number):
 
 @test
 def no_turn_is_long_because_of_an_install(_):
-    """Rows leave in chunks, and what was written meanwhile does not follow them all at once.
-    Counted is the processor's time: on a busy machine others have it in the middle of a turn."""
-    with Cluster(3, log_tail="1mb") as cluster:
+    """Rows leave in chunks, and what was written meanwhile does not follow them all at once."""
+    with Cluster(3, counting=True, log_tail="1mb") as cluster:
         away = leave_behind(cluster, 40)
         others = [number for number in cluster.nodes if number != away]
         term = cluster.term()
@@ -116,10 +115,12 @@ def no_turn_is_long_because_of_an_install(_):
             wait_for(lambda: installs(cluster, "received") > 0, 120, "an install")
             written = load.written - before
             wait_for(lambda: keeps_up(cluster, away), 120, "a member that keeps up under load")
-            longest = max(int(cluster.info(number, "stats")["eventloop_cpu_max"]) / 1000
-                          for number in others)
-        print(f"# longest turn {longest:.1f} ms, {written * 8000 // MB} MB written meanwhile")
-        assert longest <= TURN_MS, f"a turn took {longest:.1f} ms"
+            longest = 0
+            for number in others:
+                with cluster.client(number, timeout=60) as client:
+                    longest = max(longest, longest_turn(client))
+        print(f"# longest turn {longest} steps, {written * 8000 // MB} MB written meanwhile")
+        assert longest <= TURN_STEPS, f"a turn took {longest} steps"
         assert installs(cluster, "received") <= 1 + cluster.term() - term, "rows came again"
 
 

@@ -1,31 +1,30 @@
 #!/usr/bin/env python3
 """Commands on values with very many elements: none of them may block the event loop.
 
-Each row of the table is one command. While it runs, the longest turn of the event loop must use
-less than TURN_MS of processor time (INFO's eventloop_cpu_max), and another client pings the server.
-The results are compared with those of a restarted server. QUOIN_BIG=1000000 runs the commands with
-a million elements, for which a turn may take 20 ms.
+Each row of the table is one command. While it runs, no turn of the event loop may take more than
+TURN_STEPS (work.py). The results are compared with those of a restarted server. QUOIN_BIG=1000000
+runs the commands with a million elements.
 
 test-timeout: 900
 """
 
+import glob
 import os
 import sys
-import threading
-import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from cluster import Cluster  # noqa: E402
 from quoin import Server, ask, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
+from work import TURN_STEPS, longest_turn  # noqa: E402
 
 COUNT = int(os.environ.get("QUOIN_BIG", 200000))
 BATCH = 10000
-TURN_MS = max(8, 20 * COUNT / 1000000)
-# The smaller default needs a higher bound in relation: three nodes disturb each other's caches, and
-# the buffer for an MSET doubles in one turn.
-TURN_OF_CLUSTER_MS = max(15, 20 * COUNT / 1000000)
+# A script takes 1.25 million steps before it is suspended, and a turn may change the key filter for
+# 8000 keys. The arguments of a request are examined in one turn.
+TURN_OF_CLUSTER_STEPS = 3 * TURN_STEPS
+ARGUMENT_STEPS = 8
 
 ADD = {
     "list": lambda key, i: ("RPUSH", key, b"element %d" % i),
@@ -56,47 +55,21 @@ def settle(client):
              "the flush")
 
 
-class Pinger:
-    """Measures the longest time that a PING of another client takes."""
-
-    def __init__(self, server):
-        self.client, self.longest, self.is_over = server.client(timeout=120), 0, False
-        self.thread = threading.Thread(target=self.run)
-        self.thread.start()
-
-    def run(self):
-        while not self.is_over:
-            begin = time.monotonic()
-            self.client("PING")
-            self.longest = max(self.longest, time.monotonic() - begin)
-            time.sleep(0.001)
-
-    def stop(self):
-        self.is_over = True
-        self.thread.join()
-        self.client.close()
-        return self.longest * 1000
-
-
 failures = []
 
 
-def measure(server, client, words, waits=True):
+def measure(client, words):
     """Executes one command. Returns its reply, and records a turn that took too long."""
     words = words.split() if isinstance(words, str) else words
     ask(client, "CONFIG RESETSTAT", "OK")
-    pinger, begin = Pinger(server), time.monotonic()
     reply = client(*words)
-    seconds = time.monotonic() - begin
-    if waits:
-        settle(client)
-    gap = pinger.stop()
-    longest = int(parse_info(client("INFO", "stats"))["eventloop_cpu_max"]) / 1000
+    settle(client)
+    longest = longest_turn(client)
     name = " ".join(word if isinstance(word, str) else str(word) for word in words[:5])[:40]
-    print(f"# {name:<40} longest turn {longest:7.1f} ms, PING {gap:7.1f} ms, took {seconds:6.3f} s")
+    print(f"# {name:<40} longest turn {longest:9} steps")
     sys.stdout.flush()
-    if longest > TURN_MS:
-        failures.append(f"{name}: {longest} ms")
+    if longest > TURN_STEPS:
+        failures.append(f"{name}: {longest} steps")
     return reply
 
 
@@ -141,7 +114,7 @@ def digests(client):
 
 
 def run_table(kind):
-    with Server(appendfsync="everysec", flush_age_ms=500, entry_max="512mb",
+    with Server(counting=True, appendfsync="everysec", flush_age_ms=500, entry_max="512mb",
                 enable_debug_command="yes") as server:
         with server.client(timeout=300) as client:
             if kind == "stream":
@@ -150,11 +123,11 @@ def run_table(kind):
                 fill(client, kind, "k")
             settle(client)
             for words, reply in TABLES[kind]:
-                found = measure(server, client, words)
+                found = measure(client, words)
                 is_right = reply is None or found == reply or found == str(reply).encode()
                 assert is_right, (words, found)
             payload = client("DUMP", "k")
-            measure(server, client, ("RESTORE", "restored", 0, payload))
+            measure(client, ("RESTORE", "restored", 0, payload))
             before = digests(client)
         server.restart()
         with server.client(timeout=300) as client:
@@ -190,10 +163,6 @@ def commands_on_big_geo_sets_do_not_block_the_loop(_):
 @test
 def commands_on_big_streams_do_not_block_the_loop(_):
     run_table("stream")
-
-
-def longest_turn(client):
-    return int(parse_info(client("INFO", "stats"))["eventloop_cpu_max"]) / 1000
 
 
 def words_with_many(kind, key, first, end):
@@ -251,16 +220,18 @@ def turns_in_cluster(cluster, clients, leader, command):
 def find_long_turns():
     """Returns {name of a command: longest turns} for those that took too long."""
     found = {}
-    with Cluster(3, appendfsync="everysec", entry_max="512mb", maxmemory="2gb",
+    with Cluster(3, counting=True, appendfsync="everysec", entry_max="512mb", maxmemory="2gb",
                  enable_debug_command="yes") as cluster:
         clients = {number: node.client(timeout=300) for number, node in cluster.nodes.items()}
         measured = 0
         for name, command in long_commands_of_a_cluster():
             turns = turns_in_cluster(cluster, clients, cluster.wait_for_leader(), command)
-            print(f"# {name:<30} longest turns {turns} ms")
+            print(f"# {name:<30} longest turns {turns} steps")
             sys.stdout.flush()
             measured += turns is not None
-            if turns is not None and max(turns) > TURN_OF_CLUSTER_MS:
+            arguments = 0 if callable(command) else len(command)
+            limit = TURN_OF_CLUSTER_STEPS + ARGUMENT_STEPS * arguments
+            if turns is not None and max(turns) > limit:
                 found[name] = turns
         assert measured > 10, "the leader changed too often"
         keys = [b"key:%d" % i for i in range(COUNT)]
@@ -274,38 +245,48 @@ def find_long_turns():
 
 @test
 def no_turn_of_a_cluster_is_long(_):
-    """On a busy virtual machine, the first access to some MB of memory sometimes takes 20 ms of
-    processor time instead of 3. So only a command that is slow three times is an error."""
     slow = find_long_turns()
-    for _ in range(2):
-        if slow:
-            again = find_long_turns()
-            slow = {name: again[name] for name in slow if name in again}
     assert not slow, f"turns took too long: {slow}"
+
+
+def has_busy_helper_thread(server):
+    """True if a thread that executes long commands is running, or waits for a processor."""
+    for path in glob.glob(f"/proc/{server.pid}/task/*/stat"):
+        with open(path, encoding="ascii") as file:
+            if "(quoin-read) R" in file.read():
+                return True
+    return False
+
+
+def answers_during_a_long_command(cluster, repeats):
+    """Isolates the leader during a long command. True if the node reports that it has stepped down
+    while the command is still being executed."""
+    old = cluster.wait_for_leader()
+    node = cluster.nodes[old]
+    with node.client(timeout=300) as client, node.client(timeout=300) as watcher:
+        # It reads the same elements many times, so it takes some seconds.
+        client.send("ZUNIONSTORE", "union", repeats, *["k"] * repeats)
+        wait_for(lambda: has_busy_helper_thread(node), 30, "the command")
+        cluster.links.isolate(old)
+        wait_for(lambda: parse_info(watcher("INFO", "raft"))["raft_role"] != "leader", 300)
+        has_answered = all(watcher("PING") == b"PONG" and has_busy_helper_thread(node)
+                           for _ in range(20))
+        with cluster.client(cluster.wait_for_leader(other_than=old), timeout=60) as other:
+            ask(other, ("SET", "x", repeats), "OK")
+        cluster.links.heal()
+        client.read()
+        cluster.wait_until_equal()
+        same(client("GET", "x"), b"%d" % repeats)
+    return has_answered
 
 
 @test
 def a_node_that_loses_the_leadership_during_a_long_command_continues(_):
     with Cluster(3, appendfsync="everysec", entry_max="512mb") as cluster:
-        old = cluster.wait_for_leader()
-        with cluster.nodes[old].client(timeout=300) as client:
+        with cluster.client(cluster.wait_for_leader(), timeout=300) as client:
             fill(client, "zset", "k", 50000)
-            # It reads the same elements many times, so it takes some seconds.
-            client.send("ZUNIONSTORE", "union", 60, *["k"] * 60)
-            wait_for(lambda: cluster.info(old, "stats") is not None, 10, "the command")
-            pinger = Pinger(cluster.nodes[old])
-            cluster.links.isolate(old)
-            new = cluster.wait_for_leader(other_than=old)
-            with cluster.client(new, timeout=60) as other:
-                ask(other, "SET x 1", "OK")
-            cluster.links.heal()
-            reply = client.read()
-            gap = pinger.stop()
-            print(f"# longest PING {gap:.0f} ms, reply {reply}")
-            assert gap < 1500, f"the event loop was blocked for {gap} ms"
-        cluster.wait_until_equal()
-        with cluster.client(old, timeout=60) as client:
-            same(client("GET", "x"), b"1")
+        # A fast machine needs a longer command.
+        assert any(answers_during_a_long_command(cluster, repeats) for repeats in (200, 800, 3200))
 
 
 main()

@@ -15,6 +15,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from quoin import Server, main, same, test, wait_for  # noqa: E402
+from work import steps  # noqa: E402
 
 MIB = 1 << 20
 SOAK = bool(os.environ.get("QUOIN_SOAK"))
@@ -186,28 +187,24 @@ def objects_move_together_when_most_of_their_neighbours_are_deleted(_):
               f"{memory_between_objects(server) // MIB}")
 
 
-def longest_use(server, seconds):
-    """Returns the largest part of a processor that the server has used for half a second, while a
-    client keeps its event loop awake."""
-    def used():
-        with open(f"/proc/{server.process.pid}/stat", encoding="ascii") as file:
-            fields = file.read().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-    largest, end = 0, time.monotonic() + seconds
+def most_steps_per_ms(server, seconds):
+    """Returns the most steps that the server has taken in half a second, while a client keeps its
+    event loop awake. Background work has a fixed pace, so a slow machine takes no more steps."""
+    most, end = 0, time.monotonic() + seconds
     with server.client() as client:
         while time.monotonic() < end:
-            begin, before = time.monotonic(), used()
+            begin, before = time.monotonic(), steps(client)
             while time.monotonic() < begin + 0.5:
                 client("PING")
                 time.sleep(0.001)
-            largest = max(largest, (used() - before) / (time.monotonic() - begin))
-    return largest
+            most = max(most, (steps(client) - before) / (time.monotonic() - begin) / 1000)
+    return most
 
 
 @test
-def memory_that_cannot_be_freed_costs_little_processor_time(_):
+def memory_that_cannot_be_freed_costs_little_work(_):
     """Large sets do not move, so the places of their deleted members remain."""
-    with Server(maxmemory="80mb", memory_only="yes") as server:
+    with Server(counting=True, maxmemory="80mb", memory_only="yes") as server:
         with server.client(timeout=60) as client:
             members = [f"{number:060d}" for number in range(2000)]
             for number in range(250):
@@ -216,11 +213,11 @@ def memory_that_cannot_be_freed_costs_little_processor_time(_):
                 client("SREM", f"big{number}", *(each for each in members if int(each) % 8))
             for begin in range(0, 500000, 2000):
                 client.pipeline(*[("SET", number, 1) for number in range(begin, begin + 2000)])
-        time.sleep(4)  # the first pass
+        wait_for(lambda: server.info("memory")["active_defrag_running"] == "0", 120, "a first pass")
         assert memory_between_objects(server) > 30 * MIB
-        share = longest_use(server, 12)
-        print(f"# note: {share:.2f} of a processor")
-        assert share < 0.25
+        most = most_steps_per_ms(server, 12)
+        print(f"# note: {most:.0f} steps per ms")
+        assert most < 18000  # an ordinary pass takes half of this, and an urgent one twice as much
 
 
 @test

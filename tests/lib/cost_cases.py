@@ -6,7 +6,10 @@ functions of n that return lists of requests. The name begins with the command, 
 it ("xgroup|create"); what follows a colon tells cases of one command apart.
 """
 
+import itertools
+
 DUE_MS = 4102444800000  # in the year 2100
+TOKENS = itertools.count()  # FLUSHALL deletes no token of ONCE
 
 
 def names(prefix, n):
@@ -427,8 +430,8 @@ TRANSACTIONS = [
                 ["EXEC"]]),
     ("exec: cold keys", strings, lambda n: [["MULTI"], *each(n, "GET k{}"), ["EXEC"]]),
     ("discard", nothing, lambda n: [["MULTI"], *each(n, "SET k{} v"), ["DISCARD"]]),
-    ("once", nothing, lambda n: [["ONCE", f"t{i}", "INCR", "k"] for i in range(n)]),
-    ("once: keys", nothing, lambda n: [["ONCE", f"t{n}", *strings(n)[0]]]),
+    ("once", nothing, lambda n: [["ONCE", next(TOKENS), "INCR", "k"] for i in range(n)]),
+    ("once: keys", nothing, lambda n: [["ONCE", next(TOKENS), *strings(n)[0]]]),
     ("eval", strings, lambda n: [["EVAL", "return #KEYS", *counted(n)]]),
     ("eval: arguments", nothing, lambda n: [["EVAL", "return #ARGV", 0, *names("a", n)]]),
     ("eval: commands", nothing, lambda n: [["EVAL", LOOP.format(n=n), 0]]),

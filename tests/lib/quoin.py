@@ -73,7 +73,9 @@ class Server:
     this process, even when that is killed.
     """
 
-    def __init__(self, *words, directory=None, target=None, start=True, **directives):
+    def __init__(self, *words, directory=None, target=None, start=True, counting=False,
+                 **directives):
+        self.counting = counting  # see work.py
         self.target = target or OPTIONS.target
         if self.target == "redis" and IS_OLD_REFERENCE:
             note_old_reference()
@@ -150,7 +152,7 @@ class Server:
         SERVERS.append(self)
 
     def command(self, port):
-        words = [program(self.target), "--port", str(port), "--dir", self.data]
+        words = [program(self.target, self.counting), "--port", str(port), "--dir", self.data]
         words += ["--enable-debug-command", "yes"]
         directives = dict(self.directives)
         if self.is_redis:
@@ -266,10 +268,12 @@ def parse_info(text):
     return {name: value for name, value in lines}
 
 
-def program(target):
+def program(target, counting=False):
     """target: quoin, redis (the reference, whatever it is here), or the name of a program."""
     if target != "quoin":
         return REFERENCE if target == "redis" else target
+    if counting:
+        return os.path.join(ROOT, os.environ.get("QUOIN_COUNTING", "build/counting/quoin-server"))
     return os.path.join(ROOT, os.environ.get("QUOIN_SERVER", "src/quoin-server"))
 
 

@@ -2,9 +2,9 @@
 """No request costs more than linear in what it names or works on.
 
 Each case of cost_cases.py runs with n and with 4n items, on values that are in memory and on
-values that have left it. What counts is the processor time of the loop's thread. A cost that grows
-more than GROWTH_MAX times fails: a linear one grows 4 times, one with the square 16 times. Commands
-whose documentation in Redis says so may cost more; cost_cases.py lists them (DOCUMENTED).
+values that have left it. What counts are the steps of the loop's thread (work.py). A cost that
+grows more than GROWTH_MAX times fails: a linear one grows 4 times, one with the square 16 times.
+Commands whose documentation in Redis says so may cost more; cost_cases.py lists them (DOCUMENTED).
 
 test-timeout: 300
 """
@@ -17,15 +17,16 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 import cost_cases  # noqa: E402
-from quoin import Server, main, test, wait_for  # noqa: E402
+import work  # noqa: E402
+from quoin import main, test, wait_for  # noqa: E402
 
 SCALE = 5 if os.environ.get("QUOIN_SOAK") else 1
 ITEMS, COLD_ITEMS, CLIENTS = 2000 * SCALE, 1000 * SCALE, 250 * SCALE  # n
 GROWTH_MAX = 8
 SCRIPTS = 10000      # there is a limit for stored scripts
-CHEAP_US = 1.5       # for each item: not looked at any further
+CHEAP_STEPS = 400    # for each item: not looked at any further
 MEMORY_MAX = 10000   # bytes for each item, at the peak
-TRIES = 4            # others use the machine, too: the best of them counts
+TRIES = 3            # background work of the server may add steps: the best of them counts
 END = b"$3\r\nend\r\n"
 
 
@@ -47,7 +48,6 @@ class Meter:
     def __init__(self, server):
         self.server = server
         self.client = server.client(timeout=120)
-        self.cpu_path = f"/proc/{server.pid}/task/{server.pid}/schedstat"
         self.encoded = {}
 
     def run(self, data, may_fail=False):
@@ -62,17 +62,11 @@ class Meter:
         is_error = replies.startswith(b"-") or b"\r\n-ERR" in replies
         assert may_fail or not is_error, f"a request of the case fails: {bytes(replies[:300])}"
 
-    def cpu_us(self):
-        with open(self.cpu_path) as file:
-            return int(file.read().split()[0]) / 1000
-
     def cost(self, data):
-        """Microseconds of the loop's thread, the end of the turn included."""
-        self.run(b"")
-        before = self.cpu_us()
+        """Steps of the loop's thread, the end of the turn included."""
+        before = work.steps(self.client)
         self.run(data)
-        self.run(b"")
-        return self.cpu_us() - before
+        return work.steps(self.client) - before
 
     def prepare(self, before, n, is_cold):
         self.run(encode([["FLUSHALL"]]))
@@ -101,16 +95,16 @@ def grows(measure, n):
     small = large = float("inf")
     for _ in range(TRIES):
         large = min(large, measure(4 * n))
-        if large <= CHEAP_US * 4 * n:
+        if large <= CHEAP_STEPS * 4 * n:
             return None
         small = min(small, measure(n))
         if large <= GROWTH_MAX * small:
             return None
-    return f"{n} items cost {small / 1000:.1f} ms, {4 * n} cost {large / 1000:.1f} ms"
+    return f"{n} items cost {small} steps, {4 * n} cost {large}"
 
 
 def judge(measure, n):
-    """None, or how the cost grows: twice, since caches and a busy machine make one step steep."""
+    """None, or how the cost grows: twice, since a value may change its encoding in between."""
     return grows(measure, n) and grows(measure, 4 * n)
 
 
@@ -190,4 +184,4 @@ def many_clients_cost_no_more_than_linear(server):
         assert not failure, f"{name}: {failure}"
 
 
-main(client_query_buffer_limit="1gb")
+main(counting=True, client_query_buffer_limit="1gb")
