@@ -158,10 +158,6 @@ void bitmap_bitcount(struct call *c)
     struct span span;
     struct object *object;
     char scratch[STRING_INT_TEXT_MAX];
-    if (c->argc == 3) {
-        call_error_syntax(c);
-        return;
-    }
     if (!parse_span(c, 2, false, &span) || !call_find_string(c, c->argv[1], &object))
         return;
     struct bytes value = string_bytes_or_empty(object, scratch);

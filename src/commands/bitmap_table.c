@@ -8,14 +8,22 @@ static const struct argument bitcount_arguments_index_index_unit[] = {
     ARGUMENTS_END,
 };
 
-static const struct argument bitcount_arguments_index[] = {
-    ARGUMENT("start", ARG_INTEGER),
+static const struct argument bitcount_arguments_index_end_index[] = {
     ARGUMENT("end", ARG_INTEGER),
     {.name = "index_unit",
      .type = ARG_ONEOF,
      .flags = ARG_OPTIONAL,
      .since = "7.0.0",
      .parts = bitcount_arguments_index_index_unit},
+    ARGUMENTS_END,
+};
+
+static const struct argument bitcount_arguments_index[] = {
+    ARGUMENT("start", ARG_INTEGER),
+    {.name = "end_index",
+     .type = ARG_BLOCK,
+     .flags = ARG_OPTIONAL,
+     .parts = bitcount_arguments_index_end_index},
     ARGUMENTS_END,
 };
 
@@ -135,29 +143,10 @@ static const struct argument bitop_arguments[] = {
     ARGUMENTS_END,
 };
 
-static const struct argument bitpos_arguments_index_end_index[] = {
-    ARGUMENT("end", ARG_INTEGER),
-    {.name = "index_unit",
-     .type = ARG_ONEOF,
-     .flags = ARG_OPTIONAL,
-     .since = "7.0.0",
-     .parts = bitcount_arguments_index_index_unit},
-    ARGUMENTS_END,
-};
-
-static const struct argument bitpos_arguments_index[] = {
-    ARGUMENT("start", ARG_INTEGER),
-    {.name = "end_index",
-     .type = ARG_BLOCK,
-     .flags = ARG_OPTIONAL,
-     .parts = bitpos_arguments_index_end_index},
-    ARGUMENTS_END,
-};
-
 static const struct argument bitpos_arguments[] = {
     ARGUMENT("key", ARG_KEY),
     ARGUMENT("bit", ARG_INTEGER),
-    {.name = "index", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = bitpos_arguments_index},
+    {.name = "index", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = bitcount_arguments_index},
     ARGUMENTS_END,
 };
 

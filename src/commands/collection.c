@@ -44,12 +44,13 @@ static bool parse_scan_option(struct call *c, int at, struct collection_scan *sc
     return scan->count >= 1;
 }
 
-/* Parses MATCH, COUNT and, if takes_no_values is true, NOVALUES. If an option is invalid, replies
- * an error and returns false. */
-static bool parse_scan_options(struct call *c, struct collection_scan *scan, bool takes_no_values)
+/* Parses MATCH, COUNT, the NOVALUES of a hash and the NOSCORES of a sorted set. If an option is
+ * invalid, replies an error and returns false. */
+static bool parse_scan_options(struct call *c, struct collection_scan *scan, enum object_type type)
 {
     for (int i = 3; i < c->argc; i += 2) {
-        if (takes_no_values && call_is_word(c, i, "novalues")) {
+        if ((type == TYPE_HASH && call_is_word(c, i, "novalues")) ||
+            (type == TYPE_ZSET && call_is_word(c, i, "noscores"))) {
             scan->no_values = true;
             i--;
         } else if (i + 1 == c->argc) {
@@ -95,7 +96,7 @@ void collection_scan(struct call *c, enum object_type type,
         reply_scan(c, 0, 0, bytes_of(NULL, 0));
         return;
     }
-    if (!parse_scan_options(c, &scan, type == TYPE_HASH))
+    if (!parse_scan_options(c, &scan, type))
         return;
     if (!call_expect_reads(c, scan.count < value->count ? (uint64_t)scan.count : value->count))
         return;

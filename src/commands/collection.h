@@ -12,14 +12,14 @@
  * cursor is invalid or exceeds 64 bits. */
 MUST_USE bool collection_parse_cursor(struct bytes text, uint64_t *cursor);
 
-/* The state of HSCAN, SSCAN or ZSCAN: cursor [MATCH pattern] [COUNT count] [NOVALUES]. */
+/* The state of HSCAN, SSCAN or ZSCAN: cursor [MATCH pattern] [COUNT count] [NOVALUES|NOSCORES]. */
 struct collection_scan {
     struct call *c;
     uint64_t cursor;
     int64_t count;
     struct bytes pattern;
     bool has_pattern;
-    bool no_values;     /* HSCAN NOVALUES */
+    bool no_values;     /* HSCAN NOVALUES, ZSCAN NOSCORES */
     size_t reply_count; /* number of elements written to the reply */
 };
 

@@ -132,8 +132,44 @@ double geo_distance_m(struct geo_point a, struct geo_point b)
     return 2.0 * EARTH_RADIUS_M * asin(sqrt(share));
 }
 
+struct geo_shape geo_polygon(const struct geo_point *vertices, size_t count)
+{
+    double x = 0, y = 0, z = 0;
+    for (size_t i = 0; i < count; i++) {
+        double lon = vertices[i].lon * RADIANS, lat = vertices[i].lat * RADIANS;
+        x += cos(lat) * cos(lon);
+        y += cos(lat) * sin(lon);
+        z += sin(lat);
+    }
+    struct geo_shape shape = {.vertices = vertices, .vertex_count = count};
+    shape.center.lon = clamp_coordinate(atan2(y, x) / RADIANS, GEO_LON_MAX);
+    shape.center.lat = atan2(z, hypot(x, y)) / RADIANS;
+    for (size_t i = 0; i < count; i++)
+        shape.width_m = fmax(shape.width_m, geo_distance_m(shape.center, vertices[i]));
+    return shape;
+}
+
+/* A point is inside if a line from it to the east crosses an odd number of edges. */
+static bool polygon_contains(const struct geo_shape *shape, struct geo_point point)
+{
+    bool is_inside = false;
+    struct geo_point from = shape->vertices[shape->vertex_count - 1];
+    for (size_t i = 0; i < shape->vertex_count; from = shape->vertices[i++]) {
+        struct geo_point to = shape->vertices[i];
+        if ((from.lat > point.lat) == (to.lat > point.lat))
+            continue;
+        double share = (point.lat - from.lat) / (to.lat - from.lat);
+        is_inside ^= point.lon < from.lon + share * (to.lon - from.lon);
+    }
+    return is_inside;
+}
+
 bool geo_contains(const struct geo_shape *shape, struct geo_point point, double *distance_m)
 {
+    if (shape->vertices != NULL) {
+        *distance_m = geo_distance_m(shape->center, point);
+        return polygon_contains(shape, point);
+    }
     if (!shape->is_box) {
         *distance_m = geo_distance_m(shape->center, point);
         return *distance_m <= shape->width_m;
@@ -150,10 +186,23 @@ bool geo_contains(const struct geo_shape *shape, struct geo_point point, double 
 
 /* ---- covering a shape with cells ---- */
 
+static struct area polygon_bounds(const struct geo_shape *shape)
+{
+    struct area bounds = {GEO_LON_MAX, -GEO_LON_MAX, GEO_LAT_MAX, -GEO_LAT_MAX};
+    for (size_t i = 0; i < shape->vertex_count; i++) {
+        struct geo_point vertex = shape->vertices[i];
+        bounds = (struct area){fmin(bounds.lon_min, vertex.lon), fmax(bounds.lon_max, vertex.lon),
+                               fmin(bounds.lat_min, vertex.lat), fmax(bounds.lat_max, vertex.lat)};
+    }
+    return bounds;
+}
+
 /* Returns the bounds of the shape in degrees. Near the poles, the same width in metres is more
  * degrees of longitude. */
 static struct area shape_bounds(const struct geo_shape *shape)
 {
+    if (shape->vertices != NULL)
+        return polygon_bounds(shape);
     double up_m = shape->is_box ? shape->height_m / 2 : shape->width_m;
     double side_m = shape->is_box ? shape->width_m / 2 : shape->width_m;
     double lat = up_m / EARTH_RADIUS_M / RADIANS;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum { GEO_STEP_MAX = 26, GEO_HASH_TEXT_SIZE = 11 };
@@ -28,14 +29,21 @@ double geo_distance_m(struct geo_point a, struct geo_point b); /* with the haver
  * terminator. Unlike scores, it covers all latitudes up to 90 degrees. */
 void geo_write_hash_text(struct geo_point point, char text[static GEO_HASH_TEXT_SIZE]);
 
-/* A search area: a circle with the radius width_m, or a box, around a point. */
+/* A search area: a circle with the radius width_m, a box around a point, or a polygon. */
 struct geo_shape {
     struct geo_point center;
     double width_m, height_m;
     bool is_box;
+    const struct geo_point *vertices; /* borrowed; NULL: the shape is no polygon */
+    size_t vertex_count;
 };
 
-/* Returns true if the point is in the shape. *distance_m becomes its distance from the centre. */
+/* Returns the polygon with at least three valid vertices. Its edges are straight in longitude and
+ * latitude, so none crosses longitude 180. Its centre is the mean of the vertices on the sphere. */
+struct geo_shape geo_polygon(const struct geo_point *vertices, size_t count);
+
+/* Returns true if the point is in the shape. *distance_m becomes its distance from the centre.
+ * O(vertices). */
 bool geo_contains(const struct geo_shape *shape, struct geo_point point, double *distance_m);
 
 /* A range of hashes; `to` is not included. */

@@ -1,4 +1,5 @@
-/* GEOSEARCH, GEORADIUS and their variants: finding the members in a circle or a box. */
+/* GEOSEARCH, GEORADIUS and their variants: finding the members in a circle, a box or a
+ * polygon. */
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -7,11 +8,14 @@
 #include "commands/geo.h"
 #include "commands/geo_commands.h"
 
+enum { VERTICES_PER_WORK = 200 }; /* see call_expect_work */
+
 enum order { UNORDERED, ASCENDING, DESCENDING };
 
 struct search {
     struct geo_shape shape;
-    double metres; /* length of the unit that the arguments use */
+    struct geo_point *vertices; /* owned; those of the shape */
+    double metres;              /* length of the unit that the arguments use */
     bool has_from, has_shape, with_distance, with_hash, with_coord, is_any, stores_distance;
     bool is_missing; /* FROMMEMBER was given, but the key does not exist */
     enum order order;
@@ -78,6 +82,26 @@ static bool parse_box(struct call *c, int at, struct search *search)
     return search->has_shape = true;
 }
 
+/* Parses the arguments after BYPOLYGON, an option of Valkey 9, and moves *at to the last one. */
+static bool parse_polygon(struct call *c, int *at, struct search *search)
+{
+    int64_t count;
+    if (!call_parse_int_range(c, ++*at, INT64_MIN, INT64_MAX, &count,
+                              "ERR invalid number of vertices"))
+        return false;
+    if (count < 3 || count > (c->argc - *at - 1) / 2) {
+        call_error(c, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+        return false;
+    }
+    search->vertices = mem_alloc((size_t)count * sizeof(*search->vertices));
+    for (int64_t i = 0; i < count; i++, *at += 2) {
+        if (!geo_parse_point(c, *at + 1, &search->vertices[i]))
+            return false;
+    }
+    search->shape = geo_polygon(search->vertices, (size_t)count);
+    return search->has_from = search->has_shape = true;
+}
+
 static bool set_center_to_member(struct call *c, const struct value *zset, int at,
                                  struct search *search)
 {
@@ -128,6 +152,8 @@ static bool parse_search_option(struct call *c, const struct value *zset, int *a
         *at += 3;
         return parse_box(c, *at - 2, search);
     }
+    if (call_is_word(c, *at, "bypolygon") && left >= 2 && !search->has_shape && !search->has_from)
+        return parse_polygon(c, at, search);
     *is_option = false;
     return true;
 }
@@ -213,7 +239,6 @@ static bool parse_center(struct call *c, const struct form *form, const struct v
 static bool parse_search(struct call *c, const struct form *form, const struct value *zset,
                          struct search *search)
 {
-    *search = (struct search){.metres = 1, .store_at = form->is_store ? 1 : 0};
     if (!parse_center(c, form, zset, search))
         return false;
     for (int at = form->first_at; at < c->argc; at++) {
@@ -342,26 +367,41 @@ static void store_hits(struct call *c, const struct search *search, const struct
                             form->is_store ? "geosearchstore" : "georadiusstore");
 }
 
+/* Returns false if the command must start again, because its work is long (call_expect_work). */
+static bool expect_search_work(struct call *c, const struct value *zset,
+                               const struct search *search)
+{
+    uint64_t work_each = 1 + search->shape.vertex_count / VERTICES_PER_WORK;
+    return zset->count * work_each < c->env->long_work_min ||
+           call_expect_work(c, count_candidates(zset, search) * work_each);
+}
+
+static void run_parsed_search(struct call *c, const struct form *form, const struct value *zset,
+                              const struct search *search)
+{
+    struct hits hits = {0};
+    struct buf names = {0};
+    if (zset != NULL && !search->is_missing) {
+        if (!expect_search_work(c, zset, search))
+            return;
+        search_all_ranges(zset, search, &hits, &names);
+    }
+    if (search->store_at != 0)
+        store_hits(c, search, form, &hits, &names);
+    else
+        reply_hits(c, search, &hits, &names);
+    mem_free(hits.items);
+    buf_free(&names);
+}
+
 static void run_search(struct call *c, struct form form)
 {
     const struct value *zset;
-    struct search search;
-    struct hits hits = {0};
-    struct buf names = {0};
-    if (!call_find_value(c, c->argv[form.key_at], TYPE_ZSET, &zset) ||
-        !parse_search(c, &form, zset, &search))
-        return;
-    if (zset != NULL && !search.is_missing && zset->count >= c->env->long_work_min &&
-        !call_expect_work(c, count_candidates(zset, &search)))
-        return;
-    if (zset != NULL && !search.is_missing)
-        search_all_ranges(zset, &search, &hits, &names);
-    if (search.store_at != 0)
-        store_hits(c, &search, &form, &hits, &names);
-    else
-        reply_hits(c, &search, &hits, &names);
-    mem_free(hits.items);
-    buf_free(&names);
+    struct search search = {.metres = 1, .store_at = form.is_store ? 1 : 0};
+    if (call_find_value(c, c->argv[form.key_at], TYPE_ZSET, &zset) &&
+        parse_search(c, &form, zset, &search))
+        run_parsed_search(c, &form, zset, &search);
+    mem_free(search.vertices);
 }
 
 void geo_geosearch(struct call *c)

@@ -185,15 +185,25 @@ static const struct argument geosearch_arguments_by_box[] = {
     ARGUMENTS_END,
 };
 
+static const struct argument geosearch_arguments_by_polygon[] = {
+    ARGUMENT_AFTER("BYPOLYGON", "numvertices", ARG_INTEGER, 0),
+    {.name = "vertex",
+     .type = ARG_BLOCK,
+     .flags = ARG_MULTIPLE,
+     .parts = geosearch_arguments_from_longitude_latitude},
+    ARGUMENTS_END,
+};
+
 static const struct argument geosearch_arguments_by[] = {
     {.name = "circle", .type = ARG_BLOCK, .parts = geosearch_arguments_by_circle},
     {.name = "box", .type = ARG_BLOCK, .parts = geosearch_arguments_by_box},
+    {.name = "polygon", .type = ARG_BLOCK, .parts = geosearch_arguments_by_polygon},
     ARGUMENTS_END,
 };
 
 static const struct argument geosearch_arguments[] = {
     ARGUMENT("key", ARG_KEY),
-    {.name = "from", .type = ARG_ONEOF, .parts = geosearch_arguments_from},
+    {.name = "from", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = geosearch_arguments_from},
     {.name = "by", .type = ARG_ONEOF, .parts = geosearch_arguments_by},
     {.name = "order", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = georadius_arguments_order},
     {.name = "count",
@@ -209,7 +219,7 @@ static const struct argument geosearch_arguments[] = {
 static const struct argument geosearchstore_arguments[] = {
     ARGUMENT("destination", ARG_KEY),
     {.name = "source", .type = ARG_KEY, .key_spec = 1},
-    {.name = "from", .type = ARG_ONEOF, .parts = geosearch_arguments_from},
+    {.name = "from", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = geosearch_arguments_from},
     {.name = "by", .type = ARG_ONEOF, .parts = geosearch_arguments_by},
     {.name = "order", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = georadius_arguments_order},
     {.name = "count",
@@ -366,7 +376,7 @@ const struct command geo_commands[] = {
     },
     {
         .name = "geosearch",
-        .summary = "Returns the members in a circle or a box.",
+        .summary = "Returns the members in a circle, a box or a polygon.",
         .complexity = "O(N + log(M)) in the number of members around the shape and in the set",
         .since = "6.2.0",
         .group = GROUP_GEO,
@@ -378,7 +388,7 @@ const struct command geo_commands[] = {
     },
     {
         .name = "geosearchstore",
-        .summary = "Stores the members in a circle or a box.",
+        .summary = "Stores the members in a circle, a box or a polygon.",
         .complexity = "O(N + log(M)) in the number of members around the shape and in the set",
         .since = "6.2.0",
         .group = GROUP_GEO,

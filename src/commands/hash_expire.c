@@ -426,14 +426,34 @@ static bool parse_existence_option(struct call *c, int *at, enum all_or_none *wa
     return true;
 }
 
+/* The conditions of HSETEX. NX and XX are options of Valkey 9. */
+struct hsetex_conditions {
+    enum all_or_none fields;
+    bool needs_key, refuses_key;
+};
+
+/* Parses NX, XX, FNX or FXX, like parse_existence_option. */
+static bool parse_condition_option(struct call *c, int *at, struct hsetex_conditions *wanted)
+{
+    bool is_nx = call_is_word(c, *at, "nx"), is_xx = call_is_word(c, *at, "xx");
+    if (!is_nx && !is_xx)
+        return parse_existence_option(c, at, &wanted->fields);
+    wanted->refuses_key |= is_nx;
+    wanted->needs_key |= is_xx;
+    *at += 1;
+    if (wanted->needs_key && wanted->refuses_key)
+        call_error_syntax(c);
+    return !wanted->needs_key || !wanted->refuses_key;
+}
+
 /* Parses the arguments of HSETEX after the key: options in any order, at most one of each kind, and
  * then FIELDS with the fields. If an argument is invalid, replies an error and returns false. */
-static bool parse_hsetex(struct call *c, struct field_ttl *ttl, enum all_or_none *wanted,
+static bool parse_hsetex(struct call *c, struct field_ttl *ttl, struct hsetex_conditions *wanted,
                          struct fields *fields)
 {
     int at = 2;
     *ttl = (struct field_ttl){0};
-    *wanted = ANY_FIELDS;
+    *wanted = (struct hsetex_conditions){.fields = ANY_FIELDS};
     while (at < c->argc && !call_is_word(c, at, "fields")) {
         struct field_ttl one;
         if (!parse_ttl(c, &at, "keepttl", &one))
@@ -445,7 +465,7 @@ static bool parse_hsetex(struct call *c, struct field_ttl *ttl, enum all_or_none
         }
         if (one.is_given)
             *ttl = one;
-        else if (!parse_existence_option(c, &at, wanted))
+        else if (!parse_condition_option(c, &at, wanted))
             return false;
     }
     if (at + 1 < c->argc)
@@ -475,13 +495,14 @@ void hash_hsetex(struct call *c)
 {
     struct field_ttl ttl;
     struct fields fields;
-    enum all_or_none wanted;
+    struct hsetex_conditions wanted;
     const struct value *hash;
     struct edit edit;
     if (!parse_hsetex(c, &ttl, &wanted, &fields) ||
         !call_find_value(c, c->argv[1], TYPE_HASH, &hash))
         return;
-    if (!fields_meet_condition(c, hash, &fields, wanted)) {
+    if ((hash == NULL ? wanted.needs_key : wanted.refuses_key) ||
+        !fields_meet_condition(c, hash, &fields, wanted.fields)) {
         reply_int(&c->reply, 0);
         return;
     }

@@ -164,6 +164,12 @@ static const struct command_history hset_history[] = {
     {NULL, NULL},
 };
 
+static const struct argument hsetex_arguments_key_condition[] = {
+    ARGUMENT_WORD("nx", "NX", 0),
+    ARGUMENT_WORD("xx", "XX", 0),
+    ARGUMENTS_END,
+};
+
 static const struct argument hsetex_arguments_condition[] = {
     ARGUMENT_WORD("fnx", "FNX", 0),
     ARGUMENT_WORD("fxx", "FXX", 0),
@@ -190,6 +196,10 @@ static const struct argument hsetex_arguments_fields[] = {
 
 static const struct argument hsetex_arguments[] = {
     ARGUMENT("key", ARG_KEY),
+    {.name = "key_condition",
+     .type = ARG_ONEOF,
+     .flags = ARG_OPTIONAL,
+     .parts = hsetex_arguments_key_condition},
     {.name = "condition",
      .type = ARG_ONEOF,
      .flags = ARG_OPTIONAL,

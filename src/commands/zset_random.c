@@ -52,8 +52,9 @@ static void reply_match(void *context, const struct zset_item *item)
     if (!collection_scan_matches(scan, item->member))
         return;
     reply_bulk(&scan->c->reply, item->member);
-    reply_bulk(&scan->c->reply, bytes_of(text, number_format_double(text, item->score)));
-    scan->reply_count += 2;
+    if (!scan->no_values)
+        reply_bulk(&scan->c->reply, bytes_of(text, number_format_double(text, item->score)));
+    scan->reply_count += scan->no_values ? 1 : 2;
 }
 
 static uint64_t scan_step(const struct value *zset, struct collection_scan *scan)

@@ -301,6 +301,7 @@ static const struct argument zscan_arguments[] = {
     ARGUMENT("cursor", ARG_INTEGER),
     ARGUMENT_AFTER("MATCH", "pattern", ARG_PATTERN, ARG_OPTIONAL),
     ARGUMENT_AFTER("COUNT", "count", ARG_INTEGER, ARG_OPTIONAL),
+    ARGUMENT_WORD("noscores", "NOSCORES", ARG_OPTIONAL),
     ARGUMENTS_END,
 };
 

@@ -57,7 +57,7 @@ def bitcount_of_bytes_and_bits(r):
 
 @test
 def bitcount_refuses_what_it_does_not_know(r):
-    asks(r, ("SET k foobar", "OK"), ("BITCOUNT k 1", SYNTAX), ("BITCOUNT k 1 2 FOO", SYNTAX),
+    asks(r, ("SET k foobar", "OK"), ("BITCOUNT k 1 2 FOO", SYNTAX),
          ("BITCOUNT k 1 2 BIT 3", SYNTAX), ("BITCOUNT k x y FOO", NOT_INT),
          ("BITCOUNT k 1 y FOO", NOT_INT))
 
@@ -183,7 +183,7 @@ def bitfield_without_writes_only_reads_for_acl_and_routing(r):
 def arguments_are_looked_at_before_the_key(r, server):
     if server.is_redis:
         return  # since 7.2
-    asks(r, ("BITCOUNT none x y", NOT_INT), ("BITCOUNT none 1", SYNTAX),
+    asks(r, ("BITCOUNT none x y", NOT_INT), ("BITCOUNT none x", NOT_INT),
          ("BITPOS none 1 x", NOT_INT), ("BITPOS none 1 0 1 FOO", SYNTAX))
 
 

@@ -6,6 +6,7 @@ pages at redis.io and valkey.io have them.
 """
 
 import os
+import random
 import sys
 import time
 
@@ -621,6 +622,80 @@ def slot_stats_check_their_arguments(_):
                 ("ORDERBY KEY-COUNT ASC DESC",
                  E("ERR Multiple filters of the same type are disallowed."))):
             ask(server.client(), f"CLUSTER SLOT-STATS {words}", error)
+
+
+# --- Options of Valkey ---
+
+@test
+def bitcount_needs_no_end(r):
+    asks(r, ("SET k foobar", "OK"), ("BITCOUNT k 1", 22), ("BITCOUNT k -1", 4),
+         ("BITCOUNT k 6", 0), ("BITCOUNT k x", NOT_INT), ("BITCOUNT none 1", 0))
+
+
+@test
+def zscan_leaves_out_the_scores_if_asked(r):
+    asks(r, ("ZADD z 1 a 2 b", 2), ("ZSCAN z 0 NOSCORES", [b"0", [b"a", b"b"]]),
+         ("ZSCAN z 0 noscores MATCH b", [b"0", [b"b"]]), ("ZSCAN z 0 NOVALUES", SYNTAX),
+         ("HSET h f v", 1), ("HSCAN h 0 NOSCORES", SYNTAX))
+
+
+@test
+def hsetex_with_nx_and_xx_depends_on_the_key(r):
+    asks(r, ("HSETEX h XX FIELDS 1 f v", 0), ("EXISTS h", 0), ("HSETEX h NX FXX FIELDS 1 f v", 0),
+         ("HSETEX h NX EX 100 FIELDS 1 f v", 1), ("HSETEX h NX FIELDS 1 g v", 0),
+         ("HSETEX h FNX XX FIELDS 1 g v", 1), ("HLEN h", 2),
+         ("HSETEX h NX XX FIELDS 1 g v", SYNTAX), ("SET s v", "OK"),
+         ("HSETEX s NX FIELDS 1 g v", WRONG_TYPE))
+
+
+@test
+def geosearch_finds_the_members_in_a_polygon(r):
+    """The distances are those of Valkey 9.1."""
+    few = E("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices")
+    asks(r, ("GEOADD g 13.36 38.11 P 15.08 37.5 C 12.75 38.78 west 17.24 38.78 east", 4),
+         ("GEOSEARCH g BYPOLYGON 4 13 37 16 37 16 39 13 39 WITHDIST ASC",
+          [[b"C", b"76244.8039"], [b"P", b"100459.5413"]]),
+         ("GEOSEARCH g BYPOLYGON 3 12 37 18 37 18 42 WITHDIST DESC COUNT 2",
+          [[b"P", b"235383.7331"], [b"C", b"153874.3570"]]),
+         ("GEOSEARCHSTORE d g BYPOLYGON 4 13 37 16 37 16 39 13 39 STOREDIST", 2),
+         ("GEOSEARCH none BYPOLYGON 3 13 37 16 37 16 39", []),
+         ("GEOSEARCH g BYPOLYGON 2 13 37 16 37 ASC", few),
+         ("GEOSEARCH g BYPOLYGON 4 13 37 16 37 16 39", few),
+         ("GEOSEARCH g BYPOLYGON x 13 37 16 37 16 39", E("ERR invalid number of vertices")),
+         ("GEOSEARCH g BYPOLYGON 3 13 37 16 37 16 99", E("ERR invalid longitude,latitude pair…")),
+         ("GEOSEARCH g FROMMEMBER P BYPOLYGON 3 13 37 16 37 16 39", SYNTAX),
+         ("GEOSEARCH g BYPOLYGON 3 13 37 16 37 16 39 FROMLONLAT 1 1", SYNTAX),
+         ("GEOSEARCH g BYPOLYGON 3 13 37 16 37 16 39 BYRADIUS 1 km", SYNTAX))
+
+
+def is_in_triangle(point, corners):
+    sides = [(b[0] - a[0]) * (point[1] - a[1]) > (b[1] - a[1]) * (point[0] - a[0])
+             for a, b in zip(corners, corners[1:] + corners[:1])]
+    return all(sides) or not any(sides)
+
+
+@test
+def polygons_of_every_size_miss_no_member(r):
+    chosen = random.Random(1)
+    for size in (0.01, 1, 30, 400) * 10:
+        middle = chosen.uniform(-180, 180), chosen.uniform(-85, 85)
+        points = [[chosen.uniform(max(at - size, -limit), min(at + size, limit))
+                   for at, limit in zip(middle, (180, 85))] for _ in range(103)]
+        r("DEL", "g")
+        r("GEOADD", "g", *[word for at in range(100) for word in (*points[at], at)])
+        stored = [list(map(float, point)) for point in r("GEOPOS", "g", *range(100))]
+        found = r("GEOSEARCH", "g", "BYPOLYGON", 3, *sum(points[100:], []))
+        same(sorted(map(int, found)),
+             [at for at in range(100) if is_in_triangle(stored[at], points[100:])])
+
+
+@test
+def info_counts_expired_fields(r, server):
+    asks(r, ("CONFIG RESETSTAT", "OK"), ("HSET h a 1 b 2 c 3", 3),
+         ("HPEXPIRE h 1 FIELDS 2 a b", [1, 1]))
+    wait_for(lambda: server.info("stats")["expired_subkeys"] == "2")
+    asks(r, ("HLEN h", 1), ("CONFIG RESETSTAT", "OK"))
+    same(server.info("stats")["expired_subkeys"], "0")
 
 
 main()

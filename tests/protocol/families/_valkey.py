@@ -24,7 +24,6 @@ REWORDED = {Error(b"ERR Unknown command called from script"):
 KNOWN = [
     ("EVAL return(redis.pcall('NOSUCH')) 0", *list(REWORDED.items())[0],
      "Valkey's texts do not name Redis"),
-    ("SET k a; BITCOUNT k 0", 3, SYNTAX, "since Valkey 8 the end is optional"),
     ("BITCOUNT k 0 x FOO", SYNTAX, NO_INTEGER, "since Valkey 8 the unit is parsed before the end"),
     ("LREM k -9223372036854775808 a", BEYOND, 0, "since Valkey 8 and Redis 7.4 (redis#12465)"),
     ("SCAN 0 TYPE nosuch", Error(b"ERR unknown type name 'nosuch'"), [b"0", []],
@@ -56,7 +55,7 @@ def forgives(words, left, right):
 
 
 def bitcount(words, _left, right):
-    return right == SYNTAX and len(words) == 3 or right == NO_INTEGER and len(words) == 5
+    return right == NO_INTEGER and len(words) == 5
 
 
 def lrem(_words, left, _right):

@@ -82,9 +82,15 @@ def errors_first(_words, left, right):
 
 NO_INTEGER = Error(b"ERR value is not an integer or out of range")
 
-ALIKE_70 = {"bitcount": errors_first, "bitpos": errors_first}
+
+def end_is_optional(words, left, right):
+    return errors_first(words, left, right) or (len(words) == 3 and isinstance(left, Error))
+
+
+ALIKE_70 = {"bitcount": end_is_optional, "bitpos": errors_first}
 
 KNOWN_70 = [
+    ("SET k a; BITCOUNT k 0", Error(b"ERR syntax error"), 3, "as in Valkey 8, the end is optional"),
     ("BITCOUNT k 1 x", 0, NO_INTEGER,
      "as since 7.2 the arguments are looked at before the key"),
     ("BITPOS k 1 x", -1, NO_INTEGER,
