@@ -1,11 +1,30 @@
 #include "base/assert.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { REASON_SIZE = 512 };
+
+static _Thread_local char reason[REASON_SIZE];
+
 void assert_fail(const char *file, int line, const char *function, const char *what)
 {
-    (void)fprintf(stderr, "%s:%d: %s: assertion failed: %s\n", file, line, function, what);
+    abort_with_reason("%s:%d: %s: assertion failed: %s", file, line, function, what);
+}
+
+void abort_with_reason(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(reason, sizeof(reason), format, args);
+    va_end(args);
+    (void)fprintf(stderr, "%s\n", reason);
     (void)fflush(stderr);
     abort();
+}
+
+const char *abort_reason(void)
+{
+    return reason;
 }

@@ -22,3 +22,9 @@ _Noreturn void assert_fail(const char *file, int line, const char *function, con
     ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
 #define MUST_USE               __attribute__((warn_unused_result))
 #define PRINTF_LIKE(at, first) __attribute__((format(printf, at, first)))
+
+/* Writes one line to standard error and aborts. Allocates no memory. */
+_Noreturn void abort_with_reason(const char *format, ...) PRINTF_LIKE(1, 2);
+
+/* Returns that line if this thread is aborting, for the report of the crash; otherwise "". */
+const char *abort_reason(void);

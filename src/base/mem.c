@@ -1,7 +1,6 @@
 #include "base/mem.h"
 
 #include <malloc.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,10 +12,8 @@ extern int mallctl(const char *name, void *old, size_t *old_size, void *new, siz
 
 static void *abort_if_null(void *pointer, size_t size)
 {
-    if (__builtin_expect(pointer == NULL, 0)) {
-        (void)fprintf(stderr, "Out of memory: an allocation of %zu bytes failed\n", size);
-        abort();
-    }
+    if (__builtin_expect(pointer == NULL, 0))
+        abort_with_reason("Out of memory: an allocation of %zu bytes failed", size);
     return pointer;
 }
 

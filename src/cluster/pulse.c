@@ -7,6 +7,7 @@
 
 #include "base/endian.h"
 #include "os/clock.h"
+#include "os/crash.h"
 
 enum { NO_GROUPS_SIZE = 4 };
 
@@ -67,6 +68,7 @@ static struct timespec next_tick_time(const struct pulse *pulse)
 static void *run_pulse_thread(void *argument)
 {
     struct pulse *pulse = argument;
+    crash_prepare_thread();
     lock_mutex(&pulse->stop_mutex);
     while (!pulse->is_stopping) {
         struct timespec at = next_tick_time(pulse);

@@ -1,5 +1,5 @@
-/* The subcommands of DEBUG that use keys. The command table and all other subcommands are in
- * debug_commands.c. */
+/* The subcommands of DEBUG that use keys or plant faults. The command table and all other
+ * subcommands are in debug_commands.c. */
 #pragma once
 
 struct call;
@@ -9,3 +9,4 @@ void debug_reload(struct call *c);
 void debug_digest(struct call *c);
 void debug_digest_value(struct call *c);
 void debug_populate(struct call *c);
+void debug_fault(struct call *c);

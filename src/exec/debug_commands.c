@@ -158,6 +158,8 @@ static const struct subcommand {
     {"digest-value", 2, INT_MAX, debug_digest_value, " [<key> ...]",
      "Return digests of the values of keys."},
     {"error", 3, 3, debug_error, " <string>", "Return an error with this text."},
+    {"fault", 3, 4, debug_fault, " <assert|bus|fpe|hang|ill|kill|segv|stack> [HELPER]",
+     "Crash or hang in this way, on the event loop or on a helper thread."},
     {"help", 2, 2, debug_help, "", "Print this help."},
     {"loadaof", 2, INT_MAX, debug_reload, "", "The same as RELOAD."},
     {"log", 3, 3, debug_log, " <message>", "Write a message to the server log."},

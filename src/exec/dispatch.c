@@ -12,6 +12,7 @@
 #include "exec/prepare.h"
 #include "exec/queue.h"
 #include "exec/run.h"
+#include "os/crash.h"
 
 /* ---- commands that run without a fiber ---- */
 
@@ -185,7 +186,9 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
 {
     ASSERT(list_is_empty(&request->wait.link));
     struct run *run = request->wait.run;
+    const void *outer = crash_swap_subject(request);
     enum exec_result result = run != NULL ? exec_resume_run(run) : start_request(exec, request);
+    (void)crash_swap_subject(outer);
     ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
     if (result == EXEC_DONE)
         exec_leave_key_queues(exec, request);

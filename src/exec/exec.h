@@ -234,6 +234,10 @@ enum exec_result {
  * and the connection state. */
 enum exec_result exec_run(struct exec *exec, struct request *request);
 
+/* Finds the command that a transaction or script is executing now. Returns false if there is none.
+ * For the report of a crash: any thread that executes the request may call this function. */
+bool exec_find_inner_command(const struct request *request, struct queued *inner);
+
 /* Returns the next request that has waited and is now complete, or NULL if there is none. */
 struct request *exec_next_finished_request(struct exec *exec);
 

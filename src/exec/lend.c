@@ -8,6 +8,7 @@
 #include "exec/memory.h"
 #include "exec/queue.h"
 #include "exec/suspend.h"
+#include "os/crash.h"
 
 /* A keyspace event that the command has reported on the helper thread. In lend->events, the key
  * follows the struct. */
@@ -56,7 +57,9 @@ static void run_lend_job(struct job *job)
 {
     ASSERT(job->kind == EXEC_JOB_LEND);
     struct lend *lend = CONTAINER_OF(job, struct lend, job);
+    const void *outer = crash_swap_subject(lend->run->request);
     bool is_suspended = fiber_resume(lend->run->fiber);
+    (void)crash_swap_subject(outer);
     ASSERT(is_suspended); /* The fiber ends on the event loop, to which its pool belongs. */
 }
 

@@ -5,6 +5,7 @@
 #include "exec/queue.h"
 #include "exec/suspend.h"
 #include "keyspace/slot.h"
+#include "os/crash.h"
 
 struct offload {
     struct job job;
@@ -12,14 +13,18 @@ struct offload {
     struct call_offload *work;
     struct exec_shard *es;
     struct run *run; /* NULL: the run was aborted, and the result will be discarded */
-    bool is_done;    /* The helper thread has finished. */
+    /* For the report of a crash on the helper thread; NULL like `run`. */
+    _Atomic(const struct request *) request;
+    bool is_done; /* The helper thread has finished. */
 };
 
 static void run_offload_job(struct job *job)
 {
     ASSERT(job->kind == EXEC_JOB_OFFLOAD);
     struct offload *offload = CONTAINER_OF(job, struct offload, job);
+    const void *outer = crash_swap_subject(atomic_load(&offload->request));
     offload->work->run(offload->work);
+    (void)crash_swap_subject(outer);
 }
 
 static struct offload *offload_new(struct run *run, struct call_offload *work)
@@ -30,6 +35,7 @@ static struct offload *offload_new(struct run *run, struct call_offload *work)
     offload->work = work;
     offload->es = run->shard;
     offload->run = run;
+    atomic_init(&offload->request, run->request);
     list_init(&offload->link);
     return offload;
 }
@@ -86,6 +92,7 @@ static void abandon_offload(struct offload *offload, const struct call *c)
         return;
     }
     offload->run = NULL;
+    atomic_store(&offload->request, NULL);
     atomic_store(&offload->work->is_given_up, true);
     remove_keys_from_memory(c);
 }

@@ -218,6 +218,15 @@ enum exec_result exec_resume_run(struct run *run)
     return EXEC_WAITING;
 }
 
+bool exec_find_inner_command(const struct request *request, struct queued *inner)
+{
+    const struct run *run = request->wait.run;
+    if (run == NULL || run->call.argv == request->argv)
+        return false;
+    *inner = (struct queued){run->call.command, run->call.argv, run->call.argc};
+    return true;
+}
+
 /* Separates the changes of the run from those of earlier requests. A run with one shard notes where
  * its changes begin in the open entry of the shard. */
 static void separate_changes_of_run(struct run *run)

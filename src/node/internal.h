@@ -169,6 +169,10 @@ uint64_t node_positions_memory(const struct node *node);
 /* Returns false if the job is of another kind. */
 bool node_handle_purge_job(struct node *node, const struct job *job);
 
+/* watchdog.c: names the request during which this node crashes or hangs. */
+void node_open_watchdog(struct node *node);  /* after exec and the links were opened */
+void node_close_watchdog(struct node *node); /* before they are closed */
+
 /* memory_only.c: gives the node a disk and a store that keep nothing. Called before any file is
  * opened. */
 void node_use_memory_only(struct node *node);

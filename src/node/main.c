@@ -13,6 +13,7 @@
 
 #include "node/node.h"
 #include "os/clock.h"
+#include "os/crash.h"
 #include "os/memory.h"
 #include "os/service.h"
 #include "server/connection_commands.h"
@@ -241,7 +242,9 @@ static int start_server(struct config *config, struct bytes notes)
     }
     if (config->syslog_enabled)
         log_open_syslog(&log, config->syslog_ident, config->syslog_facility);
+    crash_install(&log, SERVER_QUOIN_VERSION);
     int result = run_server(config, &log, notes);
+    crash_uninstall();
     log_fini(&log);
     return result;
 }

@@ -594,6 +594,7 @@ static bool open_components(struct node *node, struct buf *error)
     if (!open_exec(node, error) || !open_server(node, error))
         return false;
     node_open_forwarding(node);
+    node_open_watchdog(node);
     return true;
 }
 
@@ -689,6 +690,7 @@ void node_close(struct node *node)
         return;
     ASSERT(!node->has_settled || node->stopping == NODE_FLUSHING);
     close_workers(node);
+    node_close_watchdog(node);
     server_free(node->server);
     /* The memory of all requests is free now. */
     ASSERT(node->exec == NULL || exec_blocked_count(node->exec) == 0);

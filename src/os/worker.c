@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "os/clock.h"
+#include "os/crash.h"
 
 enum {
     WORKER_NAME_SIZE_MAX = 15, /* the longest thread name that the kernel stores */
@@ -190,6 +191,7 @@ static void *thread_main(void *argument)
 {
     struct worker *worker = argument;
     struct queue taken;
+    crash_prepare_thread();
     /* On Linux this affects only the calling thread; if it fails, the priority stays normal. */
     if (worker->is_background)
         (void)setpriority(PRIO_PROCESS, 0, BACKGROUND_NICENESS);

@@ -2,6 +2,8 @@
  * passwords, so passwords and user names are replaced by "(redacted)" before an entry is stored. */
 #include "server/account.h"
 
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "commands/call.h"
 #include "server/client_texts.h"
@@ -10,7 +12,10 @@
 #include "server/proxy.h"
 #include "server/state.h"
 
-/* ---- entries of SLOWLOG ---- */
+/* With these numbers of characters, a command fits into a line of the log. */
+enum { FORMATTED_ARGUMENT_MAX = 200, FORMATTED_COMMAND_MAX = 600 };
+
+/* ---- entries of SLOWLOG, and commands in the log ---- */
 
 static bool is_secret_setting(struct bytes name)
 {
@@ -76,6 +81,39 @@ static void redact_secrets(const struct command *command, struct bytes *argv, in
                 redact_arguments(argv, argc, i + 1, 1);
         }
     }
+}
+
+/* Writes at most FORMATTED_ARGUMENT_MAX characters and the size of a longer argument. Returns the
+ * number of written characters. */
+static size_t format_argument(struct bytes argument, char *text, size_t size)
+{
+    size_t at = (size_t)snprintf(text, size, "\""), done = 0;
+    for (; done < argument.size && at < FORMATTED_ARGUMENT_MAX; done++) {
+        uint8_t byte = argument.data[done];
+        bool is_plain = byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\';
+        at += (size_t)snprintf(text + at, size - at, is_plain ? "%c" : "\\x%02x", byte);
+    }
+    if (done == argument.size)
+        return at + (size_t)snprintf(text + at, size - at, "\" ");
+    return at + (size_t)snprintf(text + at, size - at, "\"... (%zu bytes) ", argument.size);
+}
+
+void account_format_command(const struct queued *command, char *text, size_t size)
+{
+    ASSERT(size >= LOG_LINE_MAX && command->argc > 0);
+    struct bytes shown[SLOWLOG_ARGS_MAX];
+    int count = command->argc < SLOWLOG_ARGS_MAX ? command->argc : SLOWLOG_ARGS_MAX, done = 0;
+    memcpy(shown, command->argv, (size_t)count * sizeof(*shown));
+    if (command->command == NULL)
+        count = 1;
+    else
+        redact_secrets(command->command, shown, count);
+    size_t at = 0;
+    for (; done < count && at < FORMATTED_COMMAND_MAX; done++)
+        at += format_argument(shown[done], text + at, size - at);
+    text[at - 1] = 0;
+    if (done < command->argc)
+        (void)snprintf(text + at - 1, size - at, " ... (%d arguments)", command->argc);
 }
 
 /* A limit of the slow log or of COMMANDLOG. */

@@ -5,6 +5,7 @@
 #include "commands/command.h"
 
 struct client;
+struct queued;
 struct server;
 
 /* Registers the functions that exec calls while it executes requests: for permissions of scripts,
@@ -19,3 +20,8 @@ void account_record_request(struct client *client);
  * run, and for a blocking command when it begins to wait. All other commands are shown by
  * account_record_request. */
 void account_show_request(struct client *client, const struct command *command);
+
+/* Writes a command for the log: shortened, in printable characters, and without passwords. Of an
+ * unknown command (command->command NULL), only the name is written. Allocates no memory, so a
+ * signal handler may call this function. REQUIRES: size >= LOG_LINE_MAX. */
+void account_format_command(const struct queued *command, char *text, size_t size);

@@ -9,6 +9,7 @@
 
 #include "base/list.h"
 #include "base/mem.h"
+#include "os/crash.h"
 #include "server/buf_pool.h"
 
 enum {
@@ -477,6 +478,7 @@ static void handle_event(const struct net_event *event)
 static void *thread_main(void *argument)
 {
     struct io_thread *thread = argument;
+    crash_prepare_thread();
     while (exchange(thread)) {
         bool has_orders = thread->current.count > 0;
         for (size_t i = 0; i < thread->current.count; i++)

@@ -9,6 +9,7 @@
 #include "server/run.h"
 
 #include "commands/call.h"
+#include "os/crash.h"
 #include "server/account.h"
 #include "server/client_texts.h"
 #include "server/once_commands.h"
@@ -347,7 +348,9 @@ void client_complete_request(struct client *client)
         client_handle_completed_orphan(client);
         return;
     }
+    const void *outer = crash_swap_subject(&client->request);
     finish_exec_request(client);
+    (void)crash_swap_subject(outer);
     if (!client->is_held)
         client_make_runnable(client);
 }
@@ -417,7 +420,9 @@ static bool execute_next_request(struct client *client)
         return true;
     }
     output_hold_pushes(&client->output);
+    const void *outer = crash_swap_subject(&client->request);
     execute_request(client);
+    (void)crash_swap_subject(outer);
     output_release_pushes(&client->output);
     if (client_unsent_size(client) > SERVER_OUTPUT_STALL_BYTES ||
         client->output.barrier_count >= OUTPUT_BARRIERS_FULL)
