@@ -75,6 +75,22 @@
     X(time_is_old)                                                                                 \
     /* A restarted replica serves reads before it has caught up, so clients see old data. */       \
     X(replicas_answer_at_once)                                                                     \
+    /* With replica-read linearizable, a replica answers without a new commit round. */            \
+    X(linearizable_reads_do_not_wait)                                                              \
+    /* A replica answers before it has applied the entries that a commit round has reported. */    \
+    X(replicas_ignore_reported_commit)                                                             \
+    /* The age of a replica counts from the arrival of the leader's message. */                    \
+    X(rounds_count_from_answer)                                                                    \
+    /* A replica answers with an older state than a leader has shown to the same client. */        \
+    X(replicas_ignore_leader_replies)                                                              \
+    /* The same, but only after the client has received any reply of its own node. */              \
+    X(local_replies_count_as_newest)                                                               \
+    /* A deposed leader answers READONLY clients without the writes that it executed for them. */  \
+    X(deposed_leaders_trust_old_rounds)                                                            \
+    /* A replica answers a read although an earlier write of the client must be executed again. */ \
+    X(replica_reads_overtake_lost_writes)                                                          \
+    /* A replica answers the reads between WATCH and EXEC, so updates are lost. */                 \
+    X(watching_clients_read_replicas)                                                              \
     /* L8: The log entry with the effect of a forwarded request does not name the request. */      \
     X(effects_are_not_recorded)                                                                    \
     /* L8: A home that enters learns the commit index instead of the last index of the log. */     \

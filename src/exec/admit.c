@@ -262,39 +262,36 @@ static bool would_deadlock(const struct exec *exec, const struct request *reques
     return exec->spanning != NULL && exec_request_spans_shards(exec, request);
 }
 
-/* Returns whether the rows of the replica are new enough for stale reads. */
-static bool is_replica_fresh(const struct exec_shard *es)
-{
-    uint64_t age_max_us = es->exec->limits.replica_age_max_us;
-    uint64_t time_us = shard_replica_time_us(es->shard);
-    ASSERT(time_us <= es->exec->now.boot_us);
-    return age_max_us == 0 || es->exec->now.boot_us - time_us <= age_max_us;
-}
-
-/* Returns whether the replica shows everything that was committed before the request arrived. The
- * first call begins to wait for a commit round. This round begins after the request has arrived. */
-static bool is_replica_newest(struct exec_shard *es, struct request_wait *wait)
-{
-    if (wait->commit_round == 0) {
-        wait->commit_round = es->commit_round + 1;
-        es->wants_commit_round = true;
-    }
-    return es->commit_round_ended >= wait->commit_round &&
-           shard_applied_index(es->shard) >= es->reported_commit;
-}
-
 /* Returns whether this node may answer the request from its replica of the shard. Checks last
  * whether scripts only read, because this may have to compile a script. */
 static bool may_read_replica(struct exec_shard *es, const struct request *request)
 {
     return request->accepts_stale && !request->wait.needs_leader && !exec_leads(es) &&
-           shard_is_readable(es->shard) && is_replica_fresh(es) &&
-           exec_request_only_reads(es->exec, request);
+           shard_is_readable(es->shard) && exec_request_only_reads(es->exec, request);
 }
 
-static bool needs_newest(const struct exec *exec, const struct request *request)
+/* Returns whether the replica is too old for the request. Sets *is_late if the request must not
+ * wait for a commit round, but must be sent to the leader. */
+static bool lacks_entries(struct exec_shard *es, struct request *request, bool *is_late)
 {
-    return request->needs_newest || exec->limits.replicas_read_newest;
+    enum freshness_verdict verdict = exec_check_freshness(es, request);
+    *is_late |= verdict == FRESHNESS_LATE || (verdict != FRESHNESS_ENOUGH && es->leader[0] == 0);
+    return verdict != FRESHNESS_ENOUGH;
+}
+
+/* For a node that leads no shard: returns a replica that is too old for the request, or NULL. All
+ * replicas are checked, so that their commit rounds begin at the same time. */
+static struct exec_shard *find_old_replica(struct exec *exec, struct request *request,
+                                           bool *is_late)
+{
+    struct exec_shard *old = NULL;
+    for (uint32_t id = 0; id < exec->shard_count && !*is_late; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        *is_late = !shard_is_readable(es->shard);
+        if (*is_late || lacks_entries(es, request, is_late))
+            old = es;
+    }
+    return old;
 }
 
 /* Decides what happens to a request that reads a replica. The request needs no lease and no quorum,
@@ -306,8 +303,11 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
     request->wait.reads_replica = true;
     if (is_locked_by_slow_script(es))
         return refuse_request(request, choose_busy_error(es->exec));
-    if (needs_newest(es->exec, request) && !is_replica_newest(es, &request->wait))
-        return es->leader[0] == 0 ? redirect_to_leader(es, request) : admit_to_queue(es);
+    bool is_late = false;
+    bool reads_all = exec_request_spans_shards(es->exec, request) && exec_leads_no_shard(es->exec);
+    if (reads_all ? find_old_replica(es->exec, request, &is_late) != NULL
+                  : lacks_entries(es, request, &is_late))
+        return is_late ? redirect_to_leader(es, request) : admit_to_queue(es);
     if (es->holder != NULL)
         return admit_to_queue(es);
     struct exec_shard *unready = exec_request_spans_shards(es->exec, request)
@@ -355,24 +355,30 @@ static struct admission redirect_to_all_leaders(struct exec_shard *es, struct re
     return redirect_request(request, exec_get_redirect_to_all(es, request));
 }
 
+static struct admission redirect_replica_reads(struct exec_shard *es, struct request *request)
+{
+    return es->exec->has_forwarding ? redirect_to_all_leaders(es, request)
+                                    : redirect_to_leader(es, request);
+}
+
 /* For a node that leads no shard: admits a READONLY request for all shards if all replicas can be
  * read. */
 static struct admission admit_replica_reads(struct exec *exec, struct request *request)
 {
     ASSERT(exec_leads_no_shard(exec));
-    if (exec->shard_count == 1 && may_read_replica(&exec->shards[0], request) &&
-        needs_newest(exec, request))
-        return admit_replica_read(&exec->shards[0], request);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (!may_read_replica(es, request) || needs_newest(exec, request))
-            return exec->has_forwarding ? redirect_to_all_leaders(es, request)
-                                        : redirect_to_leader(es, request);
+        if (!may_read_replica(es, request))
+            return redirect_replica_reads(es, request);
         if (is_locked_by_slow_script(es))
             return refuse_request(request, choose_busy_error(exec));
         if (es->holder != NULL || es->has_deferred)
             return admit_to_queue(es);
     }
+    bool is_late = false;
+    struct exec_shard *old = find_old_replica(exec, request, &is_late);
+    if (old != NULL)
+        return is_late ? redirect_replica_reads(old, request) : admit_to_queue(old);
     request->wait.reads_replica = true;
     return admit_to_run(exec->shard_count == 1 ? &exec->shards[0] : NULL);
 }

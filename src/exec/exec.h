@@ -70,9 +70,8 @@ struct request_wait {
     /* If the leader has no lease, the request waits for the quorum round with this number and
      * term. */
     uint64_t read_round, read_term;
-    /* For reads of a replica that must show the newest state: the number of the commit round; 0:
-     * none yet. */
-    uint64_t commit_round;
+    /* When a replica first checked the request, in microseconds since boot; 0: never. */
+    uint64_t replica_since_us;
     uint32_t load_rounds; /* how often the request has waited until cold keys were loaded */
     bool has_load_failed;
     /* The request was admitted as a replica read: another node leads its shard. */
@@ -136,9 +135,9 @@ struct request {
     /* How long the client has waited for this request at other leaders, in microseconds. The
      * timeout of a blocking command begins that much earlier. */
     uint64_t waited_us;
-    /* A replica may answer only if it has everything that was committed before this request,
-     * because the client has already received a reply of the leader. */
-    bool needs_newest;
+    /* When the client last received a reply of another node, in microseconds since boot; 0: never.
+     * A replica may answer only if it has everything that was committed before. */
+    uint64_t leader_reply_us;
     /* For a command that uses all shards: it uses only the shard with this id plus 1; 0: all. */
     uint32_t only_shard;
     struct exec_hashed_key hashed; /* the result of exec_prefetch_table for a key in argv */

@@ -36,7 +36,8 @@ struct exec_limits {
     /* True with `replica-read linearizable`: replicas show everything that was committed before the
      * request arrived. */
     bool replicas_read_newest;
-    /* A replica whose rows may be older than this answers no reads. 0: no limit. */
+    /* A replica whose rows may be older than this answers no reads (freshness.h). 0: the age of the
+     * rows does not matter. */
     uint64_t replica_age_max_us;
     struct type_env types; /* limits of the compact encodings; the hash seed is not used */
     /* Letters of the event classes that are published (notify-keyspace-events); "": none. */
@@ -129,14 +130,14 @@ bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard);
 void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t index,
                                     struct bytes rows);
 
-/* Reads of replicas that must show the newest state wait for a *commit round*: this node asks the
+/* A replica finds out how new its rows are by *commit rounds* (freshness.h): this node asks the
  * leader for its commit index, once for all reads that wait, and then applies its log up to there.
  *
- * exec_begin_commit_round returns the number of the round that must begin now, or 0. The caller
- * sends it to the leader, and passes the answer to exec_end_commit_round. A lost round is
- * repeated. */
-uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard);
-void exec_end_commit_round(struct exec *exec, uint32_t shard, uint64_t round, uint64_t commit);
+ * exec_begin_commit_round returns the time of this turn if a round must begin now, or 0. The caller
+ * sends the time to the node `leader`, and passes the answer to exec_end_commit_round. A lost round
+ * is repeated. */
+uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard, uint64_t leader);
+void exec_end_commit_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
 
 /* The phases of a turn. exec_begin_turn is called after input was read, and before exec_run. */
 void exec_begin_turn(struct exec *exec, struct turn_time now);

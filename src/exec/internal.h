@@ -10,6 +10,7 @@
  *   read                    reads of rows on the reader threads
  *   victim_search, evict    deleting keys when the data reach their limit
  *   memory                  removing objects from memory
+ *   freshness               whether a replica is new enough for a read
  *   admit                   decides whether a request runs, waits, is redirected or refused
  *   suspend                 suspends a run; used by walk and offload
  *   lend                    long commands on helper threads; all files may call exec_is_lent and
@@ -29,6 +30,7 @@
 #include "exec/exec.h"
 #include "exec/executor.h"
 #include "exec/fiber.h"
+#include "exec/freshness.h"
 #include "keyspace/hot.h"
 #include "os/worker.h"
 #include "shard/shard.h"
@@ -126,10 +128,7 @@ struct exec_shard {
     bool is_lease_checked; /* has_lease is valid for this turn. */
     bool has_lease;        /* The leader's lease allows reads without a quorum round (L9). */
     uint64_t round_seen;   /* The queue was last woken after this quorum round. */
-    /* Commit rounds of this replica (executor.h): the last one that has begun, when it began, and
-     * the last one that has ended with the commit index that the leader reported. */
-    uint64_t commit_round, commit_round_us, commit_round_ended, reported_commit;
-    bool wants_commit_round;
+    struct freshness freshness;
     uint64_t now_us;  /* the time that the leader writes into log entries and uses for TTLs */
     uint64_t read_us; /* time for replica reads; never decreases */
     /* Active loads (struct load), and finished ones whose objects are still in use. */

@@ -50,30 +50,3 @@ void exec_restart_replica_reads(struct exec_shard *es)
     exec_end_aborted_run(es);
     ASSERT(!exec_has_replica_reader(es));
 }
-
-/* A lost round begins again after this time. The reads that wait for it then wait for the next one,
- * which includes the same entries. */
-enum { COMMIT_ROUND_MAX_US = 200 * 1000 };
-
-uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard)
-{
-    ASSERT(shard < exec->shard_count);
-    struct exec_shard *es = &exec->shards[shard];
-    bool is_active = es->commit_round > es->commit_round_ended;
-    bool is_lost = is_active && exec->now.boot_us - es->commit_round_us >= COMMIT_ROUND_MAX_US;
-    if (exec_leads(es) || (is_active ? !is_lost : !es->wants_commit_round))
-        return 0;
-    es->wants_commit_round = false;
-    es->commit_round_us = exec->now.boot_us;
-    return ++es->commit_round;
-}
-
-void exec_end_commit_round(struct exec *exec, uint32_t shard, uint64_t round, uint64_t commit)
-{
-    ASSERT(shard < exec->shard_count);
-    struct exec_shard *es = &exec->shards[shard];
-    if (round <= es->commit_round_ended || round > es->commit_round)
-        return; /* A repeated round has ended before. */
-    es->commit_round_ended = round;
-    es->reported_commit = commit;
-}

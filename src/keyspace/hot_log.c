@@ -706,6 +706,8 @@ void hot_replace_by_snapshot(struct hot *hot, uint64_t index, struct bytes rows)
     /* The counts can only be read after the databases have their new ids, so the rows are read
      * twice. */
     replace_by_empty_databases(hot);
+    for (int i = 0; i < HOT_DATABASES; i++)
+        watch_notify_database(hot->watches, i, NULL, NULL); /* Any key may have changed. */
     hot->next_id = hot->applied_next_id;
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
         (void)apply_meta_row(hot, &row);

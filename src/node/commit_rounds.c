@@ -1,10 +1,11 @@
-/* Replicas that must show the newest state ask their leader for its commit index. The leader
+/* Replicas ask their leader for its commit index (exec/freshness.h). The leader
  * answers only after it has confirmed its leadership (L9), by its lease or by a heartbeat round.
  * Otherwise a former leader could report an old index.
  *
  *   question   shard:le32 round:le64
  *   answer     shard:le32 round:le64 commit:le64; commit 0: this node does not lead the shard
  *
+ * `round` is a time of the replica's clock, which the leader only returns.
  * A question without a useful answer is repeated by exec/ as a new round. */
 #include "codec/fields.h"
 #include "node/internal.h"
@@ -46,6 +47,8 @@ void node_handle_commit_question(struct node *node, const struct peers_input *in
     struct raft_read read = shard_confirm_read(shard, node->now.boot_us, node->config->read_lease);
     if (read.verdict == RAFT_READ_NOW) {
         send_answer(node, &question, shard_commit_index(shard));
+        /* Otherwise the replica could apply the entries only after the next heartbeat. */
+        shard_announce_new_commit(shard, node->now.boot_us);
     } else if (read.verdict == RAFT_READ_NOT_LEADER ||
                node->commit_questions.size >= QUESTIONS_MAX * sizeof(question)) {
         send_answer(node, &question, 0);
@@ -84,9 +87,11 @@ static void answer_questions(struct node *node)
 
 static void send_question(struct node *node, uint32_t id)
 {
-    uint64_t round = exec_begin_commit_round(node->exec, id);
     uint64_t leader = shard_leader(node->shards[id]);
-    if (round == 0 || leader == 0 || leader == node->identity.node_id)
+    if (leader == 0 || leader == node->identity.node_id)
+        return;
+    uint64_t round = exec_begin_commit_round(node->exec, id, leader);
+    if (round == 0)
         return;
     struct buf question = {0};
     struct peers_request_id request;

@@ -131,8 +131,6 @@ struct client {
     bool has_bad_input;   /* The input is no valid request. The replies before it are missing. */
     /* exec_lost_leaderships at the time of the last reply with a gate. */
     uint64_t lost_leaderships;
-    /* The client has received a reply of a leader. Its next read of a replica must not be older. */
-    bool has_leaders_reply;
     uint64_t watch;       /* The client watches keys at another node under this number; 0: none. */
     uint32_t watch_shard; /* the shard of these keys */
     struct command_cache cache;

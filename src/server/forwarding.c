@@ -536,7 +536,8 @@ static void complete_request(struct client *client, const struct home_answer *an
 
 static void handle_answer(struct client *client, const struct home_answer *answer)
 {
-    client->has_leaders_reply = true;
+    if (!NODE_MUTANT(replicas_ignore_leader_replies))
+        client->request.leader_reply_us = client->server->now.boot_us;
     if (answer->index != 0)
         client->written_shards |= 1ULL << (answer->shard % 64);
     if (answer->number == client->awaited_number) {

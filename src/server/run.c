@@ -8,6 +8,7 @@
  * At the end, finish_request completes the reply and removes the request from the input. */
 #include "server/run.h"
 
+#include "base/mutants.h"
 #include "commands/call.h"
 #include "os/crash.h"
 #include "server/account.h"
@@ -139,8 +140,8 @@ static void finish_exec_request(struct client *client)
         forwarding_send_returned(client);
         return;
     }
-    if (!request->has_failed)
-        client->has_leaders_reply = false; /* The reply of this node is as new. */
+    if (NODE_MUTANT(local_replies_count_as_newest))
+        request->leader_reply_us = 0;
     bool changes_records = exec_request_changes_records(request);
     bool is_redirected = request->redirect.reason != EXEC_REDIRECT_NONE;
     if (is_redirected) {
@@ -171,6 +172,23 @@ static void finish_exec_request(struct client *client)
     request->is_error_counted = false;
 }
 
+/* Returns whether a replica may answer the current request of a READONLY client.
+ *
+ * A replica lacks the writes that the leader has executed but not committed. If such a write
+ * precedes WATCH, it does not make EXEC fail either, so the leader must answer until EXEC.
+ *
+ * If an earlier reply waits for a log entry, the entry may be lost and its request be executed
+ * again. A read that exec returns is held until then (forwarding_send_returned). */
+static bool may_read_replicas(const struct client *client)
+{
+    if (client->watch != 0 && !NODE_MUTANT(watching_clients_read_replicas))
+        return false;
+    if (client->home != NULL && output_is_gated(&client->output) &&
+        !NODE_MUTANT(replica_reads_overtake_lost_writes))
+        return false;
+    return client->request.token == NULL;
+}
+
 /* Passes the request to exec. EXEC always takes this way, even if no command of the transaction
  * needs a shard. */
 static void pass_to_exec(struct client *client, const struct command *command)
@@ -183,8 +201,7 @@ static void pass_to_exec(struct client *client, const struct command *command)
         return;
     }
     request->database = client->database;
-    request->accepts_stale = client->is_readonly && request->token == NULL;
-    request->needs_newest = client->has_leaders_reply;
+    request->accepts_stale = client->is_readonly && may_read_replicas(client);
     request->reply = begin_reply(client);
     client->request_state = REQUEST_WAITING;
     if ((command->runs & RUN_SCRIPT) != 0)

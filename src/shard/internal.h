@@ -65,10 +65,7 @@ struct shard {
      * first message. */
     uint64_t leader_term;
     uint64_t leader_commit;
-    /* For shard_replica_time_us: the leader reported the commit index reported_commit at
-     * reported_us. All entries up to an earlier report, received at fresh_us, are applied. In
-     * microseconds since boot. */
-    uint64_t reported_commit, reported_us, fresh_us;
+    uint64_t announced_commit; /* see shard_announce_new_commit */
 
     /* newest time of an applied entry, or newest time given to a new entry (L10) */
     uint64_t stamp_us;
@@ -97,8 +94,7 @@ void shard_set_start_reason(struct shard *shard, struct bytes why);
 
 /* Both functions update has_caught_up. Call shard_note_leader_message after a message from the
  * leader, and shard_update_caught_up after an entry was applied or a snapshot was installed. */
-void shard_note_leader_message(struct shard *shard, uint64_t boot_us,
-                               const struct raft_message *message);
+void shard_note_leader_message(struct shard *shard, const struct raft_message *message);
 void shard_update_caught_up(struct shard *shard);
 
 /* ---- members.c ---- */

@@ -95,6 +95,15 @@ struct raft_read shard_confirm_read(struct shard *shard, uint64_t boot_us, bool 
     return read;
 }
 
+void shard_announce_new_commit(struct shard *shard, uint64_t boot_us)
+{
+    if (shard->announced_commit == raft_commit_index(shard->raft))
+        return;
+    shard->announced_commit = raft_commit_index(shard->raft);
+    struct raft_read unused = raft_read(shard->raft, boot_us, false);
+    (void)unused;
+}
+
 uint64_t shard_confirmed_read_round(const struct shard *shard)
 {
     return shard->reads_confirmed;

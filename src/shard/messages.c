@@ -146,7 +146,7 @@ void shard_handle_message(struct shard *shard, uint64_t boot_us, struct raft_mes
         struct raft_accepted none = raft_step(shard->raft, boot_us, message);
         ASSERT(none.last < none.first);
     }
-    shard_note_leader_message(shard, boot_us, message);
+    shard_note_leader_message(shard, message);
 }
 
 /* ---- links ---- */

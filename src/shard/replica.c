@@ -21,28 +21,7 @@ void shard_update_caught_up(struct shard *shard)
     shard->has_caught_up = leads || follows;
 }
 
-/* Remembers one report of the leader's commit index until this node has applied all entries up to
- * it. Then the next report is remembered. A report counts only if this node has applied an entry of
- * the leader's term. Before that, the commit index may lag behind that of the last leader. */
-static void note_commit_index(struct shard *shard, uint64_t boot_us, uint64_t term, uint64_t commit)
-{
-    ASSERT(boot_us >= shard->reported_us);
-    struct store_meta applied = store_applied(shard->fsm.store);
-    if (applied.applied_index < shard->reported_commit || applied.applied_term < term)
-        return;
-    shard->fresh_us = shard->reported_us;
-    shard->reported_us = boot_us;
-    shard->reported_commit = commit;
-}
-
-uint64_t shard_replica_time_us(const struct shard *shard)
-{
-    bool has_applied = store_applied(shard->fsm.store).applied_index >= shard->reported_commit;
-    return has_applied ? shard->reported_us : shard->fresh_us;
-}
-
-void shard_note_leader_message(struct shard *shard, uint64_t boot_us,
-                               const struct raft_message *message)
+void shard_note_leader_message(struct shard *shard, const struct raft_message *message)
 {
     ASSERT(!shard->is_frozen); /* a frozen shard drops all messages */
     bool is_leaders = message->kind == RAFT_APPEND || message->kind == RAFT_HEARTBEAT;
@@ -50,7 +29,6 @@ void shard_note_leader_message(struct shard *shard, uint64_t boot_us,
         return;
     uint64_t commit =
         message->kind == RAFT_APPEND ? message->append.commit : message->heartbeat.commit;
-    note_commit_index(shard, boot_us, message->term, commit);
     if (shard->has_caught_up || message->term == shard->leader_term)
         return;
     shard->leader_term = message->term;

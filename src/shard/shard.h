@@ -264,11 +264,8 @@ bool shard_store_is_lost(const struct shard *shard);
  * clients must not read an older state than before the restart. O(members). */
 bool shard_is_readable(const struct shard *shard);
 
-/* Returns a time, in microseconds since boot, at which this follower received a message of the
- * leader. The applied rows include all entries that the leader had committed when it sent this
- * message. So the rows are older than the leader's by at most the time since then, plus the delay
- * of the message. 0: there was no message yet. */
-uint64_t shard_replica_time_us(const struct shard *shard);
+/* Lets a leader send its commit index to the followers now, once for each commit index. */
+void shard_announce_new_commit(struct shard *shard, uint64_t boot_us);
 
 /* ---- rows on their way to LevelDB ---- */
 

@@ -387,6 +387,103 @@ static void a_watch_at_a_replica_notices_what_is_applied(void **state)
     pair_free(p);
 }
 
+static void a_watch_at_a_replica_notices_a_received_snapshot(void **state)
+{
+    (void)state;
+    struct pair *p = new_pair();
+    pair_write_both(p, "SET k 1");
+    box_watch(&p->replica, &p->reader, "k");
+    exec_handle_installed_snapshot(p->replica.exec, 0, shard_applied_index(p->replica.shards[0]),
+                                   bytes_of(NULL, 0));
+    assert_true(p->reader.watches.is_dirty);
+    pair_free(p);
+}
+
+/* ---- the age of the rows ---- */
+
+enum { AGE_MAX_US = 500000 };
+
+static struct pair *new_pair_with_age_limit(void)
+{
+    struct pair *p = new_pair();
+    p->replica.limits.replica_age_max_us = AGE_MAX_US;
+    exec_set_limits(p->replica.exec, p->replica.limits);
+    pair_write_both(p, "SET k old");
+    return p;
+}
+
+static uint64_t begin_round(struct pair *p)
+{
+    uint64_t round_us = exec_begin_commit_round(p->replica.exec, 0, PUPPET_RIVAL);
+    assert_true(round_us != 0);
+    return round_us;
+}
+
+static void end_round(struct pair *p, uint64_t round_us)
+{
+    exec_end_commit_round(p->replica.exec, 0, round_us, shard_commit_index(p->leader.shards[0]));
+}
+
+static void assert_read_waits(struct pair *p)
+{
+    p->replica.holds_readers = false;
+    box_turns(&p->replica, 10);
+    assert_false(p->reader.is_done);
+}
+
+/* The answer has waited in a socket, and so has a message of the leader with its commit index. */
+static void late_messages_of_the_leader_do_not_make_rows_new(void **state)
+{
+    (void)state;
+    struct pair *p = new_pair_with_age_limit();
+    uint64_t round_us = begin_round(p);
+    p->replica.now.boot_us += AGE_MAX_US;
+    end_round(p, round_us);
+    pair_replicate(p);
+    pair_write(p, "SET k new");
+    begin_read(p, "GET k");
+    assert_read_waits(p);
+    end_round(p, begin_round(p));
+    assert_read_waits(p); /* The reported entry is not applied yet. */
+    pair_replicate(p);
+    assert_string_equal(end_read(p), "$3\r\nnew\r\n");
+    pair_write(p, "SET k newest");
+    assert_string_equal(pair_read(p, "GET k"), "$3\r\nnew\r\n");
+    pair_free(p);
+}
+
+/* A new leader does not know yet what its predecessor has committed, and answers no round. */
+static void messages_of_a_leader_that_answers_no_round_do_not_make_rows_new(void **state)
+{
+    (void)state;
+    struct pair *p = new_pair_with_age_limit();
+    (void)begin_round(p);
+    begin_read(p, "GET k");
+    for (int i = 0; i < 9; i++) {
+        p->replica.now.boot_us += SECOND_US / 10;
+        pair_replicate(p);
+        box_turn(&p->replica);
+        assert_false(p->reader.is_done);
+    }
+    p->replica.now.boot_us += SECOND_US / 10;
+    pair_replicate(p);
+    assert_memory_equal(end_read(p), "-MOVED ", 7);
+    pair_free(p);
+}
+
+static void steady_reads_begin_a_round_before_the_rows_are_too_old(void **state)
+{
+    (void)state;
+    struct pair *p = new_pair_with_age_limit();
+    end_round(p, begin_round(p));
+    assert_string_equal(pair_read(p, "GET k"), "$3\r\nold\r\n");
+    assert_int_equal(exec_begin_commit_round(p->replica.exec, 0, PUPPET_RIVAL), 0);
+    p->replica.now.boot_us += AGE_MAX_US / 2;
+    assert_string_equal(pair_read(p, "GET k"), "$3\r\nold\r\n");
+    (void)begin_round(p);
+    pair_free(p);
+}
+
 static void a_transaction_without_commands_needs_no_leader(void **state)
 {
     (void)state;
@@ -424,6 +521,10 @@ int main(void)
         cmocka_unit_test(a_read_whose_client_is_gone_is_not_started_over),
         cmocka_unit_test(what_a_replica_cannot_read_is_left_to_the_leader),
         cmocka_unit_test(a_watch_at_a_replica_notices_what_is_applied),
+        cmocka_unit_test(a_watch_at_a_replica_notices_a_received_snapshot),
+        cmocka_unit_test(late_messages_of_the_leader_do_not_make_rows_new),
+        cmocka_unit_test(messages_of_a_leader_that_answers_no_round_do_not_make_rows_new),
+        cmocka_unit_test(steady_reads_begin_a_round_before_the_rows_are_too_old),
         cmocka_unit_test(a_transaction_without_commands_needs_no_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

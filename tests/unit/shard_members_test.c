@@ -64,45 +64,6 @@ static void what_only_a_lost_leader_had_is_replaced_on_its_return(void **state)
     trio_fini(&trio);
 }
 
-static void send_heartbeat(struct trio *trio, struct trio_side *to, uint64_t from, uint64_t term,
-                           uint64_t commit)
-{
-    struct raft_message message = {.kind = RAFT_HEARTBEAT,
-                                   .from = from,
-                                   .to = to->node,
-                                   .term = term,
-                                   .heartbeat = {1, commit}};
-    trio->boot_us += 10000;
-    shard_handle_message(to->shard, trio->boot_us, &message, NULL);
-}
-
-/* The new leader does not know yet what its predecessor has committed. So its commit index proves
- * nothing until the follower has applied an entry of the new term. */
-static void rows_do_not_count_as_new_before_the_first_entry_of_a_new_leader(void **state)
-{
-    (void)state;
-    struct trio trio = {0};
-    trio_init(&trio, 3);
-    struct trio_side *leader = trio_serve(&trio);
-    uint64_t index = trio_propose(&trio, leader);
-    trio_turns(&trio, 20);
-    struct trio_side *side = trio_other(&trio, leader, NULL);
-    assert_int_equal(shard_applied_index(side->shard), index);
-    uint64_t before_us = shard_replica_time_us(side->shard);
-    assert_true(before_us > 0);
-    uint64_t rival = trio_other(&trio, leader, side)->node, term = term_of(side) + 1;
-    side->is_cut = true;
-    send_heartbeat(&trio, side, rival, term, index);
-    send_heartbeat(&trio, side, rival, term, index);
-    assert_int_equal(shard_replica_time_us(side->shard), before_us);
-    rival_appends(&trio, side, rival, term, index, NOOP, index + 1);
-    trio_turns(&trio, 3);
-    assert_int_equal(shard_applied_index(side->shard), index + 1);
-    send_heartbeat(&trio, side, rival, term, index + 1);
-    assert_int_equal(shard_replica_time_us(side->shard), trio.boot_us);
-    trio_fini(&trio);
-}
-
 /* ---- entries that are replaced while they are being written ---- */
 
 /* L2: LevelDB never contains an entry that is not synced in the WAL. If an entry was replaced, the
@@ -542,7 +503,6 @@ int main(void)
         cmocka_unit_test(entries_are_applied_by_every_member),
         cmocka_unit_test(nothing_is_applied_before_two_of_three_hold_it_synced),
         cmocka_unit_test(what_only_a_lost_leader_had_is_replaced_on_its_return),
-        cmocka_unit_test(rows_do_not_count_as_new_before_the_first_entry_of_a_new_leader),
         cmocka_unit_test(a_batch_of_replaced_entries_makes_nothing_flushable),
         cmocka_unit_test(an_entry_that_was_synced_and_replaced_is_not_synced_any_more),
         cmocka_unit_test(members_follow_the_log_when_it_grows_and_when_it_is_cut_back),

@@ -1,0 +1,53 @@
+/* Decides whether the rows of a replica are new enough for a read.
+ *
+ * A message of the leader proves nothing about the present: it may have waited in a socket, or its
+ * sender may have been deposed. So the replica measures with its own clock, by commit rounds
+ * (ReadIndex, thesis 6.4):
+ *
+ *   replica                              leader
+ *   T |------------ question T ------------>|  confirms its leadership (L9)
+ *     |<----------- answer T, commit -------|
+ *     |  applies its log up to `commit`
+ *
+ * The rows then contain every entry that was committed before T, however late the answer has
+ * arrived. Each rule for replica reads is a minimum for T:
+ *
+ *   replica-read linearizable   the arrival of the request
+ *   replica-staleness-max       the arrival of the request, minus this time
+ *   own writes, monotonic reads the arrival of the last reply that a leader sent to the client, and
+ *                               the time when this node lost the leadership of the shard
+ *
+ * All times are in microseconds since boot. executor.h declares the functions for node/. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct exec_shard;
+struct request;
+
+/* The answer to a commit round: no entry above `commit` was committed before round_us. */
+struct commit_report {
+    uint64_t round_us, commit;
+};
+
+struct freshness {
+    /* `applied` is a report whose entries are applied. `awaited` is kept until its entries are
+     * applied, so a replica that always lags behind `newest` still makes progress. */
+    struct commit_report applied, awaited, newest;
+    uint64_t leader;     /* the node that has received the last question */
+    uint64_t begun_us;   /* the last round */
+    uint64_t wanted_us;  /* Reads need a round that begins at this time or later. */
+    uint64_t pending_us; /* an early round that was not complete when the last one began */
+};
+
+enum freshness_verdict {
+    FRESHNESS_ENOUGH,
+    FRESHNESS_AWAITED, /* The request must wait for a commit round. */
+    /* The leader does not answer, or the replica lags far behind. The leader must execute the
+     * request. */
+    FRESHNESS_LATE,
+};
+
+/* Checks the replica for a request, and requests a commit round if one is needed now or soon. */
+enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request);
