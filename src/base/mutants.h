@@ -99,6 +99,14 @@
     X(forwarded_results_ignore_gates)                                                              \
     /* L8: The reply to a request with a token is not stored, so a repeated request runs again. */ \
     X(tokens_are_not_stored)                                                                       \
+    /* L8: The policies volatile-* evict stored replies. */                                        \
+    X(tokens_are_evicted)                                                                          \
+    /* Stored replies stay in memory, and keys are evicted to make room for them. */               \
+    X(tokens_take_all_memory)                                                                      \
+    /* L8: A repeated request gets the error OOM instead of the stored reply. */                   \
+    X(full_shards_refuse_repeats)                                                                  \
+    /* A write is executed although the keys that make room for it are not evicted yet. */         \
+    X(writes_do_not_wait_for_evictions)                                                            \
     /* A node does not accept newer member lists, so it refuses new members. */                    \
     X(newer_views_are_ignored)                                                                     \
     /* L4: Votes of a node whose disk was replaced count as votes of the old member. */            \

@@ -46,6 +46,15 @@ static struct admission refuse_request(const struct request *request, const char
                                                   : "EXECABORT Transaction discarded because of: "};
 }
 
+/* Like refuse_request, for a write that the leader could execute now if it had room for it. */
+static struct admission refuse_write(struct exec_shard *es, const struct request *request,
+                                     const char *error)
+{
+    struct admission admission = refuse_request(request, error);
+    admission.shard = es;
+    return admission;
+}
+
 static struct admission redirect_request(struct request *request, struct exec_redirect to)
 {
     ASSERT(to.reason != EXEC_REDIRECT_NONE);
@@ -245,9 +254,9 @@ static struct admission admit_if_there_is_room(struct exec_shard *es, const stru
         (!adds_data && !(exec_request_runs_scripts(request) && exec_request_may_write(request))))
         return admit_to_run(es);
     enum exec_room room = exec_make_room(es);
-    if (room == ROOM_AWAITED)
+    if (room == ROOM_AWAITED && !NODE_MUTANT(writes_do_not_wait_for_evictions))
         return admit_to_queue(es);
-    return room == ROOM_NONE && adds_data ? refuse_request(request, EXEC_NO_ROOM)
+    return room == ROOM_NONE && adds_data ? refuse_write(es, request, EXEC_NO_ROOM)
                                           : admit_to_run(es);
 }
 
@@ -340,7 +349,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
     if (unready != NULL)
         return admit_to_queue(unready);
     if (exec->refusal != NULL && is_write_refused(exec, request))
-        return refuse_request(request, exec->refusal);
+        return refuse_write(es, request, exec->refusal);
     if (is_backlog_full(es, request) || would_deadlock(exec, request))
         return admit_to_queue(es);
     return exec->limits.data_max == 0 ? admit_to_run(es) : admit_if_there_is_room(es, request);

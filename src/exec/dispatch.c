@@ -114,13 +114,25 @@ static enum exec_result complete_with_gate(struct exec_shard *es, struct request
     return exec_complete_request(es->exec, request, index == 0 ? 0 : 1);
 }
 
-/* Executes a request of ONCE, unless an earlier request with the same token was executed. */
-static enum exec_result run_request_with_token(struct exec_shard *es, struct request *request)
+static enum exec_result complete_with_error(struct exec *exec, struct request *request,
+                                            const struct admission *refusal)
 {
+    reply_error(&request->reply, "%s%s", refusal->error_prefix, refusal->error);
+    request->has_failed = true;
+    return exec_complete_request(exec, request, 0);
+}
+
+/* Executes a request of ONCE, unless an earlier request with the same token was executed. A repeat
+ * gets the stored reply even if writes are refused: the error would say that it had no effect. */
+static enum exec_result run_request_with_token(struct request *request,
+                                               const struct admission *admission)
+{
+    struct exec_shard *es = admission->shard;
     uint64_t index;
     switch (exec_check_token(es, request, &index)) {
     case ONCE_NEW:
-        return run_on_one_shard(es, request);
+        return admission->verdict == ADMIT_RUN ? run_on_one_shard(es, request)
+                                               : complete_with_error(es->exec, request, admission);
     case ONCE_REPEATED:
         return complete_with_gate(es, request, index);
     case ONCE_LOADING:
@@ -132,12 +144,14 @@ static enum exec_result run_request_with_token(struct exec_shard *es, struct req
 }
 
 static enum exec_result run_admitted_request(struct exec *exec, struct request *request,
-                                             enum route_kind kind, struct exec_shard *es)
+                                             enum route_kind kind,
+                                             const struct admission *admission)
 {
+    struct exec_shard *es = admission->shard;
     ASSERT(kind != ROUTE_CROSS_SLOT && (kind != ROUTE_ONE || es != NULL));
     if (kind != ROUTE_ONE)
         return exec_begin_run(exec, request, kind, es);
-    return request->token != NULL ? run_request_with_token(es, request)
+    return request->token != NULL ? run_request_with_token(request, admission)
                                   : run_on_one_shard(es, request);
 }
 
@@ -169,12 +183,14 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     struct admission admission = exec_admit(exec, request, route);
     switch (admission.verdict) {
     case ADMIT_RUN:
-        return run_admitted_request(exec, request, route.kind, admission.shard);
+        return run_admitted_request(exec, request, route.kind, &admission);
     case ADMIT_QUEUE:
         return exec_wait_in_queue(admission.shard, request);
     case ADMIT_REFUSE:
-        reply_error(&request->reply, "%s%s", admission.error_prefix, admission.error);
-        break;
+        if (request->token != NULL && admission.shard != NULL &&
+            !NODE_MUTANT(full_shards_refuse_repeats))
+            return run_request_with_token(request, &admission);
+        return complete_with_error(exec, request, &admission);
     case ADMIT_REDIRECT:
         break;
     }

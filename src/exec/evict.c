@@ -21,6 +21,9 @@ enum {
     /* If less than this share of the keys has an expiry, and only such keys may be evicted, they
      * are searched in LevelDB: comparing random objects in memory would take too long. */
     EXPIRING_SHARE_MIN = 32,
+    /* The part of the memory for tokens, if they can be paged out and if they cannot. */
+    TOKEN_SHARE = 16,
+    TOKEN_SHARE_WITHOUT_ROWS = 4,
 };
 
 /* Evicted objects stay in memory as tombstones until their log entry is applied. Their bytes are
@@ -74,11 +77,20 @@ static uint64_t difference(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
+uint64_t exec_token_memory_max(const struct exec_shard *es)
+{
+    if (NODE_MUTANT(tokens_take_all_memory))
+        return UINT64_MAX;
+    uint64_t share = es->hot->is_only_copy ? TOKEN_SHARE_WITHOUT_ROWS : TOKEN_SHARE;
+    return es->exec->limits.memory_max / share / es->exec->shard_count;
+}
+
 uint64_t exec_memory_of_shard_after_evictions(const struct exec_shard *es)
 {
     if (exec_is_lent(es))
         return exec_lent_figures(es)->memory_after_evictions;
-    return difference(hot_memory(es->hot), tombstone_memory(es));
+    uint64_t surplus = difference(hot_token_memory(es->hot), exec_token_memory_max(es));
+    return difference(hot_memory(es->hot) - surplus, tombstone_memory(es));
 }
 
 static uint64_t data_of_shard(const struct exec_shard *es)
@@ -179,6 +191,7 @@ static void count_tombstone(struct exec_shard *es, uint64_t bytes)
 void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object)
 {
     ASSERT(exec_leads(es) && object_is_present(object));
+    ASSERT(keyspace->database != HOT_TOKENS || NODE_MUTANT(tokens_are_evicted)); /* L8 */
     es->exec->counters.evicted_keys++;
     exec_open_entry(es);
     struct eviction *eviction = get_eviction(es);

@@ -6,6 +6,9 @@
  *   data_max             bytes of all keys and values, in memory or not
  *   evicts_from_memory   memory_max also limits the memory of objects by eviction, not by paging
  *
+ * The tokens of ONCE are never evicted, and data_max does not count them. Their part of memory_max
+ * is limited, so they cannot push out all keys (exec_token_memory_max).
+ *
  * Keys in memory are evicted at once, before the request that needs the room. Keys that are not in
  * memory must first be found and loaded (victim_search.c), so requests may have to wait. */
 #pragma once
@@ -29,7 +32,12 @@ void exec_evict_in_background(struct exec *exec);
 /* Deletes a key in memory. */
 void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object);
 
-/* Returns the memory of all objects without the keys whose eviction is not applied yet. */
+/* Returns the memory that the tokens of ONCE may use in the shard. Further tokens are paged out. In
+ * the memory-only mode they are refused. */
+uint64_t exec_token_memory_max(const struct exec_shard *es);
+
+/* Returns the memory of all objects without the keys whose eviction is not applied yet, and without
+ * the tokens above exec_token_memory_max. */
 uint64_t exec_memory_after_evictions(const struct exec *exec);
 
 /* The same for one shard. */

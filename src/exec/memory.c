@@ -57,6 +57,17 @@ static uint64_t object_memory_max(const struct exec *exec)
     return exec->reserved_memory < max / 2 ? max - exec->reserved_memory : max - max / 2;
 }
 
+static void page_out_tokens(struct exec_shard *es)
+{
+    if (exec_has_objects_in_use(es) || es->hot->is_only_copy ||
+        es->hot->databases[HOT_TOKENS]->table.count == 0)
+        return;
+    uint64_t memory = hot_token_memory(es->hot), memory_max = exec_token_memory_max(es);
+    if (memory > memory_max)
+        (void)hot_page_out_tokens(es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX,
+                                  prng_next(&es->exec->prng));
+}
+
 /* Reduces the memory of all objects to the limit. Each shard pages out a part in proportion to its
  * memory. */
 static void page_out_objects(struct exec *exec)
@@ -162,6 +173,8 @@ bool exec_handle_garbage_job(struct exec *exec, struct job *job)
 void exec_reduce_memory(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        page_out_tokens(&exec->shards[id]);
     page_out_objects(exec);
     for (uint32_t id = 0; id < exec->shard_count; id++)
         start_garbage_job(&exec->shards[id]);

@@ -10,6 +10,7 @@
 #include "base/mutants.h"
 #include "codec/resp_stored.h"
 #include "exec/entry.h"
+#include "exec/evict.h"
 #include "exec/load.h"
 #include "exec/queue.h"
 
@@ -127,6 +128,13 @@ static bool has_too_many_tokens(const struct exec_shard *es)
     return es->hot->databases[HOT_TOKENS]->keys >= (int64_t)es->exec->limits.tokens_max;
 }
 
+/* In the memory-only mode, tokens cannot be paged out. */
+static bool lacks_token_memory(const struct exec_shard *es)
+{
+    return es->hot->is_only_copy && es->hot->databases[HOT_TOKENS]->keys > 0 &&
+           hot_token_memory(es->hot) >= exec_token_memory_max(es);
+}
+
 enum once_state exec_check_token(struct exec_shard *es, struct request *request, uint64_t *gate)
 {
     ASSERT(has_token(request) && exec_leads(es) && es->holder == NULL);
@@ -156,6 +164,9 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
     } else if (has_too_many_tokens(es)) {
         reply_error(&request->reply,
                     "ONCEFULL The shard has once-max tokens; nothing was executed");
+    } else if (lacks_token_memory(es)) {
+        reply_error(&request->reply, "ONCEFULL The tokens of the shard use their part of "
+                                     "maxmemory; nothing was executed");
     } else {
         return ONCE_NEW;
     }

@@ -21,6 +21,7 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
+#include "base/mutants.h"
 #include "exec/admit.h"
 #include "exec/evict.h"
 #include "exec/load.h"
@@ -51,12 +52,13 @@ struct victim_search {
     uint32_t ksid; /* its keyspace when the read began */
     struct buf from, to;
     bool is_running;
-    bool reads_expiries; /* The read returns T rows of all databases. */
-    bool is_limited;     /* The read ends before the last key of the database. */
-    uint32_t widening;   /* factor for the range of the next slice */
-    bool has_evicted;    /* this pass has evicted a key */
-    bool is_pass_over;   /* the next read begins a new pass */
-    bool is_exhausted;   /* the last pass has evicted no key */
+    bool reads_expiries;  /* The read returns T rows of all databases. */
+    bool is_limited;      /* The read ends before the last key of the database. */
+    bool has_only_tokens; /* The last slice of T rows had no key, so the next one is large. */
+    uint32_t widening;    /* factor for the range of the next slice */
+    bool has_evicted;     /* this pass has evicted a key */
+    bool is_pass_over;    /* the next read begins a new pass */
+    bool is_exhausted;    /* the last pass has evicted no key */
     /* Log index at which the last pass ended without an eviction. New entries may have added keys
      * that may be evicted, so the pause then ends early. 0: the pause has another reason. */
     uint64_t exhausted_index;
@@ -110,6 +112,9 @@ static bool begin_pass_if_due(struct victim_search *search)
 {
     uint64_t now_us = search->es->exec->now.boot_us;
     const struct hot_policy *policy = &search->es->hot->policy;
+    /* Millions of tokens may precede the first key, so the time counts from the first victim. */
+    if (!search->has_evicted)
+        search->pass_us = now_us;
     if (search->reads_expiries != policy->only_expiring ||
         (policy->order == HOT_ORDER_EXPIRY && now_us >= search->pass_us + EXPIRY_PASS_US)) {
         buf_clear(&search->from);
@@ -180,7 +185,7 @@ static void set_range_of_expiries(struct victim_search *search)
 /* keys: number of victims that are needed now. */
 static void set_read_range(struct victim_search *search, uint64_t keys)
 {
-    uint64_t rows = keys * VICTIM_SHARE;
+    uint64_t rows = search->has_only_tokens ? SLICE_ROWS_MAX : keys * VICTIM_SHARE;
     rows = rows < SLICE_ROWS_MAX ? rows : SLICE_ROWS_MAX;
     rows = rows > SLICE_ROWS_MIN ? rows : SLICE_ROWS_MIN;
     buf_clear(&search->to);
@@ -244,7 +249,7 @@ static int64_t score_of(const struct victim_search *search, const struct candida
 }
 
 /* Decodes a K row or T row of the slice. Returns false if its key is no candidate. Rows that cannot
- * be decoded are no candidates (L11). */
+ * be decoded are no candidates (L11), nor are the tokens of ONCE, which have T rows, too. */
 static bool decode_candidate(const struct victim_search *search, const struct row *row,
                              uint32_t value_size, struct candidate *candidate)
 {
@@ -254,7 +259,7 @@ static bool decode_candidate(const struct victim_search *search, const struct ro
         key.kind != (search->reads_expiries ? ROW_KIND_EXPIRY : ROW_KIND_KEY))
         return false;
     const struct keyspace *keyspace = hot_find_keyspace(hot, key.ksid);
-    if (keyspace == NULL)
+    if (keyspace == NULL || (key.ksid == HOT_TOKENS_ID && !NODE_MUTANT(tokens_are_evicted)))
         return false;
     *candidate = (struct candidate){
         .keyspace = keyspace,
@@ -335,6 +340,7 @@ static void choose_victims(struct victim_search *search)
     search->read.rows = (struct buf){0};
     search->chosen = mem_alloc((search->read.row_count + 1) * sizeof(*search->chosen));
     size_t count = collect_candidates(search, search->chosen);
+    search->has_only_tokens = search->reads_expiries && count == 0;
     qsort(search->chosen, count, sizeof(*search->chosen), compare_candidates);
     bool takes_all = search->es->hot->policy.order == HOT_ORDER_EXPIRY;
     search->chosen_count = takes_all ? count : (count + VICTIM_SHARE - 1) / VICTIM_SHARE;

@@ -437,6 +437,8 @@ uint64_t hot_object_memory(const struct object *object);
 
 /* Returns the bytes of objects and tables, which maxmemory limits. */
 uint64_t hot_memory(const struct hot *hot);
+/* Returns the part of hot_memory that the tokens of ONCE use. */
+uint64_t hot_token_memory(const struct hot *hot);
 
 /* Returns how many bytes the key and its value count in keyspace.size. The result depends only on
  * the K row of the key, so it is the same in each life of the server, and also if only the head of
@@ -474,6 +476,8 @@ void keyspace_free(struct keyspace *keyspace);
  * for a long time are dropped first (approximately, by samples). Examines at most `tries` samples.
  * Returns the dropped bytes. */
 uint64_t hot_page_out_objects(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random);
+/* The same, but drops only tokens of ONCE. */
+uint64_t hot_page_out_tokens(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random);
 
 /* Moves about `count` objects of a database out of blocks of memory that are mostly free, so that
  * the allocator can return these blocks to the kernel. Begin with *cursor 0. Returns false after

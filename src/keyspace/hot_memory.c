@@ -27,6 +27,11 @@ uint64_t hot_memory(const struct hot *hot)
     return memory;
 }
 
+uint64_t hot_token_memory(const struct hot *hot)
+{
+    return hot->databases[HOT_TOKENS]->memory + hot->databases[HOT_TOKENS]->table.memory;
+}
+
 /* Uses the bytes of a string and not its encoding, because the encoding may change when the string
  * is loaded again. */
 uint64_t hot_recorded_size(const struct object *object)
@@ -138,7 +143,8 @@ static void page_out_object(struct hot *hot, struct keyspace *keyspace, struct o
     ASSERT(can_reload_object(hot, object));
     if (object->state != OBJECT_ABSENT)
         keyspace->is_complete = false;
-    if (hot->cold_uses != NULL && object->state != OBJECT_ABSENT)
+    if (hot->cold_uses != NULL && object->state != OBJECT_ABSENT &&
+        keyspace->database != HOT_TOKENS)
         cold_uses_record(hot->cold_uses, &hot->policy, hot->clock, object->order,
                          (uint64_t)keyspace->keys, object->access);
     hot_object_drop(hot, keyspace, object);
@@ -251,15 +257,17 @@ static uint32_t count_objects_with_size(const struct hot *hot, uint64_t bytes)
 }
 
 /* Drops about `bytes` of the objects in a sample, but at most `wanted` objects. Returns the dropped
- * bytes. */
-static uint64_t page_out_sample(struct hot *hot, struct prng *prng, uint32_t wanted, uint64_t bytes)
+ * bytes. `only` is the keyspace of the sample; NULL: all. */
+static uint64_t page_out_sample(struct hot *hot, struct keyspace *only, struct prng *prng,
+                                uint32_t wanted, uint64_t bytes)
 {
     struct hot_victim victims[HOT_VICTIMS_MAX];
     struct victim_list list = {.victims = victims, .max = wanted};
     uint64_t dropped = 0;
     for (uint32_t i = 0; i < wanted * PAGE_OUT_SAMPLE; i += VICTIM_BATCH) {
-        struct keyspace *keyspace = choose_random_keyspace(hot, HOT_KEYSPACES, prng);
-        if (keyspace != NULL)
+        struct keyspace *keyspace =
+            only != NULL ? only : choose_random_keyspace(hot, HOT_KEYSPACES, prng);
+        if (keyspace != NULL && keyspace->table.count > 0)
             offer_random_objects(hot, prng, keyspace, &list);
     }
     for (uint32_t i = 0; i < list.count && dropped < bytes; i++) {
@@ -272,7 +280,8 @@ static uint64_t page_out_sample(struct hot *hot, struct prng *prng, uint32_t wan
     return dropped;
 }
 
-uint64_t hot_page_out_objects(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random)
+static uint64_t page_out_samples(struct hot *hot, struct keyspace *only, uint64_t bytes,
+                                 uint32_t tries, uint64_t random)
 {
     struct prng prng = prng_init(random);
     uint64_t dropped = 0;
@@ -280,12 +289,22 @@ uint64_t hot_page_out_objects(struct hot *hot, uint64_t bytes, uint32_t tries, u
     while (tries > 0 && dropped < bytes && misses < PAGE_OUT_MISSES_MAX) {
         uint32_t wanted = count_objects_with_size(hot, bytes - dropped);
         wanted = wanted < tries ? wanted : tries;
-        uint64_t size = page_out_sample(hot, &prng, wanted, bytes - dropped);
+        uint64_t size = page_out_sample(hot, only, &prng, wanted, bytes - dropped);
         misses = size == 0 ? misses + 1 : 0;
         dropped += size;
         tries -= wanted;
     }
     return dropped;
+}
+
+uint64_t hot_page_out_objects(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random)
+{
+    return page_out_samples(hot, NULL, bytes, tries, random);
+}
+
+uint64_t hot_page_out_tokens(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random)
+{
+    return page_out_samples(hot, hot->databases[HOT_TOKENS], bytes, tries, random);
 }
 
 void hot_drop_key(struct hot *hot, struct keyspace *keyspace, uint64_t order, struct bytes key)

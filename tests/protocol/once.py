@@ -220,6 +220,74 @@ def tokens_expire_after_once_ttl(_):
         assert not [event for event in events if b"expired" in event], events
 
 
+def fill(client, count, *options):
+    for first in range(0, count, 100):
+        same(client.pipeline(*(("SET", f"key{i}", "x" * 4000, *options)
+                               for i in range(first, first + 100))), [b"OK"] * 100)
+
+
+@test(only="quoin")
+def no_policy_evicts_a_token(_):
+    policies = [f"{keys}-{order}" for keys in ("volatile", "allkeys")
+                for order in ("lru", "lfu", "random")] + ["volatile-ttl", "allkeys-lhd"]
+    first = [("ONCE", f"t{i}", "INCR", "n") for i in range(200)]
+    for limits in ({"maxdata": "2mb"}, {}, {"memory_only": "yes"}):
+        with Server(maxmemory="1mb", appendfsync="no", notify_keyspace_events="Ee",
+                    **limits) as server, server.client() as client, server.client() as listener:
+            listener("SUBSCRIBE", "__keyevent@0__:evicted")
+            same(client.pipeline(*first), list(range(1, 201)))
+            for policy in policies:
+                asks(client, ("FLUSHALL", "OK"), (f"CONFIG SET maxmemory-policy {policy}", "OK"))
+                fill(client, 800, "EX", 9999)
+                same((limits, policy, client.pipeline(*first), client("EXISTS", "n")),
+                     (limits, policy, list(range(1, 201)), 0))
+            evicted = int(server.info("stats")["evicted_keys"])
+            assert evicted > 0
+            assert all(listener.read()[2].startswith(b"key") for _ in range(evicted))
+
+
+def store_large_replies(client, count):
+    return [client("ONCE", f"t{i}", "GET", "large") for i in range(count)]
+
+
+@test(only="quoin")
+def stored_replies_do_not_take_the_room_of_keys(_):
+    large = b"x" * 50000
+    for limits in ({}, {"maxdata": "2mb"}, {"shards": 4}):
+        with Server(maxmemory="2mb", maxmemory_policy="allkeys-lru", appendfsync="no",
+                    **limits) as server, server.client() as client:
+            fill(client, 200)
+            client("SET", "large", large)
+            same(store_large_replies(client, 200) == [large] * 200, True)
+            asks(client, ("SET large small", "OK"), ("DBSIZE", 201))
+            same(store_large_replies(client, 200) == [large] * 200, True)
+            same(server.info("stats")["evicted_keys"], "0")
+
+
+@test(only="quoin")
+def without_a_disk_tokens_get_a_quarter_of_maxmemory(_):
+    large = b"x" * 50000
+    with Server(maxmemory="2mb", maxmemory_policy="allkeys-lru", memory_only="yes") as server, \
+            server.client() as client:
+        fill(client, 200)
+        client("SET", "large", large)
+        replies = store_large_replies(client, 100)
+        stored = replies.count(large)
+        assert 8 <= stored <= 11, stored
+        assert all(reply.startswith(b"ONCEFULL ") for reply in replies[stored:])
+        asks(client, ("SET large small", "OK"), ("DBSIZE", 201), ("ONCE t0 GET large", large))
+
+
+@test(only="quoin")
+def a_repeat_gets_its_reply_while_writes_are_refused(_):
+    for directive, value, error in (("maxdata", 1, "OOM…"), ("disk-reserve", 1 << 60, "MISCONF…")):
+        with Server() as server, server.client() as client:
+            ask(client, "ONCE t INCR n", 1)
+            ask(client, f"CONFIG SET {directive} {value}", "OK")
+            wait_for(lambda: isinstance(client("SET", "a", 1), Error), what="refused writes")
+            asks(client, ("ONCE t INCR n", 1), ("ONCE new INCR n", E(error)), ("GET n", b"1"))
+
+
 @test(only="quoin")
 def no_command_shows_or_deletes_a_token(server, r):
     r("SET", "a", 1)
@@ -231,6 +299,13 @@ def no_command_shows_or_deletes_a_token(server, r):
          ("SWAPDB 0 1", "OK"), ("ONCE o INCR n", 1), ("FLUSHDB", "OK"), ("ONCE o INCR n", 1),
          ("DBSIZE", 0))
     assert b"db" not in r("INFO", "keyspace")
+    r("SET", "a", 1)
+    for command in ("SELECT 16", "SWAPDB 0 16", "MOVE a 16", "COPY a b DB 16"):
+        assert isinstance(r(*command.split()), Error), command
+    with server.client(protocol=3) as tracker:
+        asks(tracker, ("CLIENT TRACKING ON BCAST", "OK"))
+        r("ONCE", "unseen", "SET", "b", 1)
+        same(tracker.read()[1], [b"b"])
 
 
 @test(only="quoin")
