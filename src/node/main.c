@@ -186,6 +186,10 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
                   "quoin " SERVER_QUOIN_VERSION " is starting, process %ld, data in %s",
                   (long)getpid(), config->dir);
     log_config_notes(log, notes);
+    if (config->appendfsync != CONFIG_FSYNC_ALWAYS && !config->memory_only)
+        log_write(log, LOG_LEVEL_WARNING,
+                  "Configuration: appendfsync is not 'always', so a power failure can lose "
+                  "acknowledged writes");
     if (!node_limit_clients(config, log))
         return 1;
     (void)memory_purge_in_background(); /* has an effect only with jemalloc */

@@ -12,9 +12,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import redis  # noqa: E402
 
+import readme  # noqa: E402
 from nodes import Nodes  # noqa: E402
 from programs import Background  # noqa: E402
-from quoin import free_port, main, same, test, wait_for  # noqa: E402
+from quoin import free_port, main, parse_info, same, test, wait_for  # noqa: E402
 
 SETTINGS = r"""
 defaults
@@ -22,22 +23,18 @@ defaults
     timeout connect 1s
     timeout client 60s
     timeout server 60s
-listen redis
-    bind 127.0.0.1:{port}
-    option tcp-check
-    tcp-check send info\ replication\r\n
-    tcp-check expect string role:master
-    balance leastconn
-    default-server check inter 100ms fall 2 rise 2 on-marked-down shutdown-sessions
 """
+PASSWORD = "secret"
 
 
 def write_settings(nodes, port):
     path = os.path.join(nodes[1].directory, "haproxy.cfg")
+    addresses = {f"node{number}": (f"10.0.0.{number}:6379", nodes.address(number))
+                 for number in nodes.running()}
     with open(path, "w") as file:
-        file.write(SETTINGS.format(port=port))
-        for number in nodes.running():
-            file.write(f"    server node{number} {nodes.address(number)}\n")
+        file.write(SETTINGS + readme.example("listen redis", password=("PASSWORD", PASSWORD),
+                                             bind=("bind :6379", f"bind 127.0.0.1:{port}"),
+                                             **addresses))
     return path
 
 
@@ -55,15 +52,26 @@ def write(db, key):
 @test(only="quoin")
 def clients_use_all_nodes_that_work(_):
     port = free_port()
-    with Nodes(3, cluster_enabled="no") as nodes, redis.Redis(port=port) as db, \
-            Background("haproxy", "-db", "-f", write_settings(nodes, port)):
-        write(db, "first")
-        clients = [redis.Redis(port=port, single_connection_client=True) for _ in range(6)]
-        counts = [nodes[number].info("clients")["connected_clients"] for number in (1, 2, 3)]
-        same([int(count) > 1 for count in counts], [True] * 3)
+    with Nodes(3, cluster_enabled="no") as nodes:
         leader = nodes.leader()
+        admins = {number: nodes[number].client() for number in nodes.running()}
+        for admin in admins.values():
+            same(admin("CONFIG", "SET", "requirepass", PASSWORD), b"OK")
+            same(admin("AUTH", PASSWORD), b"OK")
+        with Background("haproxy", "-db", "-f", write_settings(nodes, port)):
+            use_all_nodes(nodes, admins, leader, port)
+
+
+def use_all_nodes(nodes, admins, leader, port):
+    with redis.Redis(port=port, password=PASSWORD) as db:
+        write(db, "first")
+        clients = [redis.Redis(port=port, password=PASSWORD, single_connection_client=True)
+                   for _ in range(6)]
+        counts = [parse_info(admin("INFO", "clients"))["connected_clients"]
+                  for admin in admins.values()]
+        same([int(count) > 1 for count in counts], [True] * 3)
         follower = leader % 3 + 1
-        same(nodes.ask_leader("RAFT", "TRANSFER", 0, follower), b"OK")
+        same(admins[leader]("RAFT", "TRANSFER", 0, follower), b"OK")
         same([client.incr("n") for client in clients], [1, 2, 3, 4, 5, 6])
         nodes[follower].kill()
         for client in clients:

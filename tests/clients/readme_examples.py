@@ -1,0 +1,174 @@
+#!/usr/bin/python3
+"""The examples and warnings of README.md that no other test covers.
+
+Runs under Debian's own Python, for which python3-redis is installed.
+"""
+
+import glob
+import os
+import re
+import shlex
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+import redis  # noqa: E402
+
+import readme  # noqa: E402
+from nodes import Nodes  # noqa: E402
+from programs import Background  # noqa: E402
+from quoin import (E, ROOT, Server, ask, asks, free_port, main, program, same, test,  # noqa: E402
+                   wait_for)
+
+
+def shell(script, directory=None, given="", **environment):
+    return subprocess.run(["sh", "-ec", script], cwd=directory, input=given, text=True, timeout=60,
+                          capture_output=True, env={**os.environ, **environment}, check=False)
+
+
+def is_listening(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def log_of_a_start(path):
+    """Starts a server with a configuration file, writes a key, and returns the log."""
+    port = free_port()
+    with tempfile.TemporaryDirectory() as directory:
+        log = os.path.join(directory, "log")
+        with Background(program("quoin"), path, "--port", port, "--dir", f"{directory}/data",
+                        "--bind", "127.0.0.1", "--daemonize", "no", "--pidfile", "",
+                        "--logfile", log), redis.Redis(port=port) as db:
+            wait_for(lambda: is_listening(port), 30, "the start")
+            assert db.set("k", "v")
+            with open(log, encoding="utf-8") as file:
+                return file.read()
+
+
+@test
+def a_redis_conf_works_and_the_log_warns_of_its_weaker_durability(_):
+    warning = "a power failure can lose acknowledged writes"
+    assert warning not in log_of_a_start(os.path.join(ROOT, "conf/quoin.conf"))
+    with tempfile.NamedTemporaryFile("w") as file:
+        file.write("appendonly no\nappendfsync everysec\nrdbcompression yes\n")
+        file.flush()
+        log = log_of_a_start(file.name)
+    assert warning in log and "rdbcompression" in log, log
+
+
+@test
+def keys_are_copied_from_redis_and_a_wrong_password_is_an_error(_):
+    with Server(target="redis", requirepass="old") as old, Server(requirepass="new") as new, \
+            redis.Redis(port=old.port, password="old") as source, \
+            redis.Redis(port=new.port, password="new") as target:
+        source.mset({f"key '{number}\"": number for number in range(250)})
+        line = readme.example("migrate", source=("-p 6379", f"-p {old.port}"),
+                              target=(" 7000 ", f" {new.port} "))
+        with_password = line.replace(" keys", " auth new keys")
+        assert shell(line, REDISCLI_AUTH="old").returncode != 0
+        assert shell(with_password).returncode != 0
+        same(shell(with_password, REDISCLI_AUTH="old").returncode, 0)
+        same((target.dbsize(), target.get("key '7\"")), (250, b"7"))
+
+
+@test
+def the_certificates_of_the_example_serve_clients_and_nodes(_):
+    port = free_port()
+    with tempfile.TemporaryDirectory() as directory:
+        same(shell(readme.example("openssl req"), directory).returncode, 0)
+        server, client = readme.example("--tls-port", port=("6379", port)).splitlines()
+        words = [f"{directory}/{word}" if word.endswith((".crt", ".key")) else word
+                 for word in shlex.split(server)[1:]]
+        with Background(program("quoin"), *words, "--dir", f"{directory}/data"):
+            wait_for(lambda: is_listening(port), 30, "the start")
+            same(shell(f"{client} -p {port}", directory, "SET k v\n").stdout, "OK\n")
+        with Nodes(3, tls_cluster="yes", tls_cert_file=f"{directory}/quoin.crt",
+                   tls_key_file=f"{directory}/quoin.key",
+                   tls_ca_cert_file=f"{directory}/ca.crt") as nodes:
+            same(nodes.on_leader("SET", "k", "v"), b"OK")
+
+
+@test
+def nodes_with_host_names_open_their_client_port_when_all_are_running(_):
+    with Nodes(3, start=False) as nodes:
+        for number in nodes.formed:
+            listed = nodes.listed(nodes.formed).replace("127.0.0.1", "localhost")
+            nodes.make(number, nodes.formed, cluster=listed)
+        nodes[1].start(wait=False)
+        nodes[2].start(wait=False)
+        wait_for(lambda: is_listening(nodes.peer_port(1)) and is_listening(nodes.peer_port(2)), 30)
+        assert not is_listening(nodes.port(1))
+        nodes[3].start(wait=False)
+        nodes.wait_for_answers(1, 2, 3)
+        same(nodes.on_leader("SET", "k", "v"), b"OK")
+        assert "localhost" in str(nodes.ask_leader("RAFT", "MEMBERS"))
+
+
+@test
+def a_single_node_is_a_member_with_the_address_that_it_announces(_):
+    with Server(cluster_secret="secret", cluster_announce_ip="127.0.0.2") as server, \
+            server.client() as client:
+        assert "127.0.0.2" in str(client("RAFT", "MEMBERS"))
+
+
+@test
+def a_cluster_is_restored_from_the_directories_of_all_nodes_but_not_of_one(_):
+    with Nodes(3, cluster_enabled="no", forward_timeout=500) as nodes:
+        same(nodes.on_leader("SET", "k", "saved"), b"OK")
+        nodes.stop()
+        for number in nodes.formed:
+            shutil.copytree(nodes[number].data, nodes[number].data + ".copy")
+            shutil.rmtree(nodes[number].data)
+            os.rename(nodes[number].data + ".copy", nodes[number].data)
+        nodes.start(1)
+        with nodes[1].client() as client:
+            asks(client, ("PING", "PONG"), ("GET k", E("CLUSTERDOWN…")))
+        nodes.start(2, 3)
+        same(nodes.on_leader("GET", "k"), b"saved")
+
+
+@test
+def there_is_no_dump_file_and_no_sentinel(r, server):
+    asks(r, ("SET k v", "OK"), ("SAVE", "OK"), ("BGSAVE", "Background saving started"),
+         ("SENTINEL get-master-addr-by-name mymaster", E("ERR unknown command…")))
+    same(glob.glob(f"{server.directory}/**/*.rdb", recursive=True), [])
+    assert server.info("server")["redis_version"].startswith("7.2.")
+
+
+@test
+def several_shards_refuse_the_default_pipeline_of_redis_py(_):
+    with Server(shards=8) as server, redis.Redis(port=server.port) as db:
+        try:
+            db.pipeline().set("a", 1).set("b", 2).execute()
+            raise AssertionError("the transaction was executed")
+        except redis.RedisError as error:
+            assert "same slot" in str(error), error
+
+
+@test
+def settings_and_pauses_belong_to_one_node(_):
+    with Nodes(3, cluster_enabled="no") as nodes:
+        leader = nodes.leader()
+        with nodes[leader].client() as there, nodes[leader % 3 + 1].client() as here:
+            asks(here, ("CONFIG SET hash-max-listpack-entries 0", "OK"), ("HSET h f v", 1),
+                 ("OBJECT ENCODING h", b"listpack"), ("CLIENT PAUSE 600000 WRITE", "OK"))
+            ask(there, "SET k v", "OK")
+
+
+@test
+def info_has_each_field_of_the_table_for_monitoring(_):
+    rows = re.findall(r"^\| (raft|persistence|memory|stats) \| ([^|]*) \|", readme.text(), re.M)
+    assert len(rows) > 10, rows
+    with Nodes(3) as nodes, nodes[nodes.leader()].client() as client:
+        for section, fields in rows:
+            info = client("INFO", section).decode()
+            for field in re.findall(r"`([^`]+)`", fields):
+                pattern = re.sub("[NM]", r"\\d+", field).replace(":", ":.*")
+                assert re.search(rf"\b{pattern}", info), f"INFO {section} lacks {field}"
+
+
+main()
