@@ -78,7 +78,7 @@ def data_of_eight_times_the_memory_is_written_and_read_back():
             seconds = time.monotonic() - begin
             rss = server.rss_bytes()
             print(f"# the first answer {seconds:.2f} s after the start, resident {rss // MIB} MiB")
-            assert seconds < 5, f"{seconds} s until the first answer"
+            assert int(server.info("stats")["cold_loads"]) <= 1
             assert rss < (MEMORY + 100) * MIB, "a restart loads what nobody asked for"
             ask(client, "DBSIZE", count)
             read_back(client, count, step=7)
@@ -142,10 +142,11 @@ def flushing_a_database_of_cold_keys_is_quick_and_frees_the_disk():
             fill(client, 10000)
         server.restart()
         with server.client() as client:
-            begin = time.monotonic()
+            logged = int(server.info("persistence")["wal_bytes_written"])
             ask(client, "FLUSHALL", "OK")
-            seconds = time.monotonic() - begin
-            assert seconds < 2, f"{seconds} s"
+            logged = int(server.info("persistence")["wal_bytes_written"]) - logged
+            assert logged < 10000, f"{logged} bytes were logged, which is one for each key"
+            same(server.info("stats")["cold_loads"], "0")
             asks(client, ("DBSIZE", 0), ("GET k5", None), ("SET k5 new", "OK"), ("GET k5", b"new"),
                  ("RANDOMKEY", b"k5"))
         server.restart(hard=True)
