@@ -131,6 +131,14 @@
     X(tokens_expire_early)                                                                         \
     /* L8: A snapshot for another node does not contain the stored replies. */                     \
     X(snapshots_lack_tokens)                                                                       \
+    /* A crash of a single node loses a write, but not a later write to another shard. */          \
+    X(runs_delay_earlier_writes)                                                                   \
+    /* A muted write fails for lack of a leader, and its connection continues. */                  \
+    X(failed_muted_writes_are_hidden)                                                              \
+    /* L1: PUBLISH is executed although an earlier write has failed for lack of a leader. */       \
+    X(messages_follow_failed_writes)                                                               \
+    /* The events and messages of a pipeline are published in the order of their shards. */        \
+    X(shards_reorder_messages)                                                                     \
     /* ---- bugs that only a storm can show, in which clients accept no error ---- */              \
     /* A write of a lost leadership that was not committed is not sent to the new leader. */       \
     X(lost_writes_are_not_repeated)                                                                \
@@ -140,6 +148,26 @@
     X(blocked_reads_begin_again)                                                                   \
     /* L8: A script that has only published messages runs again if its answer is lost. */          \
     X(messages_are_no_effects)                                                                     \
+    /* L1: PUBLISH does not wait for the earlier writes of its connection. */                      \
+    X(messages_overtake_writes)                                                                    \
+    /* L1: The same for the message of a script that changes nothing. */                           \
+    X(script_messages_overtake_writes)                                                             \
+    /* The events of a transaction are published before its earlier messages. */                   \
+    X(events_overtake_messages)                                                                    \
+    /* A request is forwarded before the messages of its connection have reached all nodes. */     \
+    X(forwarded_requests_overtake_messages)                                                        \
+    /* A leader answers before the messages of the request have reached all nodes. */              \
+    X(results_overtake_messages)                                                                   \
+    /* A home uses the reply in its log before these messages have reached all nodes. */           \
+    X(logged_replies_overtake_messages)                                                            \
+    /* A write does not wait for an earlier write of its connection to another shard. */           \
+    X(shards_reorder_writes)                                                                       \
+    /* A muted write is not executed again if its entry is lost. */                                \
+    X(muted_writes_are_not_kept)                                                                   \
+    /* The same for a write that is followed by the end of the input. */                           \
+    X(closing_drops_lost_writes)                                                                   \
+    /* WAIT is not sent to the leader of the shard that the client has written to. */              \
+    X(waits_ignore_written_shards)                                                                 \
     /* The requests of a closed connection stay blocked at the leader, and take elements. */       \
     X(closed_connections_stay_blocked)
 

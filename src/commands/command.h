@@ -60,6 +60,9 @@ enum command_run {
     RUN_IN_CLUSTER = 1 << 11, /* refused if the directive cluster-enabled is no */
     RUN_CHANGES_RECORDS = 1 << 12, /* changes records of the cluster, like ACL SETUSER */
     RUN_WRAPS = 1 << 13,           /* ONCE: another command begins after ONCE_ARGUMENTS arguments */
+    /* With RUN_LOCAL: affects only its own connection, and need not wait for its earlier writes. */
+    RUN_UNORDERED = 1 << 20,
+    RUN_EXTERNAL = 1 << 21, /* changes other servers, like MIGRATE */
 };
 
 enum { ONCE_ARGUMENTS = 2 }; /* ONCE and its token */
@@ -210,6 +213,13 @@ struct command {
      * NULL, the flags of the key spec are used. */
     uint32_t (*key_flags)(const struct bytes *argv, int argc);
 };
+
+/* Returns whether this is PUBLISH or SPUBLISH. */
+static inline bool command_publishes(const struct command *command)
+{
+    const uint32_t both = CMD_PUBSUB | CMD_MAY_REPLICATE;
+    return (command->flags & both) == both;
+}
 
 /* The tables of all command families. Each ends with an entry whose name is NULL. */
 extern const struct command string_commands[];

@@ -226,7 +226,7 @@ enum exec_result exec_run(struct exec *exec, struct request *request)
     list_init(&request->wait.link);
     list_init(&request->wait.loads);
     request->redirect.reason = EXEC_REDIRECT_NONE;
-    request->has_failed = request->is_error_counted = false;
+    request->has_failed = request->is_error_counted = request->has_published = false;
     request->changes = request->busy_us = 0;
     if (request->origin != NULL)
         request->origin->reply_from = request->reply.out->size;

@@ -2,6 +2,7 @@
 
 #include "base/mutants.h"
 #include "exec/entry.h"
+#include "exec/events.h"
 #include "exec/lend.h"
 #include "exec/route.h"
 #include "forward/effect.h"
@@ -55,6 +56,10 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
         .database = (uint32_t)request->database,
         .reply = bytes_of(out->data + origin->reply_from, out->size - origin->reply_from),
     };
+    bool has_published = request->wait.run != NULL && request->wait.run->has_published;
+    if ((has_published || exec_publishes_events(es->exec)) &&
+        !NODE_MUTANT(logged_replies_overtake_messages))
+        effect.flags |= EFFECT_HAS_MESSAGES;
     /* Without its reply, the effect still tells the home not to send the request again. The home
      * returns the reply as soon as it has applied the entry, so the reply must not show entries of
      * other shards (L1). */

@@ -1,6 +1,9 @@
-/* Keyspace events (notify-keyspace-events). Commands report the events while they run. The node
- * that ran the command publishes an event when the log entry with the change is applied (L1), in
- * the order of the log. */
+/* Keyspace events (notify-keyspace-events), and the messages that transactions and scripts publish.
+ * Commands report both while they run. Each shard has one FIFO queue for them. The node that ran
+ * the command publishes an event or message when the log entry with the change is applied (L1).
+ *
+ * A run that holds a shard collects its events and messages in request->unpublished, because it is
+ * not known before its end for which entry they must wait, and whether the run is aborted. */
 #pragma once
 
 #include "exec/internal.h"
@@ -10,6 +13,17 @@
  * whose class is not configured are ignored. */
 void exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
                        struct bytes key);
+
+/* To be called at the end of a run that was not aborted, before its gates are collected. Moves its
+ * events and messages to the queue of its shard, and makes its reply wait for the same entry. So
+ * the client receives the reply only after they are published. */
+void exec_queue_events_of_run(struct run *run);
+
+/* Returns whether any class of events is configured. */
+static inline bool exec_publishes_events(const struct exec *exec)
+{
+    return exec->limits.events[0] != 0;
+}
 
 /* Publishes the events of an applied entry if this node proposed the entry. This may happen after
  * this node has lost the leadership. If another entry has replaced the proposed one in the log, its

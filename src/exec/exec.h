@@ -161,6 +161,10 @@ struct request {
     /* A command inside the script caused the error. The statistics of that command already include
      * the error. */
     bool is_error_counted;
+    bool has_published; /* The transaction or script has published messages. */
+    /* The events and messages of a run, until it ends (exec/events.h). If some remain when the
+     * request is complete, they wait for no log entry: the caller calls exec_publish_messages. */
+    struct buf unpublished;
     uint64_t changes; /* number of changed keys */
     uint64_t busy_us; /* time that the loop spent on the request, without its waits */
 
@@ -187,6 +191,12 @@ struct exec_inner {
     struct bytes error;
 };
 
+/* The message of a PUBLISH or SPUBLISH. */
+struct exec_message {
+    int kind; /* enum topic_kind, which exec only passes on */
+    struct bytes channel, text;
+};
+
 /* Functions of server/ that exec calls for permissions, statistics and time measurement. */
 struct exec_callbacks {
     /* Checks whether the client's user may run the command in a script. Returns the error, or NULL
@@ -199,6 +209,8 @@ struct exec_callbacks {
     struct stopwatch *stopwatch;
     /* Publishes a keyspace event whose change is committed; NULL: events are not published. */
     void (*event)(void *context, int database, const char *event, struct bytes key);
+    /* Publishes a message of exec_store_message or exec_queue_message. */
+    void (*message)(void *context, const struct exec_message *message);
     void (*inner)(void *context, const struct exec_inner *inner);
     /* Called before a transaction runs a script, which then calls other commands. Only the client,
      * the command, its arguments and the database are set. */
@@ -245,6 +257,24 @@ struct request *exec_next_finished_request(struct exec *exec);
  * The caller must then keep the request, its arguments and its reply buffer until
  * exec_next_finished_request returns the request. */
 MUST_USE bool exec_cancel_request(struct exec *exec, struct request *request);
+
+/* Copies a message that the running transaction or script of the request publishes. The message is
+ * published in the order of the keyspace events, when the changes of the request and all earlier
+ * changes of its shard are applied. It is dropped if they are lost (L1). */
+void exec_store_message(struct request *request, const struct exec_message *message);
+/* Publishes and frees request->unpublished. To be called after the reply of the request. */
+void exec_publish_messages(struct exec *exec, struct request *request);
+
+/* exec_queue_message copies a message, and publishes it after the events and messages of the entry
+ * at the gate. REQUIRES: exec_can_queue_message, which returns false if the entry is applied or
+ * lost, or if events of later entries may exist. */
+bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate);
+void exec_queue_message(struct exec *exec, struct exec_gate gate,
+                        const struct exec_message *message);
+
+/* Ensures that the entry at the gate is proposed in this turn at the latest, even if a run begins
+ * on its shard and is suspended. Returns false if a suspended run already keeps the entry open. */
+bool exec_close_entry_in_turn(struct exec *exec, struct exec_gate gate);
 
 /* CLIENT PAUSE: while is_on is true, expired keys are not deleted. Reads treat them as missing. */
 void exec_keep_expired_keys(struct exec *exec, bool is_on);

@@ -25,7 +25,8 @@ enum exec_result exec_complete_request(struct exec *exec, struct request *reques
     ASSERT(gate_count >= 0 && (uint32_t)gate_count <= exec->shard_count);
     ASSERT(gate_count == 0 || request->redirect.reason == EXEC_REDIRECT_NONE);
     ASSERT(request->wait.run == NULL);
-    bool is_read = gate_count > 0 && !exec_request_may_write(request);
+    /* Messages are published if the entry is committed, so they count as changes (L8). */
+    bool is_read = gate_count > 0 && !exec_request_may_write(request) && !request->has_published;
     for (int i = 0; i < gate_count; i++) {
         assert_entry_has_content(exec, &exec->gates[i]);
         exec->gates[i].is_read = is_read;

@@ -146,6 +146,9 @@ struct exec_shard {
      */
     struct ahead_order *ahead_order;
 
+    /* A run must not share the open entry with this index (exec_close_entry_in_turn). */
+    uint64_t urgent_index;
+
     /* Rows of the open entry about the effects of forwarded requests (effects.h). */
     struct buf effects;
 
@@ -158,8 +161,8 @@ struct exec_shard {
     /* The data have reached their limit, and the policy permits no eviction. */
     bool is_full;
 
-    /* The queue of keyspace events, in log order. Each event waits until its log entry is applied
-     * (events.c). */
+    /* The queue of keyspace events and messages, in log order. Each of them waits until its log
+     * entry is applied (events.c). */
     struct buf events;
     size_t events_published; /* The events in this many bytes at the start are published already. */
     uint64_t newest_event_term, newest_event_index; /* log position of the last event */

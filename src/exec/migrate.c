@@ -446,7 +446,7 @@ const struct command exec_migrate_commands[] = {
      .group = GROUP_GENERIC,
      .arity = -6,
      .flags = CMD_WRITE,
-     .runs = RUN_SUSPENDS,
+     .runs = RUN_SUSPENDS | RUN_EXTERNAL,
      .function = migrate_command,
      .key_specs = {{.begin = KEY_BEGIN_INDEX,
                     .begin_index = 3,

@@ -91,12 +91,6 @@ bool exec_request_runs_scripts(const struct request *request)
     return has_matching_command(request, runs_lua);
 }
 
-bool exec_command_publishes(const struct command *command)
-{
-    const uint32_t both = CMD_PUBSUB | CMD_MAY_REPLICATE;
-    return (command->flags & both) == both;
-}
-
 /* Returns false if there is only one shard, because KEYS and similar commands then read nothing
  * outside of the transaction's shard. */
 bool exec_request_spans_shards(const struct exec *exec, const struct request *request)
@@ -145,7 +139,7 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request)
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
         if (!exec_command_only_reads(exec, queued->command, queued->argv) ||
-            exec_command_publishes(queued->command))
+            command_publishes(queued->command))
             return false;
     }
     return true;

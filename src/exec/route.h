@@ -35,9 +35,6 @@ bool exec_request_adds_data(const struct request *request);
 /* Returns whether a command of the request runs a script. Its fiber then needs a larger stack. */
 bool exec_request_runs_scripts(const struct request *request);
 
-/* Returns whether this is PUBLISH or SPUBLISH. */
-bool exec_command_publishes(const struct command *command);
-
 /* Returns whether the command changes nothing, including its script if it has one. A replica may
  * then answer it. */
 bool exec_command_only_reads(struct exec *exec, const struct command *command,

@@ -5,6 +5,7 @@
 #include "exec/admit.h"
 #include "exec/effects.h"
 #include "exec/entry.h"
+#include "exec/events.h"
 #include "exec/gate.h"
 #include "exec/leader.h"
 #include "exec/lend.h"
@@ -91,6 +92,8 @@ static void run_free(struct run *run)
     ASSERT(run->shard == NULL || run->shard->holder != run);
     ASSERT(!list_is_empty(&run->link));
     ASSERT(run->exec->spanning != run && run->request->wait.run == run);
+    if (run->is_aborted || !run->has_ended)
+        buf_free(&run->request->unpublished);
     run->request->wait.run = NULL;
     list_remove(&run->link);
     mem_free(run->gates);
@@ -150,8 +153,11 @@ static enum exec_result end_run(struct run *run)
         exec_redirect_run(run); /* Only the leader can wake a request that waits for a key. */
     if (run->is_aborted && run->is_replica && !run->is_redirected)
         return restart_request(run);
-    if (!run->is_aborted)
+    if (!run->is_aborted) {
         exec_add_entry_for_messages(run);
+        exec_queue_events_of_run(run);
+        request->has_published = run->has_published;
+    }
     int gate_count = run->is_aborted ? 0 : exec_collect_gates(run);
     if (run->is_aborted)
         discard_reply(run);
@@ -233,6 +239,8 @@ static void separate_changes_of_run(struct run *run)
 {
     ASSERT(!run->has_ended);
     if (run->shard != NULL) {
+        if (run->is_exclusive && run->shard->urgent_index == run->shard->hot->open_index)
+            exec_close_entry(run->shard);
         exec_open_entry(run->shard);
         run->changes_from = run->shard->hot->tail;
         return;

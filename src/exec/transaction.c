@@ -3,7 +3,6 @@
 #include "base/mutants.h"
 #include "exec/entry.h"
 #include "exec/lend.h"
-#include "exec/route.h"
 #include "exec/suspend.h"
 #include "keyspace/slot.h"
 #include "keyspace/watch.h"
@@ -96,7 +95,7 @@ void exec_run_inner_command(struct run *run, const struct command *container)
         report_script(run);
     call_run(c);
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
-    run->has_published |= exec_command_publishes(c->command);
+    run->has_published |= command_publishes(c->command);
     exec_add_busy_time(run->exec, run->request);
     if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
         report_inner_command(run, container, reply_begin, run->request->busy_us - before_us);

@@ -14,6 +14,9 @@ enum {
     /* The reply was too large for the entry, or shows changes of other shards. */
     EFFECT_LACKS_REPLY = 2,
     EFFECT_IS_NONE = 4, /* an earlier request of the same client, which has changed nothing */
+    /* The request may have caused messages or keyspace events. The leader answers when they have
+     * reached the other nodes, so the home uses the reply in the log only if its epoch ends. */
+    EFFECT_HAS_MESSAGES = 8,
 };
 
 struct effect {

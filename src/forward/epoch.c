@@ -160,11 +160,27 @@ static void restart_clients(struct home *home, struct home_shard *shard)
 
 /* ---- epochs ---- */
 
+/* Ends the requests whose results the log contains, because their answers will not arrive. */
+static void end_logged_requests(struct home *home, struct home_shard *shard)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &shard->requests)
+    {
+        struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
+        struct home_answer answer = request->answer;
+        answer.reply = buf_bytes(&request->logged_reply);
+        if (request->is_logged)
+            home_end_request(home, request, &answer);
+    }
+    home_send_pending_requests(home);
+}
+
 /* Ends the epoch of the shard, and enters at the leader if there is one and a link to it. */
 static void begin_epoch(struct home *home, struct home_shard *shard)
 {
     shard->is_entered = shard->has_caught_up = false;
     shard->epoch = 0;
+    end_logged_requests(home, shard);
     if (shard->leader == 0 || !transport_has_link(home->options.transport, shard->leader))
         return;
     shard->epoch = ++home->last_epoch;
@@ -274,7 +290,15 @@ static void handle_effect(struct home *home, const struct effect *effect, uint64
         .index = is_none ? 0 : index,
         .watch = request->epoch,
     };
-    home_end_request(home, request, &answer);
+    if ((effect->flags & EFFECT_HAS_MESSAGES) == 0 || !is_sent(request)) {
+        home_end_request(home, request, &answer);
+        return;
+    }
+    answer.number = request->answer.number;
+    answer.client = request->answer.client;
+    request->answer = answer;
+    request->is_logged = true;
+    buf_append(&request->logged_reply, effect->reply);
 }
 
 void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t term, uint64_t index,

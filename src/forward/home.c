@@ -20,6 +20,7 @@ struct home *home_new(const struct home_options *options)
 static void free_request(struct home_request *request)
 {
     buf_free(&request->bytes);
+    buf_free(&request->logged_reply);
     mem_free(request);
 }
 

@@ -58,6 +58,10 @@ struct home_request {
     /* If the answer of the current epoch is lost, nobody knows the result: a snapshot has replaced
      * the entries, or the reply was too large for the entry. */
     bool is_unknowable;
+    /* The log contains the result, which is in `answer` and logged_reply, but the home still waits
+     * for the leader's answer (EFFECT_HAS_MESSAGES). */
+    bool is_logged;
+    struct buf logged_reply;
     bool is_flying; /* counted in client->flying */
     bool has_result;
     uint8_t flags, protocol;

@@ -49,6 +49,8 @@ static struct buf *get_send_queue(const struct exchange *exchange, struct exchan
 {
     if (link->queue.size == 0)
         link->queue_epoch = exchange->epoch;
+    if (link->queue.size == 0 && link->batch_count == 0)
+        link->waiting_since_us = exchange->now_us;
     return &link->queue;
 }
 
@@ -164,6 +166,7 @@ void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic
     put_u8(out, (uint8_t)kind);
     append_name(out, channel);
     append_name(out, message);
+    link->message_epoch = exchange->epoch;
     exchange->sent++;
 }
 
@@ -198,6 +201,15 @@ void exchange_handle_answer(struct exchange *exchange, uint64_t node)
     struct exchange_link *link = exchange->links[at];
     link->first_batch = (link->first_batch + 1) % EXCHANGE_BATCHES_MAX;
     link->batch_count--;
+    link->waiting_since_us = exchange->now_us;
+}
+
+/* Returns the epoch of the oldest record that the node has not answered; UINT64_MAX: none. */
+static uint64_t oldest_unanswered_epoch(const struct exchange_link *link)
+{
+    if (link->batch_count > 0)
+        return link->epochs[link->first_batch];
+    return link->queue.size > 0 ? link->queue_epoch : UINT64_MAX;
 }
 
 bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch)
@@ -205,10 +217,19 @@ bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch
     if (exchange->link_count > 0 && epoch >= exchange->epoch)
         return false;
     for (size_t i = 0; i < exchange->link_count; i++) {
-        const struct exchange_link *link = exchange->links[i];
-        if (link->batch_count > 0 && link->epochs[link->first_batch] <= epoch)
+        if (oldest_unanswered_epoch(exchange->links[i]) <= epoch)
             return false;
-        if (link->queue.size > 0 && link->queue_epoch <= epoch)
+    }
+    return true;
+}
+
+bool exchange_messages_have_arrived(const struct exchange *exchange, uint64_t epoch)
+{
+    for (size_t i = 0; i < exchange->link_count; i++) {
+        const struct exchange_link *link = exchange->links[i];
+        uint64_t oldest = oldest_unanswered_epoch(link);
+        if (oldest <= epoch && oldest <= link->message_epoch &&
+            exchange->now_us - link->waiting_since_us < EXCHANGE_SILENCE_MAX_US)
             return false;
     }
     return true;

@@ -26,6 +26,8 @@ enum {
     /* Maximum number of bytes that wait for a node. Above this limit messages are dropped and
      * counted, but subscriber counts are still queued. */
     EXCHANGE_QUEUE_MAX = 64 * 1024 * 1024,
+    /* Nothing waits for the messages to a node that has answered no batch for this time. */
+    EXCHANGE_SILENCE_MAX_US = 1000 * 1000,
 };
 
 /* Sends a batch to a node. Returns false if this is not possible now; the exchange then keeps the
@@ -45,6 +47,9 @@ struct exchange_link {
     uint64_t applied; /* The node has applied the cluster's records up to this log index. */
     /* The node is late until it has applied the records up to this log index. */
     uint64_t late_index;
+    uint64_t message_epoch; /* the epoch of the newest message for the node; 0: none */
+    /* Since this time the link has had unanswered records, but no answer has arrived. */
+    uint64_t waiting_since_us;
 };
 
 struct exchange {
@@ -56,6 +61,7 @@ struct exchange {
     size_t link_count;
     uint64_t applied; /* This node has applied the cluster's records up to this log index. */
     uint64_t epoch;   /* incremented by each exchange_flush */
+    uint64_t now_us;  /* set by the owner in each turn, in microseconds since boot */
     uint64_t sent, received, dropped; /* numbers of messages, for all links together */
 };
 
@@ -104,3 +110,7 @@ MUST_USE bool exchange_handle_batch(struct exchange *exchange, uint64_t node, st
 /* Returns whether every linked node has received all changes of subscriptions that were made in
  * this epoch or earlier. A new epoch begins with each call of exchange_flush. O(links). */
 bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch);
+
+/* Returns whether the linked nodes have received all messages that were queued in this epoch or
+ * earlier. Silent nodes do not count (EXCHANGE_SILENCE_MAX_US). O(links). */
+bool exchange_messages_have_arrived(const struct exchange *exchange, uint64_t epoch);

@@ -111,6 +111,15 @@ static void mark_topic_changed(struct topics *topics, struct topic *topic)
         list_push_back(&topics->changed, &topic->changed_link);
 }
 
+bool topics_is_empty(const struct topics *topics)
+{
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        if (!list_is_empty(&topics->all[kind]))
+            return false;
+    }
+    return true;
+}
+
 struct topic *topics_pop_changed(struct topics *topics)
 {
     if (list_is_empty(&topics->changed))

@@ -108,3 +108,6 @@ void topics_delete_counts_of_node(struct topics *topics, uint64_t node);
  * subscribers. */
 struct topic *topics_pop_changed(struct topics *topics);
 void topics_delete_if_unused(struct topics *topics, struct topic *topic);
+
+/* Returns whether no client of any node has a subscription. */
+bool topics_is_empty(const struct topics *topics);

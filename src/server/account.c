@@ -306,6 +306,7 @@ void account_init(struct server *server)
 {
     struct exec_callbacks callbacks = {.denial = find_script_denial,
                                        .event = events_publish,
+                                       .message = pubsub_publish_committed,
                                        .changed = tracking_handle_changed_key,
                                        .stopwatch = &server->stopwatch,
                                        .inner = record_inner_command,

@@ -232,7 +232,7 @@ const struct command admin_commands[] = {
         .group = GROUP_SERVER,
         .arity = 1,
         .flags = CMD_LOADING | CMD_STALE | CMD_FAST,
-        .runs = RUN_LOCAL,
+        .runs = RUN_LOCAL | RUN_UNORDERED,
         .function = admin_time,
         .tips = time_tips,
     },

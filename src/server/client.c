@@ -6,6 +6,7 @@
 #include "server/client.h"
 
 #include "base/mem.h"
+#include "base/mutants.h"
 #include "forward/message.h"
 #include "server/client_texts.h"
 #include "server/monitor.h"
@@ -179,7 +180,7 @@ void client_free_disconnected(struct client *client)
     output_free(&client->output);
     buf_free(&client->gather.elements);
     buf_free(&client->gather.last);
-    buf_free(&client->published);
+    buf_free(&client->request.unpublished);
     buf_free(&client->request.block_state);
     input_free(&client->input);
     mem_free(client->forward_address);
@@ -328,13 +329,15 @@ void client_handle_output_change(struct client *client)
         return;
     update_stalled_state(client);
     set_list_membership(&client->gate_link, &server->gated, output_is_gated(&client->output));
-    bool has_output = client->has_socket && output_sendable_bytes(&client->output).size > 0;
+    bool has_output = (client->has_socket || client->is_abandoned) &&
+                      output_sendable_bytes(&client->output).size > 0;
     bool can_write = has_output && !is_write_blocked(client);
     set_list_membership(&client->write_link, &server->writable, can_write);
     if (client->link != NULL)
         request_written_report(client, has_output && !can_write);
-    if (client->is_closing && client_unsent_size(client) == 0 &&
-        !output_awaits_repeated_replies(&client->output))
+    /* Muted and lost replies have no bytes, but their requests may have to be executed again. */
+    bool is_decided = !output_is_gated(&client->output) || NODE_MUTANT(closing_drops_lost_writes);
+    if (client->is_closing && client_unsent_size(client) == 0 && is_decided)
         client_close_soon(client);
 }
 
@@ -398,6 +401,8 @@ static void update_link(struct client *client)
 
 void client_update_socket_events(struct client *client)
 {
+    if (client->is_abandoned && is_in_blocking_command(client))
+        client_close_soon(client);
     if (!client->has_socket || client->is_closing_soon)
         return;
     if (client->link != NULL) {
@@ -427,13 +432,38 @@ bool client_close_if_query_too_big(struct client *client)
     return true;
 }
 
+/* A last request that waits on this node does not count, so it is cancelled. */
+static bool has_unfinished_requests(const struct client *client)
+{
+    bool waits_here = client->request_state == REQUEST_WAITING && client->awaited_number == 0;
+    size_t waiting_size = waits_here ? input_current(&client->input)->size : 0;
+    return input_size(&client->input) > waiting_size || client->forwarded > 0 ||
+           output_is_gated(&client->output);
+}
+
+void client_handle_broken_connection(struct client *client)
+{
+    if (client->is_closing_soon || client->is_abandoned)
+        return;
+    if (client->is_stalled || client->is_paused || is_in_blocking_command(client) ||
+        !has_unfinished_requests(client)) {
+        client_close_soon(client);
+        return;
+    }
+    close_connection(client);
+    client->is_abandoned = client->is_input_ended = true;
+    client->is_reading = client->is_write_blocked = false;
+    client_make_runnable(client);
+    client_handle_output_change(client);
+}
+
 /* The peer sends nothing more. It may have closed only its sending direction, and still receive
  * replies. */
 static void handle_end_of_input(struct client *client)
 {
     client->is_input_ended = true;
     if (client_query_size(client) == 0 && client_unsent_size(client) == 0 &&
-        client->forwarded == 0) {
+        !has_unfinished_requests(client)) {
         client_close_soon(client);
         return;
     }
@@ -444,7 +474,7 @@ static void handle_end_of_input(struct client *client)
 void client_handle_input(struct client *client, size_t size, enum conn_err err)
 {
     if (err == CONN_BROKEN)
-        client_close_soon(client);
+        client_handle_broken_connection(client);
     else if (err == CONN_ENDED)
         handle_end_of_input(client);
     if (size > 0 && !client->is_closing_soon && !client_close_if_query_too_big(client))
@@ -484,7 +514,7 @@ void client_handle_report(struct client *client, uint32_t events)
         client_handle_output_change(client);
     }
     if ((events & IO_BROKEN) != 0)
-        client_close_soon(client);
+        client_handle_broken_connection(client);
 }
 
 /* Passes the output that may be sent on to the I/O thread. */
@@ -506,8 +536,19 @@ static void pass_output(struct client *client)
     client_handle_output_change(client);
 }
 
+static void discard_output(struct client *client)
+{
+    for (size_t size; (size = output_sendable_bytes(&client->output).size) > 0;)
+        output_remove_sent(&client->output, size);
+    client_handle_output_change(client);
+}
+
 void client_write(struct client *client)
 {
+    if (client->is_abandoned) {
+        discard_output(client);
+        return;
+    }
     ASSERT(client->has_socket && !client->is_closing_soon);
     if (client->link != NULL) {
         pass_output(client);
@@ -522,7 +563,7 @@ void client_write(struct client *client)
         enum conn_err err = conn_write(&client->conn, bytes.data, bytes.size, &put);
         client->server->stats.writes += err == CONN_OK;
         if (err == CONN_BROKEN) {
-            client_close_soon(client);
+            client_handle_broken_connection(client);
             return;
         }
         if (err == CONN_AGAIN) {

@@ -23,6 +23,7 @@
 #include "server/gather.h"
 #include "server/input.h"
 #include "server/io_threads.h"
+#include "server/order.h"
 #include "server/output.h"
 #include "server/transaction.h"
 
@@ -93,6 +94,9 @@ struct client {
     bool is_stalled; /* Has too much unsent output. Executes no request until half of it is sent. */
     /* The client is on server->closing, and is disconnected at the end of the current phase. */
     bool is_closing_soon;
+    /* The connection is broken, but the requests that were received are still executed, and their
+     * replies are discarded. */
+    bool is_abandoned;
     bool is_closed; /* disconnected, but not freed yet */
     bool is_paused; /* its request is delayed by CLIENT PAUSE, on server->paused */
 
@@ -110,8 +114,7 @@ struct client {
     struct confirmation *confirmation;
     /* Log entry with the record changes that the other nodes must confirm. */
     struct exec_gate confirmed_gate;
-    /* Messages that the active transaction or script has published; see pubsub.h. */
-    struct buf published;
+    struct order order;
     struct proxy *proxy; /* NULL, except if the client represents one of another node */
     /* When the request was parsed, in microseconds since boot. */
     uint64_t arrived_us;
@@ -217,6 +220,11 @@ void client_read(struct client *client);
 /* To be called when input was read. `size`: the number of new bytes; err: the result of the last
  * conn_read. */
 void client_handle_input(struct client *client, size_t size, enum conn_err err);
+
+/* To be called when the connection is broken or reset. The peer may have closed it after a pipeline
+ * whose replies it does not need. So the client is closed only when the requests that were received
+ * have taken effect, or when one of them blocks. */
+void client_handle_broken_connection(struct client *client);
 
 /* Handles what the I/O thread of the client reports (enum io_event). */
 void client_handle_report(struct client *client, uint32_t events);

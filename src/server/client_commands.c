@@ -335,10 +335,13 @@ static const char *const name_tips[] = {"request_policy:all_nodes", "response_po
 #define SELF_FLAGS  (CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_SENTINEL)
 #define ADMIN_FLAGS (SELF_FLAGS | CMD_ADMIN)
 
-#define CLIENT_ROW(name_, since_, arity_, flags_, function_, complexity_, summary_)                \
-    .name = (name_), .since = (since_), .arity = (arity_), .flags = (flags_), .runs = RUN_LOCAL,   \
+#define CLIENT_ROW_RUNS(runs_, name_, since_, arity_, flags_, function_, complexity_, summary_)    \
+    .name = (name_), .since = (since_), .arity = (arity_), .flags = (flags_), .runs = (runs_),     \
     .function = (function_), .complexity = (complexity_), .summary = (summary_),                   \
     .group = GROUP_CONNECTION
+#define CLIENT_ROW(...) CLIENT_ROW_RUNS(RUN_LOCAL, __VA_ARGS__)
+/* Clients send these commands before each request of a pipeline. */
+#define UNORDERED_ROW(...) CLIENT_ROW_RUNS(RUN_LOCAL | RUN_UNORDERED, __VA_ARGS__)
 
 static const struct command client_subcommands[] = {
     {CLIENT_ROW("id", "5.0.0", 2, SELF_FLAGS, client_id, "O(1)", "Returns the connection's ID.")},
@@ -360,7 +363,8 @@ static const struct command client_subcommands[] = {
     {CLIENT_ROW("kill", "2.4.0", -3, ADMIN_FLAGS, client_admin_kill,
                 "O(N) where N is the number of client connections", "Closes connections."),
      .arguments = kill_arguments},
-    {CLIENT_ROW("reply", "3.2.0", 3, SELF_FLAGS, client_reply, "O(1)", "Turns replies on or off."),
+    {UNORDERED_ROW("reply", "3.2.0", 3, SELF_FLAGS, client_reply, "O(1)",
+                   "Turns replies on or off."),
      .arguments = reply_arguments},
     {CLIENT_ROW("no-evict", "7.0.0", 3, ADMIN_FLAGS, client_no_evict, "O(1)",
                 "Excludes the connection from client eviction."),
@@ -368,8 +372,8 @@ static const struct command client_subcommands[] = {
     {CLIENT_ROW("no-touch", "7.2.0", 3, SELF_FLAGS & ~(uint32_t)CMD_SENTINEL, client_no_touch,
                 "O(1)", "Sets whether the connection's commands change the access time of keys."),
      .arguments = enabled_arguments},
-    {CLIENT_ROW("caching", "6.0.0", 3, SELF_FLAGS, client_caching, "O(1)",
-                "Tracks or does not track the keys of the next command."),
+    {UNORDERED_ROW("caching", "6.0.0", 3, SELF_FLAGS, client_caching, "O(1)",
+                   "Tracks or does not track the keys of the next command."),
      .arguments = caching_arguments},
     {CLIENT_ROW("capa", "8.0.0", -3, CMD_NOSCRIPT | CMD_LOADING | CMD_STALE, client_capa, "O(1)",
                 "Declares what the client supports."),

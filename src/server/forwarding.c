@@ -48,7 +48,7 @@ bool forwarding_applies(const struct client *client, const struct exec_redirect 
  * the state of the connection, and nothing may need its arguments later. */
 static bool is_independent(const struct client *client, const struct command *command)
 {
-    const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_RECORDS;
+    const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_RECORDS | RUN_EXTERNAL;
     return client->transaction == NULL && (command->runs & special) == 0 &&
            (command->flags & CMD_BLOCKING) == 0 && client->reply_mode == REPLY_ON &&
            client->tracking == NULL && !client->is_readonly;
@@ -129,12 +129,13 @@ static struct bytes reply_of_answer(const struct home_answer *answer)
 
 /* Returns whether a queued command of a forwarded transaction runs on this node, because it uses
  * the connection or the state of this node, like CLIENT. SELECT also applies to the commands behind
- * it, so the leader executes it. With a token, the leader executes all commands, because it stores
- * their replies together (once_find_refused_command). */
+ * it, so the leader executes it. It also publishes the messages, in the order of the keyspace
+ * events. With a token, the leader executes all commands, because it stores their replies together
+ * (once_find_refused_command). */
 static bool runs_on_this_node(const struct request *request, const struct command *command)
 {
     return request->token == NULL && (command->runs & RUN_LOCAL) != 0 &&
-           strcmp(command->name, "select") != 0;
+           strcmp(command->name, "select") != 0 && !command_publishes(command);
 }
 
 /* Allocates an array with those queued commands of a transaction that the leader executes. */
@@ -168,7 +169,7 @@ static uint64_t send_for_client(struct client *client, uint32_t shard,
 /* MIGRATE is not allowed in transactions. */
 static bool changes_other_servers(const struct command *command)
 {
-    return command != NULL && strcmp(command->name, "migrate") == 0;
+    return command != NULL && (command->runs & RUN_EXTERNAL) != 0;
 }
 
 /* Sends the client's request. Returns its number. */
@@ -305,14 +306,13 @@ void forwarding_send_returned(struct client *client)
     struct request *request = &client->request;
     uint32_t shard = request->redirect.shard;
     ASSERT(client->request_state == REQUEST_WAITING && client->forwarded == 0);
-    buf_free(&client->published); /* the messages of an aborted transaction */
     client->request_state = REQUEST_READY;
     output_clear_unfinished_reply(&client->output);
     if (has_lost_watches(client)) {
         fail_transaction(client);
         return;
     }
-    if (may_have_lost_replies(client) || !has_room(client)) {
+    if (may_have_lost_replies(client) || order_awaits_messages(client) || !has_room(client)) {
         forwarding_hold(client);
         return;
     }
@@ -327,7 +327,7 @@ void forwarding_send_returned(struct client *client)
 void forwarding_send_local_command(struct client *client, uint32_t shard)
 {
     ASSERT(client->request_state == REQUEST_READY);
-    if (output_is_gated(&client->output) || !has_room(client))
+    if (output_is_gated(&client->output) || order_awaits_messages(client) || !has_room(client))
         forwarding_hold(client);
     else
         send_and_wait(client, shard);
@@ -338,7 +338,8 @@ bool forwarding_find_written_shard(const struct client *client, uint32_t *shard)
     const struct exec *exec = client->server->exec;
     uint32_t count = exec_shard_count(exec);
     for (*shard = 0; *shard < count; (*shard)++) {
-        if ((client->written_shards >> (*shard % 64) & 1) != 0 && !exec_leads_shard(exec, *shard))
+        if ((client->written_shards >> (*shard % 64) & 1) != 0 && !exec_leads_shard(exec, *shard) &&
+            !NODE_MUTANT(waits_ignore_written_shards))
             return true;
     }
     *shard = 0;
@@ -375,6 +376,18 @@ void forwarding_order_behind_writes(struct client *client, struct exec_gate *gat
     request->gate_count = 1;
 }
 
+/* Returns whether a transaction has executed a command such as CLIENT KILL or CONFIG SET. Its
+ * effect is not lost with the log entry, and another node must not execute the command again. */
+static bool has_changed_this_node(const struct request *request)
+{
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++) {
+        const struct command *command = request->queue[i].command;
+        if ((command->runs & RUN_LOCAL) != 0 && (command->flags & CMD_ADMIN) != 0)
+            return true;
+    }
+    return false;
+}
+
 void forwarding_keep_request(struct client *client, int database)
 {
     const struct request *request = &client->request;
@@ -385,11 +398,14 @@ void forwarding_keep_request(struct client *client, int database)
     bool has_watches = request->queue != NULL && request->watches != NULL &&
                        !NODE_MUTANT(lost_transactions_ignore_watches);
     /* A write that has changed nothing can have an effect when it is executed again. */
-    bool only_reads = gate->is_read && exec_request_only_reads(client->server->exec, request);
+    bool is_sent_once = has_changed_this_node(request);
+    bool only_reads =
+        gate->is_read && !is_sent_once && exec_request_only_reads(client->server->exec, request);
     uint8_t flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                               (request->queue != NULL ? FORWARD_IS_TRANSACTION : 0) |
                               (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
-                              (has_watches ? FORWARD_HAS_WATCHES : 0));
+                              (has_watches ? FORWARD_HAS_WATCHES : 0) |
+                              (is_sent_once ? FORWARD_IS_SENT_ONCE : 0));
     struct kept_options options = {.database = database,
                                    .arrived_us = client->arrived_us,
                                    .shard = gate->shard,
@@ -494,7 +510,6 @@ static bool merge_transaction(struct client *client, struct bytes from_leader, s
         else if (size == 0)
             reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
     }
-    pubsub_publish_after_commit(client, NULL, 0);
     return true;
 }
 
@@ -544,7 +559,13 @@ static void handle_answer(struct client *client, const struct home_answer *answe
         complete_request(client, answer);
         return;
     }
-    if (output_awaits_repeated_replies(&client->output))
+    bool is_repeated = output_awaits_repeated_replies(&client->output);
+    if (answer->has_failed)
+        order_note_error(client, reply_of_answer(answer),
+                         is_repeated && output_mutes_repeated_replies(&client->output));
+    if (client->is_closing_soon)
+        return;
+    if (is_repeated)
         (void)output_add_repeated_reply(&client->output, reply_of_answer(answer));
     else
         append_reply(client, reply_of_answer(answer));

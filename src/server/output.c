@@ -10,6 +10,8 @@
 
 enum { BARRIERS_MIN = 8 };
 
+enum item_kind { ITEM_REPLY, ITEM_MUTED, ITEM_PUSH };
+
 void output_free(struct output *output)
 {
     buf_pool_release(output->pool, &output->front);
@@ -119,14 +121,15 @@ bool output_find_gate(const struct output *output, uint32_t shard, struct exec_g
 /* Adds the barriers of a new item, which follows the last finished item. The item needs one barrier
  * for each gate, or none if the last barrier already has the same gate. */
 static void add_barriers(struct output *output, const struct exec_gate *gates, int gate_count,
-                         bool is_push)
+                         enum item_kind kind)
 {
+    bool is_push = kind == ITEM_PUSH, is_muted = kind == ITEM_MUTED;
     ASSERT(gate_count == 0 || gates != NULL);
     const struct output_barrier *last = last_barrier(output);
     bool is_part = gate_count > 1;
     bool is_alike = gate_count == 1 && last != NULL && !output->begins_barrier &&
                     !last->has_no_gate && !last->is_part && last->is_push == is_push &&
-                    is_same_gate(last->gate, gates[0]);
+                    last->is_muted == is_muted && is_same_gate(last->gate, gates[0]);
     if (gate_count == 0 && last != NULL && !last->has_no_gate)
         add_barrier(output,
                     (struct output_barrier){.begin = output->finished, .has_no_gate = true});
@@ -134,7 +137,8 @@ static void add_barriers(struct output *output, const struct exec_gate *gates, i
         add_barrier(output, (struct output_barrier){.begin = output->finished,
                                                     .gate = gates[i],
                                                     .is_part = is_part,
-                                                    .is_push = is_push});
+                                                    .is_push = is_push,
+                                                    .is_muted = is_muted});
     if (output->barrier_count > 0)
         last_barrier(output)->items++;
     output->begins_barrier = false;
@@ -159,12 +163,20 @@ void output_finish_reply(struct output *output, const struct exec_gate *gates, i
     uint64_t end = output->start + output->buf.size;
     ASSERT(end >= output->finished);
     output->is_reply_open = false;
-    if (end == output->finished) { /* the reply is empty (CLIENT REPLY OFF) */
+    if (end == output->finished) { /* the reply is empty, for instance that of a proxy */
         reset_if_all_sent(output);
         return;
     }
-    add_barriers(output, gates, gate_count, false);
+    add_barriers(output, gates, gate_count, ITEM_REPLY);
     output->finished = end;
+}
+
+void output_finish_muted_reply(struct output *output, const struct exec_gate *gates, int gate_count)
+{
+    output_clear_unfinished_reply(output);
+    output_finish_reply(output, NULL, 0);
+    if (gate_count > 0)
+        add_barriers(output, gates, gate_count, ITEM_MUTED);
 }
 
 void output_clear_unfinished_reply(struct output *output)
@@ -242,7 +254,7 @@ void output_push(struct output *output, struct bytes item, const struct exec_gat
         move_to_front(output);
     struct buf *buf = output->is_reply_open ? &output->front : output_begin_raw_reply(output);
     buf_append(buf, item);
-    add_barriers(output, gate, gate != NULL, true);
+    add_barriers(output, gate, gate != NULL, ITEM_PUSH);
     if (buf == &output->front) {
         shift_stream_positions(output, item.size);
     } else {
@@ -288,8 +300,10 @@ static void delete_first_barrier(struct output *output)
 /* Replaces the items of the first barrier by `bytes`, which may be empty. */
 static void replace_items(struct output *output, struct bytes bytes)
 {
-    move_to_front(output);
     const struct output_barrier *barrier = barrier_at(output, 0);
+    if (barrier->is_muted)
+        return;
+    move_to_front(output);
     uint64_t end = output->barrier_count > 1 ? barrier_at(output, 1)->begin : output->finished;
     struct buf *front = &output->front;
     size_t from = offset_in_front(output, barrier->begin), to = offset_in_front(output, end);
@@ -408,6 +422,12 @@ static bool remove_first_barrier_if_decided(struct output *output, const struct 
         begin_repeating_requests(output);
         return false;
     }
+    if (barrier->items > 0 && is_lost && !barrier->is_push && !barrier->gate.is_read) {
+        output->failed_write = barrier->is_muted ? OUTPUT_MUTED_FAILURE : OUTPUT_REPORTED_FAILURE;
+        /* Later replies must not be sent, and later requests must not be executed again. */
+        if (barrier->is_muted && !NODE_MUTANT(failed_muted_writes_are_hidden))
+            return false;
+    }
     if (barrier->items == 0)
         record_result_in_next_barrier(output, is_lost);
     else if (is_lost)
@@ -424,25 +444,23 @@ static uint64_t sendable_end(const struct output *output)
     return output->barrier_count > 0 ? barrier_at(output, 0)->begin : output->finished;
 }
 
-static uint64_t sendable_size(const struct output *output)
-{
-    uint64_t end = sendable_end(output);
-    uint64_t sent = output->start + output->head - unsent_size_of_front(output);
-    ASSERT(sent <= end);
-    return end - sent;
-}
-
 bool output_check_gates(struct output *output, const struct exec *exec)
 {
-    uint64_t before = sendable_size(output);
+    uint32_t before = output->barrier_count;
     while (output->barrier_count > 0 && remove_first_barrier_if_decided(output, exec))
         continue;
-    return sendable_size(output) > before;
+    return output->barrier_count < before;
 }
 
 bool output_awaits_repeated_replies(const struct output *output)
 {
     return output->barrier_count > 0 && barrier_at(output, 0)->is_repeated;
+}
+
+bool output_mutes_repeated_replies(const struct output *output)
+{
+    ASSERT(output_awaits_repeated_replies(output));
+    return barrier_at(output, 0)->is_muted;
 }
 
 /* The new replies are collected in `repeated`, and moved to their place together. */
@@ -451,7 +469,8 @@ bool output_add_repeated_reply(struct output *output, struct bytes reply)
     ASSERT(output_awaits_repeated_replies(output));
     struct output_barrier *barrier = barrier_at(output, 0);
     ASSERT(barrier->items > output->unsent_repeats);
-    buf_append(&output->repeated, reply);
+    if (!barrier->is_muted)
+        buf_append(&output->repeated, reply);
     barrier->items--;
     if (barrier->items > 0)
         return false;

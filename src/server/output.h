@@ -10,12 +10,15 @@
  *
  * A stream position is the number of bytes of the whole output before an item. A barrier {begin,
  * gate} means that no item from stream position `begin` on may be sent before the gate is open
- * (L1). There are three cases:
+ * (L1). There are four cases:
  *
  *   - Consecutive items that wait at the same single gate share one barrier.
  *   - An item with several gates has one barrier for each gate, all with the same `begin`. It
  *     shares its barriers with no other item, because its result depends on all its gates.
  *   - An item without a gate has a barrier only if it follows items that wait, to end their range.
+ *   - A muted reply (CLIENT REPLY) with a gate is an item without bytes. So its request is executed
+ *     again like any other, and later replies wait for it. It shares a barrier only with other
+ * muted replies.
  *
  * The functions of codec/resp_reply.h append the open reply to `buf`. They keep offsets into `buf`
  * while the request waits, so the bytes before the open reply must not move. But a finished item
@@ -46,6 +49,7 @@ struct output_barrier {
     struct exec_gate gate;
     uint32_t items; /* number of items up to the next barrier */
     bool is_push;   /* the items are pushes, which are dropped when leadership is lost */
+    bool is_muted;  /* the items are muted replies */
     /* The items have no gate of their own, and only wait for the items before them. */
     bool has_no_gate;
     bool is_part;        /* The barrier has one of several gates of the same reply. */
@@ -54,6 +58,12 @@ struct output_barrier {
     /* The replies were lost with the leadership, and the requests are executed again. `items` is
      * the number of new replies that are still missing. */
     bool is_repeated;
+};
+
+enum output_failure {
+    OUTPUT_NO_FAILURE,
+    OUTPUT_REPORTED_FAILURE, /* an error has replaced the reply of a write */
+    OUTPUT_MUTED_FAILURE,    /* the reply of the write is muted: the caller must close the client */
 };
 
 /* All zero is valid and empty; `pool` may be set afterwards. */
@@ -76,6 +86,9 @@ struct output {
      * barrier are sent together, and the request of this reply may then be blocked for a long time.
      */
     bool begins_barrier;
+    /* enum output_failure: output_check_gates has found a lost write that cannot be executed again.
+     * The caller resets the field. */
+    uint8_t failed_write;
     uint32_t unsent_repeats;  /* first requests in `kept` that must be executed again */
     struct buf repeated;      /* the new replies of the first barrier, if it has is_repeated */
     struct reply_bound bound; /* limit of the open reply */
@@ -106,7 +119,12 @@ static inline bool output_is_truncated(const struct output *output)
  * before. */
 void output_finish_reply(struct output *output, const struct exec_gate *gates, int gate_count);
 
-/* Deletes the content of the open reply (CLIENT REPLY OFF). */
+/* Like output_finish_reply, but the reply is never sent (CLIENT REPLY OFF). If it has gates, the
+ * caller has kept its request in the same way. */
+void output_finish_muted_reply(struct output *output, const struct exec_gate *gates,
+                               int gate_count);
+
+/* Deletes the content of the open reply. */
 void output_clear_unfinished_reply(struct output *output);
 
 /* Returns the content of the open reply. */
@@ -124,7 +142,7 @@ void output_push(struct output *output, struct bytes item, const struct exec_gat
 void output_hold_pushes(struct output *output);
 void output_release_pushes(struct output *output);
 
-/* Checks the gates of the first items, and returns whether more bytes can be sent than before. If
+/* Checks the gates of the first items, and returns whether the wait of any item has ended. If
  * the node has lost the leadership that a gate belongs to, the gate never opens, and the replies
  * that wait at it are replaced by errors:
  *
@@ -148,6 +166,8 @@ bool output_add_repeated_reply(struct output *output, struct bytes reply);
 
 /* Returns whether replies of requests that are executed again are missing. */
 bool output_awaits_repeated_replies(const struct output *output);
+/* Returns whether these replies are muted. REQUIRES: output_awaits_repeated_replies. */
+bool output_mutes_repeated_replies(const struct output *output);
 
 static inline bool output_is_gated(const struct output *output)
 {

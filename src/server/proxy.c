@@ -31,6 +31,11 @@ struct gated_result {
     uint64_t number;
     struct serving_result result;
     struct buf reply;
+    /* The request may have caused messages or events, which must reach the other nodes before the
+     * next request of the client causes any (server/order.h). They are sent up to message_epoch;
+     * 0: not all of them are sent yet. */
+    bool has_messages;
+    uint64_t message_epoch;
     int gate_count;
     struct exec_gate gates[];
 };
@@ -316,6 +321,9 @@ static void keep_result(struct proxy *proxy, const struct serving_result *result
     gated->number = proxy->origin.number;
     gated->result = *result;
     buf_append(&gated->reply, result->reply);
+    gated->has_messages =
+        proxy->client->order.has_sent_messages && !NODE_MUTANT(results_overtake_messages);
+    proxy->client->order.has_sent_messages = false;
     gated->gate_count = gate_count;
     if (gate_count > 0)
         memcpy(gated->gates, gates, (size_t)gate_count * sizeof(gates[0]));
@@ -348,7 +356,7 @@ void proxy_finish_request(struct client *client, const struct exec_gate *gates, 
             }
         }
         serving_finish_request(serving, proxy->served, &result);
-        if (gate_count > 0 || !list_is_empty(&proxy->results))
+        if (gate_count > 0 || client->order.has_sent_messages || !list_is_empty(&proxy->results))
             keep_result(proxy, &result, gates, gate_count);
         else
             serving_answer(serving, proxy->served, proxy->origin.number, &result);
@@ -381,6 +389,24 @@ static const char *const LOST_REPLY =
     "-INDETERMINATE The transaction was executed, but it has also read a shard whose leadership "
     "was lost\r\n";
 
+/* Sets the epoch of all results whose messages were sent. So the results of a pipeline wait for the
+ * other nodes together, and not one after the other. */
+static void note_sent_messages(const struct server *server, struct proxy *proxy)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &proxy->results)
+    {
+        struct gated_result *gated = CONTAINER_OF(at, struct gated_result, link);
+        if (gated->message_epoch != 0)
+            continue;
+        for (int i = 0; i < gated->gate_count; i++) {
+            if (exec_gate_state(server->exec, gated->gates[i]) == EXEC_GATE_CLOSED)
+                return;
+        }
+        gated->message_epoch = server->pubsub.exchange.epoch;
+    }
+}
+
 /* Sends the first result of the proxy if its gates are open. Returns false if it must still wait.
  * If the leadership of the proxy's own shard was lost, the proxy ends in the next turn. */
 static bool send_first_result(struct server *server, struct proxy *proxy)
@@ -397,6 +423,9 @@ static bool send_first_result(struct server *server, struct proxy *proxy)
         if (state != EXEC_GATE_OPEN)
             error = first->gates[i].is_read ? LOST_READ : LOST_REPLY;
     }
+    if (first->has_messages &&
+        !exchange_messages_have_arrived(&server->pubsub.exchange, first->message_epoch))
+        return false;
     first->result.reply = error == NULL ? buf_bytes(&first->reply) : bytes_of_string(error);
     first->result.has_failed |= error != NULL;
     serving_answer(server->proxies.serving, proxy->served, first->number, &first->result);
@@ -411,6 +440,7 @@ void proxies_send_results(struct server *server)
     LIST_FOR_EACH(at, after, &server->proxies.gated)
     {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, gated_link);
+        note_sent_messages(server, proxy);
         while (!list_is_empty(&proxy->results) && send_first_result(server, proxy))
             continue;
         if (list_is_empty(&proxy->results))

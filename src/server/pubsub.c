@@ -7,7 +7,7 @@
 
 #include "base/glob.h"
 #include "base/mem.h"
-#include "codec/fields.h"
+#include "base/mutants.h"
 #include "server/client.h"
 #include "server/run.h"
 #include "server/state.h"
@@ -28,14 +28,6 @@ struct confirmation {
     struct exec_gate gate;
     uint64_t deadline_us; /* in microseconds since boot */
     confirmation_fn *complete;
-};
-
-/* The messages of one transaction or script, which wait until its writes are committed. */
-struct publication {
-    struct list link; /* list pubsub->uncommitted */
-    struct buf records;
-    int gate_count;
-    struct exec_gate gates[];
 };
 
 /* ---- delivery on this node ---- */
@@ -160,85 +152,34 @@ static void deliver_message_from_node(void *ctx, enum topic_kind kind, struct by
     find_receivers(ctx, kind, channel, message, &receivers, true);
 }
 
-/* ---- messages of transactions and scripts ---- */
+/* ---- messages that wait for a log entry ---- */
 
-int64_t pubsub_store_message(struct client *client, enum topic_kind kind, struct bytes channel,
-                             struct bytes message)
+int64_t pubsub_publish_in_order(struct client *client, const struct exec_message *message,
+                                bool in_transaction)
 {
+    struct server *server = client->server;
+    enum topic_kind kind = (enum topic_kind)message->kind;
+    if (!in_transaction)
+        order_note_messages(client);
+    if (!in_transaction &&
+        (!output_is_gated(&client->output) || NODE_MUTANT(messages_overtake_writes)))
+        return pubsub_publish(server, kind, message->channel, message->text);
     struct receivers receivers = {0};
-    find_receivers(client->server, kind, channel, message, &receivers, false);
-    struct buf *out = &client->published;
-    put_u8(out, (uint8_t)kind);
-    put_u64(out, channel.size);
-    buf_append(out, channel);
-    put_u64(out, message.size);
-    buf_append(out, message);
+    find_receivers(server, kind, message->channel, message->text, &receivers, false);
+    /* Requests are not held for the order of messages while nobody has subscribed (order.h). So a
+     * client that subscribes before the commit must not receive such a message. */
+    if (receivers.count == 0)
+        return 0;
+    if (in_transaction)
+        exec_store_message(&client->request, message);
+    else
+        exec_queue_message(server->exec, client->order.newest, message);
     return receivers.count;
 }
 
-static void publish_stored_messages(struct server *server, struct bytes records)
+void pubsub_publish_committed(void *context, const struct exec_message *message)
 {
-    struct fields fields = fields_of(records);
-    while (fields.rest.size > 0) {
-        enum topic_kind kind = (enum topic_kind)read_u8(&fields);
-        struct bytes channel = read_bytes(&fields, read_u64(&fields));
-        struct bytes message = read_bytes(&fields, read_u64(&fields));
-        ASSERT(!fields.is_short);
-        (void)pubsub_publish(server, kind, channel, message);
-    }
-}
-
-void pubsub_publish_after_commit(struct client *client, const struct exec_gate *gates,
-                                 int gate_count)
-{
-    ASSERT(gate_count == 0 || (gate_count > 0 && gates != NULL));
-    struct server *server = client->server;
-    struct pubsub *pubsub = &server->pubsub;
-    if (client->published.size == 0)
-        return;
-    size_t gates_size = (size_t)gate_count * sizeof(*gates);
-    struct publication *publication = mem_zero(sizeof(*publication) + gates_size);
-    list_init(&publication->link);
-    publication->records = client->published;
-    publication->gate_count = gate_count;
-    if (gate_count > 0)
-        memcpy(publication->gates, gates, gates_size);
-    client->published = (struct buf){0};
-    list_push_back(&pubsub->uncommitted, &publication->link);
-}
-
-/* Returns the combined state of all gates: EXEC_GATE_OPEN only if every gate is open. */
-static enum exec_gate_state combined_gate_state(const struct server *server,
-                                                const struct publication *publication)
-{
-    enum exec_gate_state state = EXEC_GATE_OPEN;
-    for (int i = 0; i < publication->gate_count; i++) {
-        enum exec_gate_state one = exec_gate_state(server->exec, publication->gates[i]);
-        if (one == EXEC_GATE_REPLACED || one == EXEC_GATE_UNKNOWN)
-            return one;
-        if (one != EXEC_GATE_OPEN)
-            state = one;
-    }
-    return state;
-}
-
-/* Sends the messages whose transaction is committed. A message also waits for earlier ones, so that
- * the messages of each publisher arrive in order. */
-static void publish_committed(struct server *server)
-{
-    struct pubsub *pubsub = &server->pubsub;
-    while (!list_is_empty(&pubsub->uncommitted)) {
-        struct publication *first =
-            CONTAINER_OF(pubsub->uncommitted.next, struct publication, link);
-        enum exec_gate_state state = combined_gate_state(server, first);
-        if (state == EXEC_GATE_CLOSED)
-            break;
-        if (state == EXEC_GATE_OPEN)
-            publish_stored_messages(server, buf_bytes(&first->records));
-        list_remove(&first->link);
-        buf_free(&first->records);
-        mem_free(first);
-    }
+    (void)pubsub_publish(context, (enum topic_kind)message->kind, message->channel, message->text);
 }
 
 /* ---- requests that wait for other nodes ---- */
@@ -330,7 +271,6 @@ void pubsub_send_to_nodes(struct server *server)
 
 void pubsub_handle_applied_entries(struct server *server)
 {
-    publish_committed(server);
     complete_confirmed_requests(server);
     /* Send the messages of committed transactions and the keyspace events of this turn at once. */
     if (server->pubsub.exchange.link_count > 0)
@@ -369,7 +309,7 @@ uint32_t pubsub_subscription_count(const struct client *client, enum topic_kind 
 
 size_t pubsub_memory(const struct client *client)
 {
-    size_t size = client->published.capacity;
+    size_t size = client->request.unpublished.capacity;
     if (client->subscriber != NULL)
         size += sizeof(*client->subscriber) +
                 client->subscriber->by_name.count * sizeof(struct subscription);
@@ -451,7 +391,6 @@ void pubsub_init(struct server *server, uint64_t seed)
     exchange_init(&pubsub->exchange, &pubsub->topics, send_batch, deliver_message_from_node,
                   server);
     list_init(&pubsub->confirming);
-    list_init(&pubsub->uncommitted);
     pubsub->confirm_by_us = UINT64_MAX;
 }
 
@@ -459,13 +398,6 @@ void pubsub_fini(struct server *server)
 {
     struct pubsub *pubsub = &server->pubsub;
     ASSERT(list_is_empty(&pubsub->confirming)); /* All clients must have been freed before. */
-    while (!list_is_empty(&pubsub->uncommitted)) {
-        struct publication *first =
-            CONTAINER_OF(pubsub->uncommitted.next, struct publication, link);
-        list_remove(&first->link);
-        buf_free(&first->records);
-        mem_free(first);
-    }
     exchange_fini(&pubsub->exchange);
     topics_fini(&pubsub->topics);
 }

@@ -15,8 +15,6 @@ struct pubsub {
     struct list confirming;
     /* The earliest deadline in `confirming`, in microseconds since boot; UINT64_MAX: none. */
     uint64_t confirm_by_us;
-    /* struct publication: messages of uncommitted transactions, in the order of execution. */
-    struct list uncommitted;
 };
 
 void pubsub_init(struct server *server, uint64_t seed);
@@ -27,16 +25,13 @@ void pubsub_fini(struct server *server);
 int64_t pubsub_publish(struct server *server, enum topic_kind kind, struct bytes channel,
                        struct bytes message);
 
-/* Like pubsub_publish, for a command in a transaction or script. The message is sent when the
- * writes of the transaction or script are committed. It is dropped if these writes are lost
- * (L1). */
-int64_t pubsub_store_message(struct client *client, enum topic_kind kind, struct bytes channel,
-                             struct bytes message);
+/* Like pubsub_publish, for the client's PUBLISH or SPUBLISH. The message waits for the changes of
+ * its transaction or script, and for the earlier writes of the client (L1). */
+int64_t pubsub_publish_in_order(struct client *client, const struct exec_message *message,
+                                bool in_transaction);
 
-/* To be called when the client's transaction or script has ended. The messages that it has
- * published are sent when all gates of its reply are open. */
-void pubsub_publish_after_commit(struct client *client, const struct exec_gate *gates,
-                                 int gate_count);
+/* The function for exec_callbacks.message. `context` is the server. */
+void pubsub_publish_committed(void *context, const struct exec_message *message);
 
 /* pubsub_find_or_add_subscriber returns the struct with the client's subscriptions, and creates it
  * at the first call. pubsub_free_subscriber frees it; all subscriptions must have ended before. */
@@ -65,8 +60,8 @@ void pubsub_wait_for_record_change(struct client *client, struct exec_gate gate)
 
 /* Both functions are called in each turn. pubsub_send_to_nodes sends the new messages and changed
  * subscriptions to the other nodes, after requests were executed. pubsub_handle_applied_entries
- * publishes the messages of committed transactions, and completes requests that other nodes have
- * confirmed, after entries were applied. */
+ * sends the events and messages of applied entries, and completes requests that other nodes have
+ * confirmed. */
 void pubsub_send_to_nodes(struct server *server);
 void pubsub_handle_applied_entries(struct server *server);
 
@@ -75,5 +70,5 @@ void pubsub_handle_applied_entries(struct server *server);
 bool pubsub_is_subscribed(const struct client *client);
 /* Returns the client's number of subscriptions of this kind. */
 uint32_t pubsub_subscription_count(const struct client *client, enum topic_kind kind);
-/* Returns the memory of the client's subscriptions and unsent messages in bytes. */
+/* Returns the memory of the client's subscriptions and stored messages in bytes. */
 size_t pubsub_memory(const struct client *client);

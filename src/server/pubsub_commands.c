@@ -212,10 +212,12 @@ void pubsub_reply_pong(struct call *c)
 
 static void publish(struct call *c, enum topic_kind kind)
 {
-    int64_t receivers = c->in_transaction
-                            ? pubsub_store_message(c->client, kind, c->argv[1], c->argv[2])
-                            : pubsub_publish(c->client->server, kind, c->argv[1], c->argv[2]);
-    reply_int(&c->reply, receivers);
+    struct exec_message message = {(int)kind, c->argv[1], c->argv[2]};
+    if (!c->in_transaction && c->client->order.has_failed_write)
+        call_error(c, "TRYAGAIN An earlier request of this pipeline has failed for lack of a "
+                      "leader; the message was not published");
+    else
+        reply_int(&c->reply, pubsub_publish_in_order(c->client, &message, c->in_transaction));
 }
 
 static void publish_to_channel(struct call *c)

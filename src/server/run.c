@@ -87,8 +87,15 @@ static void finish_request(struct client *client, const struct exec_gate *gates,
         stats_count_error(&client->server->stats, bytes_of(reply.data + 1, reply.size - 1));
     if (client->request_stats != NULL && has_failed)
         client->request_stats->failed++;
-    if (is_reply_muted(client))
-        output_clear_unfinished_reply(&client->output);
+    bool is_muted = is_reply_muted(client) && client->proxy == NULL;
+    if (has_failed &&
+        (client->last_command == NULL || (client->last_command->flags & CMD_READONLY) == 0))
+        order_note_error(client, reply, is_muted);
+    if (gate_count > 0)
+        order_note_gates(client, gates, gate_count);
+    if (client->request.has_published)
+        order_note_messages(client);
+    client->request.has_published = false;
     client->is_reply_push = false;
     if (client->reply_mode == REPLY_SKIP)
         client->reply_mode = REPLY_ON;
@@ -99,7 +106,11 @@ static void finish_request(struct client *client, const struct exec_gate *gates,
     server_note_completed_request(client->server, gate_count > 0);
     if (client->proxy != NULL)
         proxy_finish_request(client, gates, gate_count);
-    output_finish_reply(&client->output, gates, gate_count);
+    if (is_muted)
+        output_finish_muted_reply(&client->output, gates,
+                                  NODE_MUTANT(muted_writes_are_not_kept) ? 0 : gate_count);
+    else
+        output_finish_reply(&client->output, gates, gate_count);
     if (output_is_truncated(&client->output))
         client_handle_output_change(client); /* closes the client, since the reply is truncated */
     if (client->tracking != NULL)
@@ -146,7 +157,6 @@ static void finish_exec_request(struct client *client)
     bool is_redirected = request->redirect.reason != EXEC_REDIRECT_NONE;
     if (is_redirected) {
         redirect_write_error(&request->redirect, client, &request->reply);
-        buf_free(&client->published); /* the messages of an abandoned transaction */
     } else if (client->server->tracking.clients > 0 && request->queue == NULL) {
         tracking_record_command(client, request->command, request->argv, request->argc,
                                 request->gate_count == 0 ? NULL : &request->gates[0]);
@@ -155,7 +165,8 @@ static void finish_exec_request(struct client *client)
     client->database = request->database;
     account_record_request(client);
     struct exec_gate gate;
-    bool is_kept = client->output.keeps_requests && !is_reply_muted(client);
+    bool is_kept = client->output.keeps_requests &&
+                   !(NODE_MUTANT(muted_writes_are_not_kept) && is_reply_muted(client));
     if (is_kept && !is_redirected && !changes_records)
         forwarding_order_behind_writes(client, &gate);
     if (is_kept && request->gate_count > 0)
@@ -164,12 +175,13 @@ static void finish_exec_request(struct client *client)
         client_discard_transaction(client);
         request->queue = NULL;
     }
-    pubsub_publish_after_commit(client, request->gates, request->gate_count);
     if (changes_records && request->gate_count == 1)
         pubsub_wait_for_record_change(client, request->gates[0]);
     else
         finish_request(client, request->gates, request->gate_count);
     request->is_error_counted = false;
+    if (request->unpublished.size > 0)
+        exec_publish_messages(client->server->exec, request);
 }
 
 /* Returns whether a replica may answer the current request of a READONLY client.
@@ -198,6 +210,10 @@ static void pass_to_exec(struct client *client, const struct command *command)
     request->command = command;
     if (client->forwarded > 0) {
         forwarding_send_next(client);
+        return;
+    }
+    if (output_is_gated(&client->output) && order_holds_request(client)) {
+        forwarding_hold(client);
         return;
     }
     request->database = client->database;
@@ -250,6 +266,20 @@ static void queue_request(struct client *client, const struct command *command)
     finish_request(client, NULL, 0);
 }
 
+static void execute_local_command(struct client *client, const struct command *command)
+{
+    if (output_is_gated(&client->output) && order_holds_local_command(client, command)) {
+        forwarding_hold(client);
+        return;
+    }
+    execute_without_shard(client, command);
+    client->request.busy_us = stopwatch_lap_us(&client->server->stopwatch);
+    if (client->request_state == REQUEST_READY && !client->is_held) {
+        account_record_request(client);
+        finish_request(client, NULL, 0);
+    }
+}
+
 static void execute_command(struct client *client, const struct command *command)
 {
     if (server_is_paused(client->server) && pause_delay_if_needed(client, command))
@@ -259,12 +289,7 @@ static void execute_command(struct client *client, const struct command *command
     } else if ((command->runs & RUN_QUEUE) != 0 && transaction_can_run(client)) {
         execute_transaction(client, command);
     } else if ((command->runs & (RUN_LOCAL | RUN_QUEUE)) != 0) {
-        execute_without_shard(client, command);
-        client->request.busy_us = stopwatch_lap_us(&client->server->stopwatch);
-        if (client->request_state == REQUEST_READY && !client->is_held) {
-            account_record_request(client);
-            finish_request(client, NULL, 0);
-        }
+        execute_local_command(client, command);
     } else {
         pass_to_exec(client, command);
     }
@@ -361,7 +386,7 @@ void client_complete_request(struct client *client)
          * in the slow log, too. */
         account_record_request(client);
         if (client->request.redirect.reason == EXEC_REDIRECT_NONE)
-            pubsub_publish_after_commit(client, client->request.gates, client->request.gate_count);
+            exec_publish_messages(client->server->exec, &client->request);
         client_handle_completed_orphan(client);
         return;
     }
@@ -413,6 +438,7 @@ void client_fail_waiting_request(struct client *client, const char *error)
  * all earlier requests are answered. */
 static void handle_missing_request(struct client *client)
 {
+    client->order.has_failed_write = false;
     if (client->forwarded > 0)
         return;
     if (client->proxy != NULL) {
@@ -444,7 +470,7 @@ static bool execute_next_request(struct client *client)
     if (client_unsent_size(client) > SERVER_OUTPUT_STALL_BYTES ||
         client->output.barrier_count >= OUTPUT_BARRIERS_FULL)
         client->is_stalled = true;
-    return client->request_state == REQUEST_READY; /* delayed by CLIENT PAUSE */
+    return client->request_state == REQUEST_READY; /* held, or delayed by CLIENT PAUSE */
 }
 
 void client_execute_requests(struct client *client)

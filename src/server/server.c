@@ -255,7 +255,7 @@ static void handle_client_event(const struct net_event *event)
     if ((event->what & conn_read_event(conn)) != 0)
         client_read(client);
     else if ((event->what & (NET_BROKEN | NET_HANGUP)) != 0)
-        client_close_soon(client);
+        client_handle_broken_connection(client);
     if (can_write) {
         client->is_write_blocked = false;
         client_update_socket_events(client);
@@ -330,6 +330,7 @@ void server_execute(struct server *server, struct turn_time now)
 {
     ASSERT(now.boot_us >= server->now.boot_us);
     server->now = now;
+    server->pubsub.exchange.now_us = now.boot_us;
     server->gated_in_turn = 0;
     if (server->started_us == 0)
         info_record_start(server, now);
@@ -359,6 +360,23 @@ void server_execute(struct server *server, struct turn_time now)
     pubsub_send_to_nodes(server);
 }
 
+static void check_gates(struct client *client)
+{
+    struct output *output = &client->output;
+    bool has_changed = output_check_gates(output, client->server->exec);
+    if (output->failed_write != OUTPUT_NO_FAILURE)
+        order_note_failed_write(client, output->failed_write == OUTPUT_MUTED_FAILURE);
+    output->failed_write = OUTPUT_NO_FAILURE;
+    if (client->is_closing_soon)
+        return;
+    if (has_changed)
+        client_handle_output_change(client);
+    if (output->unsent_repeats > 0)
+        forwarding_repeat_requests(client);
+    if (!output_is_gated(output))
+        forwarding_release(client);
+}
+
 void server_handle_applied_entries(struct server *server)
 {
     wait_check_waiting_clients(server);
@@ -372,14 +390,9 @@ void server_handle_applied_entries(struct server *server)
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->gated)
     {
-        struct client *client = CONTAINER_OF(node, struct client, gate_link);
-        if (output_check_gates(&client->output, server->exec))
-            client_handle_output_change(client);
-        if (client->output.unsent_repeats > 0)
-            forwarding_repeat_requests(client);
-        if (!output_is_gated(&client->output))
-            forwarding_release(client);
+        check_gates(CONTAINER_OF(node, struct client, gate_link));
     }
+    order_release_clients(server);
     proxies_send_results(server);
     forwarding_handle_answers(server);
 }

@@ -15,7 +15,7 @@ static struct client *first_client(struct list *list)
 static bool waits_for_reply(const struct client *client)
 {
     return client->request_state != REQUEST_NONE || client_unsent_size(client) > 0 ||
-           client->forwarded > 0;
+           client->forwarded > 0 || output_is_gated(&client->output);
 }
 
 static void move_client_to_list(struct list *list, struct client *client)

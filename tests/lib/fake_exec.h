@@ -447,10 +447,40 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request)
     return request->queue == NULL && (request->command->flags & CMD_WRITE) == 0;
 }
 
-bool exec_transaction_publishes(const struct request *request)
+/* The fake keeps only the last message of a request, and publishes it without a commit. */
+void exec_store_message(struct request *request, const struct exec_message *message)
 {
-    (void)request;
+    buf_clear(&request->unpublished);
+    buf_append(&request->unpublished, bytes_of(message, sizeof(*message)));
+}
+
+void exec_publish_messages(struct exec *exec, struct request *request)
+{
+    struct exec_message message;
+    if (request->unpublished.size == 0)
+        return;
+    memcpy(&message, request->unpublished.data, sizeof(message));
+    buf_free(&request->unpublished);
+    exec->callbacks.message(exec->callbacks.context, &message);
+}
+
+bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)
+{
+    (void)exec, (void)gate;
     return false;
+}
+
+void exec_queue_message(struct exec *exec, struct exec_gate gate,
+                        const struct exec_message *message)
+{
+    (void)exec, (void)gate, (void)message;
+    UNREACHABLE();
+}
+
+bool exec_close_entry_in_turn(struct exec *exec, struct exec_gate gate)
+{
+    (void)exec, (void)gate;
+    return true;
 }
 
 void exec_track_changes(struct exec *exec, bool is_on)

@@ -461,7 +461,8 @@ static void an_aborted_request_of_a_disconnected_client_publishes_nothing(void *
     (void)box_take(&r->box, r->client);
     box_feed(other, "WAITSET a 1\r\n");
     box_turn(&r->box);
-    (void)pubsub_store_message(other, TOPIC_CHANNEL, BYTES_LITERAL("news"), BYTES_LITERAL("1"));
+    struct exec_message message = {TOPIC_CHANNEL, BYTES_LITERAL("news"), BYTES_LITERAL("1")};
+    assert_int_equal(pubsub_publish_in_order(other, &message, true), 1);
     server_client_free(other);
     other->request.redirect.reason = EXEC_REDIRECT_LEADER;
     r->box.exec->lets_go = true;
