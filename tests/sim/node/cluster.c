@@ -259,6 +259,8 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
     struct prng *prng = &cluster->prng;
     cluster->founders = cluster->node_count = (int)draw_of(prng, counts, COUNT_OF(counts));
     cluster->shards = (uint32_t)prng_between(prng, 1, CLUSTER_SHARDS_MAX);
+    if (NODE_MUTANT(runs_delay_earlier_writes))
+        cluster->founders = cluster->node_count = 1;
     cluster->options = draw_options(prng);
     if (is_storm)
         storm_limit_cluster(cluster);
@@ -277,6 +279,7 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
         differ_in_time(cluster);
     if (NODE_MUTANT(replicas_answer_at_once))
         cluster->options.kill = 3000;
+    pipeliners_init(cluster);
     watchers_init(cluster);
     listeners_init(cluster);
     cluster_trace(cluster, "%d nodes and %d spares, %u shards, %d callers", cluster->founders,
@@ -344,6 +347,7 @@ void cluster_crash(struct cluster *cluster, int at, bool loses)
         if (cluster->callers[i].client != NULL && cluster->callers[i].home == at)
             caller_hang_up(&cluster->callers[i]);
     }
+    pipeliner_hang_up(cluster, at);
     watcher_hang_up(cluster, at);
     listener_hang_up(cluster, at);
     wires_set(&cluster->wires, at, NULL);
@@ -481,6 +485,7 @@ static void step(struct cluster *cluster)
         watcher_step(cluster, i);
         listener_step(cluster, i);
     }
+    pipeliners_step(cluster);
 }
 
 /* ---- the phase without faults ---- */
@@ -642,6 +647,7 @@ static void leave_blocked_requests(struct cluster *cluster)
 static void end_well(struct cluster *cluster)
 {
     calm(cluster);
+    wait_for(cluster, pipeliners_are_idle, "the end of a pipeline");
     wait_for(cluster, callers_are_idle, "an answer");
     wait_for(cluster, cluster_has_converged, "to agree");
     if (cluster->storm.is_drawn)
@@ -657,6 +663,7 @@ static void end_well(struct cluster *cluster)
     }
     read_back(cluster);
     cluster_check_history(cluster);
+    pipeliners_check(cluster);
 }
 
 static void fini(struct cluster *cluster)
@@ -665,6 +672,7 @@ static void fini(struct cluster *cluster)
         caller_hang_up(&cluster->callers[i]);
         caller_fini(&cluster->callers[i]);
     }
+    pipeliners_fini(cluster);
     watchers_fini(cluster);
     listeners_fini(cluster);
     for (int i = 0; i < cluster->node_count; i++) {

@@ -7,6 +7,7 @@
 #include "codec/entry.h"
 #include "history.h"
 #include "listener.h"
+#include "pipeliner.h"
 #include "storm.h"
 #include "watcher.h"
 #include "wires.h"
@@ -76,6 +77,7 @@ struct cluster {
     int caller_count;
     struct watchers watchers;
     struct listeners listeners;
+    struct pipeliners pipeliners;
     struct history history;
     size_t active[CLUSTER_THINGS_MAX]; /* the things in use (thing.h) */
     int active_count;

@@ -1,0 +1,27 @@
+#include "server_view.h"
+
+#include "server/state.h"
+
+uint64_t server_view_refusals(const struct server *server)
+{
+    static const char *const codes[] = {"BUSY", "EXECABORT", "IOERR", "MISCONF", "OOM"};
+    const struct stats *stats = &server->stats;
+    uint64_t count = 0;
+    for (size_t i = 0; i < stats->error_count; i++) {
+        for (size_t j = 0; j < COUNT_OF(codes); j++)
+            count += strcmp(stats->errors[i].code, codes[j]) == 0 ? stats->errors[i].count : 0;
+    }
+    return count;
+}
+
+bool server_view_has_silent_link(const struct server *server)
+{
+    const struct exchange *exchange = &server->pubsub.exchange;
+    for (size_t i = 0; i < exchange->link_count; i++) {
+        const struct exchange_link *link = exchange->links[i];
+        if ((link->batch_count > 0 || link->queue.size > 0) &&
+            exchange->now_us - link->waiting_since_us >= EXCHANGE_SILENCE_MAX_US)
+            return true;
+    }
+    return false;
+}
