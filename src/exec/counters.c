@@ -67,9 +67,10 @@ bool exec_needs_new_term(const struct exec *exec, uint32_t shard)
     return !exec_is_lent(&exec->shards[shard]) && hot_needs_new_term(exec->shards[shard].hot);
 }
 
-/* Adds the remaining time to live of some random keys to *sum_ms, and their number to *count. */
+/* Adds the remaining time to live of some random keys to *sum_ms, and their number to *count. A
+ * single time can be near INT64_MAX, so the sum is no integer. */
 static void add_sampled_ttls(const struct exec_shard *es, const struct keyspace *keyspace,
-                             int64_t *sum_ms, int64_t *count)
+                             double *sum_ms, int64_t *count)
 {
     ASSERT(*count >= 0 && *sum_ms >= 0);
     struct prng prng = prng_init(es->now_us);
@@ -85,7 +86,7 @@ static void add_sampled_ttls(const struct exec_shard *es, const struct keyspace 
             if (!object_is_present(object) || !object->has_expire ||
                 object_is_expired(object, now_ms))
                 continue;
-            *sum_ms += object_expire_ms(object) - now_ms;
+            *sum_ms += (double)(object_expire_ms(object) - now_ms);
             ++*count;
         }
     }
@@ -111,6 +112,7 @@ struct exec_database_counts exec_database_counts(const struct exec *exec, int da
     ASSERT(database >= 0 && database < HOT_DATABASES);
     struct exec_database_counts counts = {0};
     int64_t sampled = 0;
+    double sum_ms = 0;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         if (!exec_leads(&exec->shards[id]) && !exec->has_forwarding && !exec_is_single_node(exec))
             continue;
@@ -121,8 +123,9 @@ struct exec_database_counts exec_database_counts(const struct exec *exec, int da
         counts.in_memory += part.in_memory;
         counts.table_memory += part.table_memory;
         if (!exec_is_lent(es))
-            add_sampled_ttls(es, es->hot->databases[database], &counts.ttl_ms, &sampled);
+            add_sampled_ttls(es, es->hot->databases[database], &sum_ms, &sampled);
     }
-    counts.ttl_ms = sampled == 0 ? 0 : counts.ttl_ms / sampled;
+    double average_ms = sampled == 0 ? 0 : sum_ms / (double)sampled;
+    counts.ttl_ms = average_ms < (double)INT64_MAX ? (int64_t)average_ms : INT64_MAX;
     return counts;
 }

@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import ask, asks, main, parse_info, same, test, wait_for  # noqa: E402
+from quoin import Server, ask, asks, main, parse_info, same, test, wait_for  # noqa: E402
 
 BUSY = "local i = 0 while i < 1e7 do i = i + 1 end"
 LPUSH = "return redis.{}('LPUSH', KEYS[1], 1)"
@@ -212,6 +212,15 @@ def the_time_that_keys_have_left_is_estimated(r):
     asks(r, ("SET a 1 PX 100000", "OK"), ("SET b 1 PX 50000", "OK"), ("SET c 1", "OK"))
     average = int(re.search(rb"avg_ttl=(\d+)", r("INFO", "keyspace")).group(1))
     assert 50000 < average < 100000, average
+
+
+@test(only="quoin")
+def the_average_of_the_longest_times_to_live_does_not_overflow(_):
+    for end_ms in (1 << 62, (1 << 63) - 1):
+        with Server(shards=4) as server, server.client() as r:
+            r.pipeline(*[("SET", key, "v", "PXAT", end_ms) for key in range(100)])
+            average = int(re.search(rb"avg_ttl=(-?\d+)", r("INFO", "keyspace")).group(1))
+            assert 0.99 * end_ms < average <= end_ms, average
 
 
 @test
