@@ -160,7 +160,7 @@ void reply_error(struct reply *reply, const char *format, ...)
     va_start(args, format);
     int printed = vsnprintf((char *)at + 1, REPLY_ERROR_MAX + 1, format, args);
     va_end(args);
-    ASSERT(printed > 0);
+    ASSERT(printed >= 0); /* The text may come from a client, and be empty. */
     size_t size = printed > REPLY_ERROR_MAX ? REPLY_ERROR_MAX : (size_t)printed;
     while (size > 1 && (at[size] == '\r' || at[size] == '\n'))
         size--;

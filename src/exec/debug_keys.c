@@ -380,8 +380,13 @@ void debug_populate(struct call *c)
         call_error(c, "%s", refusal);
         return;
     }
-    if (!call_check_entry_size(c, prefix.size + (size_t)size))
+    /* Each key must fit into an entry. With several shards, the call has none of its own. */
+    struct call first;
+    exec_prepare_call(&run->exec->shards[0], &first, run->request);
+    if (!call_check_entry_size(&first, prefix.size + (size_t)size)) {
+        c->has_failed = true;
         return;
+    }
     struct buf key = {0}, value = {0};
     for (int64_t i = 0; i < count && !c->is_aborted && run->exec->refusal == NULL; i++) {
         if (i % POPULATE_SLICE == POPULATE_SLICE - 1) /* also if all keys exist already */

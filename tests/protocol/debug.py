@@ -78,6 +78,13 @@ def populate_creates_strings(r):
 
 
 @test(only="quoin")
+def populate_fills_several_shards(_):
+    with Server(shards=4, entry_max="1mb") as server, server.client() as r:
+        asks(r, ("DEBUG POPULATE 1 k 2000000", E("ERR the change does not fit…")),
+             ("DEBUG POPULATE 1000", "OK"), ("DBSIZE", 1000), ("GET key:999", b"value:999"))
+
+
+@test(only="quoin")
 def a_transaction_digests_its_own_changes_but_does_not_populate(r):
     ask(r, "SET a 1", "OK")
     first = digest(r)
@@ -178,7 +185,8 @@ PROTOCOL = {  # as RESP2 and as RESP3
 @test
 def error_and_log_use_the_text_of_the_client(server, r):
     asks(r, (("DEBUG", "ERROR", "MYCODE my text"), E("MYCODE my text")),
-         (("DEBUG", "ERROR", "a\nb"), E("a b")), ("DEBUG LOG a-line", "OK"))
+         (("DEBUG", "ERROR", "a\nb"), E("a b")), (("DEBUG", "ERROR", ""), E("")),
+         ("DEBUG LOG a-line", "OK"))
     assert "DEBUG LOG: a-line" in server.log()
 
 
