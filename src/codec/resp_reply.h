@@ -28,6 +28,12 @@ struct reply {
     struct reply_bound *bound; /* NULL: no limit */
 };
 
+/* Returns whether the reply has exceeded its bound, so that all further calls write nothing. */
+static inline bool reply_is_truncated(const struct reply *reply)
+{
+    return reply->bound != NULL && reply->bound->is_exceeded;
+}
+
 void reply_ok(struct reply *reply);                       /* +OK */
 void reply_simple(struct reply *reply, const char *text); /* no CR, LF in text (ASSERT) */
 void reply_int(struct reply *reply, int64_t value);

@@ -62,15 +62,23 @@ static void reply_member(struct call *c, const struct collection_type *type,
 }
 
 /* Replies `count` random members. Each one is selected independently, so members can occur several
- * times. */
+ * times. The size of this reply does not depend on the data, so it needs a limit of its own: a
+ * client may ask for 2^63 members. */
 static void reply_with_repetitions(struct call *c, const struct collection_type *type,
                                    const struct value *value, uint64_t count, bool with_option)
 {
     ASSERT(value->count > 0);
     struct prng prng = prng_init(c->random);
     struct collection_member member;
+    struct buf *out = c->reply.out;
+    size_t begin = out->size;
     begin_members_reply(c, count, with_option);
-    for (; count > 0; count--) {
+    for (; count > 0 && !reply_is_truncated(&c->reply); count--) {
+        if (out->size - begin > c->env->string_size_max || out->size - begin > OBJECT_STRING_MAX) {
+            out->size = begin;
+            call_error(c, "ERR the reply exceeds the maximum allowed size (proto-max-bulk-len)");
+            return;
+        }
         type->sample(value, prng_next(&prng), &member);
         reply_member(c, type, &member, with_option);
     }

@@ -194,7 +194,8 @@ static struct text find_value_by_pattern(struct call *c, struct items *items, st
         return element;
     if (!expand_pattern(pattern, text_of(items, element), &key, &field))
         return text;
-    const struct object *object = call_find(c, buf_bytes(&key));
+    /* The server has checked the length of the arguments, but not of keys that are composed. */
+    const struct object *object = key.size > OBJECT_KEY_MAX ? NULL : call_find(c, buf_bytes(&key));
     if (object != NULL && field.size == 0 && object->type == TYPE_STRING)
         text = add_text(items, string_value(object, scratch));
     else if (object != NULL && field.size > 0 && object->type == TYPE_HASH &&

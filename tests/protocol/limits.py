@@ -162,6 +162,35 @@ def a_reply_that_outgrows_the_hard_output_limit_is_not_made_to_its_end(_):
         asks(r, ("GET l", b"1"), ("PING", "PONG"))
 
 
+ENDLESS_REPLIES = [("SRANDMEMBER", "set", -(1 << 62)), ("ZRANDMEMBER", "zset", -(1 << 62)),
+                   ("HRANDFIELD", "hash", -(1 << 61), "WITHVALUES")]
+
+
+@test
+def a_request_for_endless_random_members_ends_at_the_output_limit(_):
+    with Server(client_output_buffer_limit="normal 1mb 0 0") as server, server.client() as r:
+        asks(r, ("SADD set a", 1), ("ZADD zset 1 a", 1), ("HSET hash a 1", 1))
+        for request in ENDLESS_REPLIES:
+            with server.client(timeout=60) as greedy:
+                greedy.send(*request)
+                assert len(greedy.read_until_closed()) <= MIB
+            ask(r, "DBSIZE", 3)
+
+
+@test(only="quoin")
+def a_request_for_endless_random_members_is_refused_without_an_output_limit(_):
+    refusal = b"ERR the reply exceeds the maximum allowed size (proto-max-bulk-len)"
+    with Server(proto_max_bulk_len="1mb") as server, server.client() as r:
+        asks(r, ("SADD set a", 1), ("ZADD zset 1 a", 1), ("HSET hash a 1", 1))
+        same(len(r("SRANDMEMBER", "set", -140000)), 140000)
+        for request in ENDLESS_REPLIES:
+            same(r(*request), refusal)
+            same(r("ONCE", request[0], *request), refusal)
+            same(r("EVAL", "return redis.pcall(unpack(ARGV))", 0, *request), refusal)
+            same(r.pipeline(["MULTI"], ["PING"], request, ["PING"], ["EXEC"])[-1],
+                 [b"PONG", refusal, b"PONG"])
+
+
 @test
 def a_request_beyond_the_query_limit_closes_the_connection(_):
     with Server(client_query_buffer_limit="1mb") as server, server.client() as r:
@@ -227,6 +256,14 @@ def keys_longer_than_64_kilobytes_are_refused_without_harm(r):
     reply = r("SET", b"k" * (limit + 1), "v")
     assert reply.startswith(b"ERR ") and b"key" in reply, reply
     ask(r, ("GET", b"k" * limit), b"v")
+
+
+@test
+def a_pattern_of_sort_may_name_a_key_that_is_too_long(_):
+    with Server(notify_keyspace_events="KEm") as server, server.client() as r:
+        long = b"x" * 70000
+        same(r("RPUSH", "list", long), 1)
+        same(r("SORT", "list", "BY", "*", "GET", "*->field", "GET", "#"), [None, long])
 
 
 @test
