@@ -10,15 +10,22 @@
 
 #if defined(__SANITIZE_ADDRESS__)
 #define FIBER_ASAN 1
+#elif defined(__SANITIZE_THREAD__)
+#define FIBER_TSAN 1
 #elif defined(__has_feature)
 #if __has_feature(address_sanitizer)
 #define FIBER_ASAN 1
+#elif __has_feature(thread_sanitizer)
+#define FIBER_TSAN 1
 #endif
 #endif
 
 #ifdef FIBER_ASAN
 #include <sanitizer/asan_interface.h>
 #include <sanitizer/common_interface_defs.h>
+#endif
+#ifdef FIBER_TSAN
+#include <sanitizer/tsan_interface.h>
 #endif
 
 enum { POOL_MAX = 16 };
@@ -36,6 +43,8 @@ struct fiber {
     void *fake_inside;
     const void *outside_bottom;
     size_t outside_size;
+    void *thread_inside; /* for the thread sanitizer, as is the next field */
+    void *thread_outside;
 };
 
 struct fiber_pool {
@@ -67,6 +76,38 @@ static void inform_sanitizer_after_switch(void *saved, const void **bottom, size
     (void)bottom;
     (void)size;
 #endif
+}
+
+/* The thread sanitizer treats each execution of a fiber as a thread of its own, which can continue
+ * on any real thread. A switch orders the accesses before it and after it. The sanitizer keeps a
+ * call stack for each of its threads, so no function may return between the call that reports the
+ * switch and the switch itself. */
+static void switch_into_fiber(struct fiber *fiber)
+{
+#ifdef FIBER_TSAN
+    if (fiber->thread_inside == NULL)
+        fiber->thread_inside = __tsan_create_fiber(0);
+    fiber->thread_outside = __tsan_get_current_fiber();
+    __tsan_switch_to_fiber(fiber->thread_inside, 0);
+#endif
+    context_switch(&fiber->outside, &fiber->inside);
+}
+
+static void switch_out_of_fiber(struct fiber *fiber)
+{
+#ifdef FIBER_TSAN
+    __tsan_switch_to_fiber(fiber->thread_outside, 0);
+#endif
+    context_switch(&fiber->inside, &fiber->outside);
+}
+
+static void end_sanitizer_thread(struct fiber *fiber)
+{
+#ifdef FIBER_TSAN
+    if (fiber->thread_inside != NULL)
+        __tsan_destroy_fiber(fiber->thread_inside);
+#endif
+    fiber->thread_inside = NULL;
 }
 
 static size_t guard_size(void)
@@ -126,7 +167,7 @@ static void run_fiber(void *argument)
     fiber->main(fiber->argument);
     fiber->has_returned = true;
     inform_sanitizer_before_switch(NULL, fiber->outside_bottom, fiber->outside_size);
-    context_switch(&fiber->inside, &fiber->outside);
+    switch_out_of_fiber(fiber);
     UNREACHABLE();
 }
 
@@ -191,6 +232,7 @@ void fiber_abandon(struct fiber *fiber)
 {
     ASSERT(!fiber->has_returned && fiber->pool->count > fiber->pool->idle_count);
     fiber->pool->count--;
+    end_sanitizer_thread(fiber);
     fiber_free(fiber);
 }
 
@@ -199,10 +241,11 @@ bool fiber_resume(struct fiber *fiber)
     ASSERT(!fiber->has_returned);
     inform_sanitizer_before_switch(&fiber->fake_outside, stack_bottom(fiber),
                                    fiber->pool->stack_size);
-    context_switch(&fiber->outside, &fiber->inside);
+    switch_into_fiber(fiber);
     inform_sanitizer_after_switch(fiber->fake_outside, NULL, NULL);
     if (!fiber->has_returned)
         return true;
+    end_sanitizer_thread(fiber);
     keep_or_free_fiber(fiber);
     return false;
 }
@@ -211,6 +254,6 @@ void fiber_yield(struct fiber *fiber)
 {
     ASSERT(!fiber->has_returned);
     inform_sanitizer_before_switch(&fiber->fake_inside, fiber->outside_bottom, fiber->outside_size);
-    context_switch(&fiber->inside, &fiber->outside);
+    switch_out_of_fiber(fiber);
     inform_sanitizer_after_switch(fiber->fake_inside, &fiber->outside_bottom, &fiber->outside_size);
 }
