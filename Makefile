@@ -290,13 +290,32 @@ soak: $(SERVER) $(COUNTING) $(INSPECT) $(TRAPS) $(BUILD)/faults/durable_trace $(
 
 .PHONY: asan
 ASAN := -fsanitize=address,undefined -fno-sanitize-recover=all
-asan: ## unit, fuzz, simulator and protocol tests with sanitizers
+asan: ## unit, fuzz, simulator and protocol tests, and the test in which features meet, with sanitizers
 	@$(MAKE) --no-print-directory BUILD=$(BUILD)/asan SANITIZE="$(ASAN)" MALLOC= OPT=-O1 \
 	    QUOIN_SERVER=$(BUILD)/asan/quoin-server QUOIN_SANITIZED=1 sanitized
 
 .PHONY: sanitized
-sanitized: $(BUILD)/quoin-server $(COUNTING) $(UNIT) $(FUZZ) $(SIM)
-	@$(RUN) $(UNIT) $(FUZZ) $(foreach program,$(SIM),"$(program) --seeds 1:30") $(PROTOCOL_RUN) $(OR_NAME)
+sanitized: $(BUILD)/quoin-server $(COUNTING) $(UNIT) $(FUZZ) $(SIM) $(TOOLS)
+	@$(RUN) $(UNIT) $(FUZZ) $(foreach program,$(SIM),"$(program) --seeds 1:30") $(PROTOCOL_RUN) \
+	    tests/faults/features_meet.py $(OR_NAME)
+
+# MEET has options of tests/faults/features_meet.py, for instance MEET="--minutes 60 --seconds 20".
+MEET ?=
+.PHONY: asan-meet
+asan-meet: ## only the test in which features meet, with the sanitizers of asan; MEET="options"
+	@$(BUILD_ALL) BUILD=$(BUILD)/asan SANITIZE="$(ASAN)" MALLOC= OPT=-O1 \
+	    QUOIN_SERVER=$(BUILD)/asan/quoin-server QUOIN_SANITIZED=1 met
+
+# LevelDB is not compiled with the sanitizer, which therefore cannot see its atomic operations.
+.PHONY: tsan
+tsan: ## the test in which features meet, with io-threads under ThreadSanitizer; MEET="options"
+	@TSAN_OPTIONS="ignore_noninstrumented_modules=1 $(TSAN_OPTIONS)" $(BUILD_ALL) BUILD=$(BUILD)/tsan \
+	    SANITIZE=-fsanitize=thread MALLOC= OPT=-O1 QUOIN_SERVER=$(BUILD)/tsan/quoin-server QUOIN_SANITIZED=1 \
+	    MEET="--set io-threads=3 $(MEET)" met
+
+.PHONY: met
+met: $(BUILD)/quoin-server $(BUILD)/tools/directives
+	@tests/faults/features_meet.py $(MEET)
 
 # Assertions and the hooks of planted bugs are not branches that a test should take. Simulators run a few seeds
 # only: at -O0 with counters, each seed takes several times as long. sim_raft is compiled without planted bugs here.

@@ -1,0 +1,300 @@
+"""The servers of a round: how they are started, kept usable, disturbed, and checked at the end."""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from nodes import fields, free_ports
+from quoin import Server, parse_info, wait_for
+from resp import Error
+
+from .settings import PASSWORD
+from .wire import CLOSED, PATIENCE, Wire
+
+# No drawn request names the user "admin", so the test can always connect.
+USERS = f"""user admin on >{PASSWORD} ~* &* +@all
+user alice on >{PASSWORD} ~{{a}}* %R~{{b}}* resetchannels &ch1 +@all -@dangerous
+"""
+ALARM = re.compile(r"^.*(Sanitizer|runtime error:)", re.MULTILINE)
+BLOCKED_SECONDS = 0.1    # until a blocked client is unblocked, and a script is killed
+SETTINGS_SECONDS = 0.7   # until the effects of CONFIG SET are taken back
+EXPIRY_SECONDS = 1.1     # until all keys with a short life have expired (values.duration)
+# With these settings, nothing changes the data or closes a connection.
+CALM = {"maxmemory-policy": "noeviction", "maxdata": 0, "maxmemory": 0, "timeout": 0}
+
+
+class Stage:
+    def __init__(self, configuration):
+        self.directives = configuration.directives
+        self.is_memory_only = self.directives.get("memory-only") == "yes"
+        self.wires = set()
+        self.lock = threading.Lock()  # held while a node is meant to be down
+        self.events = []              # the faults, for a report
+        self.settings = {}            # of each node at its start
+        self.parent = ThreadPoolExecutor(1)  # A server dies with the thread that has started it.
+        ports = free_ports(2 * configuration.nodes + 1)
+        self.target = Server(port=ports.pop(), memory_only="yes", start=False)  # of MIGRATE
+        numbers = range(1, configuration.nodes + 1)
+        members = ",".join(f"{number}=127.0.0.1:{ports[number - 1]}@{ports[-number]}"
+                           for number in numbers)
+        self.servers = {}
+        for number in numbers:
+            place = {} if configuration.nodes == 1 else {
+                "node": number, "cluster": members, "cluster-port": ports[-number],
+                "cluster-secret": PASSWORD}
+            server = self.servers[number] = Server(port=ports[number - 1], start=False,
+                                                   **self.directives, **place)
+            server.directives["aclfile"] = os.path.join(server.directory, "users.acl")
+            with open(server.directives["aclfile"], "w") as file:
+                file.write(USERS)
+
+    def start(self):
+        self.target.start()
+        for server in self.servers.values():
+            server.start(wait=False)
+        for number in self.servers:
+            self.settings[number] = self.ask(number, "CONFIG", "GET", "*").dict()
+        wait_for(lambda: all(one["leader"] != "0" for one in self.shards(1)), PATIENCE, "leaders")
+
+    def delete(self):
+        for server in (self.target, *self.servers.values()):
+            server.delete()
+        self.parent.shutdown()
+
+    @property
+    def ports(self):
+        return [self.target.port] * 3 + [server.port for server in self.servers.values()]
+
+    # --- Connections ---
+
+    def connect(self, number, protocol):
+        wire = Wire(self.servers[number].port, self.directives["cluster-enabled"] == "yes")
+        wire.node, wire.id = number, 0
+        self.wires.add(wire)
+        try:
+            self.greet(wire, protocol)
+        except BaseException:
+            self.disconnect(wire)
+            raise
+        return wire
+
+    def greet(self, wire, protocol):
+        reply = wire.ask("HELLO", protocol, "AUTH", "admin", PASSWORD)
+        if isinstance(reply, Error):
+            raise ConnectionAbortedError(reply)
+        wire.id = (dict(zip(reply[::2], reply[1::2])) if protocol == 2 else reply.dict())[b"id"]
+
+    def disconnect(self, wire):
+        self.wires.discard(wire)
+        wire.close()
+
+    @contextlib.contextmanager
+    def visit(self, number, database=0):
+        wire = self.connect(number, 3)
+        try:
+            if database and wire.ask("SELECT", database) != b"OK":
+                raise ConnectionAbortedError
+            yield wire
+        finally:
+            self.disconnect(wire)
+
+    def ask(self, number, *words):
+        """Repeats a request until it has a reply that is no error."""
+        deadline = time.monotonic() + PATIENCE
+        while True:
+            assert not self.servers[number].has_died(), f"node {number} has ended"
+            try:
+                with self.visit(number) as wire:
+                    reply = wire.ask(*words)
+                if not isinstance(reply, Error):
+                    return reply
+            except CLOSED as error:
+                reply = error
+            assert time.monotonic() < deadline, f"node {number} answers {words} with {reply!r}"
+            time.sleep(0.02)
+
+    def shards(self, number):
+        info = parse_info(self.ask(number, "INFO", "raft"))
+        return [fields(info[f"shard{shard}"]) for shard in range(int(self.directives["shards"]))]
+
+    # --- What an operator does ---
+
+    def look_after(self, number, is_over):
+        """Ends what would rightly wait for ever: blocked requests, endless scripts, and settings
+        that refuse everything."""
+        while not is_over():
+            with contextlib.suppress(*CLOSED), self.visit(number) as wire:
+                end = time.monotonic() + SETTINGS_SECONDS
+                while time.monotonic() < end and not is_over():
+                    self.end_long_waits(wire)
+                    time.sleep(BLOCKED_SECONDS / 2)
+                self.restore_settings(wire)
+            time.sleep(0.01)
+
+    def end_long_waits(self, wire):
+        limit = time.monotonic() - BLOCKED_SECONDS
+        waiting = [one for one in list(self.wires) if (one.waits_since or limit) < limit]
+        if waiting:
+            wire.exchange([["SCRIPT", "KILL"], ["FUNCTION", "KILL"],
+                           *[["CLIENT", "UNBLOCK", one.id] for one in waiting
+                             if one.node == wire.node]])
+
+    def restore_settings(self, wire):
+        found, wanted = wire.ask("CONFIG", "GET", "*"), self.settings[wire.node]
+        if not isinstance(found, Error):
+            wire.exchange([["CONFIG", "SET", name, wanted[name]] for name, value in found
+                           if value != wanted[name]])
+
+    # --- Faults ---
+
+    def disturb(self, random, is_over):
+        faults = [self.freeze] + [self.transfer] * (5 if len(self.servers) > 1 else 0) + \
+            ([] if self.is_memory_only else [self.kill, self.kill, self.stop])
+        pause = random.choice([0.3, 1, 4])
+        while True:
+            end = time.monotonic() + random.uniform(0.5, 1.5) * pause
+            wait_for(lambda: is_over() or time.monotonic() > end, 2 * pause + PATIENCE)
+            if is_over():
+                return
+            fault, number = random.choice(faults), random.choice(list(self.servers))
+            self.events.append(f"{time.strftime('%T')} {fault.__name__} {number}")
+            fault(number, random)
+
+    def transfer(self, to, random):
+        for number in self.servers:
+            shard = random.choice([[], [random.randrange(int(self.directives["shards"]))]])
+            with contextlib.suppress(*CLOSED), self.visit(number) as wire:
+                wire.ask("RAFT", "TRANSFER", *shard, to)
+
+    def freeze(self, number, random):
+        self.servers[number].process.send_signal(signal.SIGSTOP)
+        time.sleep(random.choice([0.05, 0.5, 1.2]))
+        self.servers[number].process.send_signal(signal.SIGCONT)
+
+    def kill(self, number, random):
+        with self.lock:
+            self.check_node(number)
+            self.servers[number].kill()
+        self.start_again(number, random.choice([0, 0.7]))
+
+    def stop(self, number, random):
+        self.stop_cleanly(number)
+        self.start_again(number, random.choice([0, 0.7]))
+
+    def stop_cleanly(self, number):
+        server = self.servers[number]
+        with self.lock:
+            self.check_node(number)
+            server.process.terminate()
+            wait_for(lambda: server.process.poll() is not None, PATIENCE, f"the end of {number}")
+            code = server.wait_until_ended()
+        assert code == 0, f"node {number} has stopped with {code}"
+
+    def start_again(self, number, seconds):
+        self.check_node(number)
+        time.sleep(seconds)
+        self.parent.submit(self.servers[number].start, wait=False).result()
+        self.ask(number, "PING")
+
+    # --- Checks ---
+
+    def check_node(self, number):
+        server = self.servers[number]
+        assert not server.has_died(), f"node {number} has ended with {server.process.returncode}"
+        assert not ALARM.search(server.log()), f"a sanitizer has reported an error of node {number}"
+
+    def check_nodes(self):
+        if self.lock.acquire(blocking=False):
+            try:
+                for number in self.servers:
+                    self.check_node(number)
+            finally:
+                self.lock.release()
+
+    def check_that_data_agree(self):
+        """Each node leads all shards in turn, and has the same data then. The first digest comes
+        from the objects that commands have changed, and the others from rows (L7)."""
+        for number, server in self.servers.items():
+            server.directives.update(CALM)
+            self.settings[number].update({name.encode(): str(value).encode()
+                                          for name, value in CALM.items()})
+            self.ask(number, "CONFIG", "SET", *[word for pair in CALM.items() for word in pair])
+        time.sleep(EXPIRY_SECONDS)
+        first, = wait_for(lambda: self.read_as_leader(1), PATIENCE, "the data of node 1")
+        if len(self.servers) == 1 and not self.is_memory_only:
+            self.stop_cleanly(1)
+            self.start_again(1, 0)
+        for number in reversed(self.servers):
+            data, = wait_for(lambda: self.read_as_leader(number), PATIENCE, f"the data of {number}")
+            different = {(key, key in first, key in data)
+                         for key, _ in data.items() ^ first.items()}
+            assert not different, f"(key, on node 1, on node {number}) differ: {different!r:.1000}"
+
+    def read_as_leader(self, number):
+        """[the digest of each key], or None if the node has not led all shards meanwhile."""
+        def terms():
+            return [shard["role"] == "leader" and shard["term"] for shard in self.shards(number)]
+        for other in set(self.servers) - {number}:
+            with contextlib.suppress(*CLOSED), self.visit(other) as wire:
+                wire.ask("RAFT", "TRANSFER", number)
+        before = terms()
+        if not all(before):
+            return None
+        with contextlib.suppress(*CLOSED), self.visit(number) as wire:
+            data = read_digests(wire)
+            return data is not None and terms() == before and [data]
+
+    def report(self):
+        """The faults, and of each node its state and the end of its log."""
+        parts = ["faults: " + ", ".join(self.events[-10:])]
+        for number, server in self.servers.items():
+            state = self.examine(number) if server.process and server.process.poll() is None else []
+            log = server.log() if server.process else ""
+            alarm = ALARM.search(log)
+            lines = log[alarm.start():].splitlines()[:90] if alarm else \
+                log.splitlines()[-40 if server.has_died() else -8:]
+            parts += [f"node {number}:", *[f"  {line[:300]}" for line in state + lines]]
+        return "\n".join(parts)
+
+    def examine(self, number):
+        """The shards of a node, and its clients that wait. A node that does not answer is aborted,
+        so that it logs its call stack."""
+        server = self.servers[number]
+        server.process.send_signal(signal.SIGCONT)
+        limit = time.monotonic() - PATIENCE / 2
+        waiting = [wire.id for wire in list(self.wires)
+                   if wire.node == number and (wire.waits_since or limit) < limit]
+        try:
+            with server.client(timeout=PATIENCE / 10) as client:
+                _, info, clients = client.pipeline(("AUTH", "admin", PASSWORD), ("INFO", "raft"),
+                                                   ("CLIENT", "LIST", "ID", 1, *waiting[:3]))
+        except TimeoutError:
+            server.process.send_signal(signal.SIGABRT)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                server.process.wait(10)
+            return ["does not answer"]
+        except CLOSED:
+            return ["refuses connections"]
+        return re.findall(r"^shard\d+:.*", info.decode(), re.MULTILINE)[:4] + \
+            clients.decode(errors="replace").splitlines()
+
+
+def read_digests(wire):
+    """(database, key): digest, or None after an error."""
+    data = {}
+    for database in range(16):
+        selected, keys = wire.exchange([["SELECT", database], ["KEYS", "*"]])
+        if isinstance(selected, Error) or isinstance(keys, Error):
+            return None
+        wire.exchange([["HLEN", key] for key in keys])  # deletes expired fields
+        digests = wire.ask("DEBUG", "DIGEST-VALUE", *keys) if keys else []
+        if isinstance(digests, Error):
+            return None
+        data.update({(database, key): digest for key, digest in zip(keys, digests)
+                     if digest.strip(b"0")})
+    return data
