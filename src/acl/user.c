@@ -252,23 +252,14 @@ bool acl_user_is_unrestricted(const struct acl_user *user)
     return own->has_all_commands && own->has_all_keys && own->has_all_channels;
 }
 
-static bool has_all_keys(const struct acl_user *user)
-{
-    for (size_t i = 0; i < user->selector_count; i++) {
-        if (acl_selector_permits_all_keys(&user->selectors[i], ACL_PERMISSION_READ))
-            return true;
-    }
-    return false;
-}
-
-/* SORT … BY and GET build names of keys from patterns, so the user needs permission to read all
- * keys. */
-static enum acl_denial check_sort_patterns(const struct acl_user *user,
+/* SORT … BY and GET build names of keys from patterns, so the selector that permits the command
+ * must also permit to read all keys. */
+static enum acl_denial check_sort_patterns(const struct acl_selector *selector,
                                            const struct acl_request *request)
 {
     bool sorts = strcmp(request->command->name, "sort") == 0 ||
                  strcmp(request->command->name, "sort_ro") == 0;
-    if (!sorts || has_all_keys(user))
+    if (!sorts || acl_selector_permits_all_keys(selector, ACL_PERMISSION_READ))
         return ACL_PERMITTED;
     for (int i = 2; i + 1 < request->argc; i++) {
         struct bytes value = request->argv[i + 1];
@@ -277,6 +268,8 @@ static enum acl_denial check_sort_patterns(const struct acl_user *user,
             return ACL_DENIED_SORT_BY;
         if (bytes_is_word(request->argv[i], "get"))
             return ACL_DENIED_SORT_GET;
+        if (bytes_is_word(request->argv[i], "by") || bytes_is_word(request->argv[i], "store"))
+            i++; /* The value may be the word "get". */
     }
     return ACL_PERMITTED;
 }
@@ -292,7 +285,9 @@ enum acl_denial acl_user_check_request(const struct acl_user *user,
         enum acl_denial denial =
             acl_selector_check_request(&user->selectors[i], catalogue, request, &at);
         if (denial == ACL_PERMITTED)
-            return check_sort_patterns(user, request);
+            denial = check_sort_patterns(&user->selectors[i], request);
+        if (denial == ACL_PERMITTED)
+            return ACL_PERMITTED;
         if (denial > relevant || (denial == relevant && at > *position)) {
             relevant = denial;
             *position = at;

@@ -459,11 +459,25 @@ static bool must_retry_at_leader(struct request_wait *wait)
     return wait->needs_leader;
 }
 
+/* Returns the error for a request whose user has lost a permission while the request waited, or
+ * NULL. A blocked command whose timeout has passed examines no keys, so it needs no permission. */
+static const char *find_lost_permission(const struct exec *exec, const struct request *request)
+{
+    const struct exec_callbacks *callbacks = &exec->callbacks;
+    if (request->wait.stage == STAGE_NEW || request->wait.block.is_timed_out ||
+        callbacks->check_again == NULL)
+        return NULL;
+    return callbacks->check_again(callbacks->context, request->client);
+}
+
 struct admission exec_admit(struct exec *exec, struct request *request, struct route route)
 {
     ASSERT(request->wait.run == NULL && request->redirect.reason == EXEC_REDIRECT_NONE);
     ASSERT(request->wait.loads_left == 0 && request->wait.stage != STAGE_QUEUED);
     ASSERT(route.kind != ROUTE_ONE || route.shard < exec->shard_count);
+    const char *denial = find_lost_permission(exec, request);
+    if (denial != NULL)
+        return refuse_request(request, denial);
     if (request->wait.has_load_failed && !must_retry_at_leader(&request->wait))
         return (struct admission){.verdict = ADMIT_REFUSE,
                                   .error = "IOERR a value could not be read from disk; see the log",

@@ -2,7 +2,8 @@
  *
  * No other file of exec/ makes this decision. Admission checks the leadership of the shard, leases
  * and quorum rounds (L9), suspended runs that have locked the shard, scripts that run for too long
- * (BUSY), refused writes, the backlog of unflushed rows, and the conditions for replica reads. */
+ * (BUSY), refused writes, the backlog of unflushed rows, and the conditions for replica reads. For
+ * a request that has waited, it also checks the permissions again. */
 #pragma once
 
 #include "exec/route.h"

@@ -206,6 +206,16 @@ struct exec_callbacks {
     const char *(*denial)(void *context, struct client *client, const struct command *command,
                           const struct command *container, const struct bytes *argv, int argc,
                           bool is_question);
+    /* Checks the permissions for the client's request again, after the request has waited. Returns
+     * the error or NULL, like `denial`. NULL: every request is permitted. */
+    const char *(*check_again)(void *context, struct client *client);
+    /* Returns whether the client's user may not run this command of a transaction. It then logs the
+     * denial and writes the error to `reply`, unless `reply` is NULL. NULL: all are permitted. */
+    bool (*refuse_queued)(void *context, struct client *client, const struct queued *queued,
+                          struct reply *reply);
+    /* Returns a hash of the permissions of the client's user, which is the same on all nodes; 0:
+     * the user may do everything. NULL: always 0. */
+    uint64_t (*permissions_digest)(void *context, const struct client *client);
     struct stopwatch *stopwatch;
     /* Publishes a keyspace event whose change is committed; NULL: events are not published. */
     void (*event)(void *context, int database, const char *event, struct bytes key);

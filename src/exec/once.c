@@ -1,7 +1,11 @@
 /*   token -> digest:16 outcome:u8 reply
  *
  * The digest identifies the command, so that a token that is used for another command by mistake is
- * noticed. The outcome is ONCE_STORED, or ONCE_TOO_LARGE with an empty reply. */
+ * noticed. The outcome is ONCE_STORED, or ONCE_TOO_LARGE with an empty reply.
+ *
+ * The caller checks whether the user may run the command of a repeated request. But the arguments
+ * of a script do not show which commands and keys it has used. So the digest of a script also
+ * depends on the permissions with which the script ran. */
 #include "exec/once.h"
 
 #include "base/endian.h"
@@ -13,6 +17,7 @@
 #include "exec/evict.h"
 #include "exec/load.h"
 #include "exec/queue.h"
+#include "exec/route.h"
 
 enum { DIGEST_SIZE = 16, HEAD_SIZE = DIGEST_SIZE + 1, ENTRY_SHARE = 8 };
 enum outcome { ONCE_STORED = 0, ONCE_TOO_LARGE = 1 };
@@ -39,7 +44,17 @@ static void digest_command(uint64_t *halves, const struct command *command,
     }
 }
 
-static void digest_request(const struct request *request, uint8_t *digest)
+/* Returns 0 if the reply to the request does not depend on permissions that the caller has not
+ * checked. */
+static uint64_t digest_permissions(const struct exec *exec, const struct request *request)
+{
+    const struct exec_callbacks *callbacks = &exec->callbacks;
+    if (callbacks->permissions_digest == NULL || !exec_request_runs_scripts(request))
+        return 0;
+    return callbacks->permissions_digest(callbacks->context, request->client);
+}
+
+static void digest_request(const struct exec *exec, const struct request *request, uint8_t *digest)
 {
     uint64_t halves[2] = {(uint64_t)request->database, 1000 + (uint64_t)request->database};
     digest_command(halves, request->command, request->argv, request->argc);
@@ -48,7 +63,7 @@ static void digest_request(const struct request *request, uint8_t *digest)
         digest_command(halves, queued->command, queued->argv, queued->argc);
     }
     put_le64(digest, halves[0]);
-    put_le64(digest + 8, halves[1]);
+    put_le64(digest + 8, halves[1] ^ digest_permissions(exec, request));
 }
 
 /* ---- blocked requests ---- */
@@ -100,15 +115,21 @@ static uint64_t order_of_token(const struct exec_shard *es, struct bytes token)
     return hot_key_order(es->hot, es->hot->first_slot, token);
 }
 
-/* Writes the stored reply, or an error if the token belongs to another command. */
-static void reply_stored(struct request *request, struct bytes value)
+/* Writes the stored reply, or an error if the token belongs to another command, or to a script that
+ * ran with other permissions. */
+static void reply_stored(const struct exec *exec, struct request *request, struct bytes value)
 {
     uint8_t digest[DIGEST_SIZE];
     struct bytes token = *request->token;
-    digest_request(request, digest);
+    digest_request(exec, request, digest);
     request->has_failed = true;
-    if (value.size < HEAD_SIZE || memcmp(value.data, digest, DIGEST_SIZE) != 0) {
+    if (value.size < HEAD_SIZE || memcmp(value.data, digest, DIGEST_SIZE / 2) != 0) {
         reply_error(&request->reply, "ONCEUSED The token '%.*s' was used with another command",
+                    (int)token.size, (const char *)token.data);
+    } else if (memcmp(value.data, digest, DIGEST_SIZE) != 0 &&
+               digest_permissions(exec, request) != 0) {
+        reply_error(&request->reply,
+                    "NOPERM The script of the token '%.*s' was executed with other permissions",
                     (int)token.size, (const char *)token.data);
     } else if (value.data[DIGEST_SIZE] == ONCE_TOO_LARGE) {
         reply_error(&request->reply,
@@ -154,7 +175,7 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
     if (found == HOT_PRESENT && object->type == TYPE_STRING) {
         char scratch[STRING_INT_TEXT_MAX];
         hot_touch_object(es->hot, object, prng_next(&es->exec->prng));
-        reply_stored(request, string_value(object, scratch));
+        reply_stored(es->exec, request, string_value(object, scratch));
         return ONCE_REPEATED;
     }
     if (found != HOT_MISSING) {
@@ -224,7 +245,7 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
     ASSERT(hot->is_open && exec_leads(es));
     bool is_kept = once->stored.size <= reply_size_max(es->exec) && !once->bound.is_exceeded;
     struct buf value = {0};
-    digest_request(request, buf_extend(&value, DIGEST_SIZE));
+    digest_request(es->exec, request, buf_extend(&value, DIGEST_SIZE));
     buf_append_u8(&value, is_kept ? ONCE_STORED : ONCE_TOO_LARGE);
     if (is_kept)
         buf_append(&value, buf_bytes(&once->stored));

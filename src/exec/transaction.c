@@ -145,6 +145,39 @@ static bool may_run_next_command(struct run *run, int done)
     return exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN;
 }
 
+/* Returns the position of the first queued command from `from` on that is not known to be
+ * permitted: the user may not run it, or it follows a command that may change the user. */
+static int find_end_of_permitted_commands(const struct run *run, int from)
+{
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    const struct request *request = run->request;
+    for (int i = from; i < request->queue_count && callbacks->refuse_queued != NULL; i++) {
+        if (callbacks->refuse_queued(callbacks->context, request->client, &request->queue[i], NULL))
+            return i;
+        if ((request->queue[i].command->flags & CMD_NO_AUTH) != 0)
+            return i + 1;
+    }
+    return request->queue_count;
+}
+
+/* Runs the queued commands that the user may run. Their permissions are checked in advance.
+ * Otherwise a change of the user while the run is suspended would cut the transaction in half. */
+static void run_queued_commands(struct run *run)
+{
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    const struct request *request = run->request;
+    int permitted_end = 0;
+    for (int i = 0; i < request->queue_count && may_run_next_command(run, i); i++) {
+        if (i >= permitted_end)
+            permitted_end = find_end_of_permitted_commands(run, i);
+        if (i < permitted_end)
+            run_queued_command(run, &request->queue[i]);
+        else
+            (void)callbacks->refuse_queued(callbacks->context, request->client, &request->queue[i],
+                                           &run->call.reply);
+    }
+}
+
 void exec_run_transaction(struct run *run)
 {
     ASSERT(run->exec->env.context == run);
@@ -164,8 +197,7 @@ void exec_run_transaction(struct run *run)
     /* The time up to now was spent by EXEC itself, not by its first queued command. */
     exec_add_busy_time(run->exec, request);
     reply_array(&c->reply, (size_t)request->queue_count);
-    for (int i = 0; i < request->queue_count && may_run_next_command(run, i); i++)
-        run_queued_command(run, &request->queue[i]);
+    run_queued_commands(run);
     /* EXEC itself succeeds even if a queued command has failed. */
     c->has_failed = c->is_error_counted = false;
 }

@@ -9,6 +9,7 @@
 #include "server/client_texts.h"
 #include "server/events.h"
 #include "server/monitor.h"
+#include "server/permissions.h"
 #include "server/proxy.h"
 #include "server/state.h"
 
@@ -271,30 +272,6 @@ static void record_inner_command(void *context, const struct exec_inner *inner)
                             size_of_arguments(inner->argv, inner->argc));
 }
 
-/* Returns an error text if the user of the script may not run the command, otherwise NULL. With
- * is_question, the script only queries the permission, so a denial is not logged. */
-static const char *find_script_denial(void *context, struct client *client,
-                                      const struct command *command,
-                                      const struct command *container, const struct bytes *argv,
-                                      int argc, bool is_question)
-{
-    struct server *server = context;
-    struct acl_request request = {command, container, argv, argc};
-    int position;
-    enum acl_denial denial = users_check_permission(client, &request, &position);
-    if (denial == ACL_PERMITTED)
-        return NULL;
-    struct buf *text = &server->users.denial_text;
-    buf_clear(text);
-    buf_append_string(text, "ERR ACL failure in script: ");
-    users_append_denial_text(buf_bytes(&client->account->name), &request, denial, position, false,
-                             text);
-    buf_append_u8(text, 0);
-    if (!is_question)
-        users_log_denial(client, &request, denial, position, "lua");
-    return (const char *)text->data;
-}
-
 static void report_blocked_request(void *context, struct client *client,
                                    const struct exec_gate *gate)
 {
@@ -304,7 +281,10 @@ static void report_blocked_request(void *context, struct client *client,
 
 void account_init(struct server *server)
 {
-    struct exec_callbacks callbacks = {.denial = find_script_denial,
+    struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
+                                       .check_again = permissions_check_waiting_request,
+                                       .refuse_queued = permissions_refuse_queued_command,
+                                       .permissions_digest = permissions_digest,
                                        .event = events_publish,
                                        .message = pubsub_publish_committed,
                                        .changed = tracking_handle_changed_key,

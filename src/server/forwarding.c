@@ -7,6 +7,7 @@
 #include "forward/home.h"
 #include "server/account.h"
 #include "server/client_texts.h"
+#include "server/permissions.h"
 #include "server/refusal.h"
 #include "server/run.h"
 #include "server/state.h"
@@ -160,7 +161,6 @@ static uint64_t send_for_client(struct client *client, uint32_t shard,
         client->forward_address = mem_alloc(NET_ADDRESS_TEXT_SIZE);
         client_format_peer_address(client, client->forward_address);
     }
-    request->user = buf_bytes(&client->account->name);
     request->address = bytes_of_string(client->forward_address);
     request->name = client->name == NULL ? (struct bytes){0} : bytes_of_string(client->name);
     return home_send(client->home, shard, client->id, request);
@@ -193,6 +193,7 @@ static uint64_t send_request(struct client *client, uint32_t shard)
         .database = (uint32_t)client->database,
         .watch = client->watch,
         .waited_us = client->server->now.boot_us - client->arrived_us,
+        .user = buf_bytes(&client->account->name),
         .block_state = buf_bytes(&request->block_state),
         .token = request->token == NULL ? (struct bytes){0} : *request->token,
         .commands = commands,
@@ -410,6 +411,7 @@ void forwarding_keep_request(struct client *client, int database)
                                    .arrived_us = client->arrived_us,
                                    .shard = gate->shard,
                                    .flags = flags,
+                                   .user = &client->account->name,
                                    .arguments = find_large_arguments(client)};
     kept_requests_add(&client->output.kept, request, &options);
     client->output.begins_barrier = (request->command->flags & CMD_BLOCKING) != 0;
@@ -472,7 +474,9 @@ static void append_reply(struct client *client, struct bytes reply)
 static void run_queued_command(struct client *client, const struct queued *queued,
                                struct reply *reply)
 {
-    const struct server *server = client->server;
+    struct server *server = client->server;
+    if (permissions_refuse_queued_command(server, client, queued, reply))
+        return;
     struct call call = {
         .argv = queued->argv,
         .argc = queued->argc,

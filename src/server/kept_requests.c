@@ -12,6 +12,7 @@ enum {
 struct header {
     size_t size; /* bytes of the request with this header */
     uint64_t arrived_us;
+    const struct buf *user;
     uint32_t shard;
     int32_t command_count;
     int32_t database;
@@ -65,6 +66,7 @@ void kept_requests_add(struct kept_requests *kept, const struct request *request
     struct bytes state = buf_bytes(&request->block_state);
     struct header header = {.size = sizeof(header) + token.size + state.size,
                             .arrived_us = options->arrived_us,
+                            .user = options->user,
                             .shard = options->shard,
                             .command_count = request->queue == NULL ? 1 : request->queue_count,
                             .database = options->database,
@@ -166,6 +168,7 @@ void kept_requests_read_first(const struct kept_requests *kept, struct kept_requ
     out->request = (struct forward_request){.flags = header.flags,
                                             .protocol = header.protocol,
                                             .database = (uint32_t)header.database,
+                                            .user = buf_bytes(header.user),
                                             .token = token,
                                             .block_state = state,
                                             .commands = commands,

@@ -32,6 +32,9 @@ struct kept_options {
     uint64_t arrived_us; /* the client has sent the request at this time */
     uint32_t shard;      /* has executed the request */
     uint8_t flags;       /* enum forward_flag */
+    /* The name of the user, because AUTH may change the user of the client before the request is
+     * repeated. Borrowed as long as the request is kept. */
+    const struct buf *user;
     /* A buffer that has the arguments of all commands. Its memory is taken, and the buffer is empty
      * afterwards. NULL: the arguments are copied. */
     struct buf *arguments;
@@ -45,6 +48,6 @@ void kept_requests_add(struct kept_requests *kept, const struct request *request
 void kept_requests_remove(struct kept_requests *kept, uint32_t count);
 
 /* Reads the first request. `out` is valid until the queue changes, and must be freed with
- * kept_request_free. The user, the address and the name of the client are not set. */
+ * kept_request_free. The address and the name of the client are not set. */
 void kept_requests_read_first(const struct kept_requests *kept, struct kept_request *out);
 void kept_request_free(struct kept_request *request);

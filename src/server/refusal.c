@@ -26,21 +26,57 @@ static bool may_use_debug(const struct client *client)
     UNREACHABLE();
 }
 
-static struct acl_request acl_request_of(const struct refusal *refusal, const struct client *client)
+/* Returns whether a proxy only builds a forwarded transaction with this command. The home has
+ * checked the command, and EXEC checks it again. If MULTI itself were refused, the commands behind
+ * it would run one by one. */
+static bool builds_forwarded_transaction(const struct client *client, const struct command *command)
 {
-    return (struct acl_request){.command = refusal->command,
-                                .container = refusal->container,
-                                .argv = client->request.argv,
-                                .argc = client->request.argc};
+    if (client->proxy == NULL)
+        return false;
+    return (command->runs & RUN_UNQUEUED) != 0 ? strcmp(command->name, "multi") == 0
+                                               : client->transaction != NULL;
+}
+
+static bool lacks_login(const struct client *client, const struct command *command)
+{
+    return !client->is_authenticated && (command->flags & CMD_NO_AUTH) == 0 &&
+           !users_is_login_optional(client->server) &&
+           !builds_forwarded_transaction(client, command);
+}
+
+static bool is_denied(struct refusal *refusal, const struct client *client,
+                      struct acl_request request)
+{
+    refusal->denied = request;
+    refusal->denial = users_check_permission(client, &request, &refusal->position);
+    return refusal->denial != ACL_PERMITTED;
+}
+
+/* A repeated ONCE EXEC gets the stored replies of all queued commands, so the user must be
+ * permitted to run all of them. */
+static bool is_queued_command_denied(struct refusal *refusal, const struct client *client)
+{
+    if ((refusal->command->runs & RUN_QUEUE) == 0 || !transaction_can_run(client))
+        return false;
+    const struct queued *queue = transaction_finish_queue(client->transaction);
+    for (int i = 0; i < client->transaction->count && refusal->denial == ACL_PERMITTED; i++)
+        refusal->denial =
+            users_check_queued_command(client, &queue[i], &refusal->denied, &refusal->position);
+    return refusal->denial != ACL_PERMITTED;
 }
 
 static bool is_denied_by_acl(struct refusal *refusal, const struct client *client)
 {
-    if (client->account->is_unrestricted)
+    if (client->account->is_unrestricted || builds_forwarded_transaction(client, refusal->command))
         return false;
-    struct acl_request request = acl_request_of(refusal, client);
-    refusal->denial = users_check_permission(client, &request, &refusal->position);
-    return refusal->denial != ACL_PERMITTED;
+    const struct request *request = &client->request;
+    struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
+    if (request->token == NULL)
+        return is_denied(refusal, client, own);
+    struct acl_request once = {&once_commands[0], NULL, request->argv - ONCE_ARGUMENTS,
+                               request->argc + ONCE_ARGUMENTS};
+    return is_denied(refusal, client, once) || is_denied(refusal, client, own) ||
+           is_queued_command_denied(refusal, client);
 }
 
 static enum refusal_reason find_once_refusal(const struct command *command,
@@ -77,8 +113,7 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal, const st
         return REFUSAL_ARITY;
     if ((command->flags & CMD_PROTECTED) != 0 && !may_use_debug(client))
         return REFUSAL_DEBUG;
-    if (!client->is_authenticated && (command->flags & CMD_NO_AUTH) == 0 &&
-        !users_is_login_optional(client->server))
+    if (lacks_login(client, command))
         return REFUSAL_AUTH;
     if ((command->runs & RUN_IN_CLUSTER) != 0 && !client->server->config->cluster_enabled)
         return REFUSAL_NO_CLUSTER;
@@ -181,7 +216,6 @@ static void append_once_error(struct buf *out, const struct refusal *refusal,
 static void append_error_text(struct buf *out, const struct refusal *refusal,
                               const struct client *client, const char **code)
 {
-    struct acl_request request;
     *code = "ERR ";
     switch (refusal->reason) {
     case REFUSAL_NONE:
@@ -224,9 +258,8 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
     case REFUSAL_ACL:
         if (refusal->denial < ACL_DENIED_SORT_BY)
             *code = "NOPERM ";
-        request = acl_request_of(refusal, client);
-        users_append_denial_text(buf_bytes(&client->account->name), &request, refusal->denial,
-                                 refusal->position, false, out);
+        users_append_denial_text(buf_bytes(&client->account->name), &refusal->denied,
+                                 refusal->denial, refusal->position, false, out);
         break;
     case REFUSAL_MEMORY:
         *code = ""; /* the text begins with the code */
@@ -244,16 +277,40 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
     }
 }
 
+static void log_denial(const struct refusal *refusal, struct client *client)
+{
+    if (refusal->reason == REFUSAL_ACL)
+        users_log_denial(client, &refusal->denied, refusal->denial, refusal->position,
+                         client->transaction != NULL ? "multi" : "toplevel");
+}
+
+bool refusal_append_lost_permission(struct client *client, struct buf *out)
+{
+    ASSERT(client->request.command != NULL);
+    struct refusal refusal = {.command = client->request.command,
+                              .container = client->last_container};
+    if (lacks_login(client, refusal.command))
+        refusal.reason = REFUSAL_AUTH;
+    else if (is_denied_by_acl(&refusal, client))
+        refusal.reason = REFUSAL_ACL;
+    else
+        return false;
+    const char *code;
+    struct buf text = {0};
+    append_error_text(&text, &refusal, client, &code);
+    buf_append_string(out, code);
+    buf_append(out, buf_bytes(&text));
+    buf_free(&text);
+    log_denial(&refusal, client);
+    return true;
+}
+
 void refusal_reply(const struct refusal *refusal, struct client *client, struct reply *reply)
 {
     const char *code;
     struct buf text = {0};
     append_error_text(&text, refusal, client, &code);
-    if (refusal->reason == REFUSAL_ACL) {
-        struct acl_request request = acl_request_of(refusal, client);
-        users_log_denial(client, &request, refusal->denial, refusal->position,
-                         client->transaction != NULL ? "multi" : "toplevel");
-    }
+    log_denial(refusal, client);
     if (refusal->command != NULL && (refusal->command->runs & RUN_QUEUE) != 0) {
         const char *shown_code =
             (refusal->reason == REFUSAL_AUTH || refusal->reason == REFUSAL_ACL) ? code : "";

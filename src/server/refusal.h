@@ -30,6 +30,9 @@ struct refusal {
     const struct command *command;   /* NULL: not found */
     const struct command *container; /* the container command, or NULL */
     enum refusal_reason reason;
+    /* For REFUSAL_ACL: the denied command. It may also be the ONCE in front of the request, or a
+     * command of its transaction. */
+    struct acl_request denied;
     enum acl_denial denial; /* For REFUSAL_ACL: the missing permission. */
     int position;           /* For REFUSAL_ACL: the position of the argument that was denied. */
 };
@@ -40,6 +43,10 @@ bool refusal_is_needed(struct refusal *refusal, const struct client *client);
 /* Writes the error reply. If the client has an open transaction, aborts it, so that EXEC will
  * return an error. If the refused command is EXEC itself, the transaction ends. */
 void refusal_reply(const struct refusal *refusal, struct client *client, struct reply *reply);
+
+/* Checks the login and the permissions for a request that has waited in exec. If the request is not
+ * permitted any more, logs the denial, appends the error with its code, and returns true. */
+bool refusal_append_lost_permission(struct client *client, struct buf *out);
 
 /* Appends the full name of a command, such as "config|get", or just "get" if container is NULL. */
 void refusal_append_command_name(const struct command *command, const struct command *container,

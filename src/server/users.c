@@ -4,6 +4,7 @@
 
 #include "acl/file.h"
 #include "acl/log.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "exec/script_changes.h"
 #include "keyspace/records.h"
@@ -107,6 +108,20 @@ static void close_connections(struct server *server, const struct account *accou
     }
 }
 
+/* Returns a hash of the permissions of the user, without its passwords. The result is never 0. */
+static uint64_t hash_permissions(const struct acl_user *user)
+{
+    uint64_t hash = 0;
+    struct buf rules = {0};
+    for (size_t i = 0; i < user->selector_count; i++) {
+        buf_clear(&rules);
+        acl_selector_append_rules(&user->selectors[i], true, &rules);
+        hash = hash_bytes(buf_bytes(&rules), hash);
+    }
+    buf_free(&rules);
+    return hash | 1;
+}
+
 /* Replaces the user of the account by *user, whose content then belongs to the account. user NULL:
  * deletes the user. Closes connections that are not permitted any more. */
 static void replace_user(struct server *server, struct account *account, struct acl_user *user)
@@ -114,10 +129,11 @@ static void replace_user(struct server *server, struct account *account, struct 
     if (account->exists)
         acl_user_fini(&account->user);
     account->exists = user != NULL;
-    account->version++;
     if (user != NULL)
         account->user = *user;
     account->is_unrestricted = user != NULL && acl_user_is_unrestricted(&account->user);
+    if (user != NULL)
+        account->digest = account->is_unrestricted ? 0 : hash_permissions(user);
     if (account->clients > 0)
         close_connections(server, account);
 }
@@ -168,7 +184,6 @@ void users_apply_requirepass(struct server *server)
         bytes_of_string(server_has_password(server) ? "resetpass" : "nopass"), false);
     ASSERT(err == ACL_OK);
     add_configured_password(server);
-    account->version++;
 }
 
 /* Returns NULL in tests without exec/. */
@@ -384,6 +399,17 @@ enum acl_denial users_check_permission(const struct client *client,
         return ACL_DENIED_COMMAND;
     return acl_user_check_request(&account->user, client->server->users.catalogue, request,
                                   position);
+}
+
+enum acl_denial users_check_queued_command(const struct client *client, const struct queued *queued,
+                                           struct acl_request *request, int *position)
+{
+    *request = (struct acl_request){queued->command, NULL, queued->argv, queued->argc};
+    enum acl_denial denial = users_check_permission(client, request, position);
+    if (denial != ACL_PERMITTED) /* Only the texts need the container. */
+        (void)command_table_resolve(client->server->table, queued->argv, queued->argc,
+                                    &request->container);
+    return denial;
 }
 
 void users_log_denial(struct client *client, const struct acl_request *request,

@@ -19,7 +19,7 @@ struct account {
     struct acl_user user; /* valid only if the user exists */
     bool exists;
     bool is_unrestricted;    /* The user may do everything, so requests need no check. */
-    uint32_t version;        /* incremented with each change */
+    uint64_t digest;         /* a hash of the permissions; 0: is_unrestricted is true */
     struct buf configured;   /* rules from the configuration, if is_configured is true */
     bool is_configured;      /* The configuration defines the user. */
     bool is_override_logged; /* The log says that a record replaces the configured user. */
@@ -33,7 +33,7 @@ struct users {
     struct account *standard; /* the user "default", which new connections have */
     struct acl_log *log;
     struct buf password;    /* the value of requirepass that was applied last */
-    struct buf denial_text; /* the text of the last denial in a script */
+    struct buf denial_text; /* the text of the last denial that was passed to exec */
     uint64_t denied_commands, denied_keys, denied_channels;
 };
 
@@ -74,6 +74,11 @@ bool users_is_login_optional(const struct server *server);
  * key or a channel, *position is then the position of the denied argument. */
 enum acl_denial users_check_permission(const struct client *client,
                                        const struct acl_request *request, int *position);
+
+/* Like users_check_permission, for a command of a transaction. If it is denied, *request describes
+ * the command. */
+enum acl_denial users_check_queued_command(const struct client *client, const struct queued *queued,
+                                           struct acl_request *request, int *position);
 
 /* users_log_denial adds the denial to ACL LOG; context is "toplevel", "multi" or "lua".
  * users_append_denial_text appends the error text of Redis. */
