@@ -459,6 +459,11 @@ static int find_denied_key(const struct acl_selector *selector, const struct acl
     return denied;
 }
 
+bool acl_selector_permits_reading(const struct acl_selector *selector, struct bytes key)
+{
+    return selector->has_all_keys || permits_key(selector, key, ACL_PERMISSION_READ);
+}
+
 bool acl_selector_permits_channel(const struct acl_selector *selector, struct bytes name,
                                   bool is_pattern)
 {

@@ -99,6 +99,8 @@ enum acl_denial acl_selector_check_request(const struct acl_selector *selector,
 /* Returns whether the selector permits this access (enum acl_permission) to all keys. */
 bool acl_selector_permits_all_keys(const struct acl_selector *selector, uint8_t permissions);
 
+bool acl_selector_permits_reading(const struct acl_selector *selector, struct bytes key);
+
 /* Returns whether the selector permits a subscription to this channel or pattern. */
 bool acl_selector_permits_channel(const struct acl_selector *selector, struct bytes name,
                                   bool is_pattern);

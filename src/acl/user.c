@@ -252,6 +252,43 @@ bool acl_user_is_unrestricted(const struct acl_user *user)
     return own->has_all_commands && own->has_all_keys && own->has_all_channels;
 }
 
+static bool has_password_hash(const struct acl_user *user, const char *hash)
+{
+    for (size_t i = 0; i < user->password_count; i++) {
+        if (memcmp(user->passwords[i], hash, ACL_HASH_SIZE) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool acl_user_accepts_logins_of(const struct acl_user *user, const struct acl_user *other)
+{
+    if (!other->is_on || (user->is_on && user->has_no_password))
+        return true;
+    bool accepts_all = user->is_on && !other->has_no_password;
+    for (size_t i = 0; i < other->password_count && accepts_all; i++)
+        accepts_all = has_password_hash(user, other->passwords[i]);
+    return accepts_all;
+}
+
+bool acl_user_permits_reading(const struct acl_user *user, struct bytes key)
+{
+    for (size_t i = 0; i < user->selector_count; i++) {
+        if (acl_selector_permits_reading(&user->selectors[i], key))
+            return true;
+    }
+    return false;
+}
+
+bool acl_user_permits_channel(const struct acl_user *user, struct bytes name, bool is_pattern)
+{
+    for (size_t i = 0; i < user->selector_count; i++) {
+        if (acl_selector_permits_channel(&user->selectors[i], name, is_pattern))
+            return true;
+    }
+    return false;
+}
+
 /* SORT … BY and GET build names of keys from patterns, so the selector that permits the command
  * must also permit to read all keys. */
 static enum acl_denial check_sort_patterns(const struct acl_selector *selector,

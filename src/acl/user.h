@@ -48,6 +48,14 @@ bool acl_user_is_unrestricted(const struct acl_user *user);
  * attackers learn nothing from its duration. */
 bool acl_user_has_password(const struct acl_user *user, struct bytes password);
 
+/* Returns whether each login that `other` accepts is also accepted by `user`. */
+bool acl_user_accepts_logins_of(const struct acl_user *user, const struct acl_user *other);
+
+/* These functions return whether a selector of the user permits to read the key, or to subscribe to
+ * the channel or pattern. */
+bool acl_user_permits_reading(const struct acl_user *user, struct bytes key);
+bool acl_user_permits_channel(const struct acl_user *user, struct bytes name, bool is_pattern);
+
 void acl_hash_password(struct bytes password, char out[static ACL_HASH_SIZE]);
 
 /* Checks a request. If no selector permits the request, returns the denial that Redis reports. */

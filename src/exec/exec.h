@@ -389,6 +389,9 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request);
 /* Returns whether this node leads the shard. */
 bool exec_leads_shard(const struct exec *exec, uint32_t shard);
 
+/* Returns whether requests for the shard currently wait for an election. */
+bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard);
+
 /* Returns how often this node has lost the leadership of a shard. */
 uint64_t exec_lost_leaderships(const struct exec *exec);
 

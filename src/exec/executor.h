@@ -122,9 +122,6 @@ void exec_set_leader(struct exec *exec, uint32_t shard, const char *address);
  * receive the index with the next heartbeat. */
 void exec_announce_commit(struct exec *exec, uint32_t shard);
 
-/* Returns whether requests for the shard currently wait for an election. */
-bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard);
-
 /* Must be called after a snapshot has replaced the rows of the shard. `index` is the log index of
  * the snapshot, `rows` has its M and N rows. */
 void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t index,
@@ -138,6 +135,10 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
  * is repeated. */
 uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard, uint64_t leader);
 void exec_end_commit_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
+
+/* Returns a time, in microseconds since boot, before which all committed entries of the shard are
+ * applied, as commit rounds have shown; 0: none is known. */
+uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard);
 
 /* The phases of a turn. exec_begin_turn is called after input was read, and before exec_run. */
 void exec_begin_turn(struct exec *exec, struct turn_time now);

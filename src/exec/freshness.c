@@ -36,6 +36,12 @@ static uint64_t fresh_as_of_us(const struct exec_shard *es)
     return is_applied(es, freshness->applied) ? freshness->applied.round_us : 0;
 }
 
+uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    return fresh_as_of_us(&exec->shards[shard]);
+}
+
 /* ---- reads ---- */
 
 /* Returns the time before which all committed entries must be applied for the request. */

@@ -6,7 +6,8 @@
 
 enum {
     ALL_FLAGS = FORWARD_IS_READ | FORWARD_IS_TRANSACTION | FORWARD_KEEPS_ACCESS |
-                FORWARD_HAS_WATCHES | FORWARD_ONE_SHARD | FORWARD_IS_SENT_ONCE,
+                FORWARD_HAS_WATCHES | FORWARD_ONE_SHARD | FORWARD_IS_SENT_ONCE |
+                FORWARD_HAS_NO_LOGIN,
     WAITED_AT = 1 + 1 + 4 + 8, /* position of waited_us in an encoded request */
 };
 

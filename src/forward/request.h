@@ -24,6 +24,8 @@ enum forward_flag {
     FORWARD_ONE_SHARD = 1 << 4,
     /* The request changes other servers (MIGRATE), so it must not be sent to a second leader. */
     FORWARD_IS_SENT_ONCE = 1 << 5,
+    /* The client is not logged in, so the user "default" must need no password at the leader. */
+    FORWARD_HAS_NO_LOGIN = 1 << 6,
 };
 
 /* A request of a client of this node. */

@@ -272,6 +272,7 @@ void records_drop_unapplied_changes(struct records *records)
 static void add_to_changed_records(struct records *records, struct record *record)
 {
     ASSERT(record->newest_index == 0 || record->newest_index > records->applied_index);
+    record->change_count = list_is_empty(&record->changed_link) ? 1 : record->change_count + 1;
     list_remove(&record->changed_link);
     list_push_back(&records->changed, &record->changed_link);
     count_library_change(records, record, 0);

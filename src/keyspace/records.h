@@ -39,6 +39,10 @@ struct record {
     /* The data of the record and whether it exists, as of the applied index. */
     struct buf data;
     bool exists;
+    /* How often applied entries and snapshots have changed the record since the last time that it
+     * was taken from the list of changes. A snapshot counts twice: it deletes and adds the record.
+     */
+    uint64_t change_count;
     /* On the leader: the data of the record and whether it exists, after the entry newest_index. */
     struct buf newest;
     bool newest_exists;

@@ -247,6 +247,11 @@ void node_register_durability(struct node *node);
 /* replication.c: registers the data for ROLE and INFO replication */
 void node_register_replication(struct node *node);
 
+/* users.c: node_doubt_users makes the users of the server stale, before it accepts clients.
+ * node_confirm_users reports in each turn when they were last up to date. */
+void node_doubt_users(struct node *node);
+void node_confirm_users(struct node *node);
+
 /* cluster_view.c: the replies to CLUSTER commands */
 /* Returns the members of shard 0, with the current address of this node. */
 struct members node_current_members(const struct node *node);

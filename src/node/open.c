@@ -551,6 +551,7 @@ static bool open_server(struct node *node, struct buf *error)
     server_register_tls_port_function(node->server, find_tls_port_of_leader, node);
     if (!server_load_users(node->server, error) || !server_load_certificates(node->server, error))
         return false;
+    node_doubt_users(node);
     /* Called when certificates change. The links have already loaded the present ones. */
     server_register_certificate_loader(node->server, load_link_certificates, node);
     const char *why;

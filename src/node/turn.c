@@ -513,6 +513,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_update_forwarding(node);
     exec_begin_turn(node->exec, node->now);
     exec_apply_entries(node->exec);
+    node_confirm_users(node);
     server_execute(node->server, node->now);
     exec_start_background_work(node->exec);
     node_send_script_changes(node);

@@ -46,6 +46,7 @@ struct subscription {
     struct hash_node by_name;  /* in subscriber->by_name */
     struct topic *topic;
     struct subscriber *subscriber;
+    const void *creator; /* a pointer for the caller: the user who has subscribed */
     bool is_active;
 };
 

@@ -11,13 +11,15 @@ static const char full_text[] = "-ERR max number of clients reached\r\n";
 static const char full_reason[] = "the limit maxclients is reached";
 
 static const char protected_text[] =
-    "-DENIED Quoin is running in protected mode because no password is set. In this mode it "
-    "accepts "
-    "connections from the same machine only. To connect from other machines: 1) set a password "
-    "with 'requirepass' (recommended), or 2) disable protected mode with 'CONFIG SET "
-    "protected-mode "
-    "no' on the server itself or 'protected-mode no' in its configuration file, if only trusted "
-    "machines can reach the server.\r\n";
+    "-DENIED Quoin is running in protected mode because the user 'default' needs no password. In "
+    "this mode it accepts connections from the same machine only. To connect from other machines: "
+    "1) set a password with 'requirepass' or 'ACL SETUSER default' (recommended), or 2) disable "
+    "protected mode with 'CONFIG SET protected-mode no' on the server itself or 'protected-mode "
+    "no' "
+    "in its configuration file, if only trusted machines can reach the server.\r\n";
+
+static const char protected_reason[] =
+    "it comes from another machine, and protected-mode is on without a password";
 
 void admission_report_refused_connection(struct server *server, const char *why)
 {
@@ -38,9 +40,22 @@ static void refuse_connection(struct server *server, struct conn *conn, const ch
     admission_report_refused_connection(server, why);
 }
 
+/* If the log has a change of the user "default" that is not applied yet, the decision is made later
+ * (admission_apply_protected_mode). Until then, the requests of the connection wait. */
 static bool is_refused_by_protected_mode(const struct server *server, const struct conn *conn)
 {
-    return server->config->protected_mode && !server_has_password(server) && !conn->is_loopback;
+    const struct account *standard = server->users.standard;
+    return server->config->protected_mode && standard->user.has_no_password &&
+           !standard->has_unapplied_record && !conn->is_loopback;
+}
+
+void admission_apply_protected_mode(struct client *client)
+{
+    if (!client->has_socket || !is_refused_by_protected_mode(client->server, &client->conn))
+        return;
+    admission_report_refused_connection(client->server, protected_reason);
+    output_push(&client->output, bytes_of_string(protected_text), NULL);
+    client_close_after_output(client);
 }
 
 /* An unfinished handshake needs a descriptor like a client, so it counts as one. */
@@ -78,9 +93,7 @@ void admission_accept_after_handshake(struct server *server, struct conn *conn)
         return;
     }
     if (is_refused_by_protected_mode(server, conn)) {
-        refuse_connection(
-            server, conn, protected_text,
-            "it comes from another machine, and protected-mode is on without a password");
+        refuse_connection(server, conn, protected_text, protected_reason);
         return;
     }
     struct client *client = client_new(server);

@@ -3,6 +3,7 @@
 
 #include "net/conn.h"
 
+struct client;
 struct server;
 
 /* Creates a client for an accepted connection, or sends an error and closes the connection. Takes
@@ -19,3 +20,7 @@ void admission_accept_after_handshake(struct server *server, struct conn *conn);
 
 /* Counts and logs a refused connection. */
 void admission_report_refused_connection(struct server *server, const char *why);
+
+/* Closes a connection that was accepted while the users were stale, if protected-mode forbids it.
+ */
+void admission_apply_protected_mode(struct client *client);

@@ -13,6 +13,7 @@
 #include "server/state.h"
 #include "server/pubsub.h"
 #include "server/script_wait.h"
+#include "server/sessions.h"
 #include "server/wait_commands.h"
 
 enum {
@@ -42,8 +43,7 @@ struct client *client_new(struct server *server)
     client->id = ++server->next_client_id;
     client->conn.source.fd = -1;
     client->protocol = 2;
-    client->is_authenticated = users_is_login_optional(server);
-    users_set_client_account(client, server->users.standard);
+    sessions_begin(client);
     client->request.client = client;
     client->output.pool = &server->pool;
     client->home = server->forwarding.home;
@@ -600,8 +600,7 @@ void client_reset_session(struct client *client)
     if (client->reply_mode != REPLY_SKIP)
         client->reply_mode = REPLY_ON;
     client->is_no_evict = client->is_readonly = client->request.keeps_access = false;
-    client->is_authenticated = users_is_login_optional(client->server);
-    users_set_client_account(client, client->server->users.standard);
+    sessions_begin(client);
     client_set_text(&client->name, (struct bytes){0});
 }
 

@@ -141,7 +141,8 @@ struct client {
     /* The session. */
     uint8_t protocol; /* 2 or 3 */
     bool is_authenticated;
-    struct account *account; /* the ACL user; never NULL while the client is connected */
+    bool is_login_unconfirmed; /* The session began while the users were stale (stale_users.h). */
+    struct account *account;   /* the ACL user; never NULL while the client is connected */
     bool is_no_evict;
     bool is_readonly;       /* READONLY: accepts stale reads from replicas */
     bool follows_redirects; /* CLIENT CAPA redirect: understands the error REDIRECT */

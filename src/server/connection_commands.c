@@ -7,6 +7,7 @@
 #include "commands/command_rows.h"
 #include "server/client_names.h"
 #include "server/pubsub_commands.h"
+#include "server/sessions.h"
 #include "server/state.h"
 
 static void connection_ping(struct call *c)
@@ -61,13 +62,16 @@ void connection_reset(struct call *c)
 static bool authenticate(struct call *c, struct bytes user, struct bytes password)
 {
     struct client *client = c->client;
+    if (stale_users_prevent_login(client->server, user)) {
+        call_error(c, STALE_USERS_ERROR);
+        return false;
+    }
     struct account *account = users_authenticate(client, user, password);
     if (account == NULL) {
         call_error(c, "WRONGPASS invalid username-password pair or user is disabled.");
         return false;
     }
-    client->is_authenticated = true;
-    users_set_client_account(client, account);
+    sessions_log_in(client, account);
     return true;
 }
 

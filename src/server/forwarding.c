@@ -188,6 +188,7 @@ static uint64_t send_request(struct client *client, uint32_t shard)
                            (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
                            (client->watch != 0 ? FORWARD_HAS_WATCHES : 0) |
                            (client->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
+                           (client->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                            (changes_other_servers(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
         .protocol = client->protocol,
         .database = (uint32_t)client->database,
@@ -405,6 +406,7 @@ void forwarding_keep_request(struct client *client, int database)
     uint8_t flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                               (request->queue != NULL ? FORWARD_IS_TRANSACTION : 0) |
                               (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
+                              (client->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                               (has_watches ? FORWARD_HAS_WATCHES : 0) |
                               (is_sent_once ? FORWARD_IS_SENT_ONCE : 0));
     struct kept_options options = {.database = database,

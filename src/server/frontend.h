@@ -66,6 +66,16 @@ void server_register_commands(struct command_table *table);
  * and *error has the line and the reason. Called once, before clients connect. */
 MUST_USE bool server_load_users(struct server *server, struct buf *error);
 
+/* server_doubt_users applies the stored users, and makes them stale (server/stale_users.h). It is
+ * called once, after server_load_users. `unapplied` has the records that entries of the log change
+ * which are not applied yet; the function takes its list of changes.
+ *
+ * server_confirm_users reports that the applied records contain all changes that were committed at
+ * time_us, in microseconds since boot; 0: unknown. has_leader: the first shard has a leader. It is
+ * called before each server_execute. */
+void server_doubt_users(struct server *server, struct records *unapplied);
+void server_confirm_users(struct server *server, uint64_t time_us, bool has_leader);
+
 /* Loads the certificates for tls-port. If a file is invalid, returns false, and *error has its name
  * and the reason. Called once, before server_listen. */
 MUST_USE bool server_load_certificates(struct server *server, struct buf *error);

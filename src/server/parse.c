@@ -10,8 +10,8 @@ static enum input_err parse_input(struct client *client)
 {
     const struct server *server = client->server;
     struct input_rules rules = {.limits = server->limits,
-                                .is_trusted =
-                                    client->is_authenticated || users_is_login_optional(server)};
+                                .is_trusted = client->is_authenticated || client->proxy != NULL ||
+                                              users_is_login_optional(server)};
     return input_parse(&client->input, &rules);
 }
 

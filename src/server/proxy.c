@@ -68,7 +68,7 @@ static struct proxy *proxy_new(struct server *server, struct serving_client *ser
     proxy->client = client;
     proxy->served = served;
     client->proxy = proxy;
-    client->is_owned = client->is_authenticated = true;
+    client->is_owned = true;
     client->request.origin = &proxy->origin;
     client->home = NULL; /* A leader forwards nothing. The home sends lost requests again. */
     client->output.keeps_requests = false;
@@ -169,6 +169,7 @@ static bool set_session(struct proxy *proxy, const struct forward_received *requ
 {
     struct client *client = proxy->client;
     client->protocol = request->protocol;
+    client->is_authenticated = (request->flags & FORWARD_HAS_NO_LOGIN) == 0;
     client->database = (int)request->database;
     client->request.keeps_access = (request->flags & FORWARD_KEEPS_ACCESS) != 0;
     client->request.waited_us = request->waited_us;

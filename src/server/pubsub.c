@@ -316,29 +316,6 @@ size_t pubsub_memory(const struct client *client)
     return size;
 }
 
-static bool may_subscribe(const struct acl_user *user, const struct topic *topic)
-{
-    for (size_t i = 0; i < user->selector_count; i++) {
-        if (acl_selector_permits_channel(&user->selectors[i], topic_name(topic),
-                                         topic->kind == TOPIC_PATTERN))
-            return true;
-    }
-    return false;
-}
-
-bool pubsub_may_keep_subscriptions(const struct client *client)
-{
-    for (int kind = 0; kind < TOPIC_KINDS && client->subscriber != NULL; kind++) {
-        const struct list *own = &client->subscriber->topics[kind];
-        for (const struct list *at = own->next; at != own; at = at->next) {
-            const struct subscription *one = CONTAINER_OF(at, struct subscription, by_subscriber);
-            if (!may_subscribe(&client->account->user, one->topic))
-                return false;
-        }
-    }
-    return true;
-}
-
 void pubsub_unsubscribe_all(struct client *client)
 {
     struct topics *topics = &client->server->pubsub.topics;

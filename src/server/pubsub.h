@@ -38,9 +38,6 @@ void pubsub_publish_committed(void *context, const struct exec_message *message)
 struct subscriber *pubsub_find_or_add_subscriber(struct client *client);
 void pubsub_free_subscriber(struct client *client);
 
-/* Returns whether the client's user still has permission for all subscriptions of the client. */
-bool pubsub_may_keep_subscriptions(const struct client *client);
-
 /* Ends all subscriptions of the client. */
 void pubsub_unsubscribe_all(struct client *client);
 

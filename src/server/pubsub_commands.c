@@ -87,6 +87,7 @@ static void subscribe(struct call *c, enum topic_kind kind)
     for (int i = 1; i < c->argc; i++) {
         struct subscription *own =
             topics_subscribe(topics, pubsub_find_or_add_subscriber(client), kind, c->argv[i]);
+        own->creator = client->account;
         is_new |= !own->is_active;
         if (c->in_transaction)
             subscription_activate(own);
@@ -107,6 +108,18 @@ static void unsubscribe_one(struct call *c, enum topic_kind kind, struct bytes n
     if (own != NULL)
         topics_unsubscribe(topics, own);
     reply_subscription(c, words[kind].unsubscribe, kind, &name);
+}
+
+void pubsub_end_subscription(struct client *client, struct subscription *subscription)
+{
+    enum topic_kind kind = subscription->topic->kind;
+    struct buf name = {0}, message = {0};
+    struct call c = {.client = client, .reply = {.out = &message, .protocol = client->protocol}};
+    buf_append(&name, topic_name(subscription->topic)); /* The topic may be freed. */
+    unsubscribe_one(&c, kind, buf_bytes(&name));
+    output_push(&client->output, buf_bytes(&message), NULL);
+    buf_free(&name);
+    buf_free(&message);
 }
 
 static void unsubscribe_all(struct call *c, enum topic_kind kind)

@@ -3,6 +3,9 @@
 
 #include "commands/command.h"
 
+struct client;
+struct subscription;
+
 extern const struct command pubsub_commands[];
 
 /* Returns whether a RESP2 client with subscriptions may send the command. */
@@ -10,3 +13,7 @@ bool pubsub_is_allowed_command(const struct command *command);
 
 /* Replies to PING in the format for a RESP2 client with subscriptions. */
 void pubsub_reply_pong(struct call *c);
+
+/* Ends a subscription during another request of the client. The client receives the same message as
+ * for UNSUBSCRIBE. */
+void pubsub_end_subscription(struct client *client, struct subscription *subscription);

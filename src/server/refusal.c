@@ -113,6 +113,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal, const st
         return REFUSAL_ARITY;
     if ((command->flags & CMD_PROTECTED) != 0 && !may_use_debug(client))
         return REFUSAL_DEBUG;
+    if (client->server->stale_users.are_stale && stale_users_prevent_request(client, command))
+        return REFUSAL_STALE_USERS;
     if (lacks_login(client, command))
         return REFUSAL_AUTH;
     if ((command->runs & RUN_IN_CLUSTER) != 0 && !client->server->config->cluster_enabled)
@@ -235,6 +237,10 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
                           "to \"local\", you can run it from a local connection, otherwise you "
                           "need to set this option in the configuration file, and then restart "
                           "the server.");
+        break;
+    case REFUSAL_STALE_USERS:
+        *code = ""; /* the text begins with the code */
+        buf_append_string(out, STALE_USERS_ERROR);
         break;
     case REFUSAL_AUTH:
         *code = "NOAUTH ";

@@ -12,6 +12,7 @@ enum refusal_reason {
     REFUSAL_UNKNOWN_SUBCOMMAND,
     REFUSAL_ARITY,
     REFUSAL_DEBUG,       /* enable-debug-command does not allow DEBUG */
+    REFUSAL_STALE_USERS, /* this node may not know the present users (stale_users.h) */
     REFUSAL_AUTH,        /* the client is not authenticated */
     REFUSAL_NO_CLUSTER,  /* the command needs cluster-enabled */
     REFUSAL_NO_MULTI,    /* the command is not allowed in a transaction */

@@ -198,7 +198,7 @@ static bool may_read_replicas(const struct client *client)
     if (client->home != NULL && output_is_gated(&client->output) &&
         !NODE_MUTANT(replica_reads_overtake_lost_writes))
         return false;
-    return client->request.token == NULL;
+    return client->request.token == NULL && !client->server->stale_users.are_stale;
 }
 
 /* Passes the request to exec. EXEC always takes this way, even if no command of the transaction
@@ -361,6 +361,8 @@ static void execute_request(struct client *client)
         return;
     }
     if (refusal_is_needed(&refusal, client)) {
+        if (refusal.reason == REFUSAL_STALE_USERS && stale_users_delay_request(client))
+            return;
         if (command != NULL && (command->runs & RUN_QUEUE) != 0)
             account_show_request(client, command); /* EXEC has ended the transaction */
         struct reply reply = begin_reply(client);

@@ -42,6 +42,7 @@ static void init_lists(struct server *server)
     list_init(&server->script_waits);
     list_init(&server->orphans);
     list_init(&server->forwarding.held);
+    list_init(&server->stale_users.waiting);
     list_init(&server->handshakes.all);
     list_init(&server->handshakes.ready_to_begin);
     list_init(&server->handshakes.ready_to_continue);
@@ -137,11 +138,6 @@ void server_apply_config(struct server *server)
 bool server_load_users(struct server *server, struct buf *error)
 {
     return users_create_configured(server, error);
-}
-
-bool server_has_password(const struct server *server)
-{
-    return server->config->requirepass[0] != '\0';
 }
 
 bool server_load_certificates(struct server *server, struct buf *error)
@@ -336,6 +332,7 @@ void server_execute(struct server *server, struct turn_time now)
         info_record_start(server, now);
     (void)stopwatch_lap_us(&server->stopwatch); /* the first command starts now */
     users_apply_records(server);
+    stale_users_update(server);
     handshakes_close_overdue(server);
     server_run_maintenance(server);
     proxies_end_dropped(server);
@@ -406,6 +403,9 @@ void server_write(struct server *server)
         list_remove(&client->write_link);
         client_write(client);
     }
+    /* The reply to a change of users may just have been sent. The next turn accepts connections and
+     * delivers messages of other nodes before it executes requests. */
+    users_apply_records(server);
     server_close_marked_clients(server);
     if (server->io != NULL)
         io_threads_publish(server->io);

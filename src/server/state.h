@@ -18,6 +18,7 @@
 #include "server/replication.h"
 #include "server/saving.h"
 #include "server/slowlog.h"
+#include "server/stale_users.h"
 #include "server/stats.h"
 #include "server/tracking.h"
 #include "server/users.h"
@@ -123,6 +124,7 @@ struct server {
     struct durability durability; /* all zero in unit tests without a node */
     struct saving saving;         /* all zero in unit tests without a node */
     struct users users;
+    struct stale_users stale_users;
     struct proxies proxies;
     struct forwarding forwarding;
     struct pubsub pubsub;
@@ -153,9 +155,6 @@ void server_apply_config(struct server *server);
 /* Closes the listening sockets and opens those of the current configuration. On failure returns
  * false with the reason in *error, and no socket is open. */
 MUST_USE bool server_reopen_listeners(struct server *server, const char **error);
-
-/* Returns whether the configuration has a requirepass. */
-bool server_has_password(const struct server *server);
 
 static inline bool server_is_paused(const struct server *server)
 {

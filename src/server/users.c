@@ -12,6 +12,7 @@
 #include "server/client.h"
 #include "server/client_texts.h"
 #include "server/refusal.h"
+#include "server/sessions.h"
 #include "server/state.h"
 
 const char users_deleted[] = "deleted";
@@ -93,21 +94,6 @@ static bool new_users_have_all_channels(const struct server *server)
     return server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
 }
 
-/* Closes the connections of a deleted user. If the user was changed, closes the connections with
- * subscriptions that are not permitted any more. */
-static void close_connections(struct server *server, const struct account *account)
-{
-    struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->clients)
-    {
-        struct client *client = CONTAINER_OF(at, struct client, all_link);
-        if (client->account != account)
-            continue;
-        if (!account->exists || !pubsub_may_keep_subscriptions(client))
-            client_close_soon(client);
-    }
-}
-
 /* Returns a hash of the permissions of the user, without its passwords. The result is never 0. */
 static uint64_t hash_permissions(const struct acl_user *user)
 {
@@ -123,9 +109,13 @@ static uint64_t hash_permissions(const struct acl_user *user)
 }
 
 /* Replaces the user of the account by *user, whose content then belongs to the account. user NULL:
- * deletes the user. Closes connections that are not permitted any more. */
-static void replace_user(struct server *server, struct account *account, struct acl_user *user)
+ * deletes the user. */
+static void replace_user(struct account *account, struct acl_user *user)
 {
+    account->change.is_changed = true;
+    account->change.is_deleted |= user == NULL;
+    account->change.has_lost_password |=
+        account->exists && (user == NULL || !acl_user_accepts_logins_of(user, &account->user));
     if (account->exists)
         acl_user_fini(&account->user);
     account->exists = user != NULL;
@@ -134,8 +124,6 @@ static void replace_user(struct server *server, struct account *account, struct 
     account->is_unrestricted = user != NULL && acl_user_is_unrestricted(&account->user);
     if (user != NULL)
         account->digest = account->is_unrestricted ? 0 : hash_permissions(user);
-    if (account->clients > 0)
-        close_connections(server, account);
 }
 
 /* Sets the rules of a user. If a record contains a rule that this version does not know, that rule
@@ -152,7 +140,12 @@ static void set_user_rules(struct server *server, struct account *account, struc
                   (int)account->name.size, (const char *)account->name.data, (int)bad.size,
                   (const char *)bad.data, acl_err_text(err));
     }
-    replace_user(server, account, &user);
+    replace_user(account, &user);
+}
+
+static bool has_requirepass(const struct server *server)
+{
+    return server->config->requirepass[0] != '\0';
 }
 
 /* The default user can always log in with requirepass, even if its record has other passwords. */
@@ -160,7 +153,7 @@ static void add_configured_password(struct server *server)
 {
     struct account *account = server->users.standard;
     struct buf rule = {0};
-    if (!server_has_password(server) || !account->exists)
+    if (!has_requirepass(server) || !account->exists)
         return;
     buf_append_u8(&rule, '>');
     buf_append_string(&rule, server->config->requirepass);
@@ -181,7 +174,7 @@ void users_apply_requirepass(struct server *server)
     struct account *account = server->users.standard;
     enum acl_err err = acl_user_apply_rule(
         &account->user, server->users.catalogue,
-        bytes_of_string(server_has_password(server) ? "resetpass" : "nopass"), false);
+        bytes_of_string(has_requirepass(server) ? "resetpass" : "nopass"), false);
     ASSERT(err == ACL_OK);
     add_configured_password(server);
 }
@@ -217,28 +210,38 @@ static void apply_user_record(struct server *server, const struct record *record
     struct users *users = &server->users;
     struct account *account = find_or_add_account(users, buf_bytes(&record->name));
     struct bytes data = buf_bytes(&record->data);
-    if (record->exists && !bytes_equal(data, buf_bytes(&account->configured)))
+    account->is_overridden = record->exists && !bytes_equal(data, buf_bytes(&account->configured));
+    if (account->is_overridden)
         log_override(server, account);
     if (record->exists && !bytes_equal(data, bytes_of_string(users_deleted)))
         set_user_rules(server, account, data);
     else if (!record->exists && account->is_configured)
         set_user_rules(server, account, buf_bytes(&account->configured));
     else
-        replace_user(server, account, NULL);
+        replace_user(account, NULL);
+    if (!record->exists && account == users->standard)
+        add_configured_password(server);
+    /* This node has not seen all states of the user, for instance because it has received a
+     * snapshot. So the user may have been deleted and created again with another password. */
+    if (record->change_count > 1 && account->change.has_lost_password && account != users->standard)
+        account->change.is_deleted = true;
 }
 
 void users_apply_records(struct server *server)
 {
     struct records *records = get_records(server);
     const struct record *record;
-    bool has_changed = false, has_new_library = false;
+    bool has_changed = false, has_changed_user = false, has_new_library = false;
     while (records != NULL && (record = records_take_next_change(records)) != NULL) {
         has_changed = true;
         if (record_kind(record) == RECORD_USER)
             apply_user_record(server, record);
+        has_changed_user |= record_kind(record) == RECORD_USER;
         has_new_library |= record_kind(record) == RECORD_LIBRARY;
         exec_apply_script_record(server->exec, record);
     }
+    if (has_changed_user)
+        sessions_apply_user_changes(server);
     if (records != NULL)
         exec_update_script_changes(server->exec);
     if (has_new_library)
@@ -271,7 +274,8 @@ static bool add_configured_user(struct server *server, struct bytes name, struct
     account->is_configured = true;
     buf_clear(&account->configured);
     acl_user_append_rules(&user, true, &account->configured);
-    replace_user(server, account, &user);
+    replace_user(account, &user);
+    account->change = (struct account_change){0}; /* No client is connected yet. */
     return true;
 }
 
@@ -410,6 +414,14 @@ enum acl_denial users_check_queued_command(const struct client *client, const st
         (void)command_table_resolve(client->server->table, queued->argv, queued->argc,
                                     &request->container);
     return denial;
+}
+
+bool users_may_read_key(const struct client *client, struct bytes key)
+{
+    const struct account *account = client->account;
+    if (!account->exists || !(client->is_authenticated || users_is_login_optional(client->server)))
+        return false;
+    return account->is_unrestricted || acl_user_permits_reading(&account->user, key);
 }
 
 void users_log_denial(struct client *client, const struct acl_request *request,

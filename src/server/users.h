@@ -12,6 +12,13 @@ struct acl_log;
 struct client;
 struct call;
 
+/* How a user has changed since the last sessions_apply_user_changes. */
+struct account_change {
+    bool is_changed;
+    bool is_deleted;        /* The user was deleted, but may have been created again. */
+    bool has_lost_password; /* A login that was possible before is refused now. */
+};
+
 /* A user name and what is known about it. Clients keep a pointer to this struct, which stays the
  * same when the user is changed or deleted. */
 struct account {
@@ -23,7 +30,12 @@ struct account {
     struct buf configured;   /* rules from the configuration, if is_configured is true */
     bool is_configured;      /* The configuration defines the user. */
     bool is_override_logged; /* The log says that a record replaces the configured user. */
-    size_t clients;          /* number of clients that are logged in as this user */
+    bool is_overridden;      /* A record has other rules than the configuration. */
+    /* At the start, the log had a change of this user that was not applied. Set only while the
+     * users are stale (stale_users.h). */
+    bool has_unapplied_record;
+    struct account_change change;
+    size_t clients; /* number of clients that are logged in as this user */
 };
 
 struct users {
@@ -53,7 +65,8 @@ bool users_is_standard_user_stored(const struct server *server);
  * only password of the default user on this node, until the next ACL SETUSER default. */
 void users_apply_requirepass(struct server *server);
 
-/* Applies the user records that have changed since the last call. Called once per turn. */
+/* Applies the user records that have changed since the last call, and closes the connections that
+ * have lost a permission which they use (sessions.h). Called in each turn. */
 void users_apply_records(struct server *server);
 
 /* Returns the user with this name, or NULL if the user does not exist. */
@@ -79,6 +92,9 @@ enum acl_denial users_check_permission(const struct client *client,
  * the command. */
 enum acl_denial users_check_queued_command(const struct client *client, const struct queued *queued,
                                            struct acl_request *request, int *position);
+
+/* Returns whether the client is logged in as a user that may read the key. O(patterns). */
+bool users_may_read_key(const struct client *client, struct bytes key);
 
 /* users_log_denial adds the denial to ACL LOG; context is "toplevel", "multi" or "lua".
  * users_append_denial_text appends the error text of Redis. */

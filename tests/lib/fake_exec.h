@@ -436,6 +436,13 @@ bool exec_leads_shard(const struct exec *exec, uint32_t shard)
     return exec->elsewhere == NULL;
 }
 
+bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard)
+{
+    (void)exec;
+    (void)shard;
+    return false;
+}
+
 uint64_t exec_lost_leaderships(const struct exec *exec)
 {
     return exec->lost_leaderships;

@@ -1,0 +1,40 @@
+/* Reports to the server how old its ACL users may be (server/stale_users.h). Users are records, so
+ * they are as old as the applied rows of the first shard. */
+#include "keyspace/records.h"
+#include "node/internal.h"
+
+/* Applies the rows of an entry that belong to records. */
+static void apply_record_rows(struct records *records, const struct entry *entry)
+{
+    struct row row;
+    if (entry->kind != ENTRY_ROWS)
+        return;
+    for (struct bytes rest = entry_rows(entry); rows_next(&rest, &row) == ROWS_OK;)
+        (void)records_apply_row(records, entry->index, &row);
+}
+
+/* After a crash, a change of a user may exist only in the log. Without a leader, the node cannot
+ * know whether the change is committed. But it must not use the user of its configuration. */
+void node_doubt_users(struct node *node)
+{
+    struct shard *shard = node->shards[0];
+    struct records *unapplied = records_new();
+    uint64_t applied = shard_applied_index(shard), start = shard_log_start(shard);
+    for (uint64_t index = applied > start ? applied : start; index < shard_last_index(shard);) {
+        struct entry *entry;
+        apply_record_rows(unapplied, *shard_get_entries(shard, ++index, 1, &entry));
+    }
+    server_doubt_users(node->server, unapplied);
+    records_free(unapplied);
+}
+
+void node_confirm_users(struct node *node)
+{
+    const struct shard *shard = node->shards[0];
+    uint64_t time_us = 0;
+    if (shard_may_execute(shard) && shard_has_lease(shard, node->now.boot_us))
+        time_us = node->now.boot_us;
+    else if (shard_is_readable(shard))
+        time_us = exec_replica_time_us(node->exec, 0);
+    server_confirm_users(node->server, time_us, shard_leader(shard) != 0);
+}

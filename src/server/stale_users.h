@@ -1,0 +1,47 @@
+/* The users of a node are *stale* if ACL SETUSER, DELUSER or LOAD may have changed them without the
+ * node having applied this: from its start until it has caught up with the first shard, and when it
+ * has not been up to date for some seconds. Such a node must not execute requests with the rights
+ * that it knows, but operators must be able to examine it. So it distinguishes:
+ *
+ *   - Requests for a shard that another node leads are forwarded or redirected, because the leader
+ *     checks their permissions. No replica answers them.
+ *   - Commands that only show the state of this node or concern the connection (PING, INFO, RAFT
+ *     INFO, SELECT) are executed.
+ *   - All other requests wait until the users are up to date, but at most for forward-timeout.
+ *     Then they are refused, with two exceptions for users that only the configuration defines:
+ *     AUTH is accepted, and so are administrative commands from this machine.
+ *
+ * A login in this time is *unconfirmed* (sessions.h). If it needed no password, the leader of a
+ * forwarded request checks whether this is still true. If it needed one, nothing is forwarded. */
+#pragma once
+
+#include "server/frontend.h"
+
+#define STALE_USERS_ERROR                                                                          \
+    "CLUSTERDOWN This node cannot confirm with a leader that its users are up to date"
+
+/* All zero, with an initialised list: the users never become stale, as in tests without a node. */
+struct stale_users {
+    bool are_stale;
+    bool is_logged;  /* The log has a warning about the present time of stale users. */
+    bool has_leader; /* This node knows the leader of the first shard. */
+    /* When the users were last known to be up to date, in microseconds since boot; 0: never. */
+    uint64_t confirmed_us;
+    uint64_t since_us; /* when they became stale, in microseconds since boot; 0: at the start */
+    uint64_t leader_since_us; /* since when the node has had both stale users and a leader */
+    uint64_t retry_us;        /* when the waiting requests are checked again */
+    struct list waiting;      /* clients whose request waits, by their run_link */
+};
+
+/* Decides whether the users are stale. To be called in each turn, after the records were applied
+ * and before requests are executed. */
+void stale_users_update(struct server *server);
+
+/* Returns whether the client's request must not be executed now. REQUIRES: are_stale. */
+bool stale_users_prevent_request(const struct client *client, const struct command *command);
+
+/* Lets a prevented request wait. Returns false if it must be refused instead. */
+bool stale_users_delay_request(struct client *client);
+
+/* Returns whether AUTH for this user must be refused, whatever the password is. */
+bool stale_users_prevent_login(const struct server *server, struct bytes name);

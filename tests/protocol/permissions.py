@@ -1,0 +1,440 @@
+#!/usr/bin/env python3
+"""Permissions hold when a command runs, and whatever a connection has ends with its permission: on
+a single node, through a follower, and on a node that does not know the present users.
+
+test-timeout: 300
+"""
+
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from cluster import Cluster  # noqa: E402
+from quoin import E, Server, ask, asks, is_error, main, parse_info, same, test  # noqa: E402
+from quoin import wait_for  # noqa: E402
+from resp import NULL_ARRAY, ConnectionClosed, Error  # noqa: E402
+
+CHANGED = ("NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
+           "EXEC call. This command is no longer allowed for the following reason: no permission "
+           "to ")
+NO_COMMAND = E(CHANGED + "execute the command or subcommand")
+NO_KEY = E("NOPERM No permissions to access a key")
+NO_LOGIN = E("NOAUTH Authentication required.")
+WRONG = E("WRONGPASS …")
+STALE = E("CLUSTERDOWN This node cannot confirm with a leader that its users are up to date")
+ALL = ("+@all", "~*", "&*")
+
+
+def set_user(admin, name, *rules):
+    same(admin("ACL", "SETUSER", name, *rules), b"OK")
+
+
+def log_in(admin, client, name="anna", rules=ALL):
+    """Creates the user anew, and returns the client, which is logged in as this user."""
+    set_user(admin, name, "reset", "on", ">pw", *rules)
+    same(client("AUTH", name, "pw"), b"OK")
+    return client
+
+
+def queue(client, *requests):
+    asks(client, ("MULTI", "OK"), *((request, "QUEUED") for request in requests))
+
+
+def block(leader, client, request):
+    """Sends the request, and returns when it waits at the leader."""
+    before = blocked_count(leader)
+    client.send(*request.split())
+    wait_for(lambda: blocked_count(leader) > before, what=f"{request} to wait")
+
+
+def blocked_count(leader):
+    return int(parse_info(leader("INFO", "clients"))["blocked_clients"])
+
+
+def expect_end(client):
+    """The server closes the connection, and sends nothing before."""
+    try:
+        found = client.read()
+    except (ConnectionClosed, ConnectionResetError):
+        return
+    raise AssertionError(f"found {found}, expected the end of the connection")
+
+
+def pushes(client):
+    """What a RESP3 client has received so far."""
+    client.send("PING")
+    return list(iter(client.read, b"PONG"))
+
+
+# --- Requests that do not run when they arrive --------------------------------------------------
+#
+# Each check gets a connection of the user default to the leader, and a function that opens a
+# connection to the node under test.
+
+def check_transactions(admin, connect):
+    with log_in(admin, connect()) as anna:
+        queue(anna, "SET a 1", "GET b", "PUBLISH c m", "CLIENT ID", "INCR a")
+        set_user(admin, "anna", "-set", "-client", "resetkeys", "~a", "resetchannels")
+        ask(anna, "EXEC", [NO_COMMAND, E(CHANGED + "touch the specified keys"),
+                           E(CHANGED + "access one of the channels used as arguments"),
+                           NO_COMMAND, 1])
+        queue(anna, "INCR a", "INCR a")
+        set_user(admin, "anna", "-multi")
+        ask(anna, "EXEC", [2, 3])
+        set_user(admin, "anna", "+multi")
+        queue(anna, "INCR a")
+        set_user(admin, "anna", "-exec")
+        ask(anna, "EXEC", E("EXECABORT Transaction discarded because of: NOPERM …"))
+    asks(admin, ("GET a", b"3"), ("DEL a", 1))
+
+
+def check_blocked_commands(admin, connect):
+    ask(admin, "XGROUP CREATE x g $ MKSTREAM", "OK")
+    for request, write, rule in (("BLPOP l 0", "RPUSH l e", "-@all"),
+                                 ("BLMOVE l m LEFT LEFT 0", "RPUSH l e", "resetkeys"),
+                                 ("BLMPOP 0 1 l LEFT", "RPUSH l e", "-blmpop"),
+                                 ("BZPOPMIN z 0", "ZADD z 1 e", "resetkeys"),
+                                 ("XREAD BLOCK 0 STREAMS y $", "XADD y * f e", "-xread"),
+                                 ("XREADGROUP GROUP g c BLOCK 0 STREAMS x >", "XADD x * f e",
+                                  "-@stream")):
+        with log_in(admin, connect()) as anna, connect() as second:
+            block(admin, anna, request)
+            block(admin, second, request)
+            set_user(admin, "anna", rule)
+            assert not isinstance(admin(*write.split()), Error)
+            is_error(anna.read(), "NOPERM …")
+            assert "b'e'" in repr(second.read()), request
+    for rule in ("-once", "deleted"):
+        with log_in(admin, connect()) as anna:
+            block(admin, anna, f"ONCE {os.urandom(8).hex()} BLPOP l 0")
+            change = ["DELUSER", "anna"] if rule == "deleted" else ["SETUSER", "anna", rule]
+            same(admin.pipeline(["ACL", *change], ["RPUSH", "l", "e"], ["LPOP", "l"])[2], b"e")
+    ask(admin, "FLUSHALL", "OK")
+
+
+def check_stored_replies(admin, connect):
+    script = ("EVAL", "return redis.call('GET', 'secret')", 0)
+    token = os.urandom(8).hex()
+    ask(admin, "SET secret s", "OK")
+    with log_in(admin, connect()) as anna, \
+            log_in(admin, connect(), "bob", ("+@all", "~secret")) as bob:
+        asks(bob, (f"ONCE {token}1 GETEX secret", b"s"), (("ONCE", token + "2", *script), b"s"))
+        set_user(admin, "bob", ">another")
+        ask(bob, ("ONCE", token + "2", *script), b"s")
+        queue(bob, "GETEX secret")
+        ask(bob, f"ONCE {token}3 EXEC", [b"s"])
+        queue(bob, "GETEX secret")
+        set_user(admin, "bob", "resetkeys")
+        asks(bob,
+             (f"ONCE {token}3 EXEC", E("EXECABORT Transaction discarded because of: " + NO_KEY)),
+             (f"ONCE {token}1 GETEX secret", NO_KEY),
+             (("ONCE", token + "2", *script), E("NOPERM The script of the token …")))
+        asks(anna, (("ONCE", token + "2", *script), b"s"), (("ONCE", token + "4", *script), b"s"))
+        ask(bob, ("ONCE", token + "4", *script), E("NOPERM The script of the token …"))
+
+
+def check_subscriptions(admin, connect):
+    for command, name in (("SUBSCRIBE", "news"), ("PSUBSCRIBE", "n*"), ("SSUBSCRIBE", "news")):
+        publish = ("SPUBLISH" if command == "SSUBSCRIBE" else "PUBLISH", "news", "m")
+        for change in (("SETUSER", "anna", "resetchannels"), ("DELUSER", "anna")):
+            with log_in(admin, connect(protocol=3)) as client:
+                client(command, name)
+                log_in(admin, client, "bob")
+                assert not isinstance(admin("ACL", *change), Error)
+                expect_end(client)
+        set_user(admin, "bob", "resetchannels", "&other")
+        with log_in(admin, connect(protocol=3)) as client:
+            client("SUBSCRIBE", "other")
+            client(command, name)
+            ask(client, "AUTH bob pw", "OK")
+            same([push[:2] for push in pushes(client)],
+                 [[command.lower().replace("sub", "unsub").encode(), name.encode()]])
+            wait_for(lambda: admin(*publish) == 0, what="the end of the subscription")
+            admin("PUBLISH", "other", "m")
+            same(client.read(), [b"message", b"other", b"m"])
+
+
+def check_monitors(admin, connect):
+    with log_in(admin, connect()) as anna:
+        ask(anna, "MONITOR", "OK")
+        set_user(admin, "anna", "-monitor")
+        expect_end(anna)
+    with connect() as client, connect() as other:
+        asks(client, ("MONITOR", "OK"), ("AUTH anna pw", "OK"))
+        ask(other, "ECHO secret", b"secret")
+        same(pushes(client), [])
+
+
+def check_tracking(admin, connect):
+    def names(client, last):
+        found = []
+        while last not in found:
+            found += client.read()[1] or [None]
+        return found
+
+    rules = ("+@all", "~a*", "%W~w*", "(%R~r*)")
+    with log_in(admin, connect(protocol=3), "anna", rules) as anna, connect() as sender:
+        ask(anna, "CLIENT TRACKING ON BCAST", "OK")
+        asks(admin, ("SET secret 1", "OK"), ("MSET a1 1 secret 1 w 1 r 1", "OK"))
+        same(names(anna, b"r"), [b"a1", b"r"])
+        ask(anna, "CLIENT TRACKING OFF", "OK")
+        for options in ("BCAST", ""):
+            asks(sender, (f"CLIENT TRACKING ON {options} REDIRECT {anna('CLIENT', 'ID')}", "OK"),
+                 ("MGET secret a1", [b"1", b"1"]))
+            ask(admin, "SET secret 1", "OK")
+            same(names(anna, None), [None])
+            ask(admin, "SET a1 1", "OK")
+            same(names(anna, b"a1"), [b"a1"])
+            ask(sender, "CLIENT TRACKING OFF", "OK")
+        asks(anna, ("CLIENT TRACKING ON", "OK"), ("GET a1", b"1"))
+        set_user(admin, "anna", "resetkeys")
+        ask(admin, "SET a1 2", "OK")
+        same(names(anna, None), [None])
+
+
+CHECKS = (check_transactions, check_blocked_commands, check_stored_replies, check_subscriptions,
+          check_monitors, check_tracking)
+
+
+@test
+def exec_checks_its_commands_again(r, server):
+    same(r("ACL", "LOG", "RESET"), b"OK")
+    check_transactions(r, server.client)
+    assert [b"multi", b"client|id"] in [entry[5:8:2] for entry in r("ACL", "LOG")]
+
+
+@test
+def commands_behind_auth_in_a_transaction_need_the_permissions_of_the_new_user(r, s):
+    set_user(r, "anna", "reset", "on", ">pw", "+get", "~*")
+    queue(s, "SET a 1", "AUTH anna pw", "SET a 2", "GET a")
+    ask(s, "EXEC", ["OK", "OK", NO_COMMAND, b"1"])
+
+
+@test(only="quoin")
+def a_refused_blocked_command_leaves_the_element_to_the_next_client(r, server):
+    check_blocked_commands(r, server.client)
+
+
+@test
+def a_blocked_command_needs_no_permission_for_its_timeout(r, s):
+    number = s("CLIENT", "ID")
+    block(r, log_in(r, s), "BLPOP l 0")
+    set_user(r, "anna", "-@all")
+    ask(r, f"CLIENT UNBLOCK {number} TIMEOUT", 1)
+    same(s.read(), NULL_ARRAY)
+
+
+@test(only="quoin")
+def stored_replies_need_the_permissions_of_their_commands(r, server):
+    check_stored_replies(r, server.client)
+
+
+@test(only="quoin")
+def a_subscription_needs_the_permission_of_its_creator_and_of_the_present_user(r, server):
+    check_subscriptions(r, server.client)
+
+
+@test(only="quoin")
+def monitor_ends_with_its_permission(r, server):
+    check_monitors(r, server.client)
+
+
+@test(only="quoin")
+def invalidations_name_only_keys_that_the_user_may_read(r, server):
+    check_tracking(r, server.client)
+
+
+@test
+def a_paused_request_is_checked_when_the_pause_ends(r, s):
+    log_in(r, s)
+    ask(r, "CLIENT PAUSE 100000 WRITE", "OK")
+    s.send("SET", "a", 1)
+    wait_for(lambda: b"flags=b" in r("CLIENT", "LIST"), what="the paused client")
+    set_user(r, "anna", "-set")
+    ask(r, "CLIENT UNPAUSE", "OK")
+    is_error(s.read(), "NOPERM …")
+
+
+@test(only="quoin")
+def a_request_that_waits_for_its_shard_is_checked_again_but_a_transaction_is_not_cut(_):
+    """The keys are in the second shard, so ACL SETUSER does not wait for the script."""
+    with Server(shards=2, busy_reply_threshold=0) as server, server.client() as r, \
+            log_in(r, server.client()) as first, log_in(r, server.client()) as second:
+        wait = "while redis.acl_check_cmd('SET', KEYS[1], 1) do end"
+        queue(first, ("EVAL", wait, 1, "a"), "SET a whole")
+        first.send("EXEC")
+        wait_for(lambda: b"cmd=exec" in r("CLIENT", "LIST"), what="the transaction")
+        second.send("SET", "{a}2", 1)
+        wait_for(lambda: b"cmd=set" in r("CLIENT", "LIST"), what="the waiting request")
+        set_user(r, "anna", "-set")
+        same(first.read(), [None, b"OK"])
+        is_error(second.read(), "NOPERM User anna has no permissions to run the 'set' command")
+        ask(r, "MGET a {a}2", [b"whole", None])
+
+
+@test
+def sort_needs_all_keys_in_the_selector_that_permits_it(r, s):
+    log_in(r, s, "anna", ("+sort", "~l", "~get", "(+strlen ~*)"))
+    asks(r, ("RPUSH l 1", 1), ("SET secret1 s", "OK"))
+    asks(s, ("SORT l GET secret*", E("ERR GET option of SORT denied …")),
+         ("SORT l BY secret*", E("ERR BY option of SORT denied …")), ("SORT l STORE get ALPHA", 1))
+
+
+@test(only="quoin")
+def once_shows_no_password_in_monitor_and_in_the_logs(r, s):
+    asks(r, ("CONFIG SET slowlog-log-slower-than 0", "OK"), ("SLOWLOG RESET", "OK"))
+    ask(s, "MONITOR", "OK")
+    ask(r, "ONCE t MIGRATE 127.0.0.1 1 missing 0 100 AUTH hidden", "NOKEY")
+    for request in ("AUTH hidden", "CONFIG SET requirepass hidden", "ACL SETUSER u >hidden"):
+        ask(r, "ONCE t2 " + request, E("ERR ONCE cannot execute …"))
+    shown = repr([pushes(s), r("SLOWLOG", "GET", 100), r("ACL", "LOG")])
+    ask(r, "CONFIG SET slowlog-log-slower-than 10000", "OK")
+    assert shown.count("(redacted)") == 2 and "hidden" not in shown, shown
+
+
+@test(only="quoin")
+def a_connection_does_not_survive_when_its_user_is_deleted_and_created_again(r, s, t):
+    log_in(r, s)
+    log_in(r, t, "bob")
+    queue(r, "ACL DELUSER anna", "ACL SETUSER anna on >new +@all")
+    asks(r, ("EXEC", [1, "OK"]), ("ACL SETUSER bob resetpass >new off", "OK"))
+    expect_end(s)
+    ask(t, "PING", "PONG")  # As in Redis, a login outlives its password, and "off".
+
+
+@test(only="quoin")
+def acl_load_revokes_like_acl_setuser_and_acl_save_keeps_who_may_read_the_file(_):
+    with Server(start=False) as server:
+        path = server.directives["aclfile"] = os.path.join(server.directory, "users.acl")
+        with open(path, "w", encoding="ascii") as file:
+            file.write("user anna on >pw +ping\n")
+        os.chmod(path, 0o640)
+        os.chown(path, -1, 12345 if os.getuid() == 0 else max(os.getgroups()))
+        before = os.stat(path)
+        with server.start().client() as r, log_in(r, server.client()) as anna:
+            block(r, anna, "BLPOP l 0")
+            asks(r, ("ACL LOAD", "OK"), ("RPUSH l e", 1), ("LLEN l", 1), ("ACL SAVE", "OK"))
+            is_error(anna.read(), "NOPERM …")
+        same((os.stat(path).st_mode, os.stat(path).st_gid), (before.st_mode, before.st_gid))
+
+
+@test(only="quoin")
+def all_of_this_holds_through_a_follower(_):
+    with Cluster(3) as cluster:
+        leader = cluster.wait_for_leader()
+        with cluster.client(leader) as admin:
+            for check in CHECKS:
+                check(admin, lambda **how: cluster.client(cluster.followers(leader)[0], **how))
+
+
+@test(only="quoin")
+def a_request_that_is_repeated_behind_a_new_leader_has_the_present_rights_of_its_user(_):
+    with Cluster(3, forward_timeout=60000) as cluster:
+        old = cluster.wait_for_leader()
+        with cluster.client(old) as admin, log_in(admin, cluster.client(old)) as anna, \
+                log_in(admin, cluster.client(old), "bob") as bob:
+            set_user(admin, "nobody", "on", ">pw")
+            cluster.links.isolate(old)
+            anna.send("SET", "a", 1)
+            bob.send("SET", "b", 1)
+            bob.send("AUTH", "nobody", "pw")
+            with cluster.client(cluster.wait_for_leader(other_than=old)) as new:
+                set_user(new, "anna", "-set")
+                cluster.links.heal()
+                is_error(anna.read(), "NOPERM …")
+                same((bob.read(), bob.read()), (b"OK", b"OK"))
+                ask(new, "MGET a b", [None, b"1"])
+
+
+# --- Nodes that do not know the present users ---------------------------------------------------
+
+def connect_at_once(server):
+    """Starts the server, and connects as soon as it listens."""
+    server.start(wait=False)
+    for _ in range(10_000_000):
+        try:
+            return server.client()
+        except ConnectionRefusedError:
+            assert not server.has_died(), server.last_words()
+    raise AssertionError("the server does not listen")
+
+
+@test(only="quoin")
+def the_first_connection_after_a_start_needs_the_stored_password(_):
+    with Server() as server:
+        for number, end in enumerate((server.kill, server.stop, server.kill)):
+            with server.client() as r:
+                r("AUTH", f"pw{number - 1}")
+                set_user(r, "default", "resetpass", f">pw{number}")
+            end()
+            with connect_at_once(server) as first:
+                asks(first, ("PING", NO_LOGIN), (f"AUTH pw{number - 1}", WRONG),
+                     ("GET k", NO_LOGIN), (f"AUTH pw{number}", "OK"), ("GET k", None))
+
+
+@test(only="quoin")
+def a_node_that_starts_alone_can_be_examined_but_trusts_no_stored_user(_):
+    with Cluster(3, forward_timeout=300, user="operator on >pw +@all ~* &*") as cluster:
+        leader = cluster.wait_for_leader()
+        alone = cluster.followers(leader)[0]
+        with cluster.client(leader) as admin:
+            set_user(admin, "anna", "on", ">pw", *ALL)
+            same(cluster.nodes[alone].stop(), 0)
+            ask(admin, "ACL DELUSER anna", 1)
+            set_user(admin, "default", ">new")
+            set_user(admin, "operator", "resetpass", ">new")
+        cluster.links.isolate(alone)
+        cluster.restart(alone)
+        with cluster.client(alone) as nobody, cluster.client(alone) as operator:
+            asks(nobody, ("AUTH anna pw", STALE), ("HELLO 3 AUTH anna pw", STALE), ("PING", "PONG"),
+                 ("ACL LIST", STALE), ("SUBSCRIBE c", STALE), ("PUBLISH c m", STALE),
+                 ("MONITOR", STALE), ("CLIENT TRACKING ON BCAST", STALE),
+                 ("SET k v", E("CLUSTERDOWN …")))
+            queue(nobody, "PUBLISH c m")
+            ask(nobody, "EXEC", E("EXECABORT Transaction discarded because of: " + STALE))
+            asks(operator, ("AUTH operator no", WRONG), ("AUTH operator pw", "OK"),
+                 ("GET k", STALE), ("CONFIG SET forward-timeout 60000", "OK"))
+            assert b"raft_role" in operator("INFO", "raft")
+            assert not isinstance(operator("RAFT", "MEMBERS"), Error)
+            assert "its users may be stale" in cluster.nodes[alone].log()
+            nobody.send("SET", "k", "v")
+            cluster.links.heal()
+            is_error(nobody.read(), NO_LOGIN)
+            expect_end(operator)
+            asks(nobody, ("AUTH anna pw", WRONG), ("AUTH new", "OK"), ("GET k", None))
+
+
+@test(only="quoin")
+def a_password_that_is_only_in_the_log_is_not_replaced_by_the_configuration(_):
+    with Cluster(3, forward_timeout=300, flush_age_ms=3600000) as cluster:
+        leader = cluster.wait_for_leader()
+        with cluster.client(leader) as admin:
+            set_user(admin, "default", ">pw")
+        for number in cluster.nodes:
+            cluster.kill9(number)
+        with connect_at_once(cluster.nodes[leader]) as client:
+            asks(client, ("INFO", STALE), ("CONFIG GET port", STALE), ("AUTH default any", STALE))
+
+
+@test(only="quoin")
+def a_node_that_was_cut_off_for_long_trusts_no_stored_user(_):
+    """The node catches up by a snapshot, in which the user has been deleted and created again."""
+    with Cluster(3, forward_timeout=300, log_tail=0) as cluster:
+        leader = cluster.wait_for_leader()
+        away = cluster.followers(leader)[0]
+        with cluster.client(leader) as admin, log_in(admin, cluster.client(away)) as anna, \
+                log_in(admin, cluster.client(away), "bob") as bob:
+            cluster.links.isolate(away)
+            ask(admin, "ACL DELUSER anna", 1)
+            set_user(admin, "anna", "on", ">new", *ALL)
+            wait_for(lambda: anna("PUBLISH", "c", "m") == STALE.encode(), 60, "stale users")
+            asks(anna, ("PING", "PONG"), ("AUTH anna pw", STALE))
+            same(admin("RAFT", "SNAPSHOT"), b"OK")
+            cluster.links.heal()
+            expect_end(anna)
+            wait_for(lambda: bob("PUBLISH", "c", "m") == 0, 60, "confirmed users")
+
+
+if __name__ == "__main__":
+    main()

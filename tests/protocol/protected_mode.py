@@ -1,0 +1,66 @@
+#!/usr/bin/env python3
+"""protected-mode: clients of other machines are refused while the user default needs no password.
+
+Runs in a network namespace that ends with this process. Its only interface is loopback, with a
+second address that stands for another machine.
+"""
+
+import os
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+INSIDE = "QUOIN_TEST_INSIDE_NAMESPACE"
+if INSIDE not in os.environ:
+    os.environ[INSIDE] = "1"
+    os.execvp("unshare", ["unshare", "--net", "--map-root-user", sys.executable] + sys.argv)
+
+from quoin import E, Server, ask, asks, is_error, main, test  # noqa: E402
+
+REMOTE = "192.0.2.1"
+BIND = ["127.0.0.1", REMOTE]
+
+
+def expect_denied(server):
+    with server.client(host=REMOTE) as client:
+        is_error(client.read(), "DENIED …")
+
+
+def expect_accepted(server, login):
+    with server.client(host=REMOTE) as client:
+        asks(client, ("PING", E("NOAUTH …")), ("AUTH " + login, "OK"), ("PING", "PONG"))
+
+
+@test
+def a_server_without_a_default_user_accepts_other_machines(_):
+    with Server("--user", "default", "off", "--user", "admin", "on", ">pw", "+@all",
+                bind=BIND) as server:
+        expect_accepted(server, "admin pw")
+
+
+@test
+def requirepass_does_not_count_when_the_default_user_needs_no_password(_):
+    with Server(bind=BIND, requirepass="pw") as server, server.client() as r:
+        expect_accepted(server, "pw")
+        asks(r, ("AUTH pw", "OK"), ("ACL SETUSER default nopass", "OK"))
+        expect_denied(server)
+        ask(r, "CONFIG SET protected-mode no", "OK")
+        with server.client(host=REMOTE) as client:
+            ask(client, "PING", "PONG")
+
+
+@test(only="quoin")
+def the_stored_default_user_counts_after_a_restart(_):
+    with Server(bind=BIND) as server:
+        expect_denied(server)
+        with server.client() as r:
+            ask(r, "ACL SETUSER default >pw", "OK")
+        for hard in (True, False):
+            expect_accepted(server.restart(hard=hard), "pw")
+
+
+if __name__ == "__main__":
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["ip", "address", "add", REMOTE + "/32", "dev", "lo"], check=True)
+    main()
