@@ -134,6 +134,18 @@ static void report_broken_redirect(struct client *client)
     buf_free(&out);
 }
 
+/* Returns whether an invalidation message for the client may contain the name of the key. The user
+ * of the client must be permitted to read the key, and so must the user who receives the message.
+ */
+static bool may_name_key(const struct client *client, struct bytes key)
+{
+    uint64_t redirect = client->tracking->redirect;
+    const struct client *receiver =
+        redirect == 0 ? NULL : tracking_find_receiver(client->server, redirect);
+    return users_may_read_key(client, key) &&
+           (receiver == NULL || users_may_read_key(receiver, key));
+}
+
 /* Sends an invalidation message to the client, or to the client of its option REDIRECT.
  * `write_keys` writes the array of invalid keys, or a null if all keys are invalid. RESP2 has no
  * push messages, so a RESP2 client receives the message only if it has subscriptions: as a message
@@ -224,7 +236,10 @@ static void free_old_keys(struct tracking *tracking)
 /* Sends an invalidation message to each client that has read the key, and removes the key from the
  * table. `writer` is the id of the client that has changed the key. If this client uses NOLOOP, it
  * gets no message. But it may already have read the new value, so the key stays in the table with
- * this client only. */
+ * this client only.
+ *
+ * If the message must not name the key, it invalidates all keys. Without any message, the client
+ * would keep an old value in its cache. */
 static void invalidate_key(struct server *server, struct tracked_key *key, uint64_t writer)
 {
     ASSERT(key->epoch == server->tracking.epoch);
@@ -237,7 +252,8 @@ static void invalidate_key(struct server *server, struct tracked_key *key, uint6
         if (client->tracking->is_noloop && client->id == writer)
             keeps_writer = true;
         else
-            send_invalidation(client, write_one_key, &name);
+            send_invalidation(client, may_name_key(client, name) ? write_one_key : write_null,
+                              &name);
     }
     if (!keeps_writer) {
         free_tracked_key(&server->tracking, key);
@@ -473,35 +489,39 @@ void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
 
 /* The changed keys with a prefix that are sent to one client. */
 struct broadcast {
-    const struct tracked_prefix *prefix;
-    uint64_t skipped_writer; /* Keys that this client has changed are omitted; 0: none. */
-    size_t count;            /* number of keys */
+    struct buf names; /* each name as a bulk string */
+    size_t count;
 };
 
 static void write_changed_keys(struct reply *reply, const void *ctx)
 {
     const struct broadcast *broadcast = ctx;
-    const struct buf *changed = &broadcast->prefix->changed;
     reply_array(reply, broadcast->count);
-    for (size_t at = 0; at < changed->size;) {
-        struct changed_key key;
-        memcpy(&key, changed->data + at, sizeof(key));
-        if (key.writer == 0 || key.writer != broadcast->skipped_writer)
-            reply_bulk(reply, bytes_of(changed->data + at + sizeof(key), key.name_size));
-        at += sizeof(key) + key.name_size;
-    }
+    buf_append(reply->out, buf_bytes(&broadcast->names));
 }
 
-static size_t count_changed_keys(const struct tracked_prefix *prefix, uint64_t skipped_writer)
+/* Sends the changed keys of the prefix that the user of the client may read. If the receiver of
+ * REDIRECT may not read one of them, the message invalidates all keys. */
+static void send_broadcast(struct client *client, const struct tracked_prefix *prefix)
 {
-    size_t count = 0;
-    for (size_t at = 0; at < prefix->changed.size;) {
+    struct broadcast broadcast = {0};
+    struct reply names = {.out = &broadcast.names, .protocol = 2};
+    bool may_name_all = true;
+    for (size_t at = 0; at < prefix->changed.size && may_name_all;) {
         struct changed_key key;
         memcpy(&key, prefix->changed.data + at, sizeof(key));
-        count += key.writer == 0 || key.writer != skipped_writer;
+        struct bytes name = bytes_of(prefix->changed.data + at + sizeof(key), key.name_size);
         at += sizeof(key) + key.name_size;
+        if ((client->tracking->is_noloop && key.writer == client->id) ||
+            !users_may_read_key(client, name))
+            continue;
+        may_name_all = client->tracking->redirect == 0 || may_name_key(client, name);
+        reply_bulk(&names, name);
+        broadcast.count++;
     }
-    return count;
+    if (broadcast.count > 0)
+        send_invalidation(client, may_name_all ? write_changed_keys : write_null, &broadcast);
+    buf_free(&broadcast.names);
 }
 
 struct changed_name {
@@ -559,13 +579,8 @@ void tracking_send_broadcasts(struct server *server)
         merge_changed_keys(prefix);
         for (size_t i = 0; i < prefix->clients.count && prefix->changed_count > 0; i++) {
             struct client *client = tracking_find_receiver(server, prefix->clients.ids[i]);
-            if (client == NULL || client->tracking == NULL)
-                continue;
-            struct broadcast broadcast = {
-                .prefix = prefix, .skipped_writer = client->tracking->is_noloop ? client->id : 0};
-            broadcast.count = count_changed_keys(prefix, broadcast.skipped_writer);
-            if (broadcast.count > 0)
-                send_invalidation(client, write_changed_keys, &broadcast);
+            if (client != NULL && client->tracking != NULL)
+                send_broadcast(client, prefix);
         }
         buf_free(&prefix->changed);
         prefix->changed_count = 0;

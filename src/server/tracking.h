@@ -9,6 +9,9 @@
  * Clients with the option BCAST get the names of all changed keys that begin with certain prefixes.
  * The server does not record what these clients read.
  *
+ * A message names only keys that the user of the client may read, and with REDIRECT also the user
+ * of the receiver.
+ *
  * When this node loses a leadership or receives a snapshot, it sends all clients a message to drop
  * their whole cache. */
 #pragma once
