@@ -261,8 +261,7 @@ static void record_inner_command(void *context, const struct exec_inner *inner)
         return;
     }
     if (((struct server *)context)->tracking.clients > 0)
-        tracking_record_command(inner->client, inner->command, inner->argv, inner->argc,
-                                inner->gate.index == 0 || inner->in_script ? NULL : &inner->gate);
+        tracking_record_inner_command(inner);
     entry->failed += inner->has_failed;
     if (is_shown_to_monitors(inner->client->server, inner->command))
         show_to_monitors(context, inner);

@@ -8,7 +8,7 @@
 #include "server/state.h"
 
 enum {
-    KEYS_FREED_PER_TURN = 10000, /* maximum number of keys of earlier epochs that a turn frees */
+    KEYS_FREED_PER_TURN = 10000, /* maximum number of old or surplus keys that a turn frees */
 };
 
 /* A sorted array of client ids. New clients have larger ids than old ones, so a new id is usually
@@ -50,6 +50,8 @@ struct tracked_write {
     struct list link;      /* on tracking->write_list */
     struct exec_gate gate; /* the log entry with the change */
     uint64_t writer;       /* id of the client; 0: several clients have changed the key */
+    /* As in Redis, a client with BCAST also receives the keys that its scripts have changed. */
+    bool is_by_script;
 };
 
 /* ---- sets of clients ---- */
@@ -278,6 +280,25 @@ static void remove_closed_clients(struct server *server, struct tracked_key *key
     key->clients.count = kept;
 }
 
+/* Removes at most count_max of the oldest keys if there are more than tracking-table-max-keys.
+ * Their readers would receive no message about a later change, so they receive the invalidation
+ * message now. Returns whether the limit is met. */
+static bool remove_keys_above_limit(struct server *server, int count_max)
+{
+    struct tracking *tracking = &server->tracking;
+    uint64_t keys_max = (uint64_t)server->config->tracking_table_max_keys;
+    for (int i = 0; keys_max > 0 && tracking->keys.count > keys_max; i++) {
+        struct tracked_key *oldest = find_oldest_key(tracking);
+        if (i == count_max)
+            return false;
+        if (oldest->epoch < tracking->epoch)
+            free_tracked_key(tracking, oldest);
+        else
+            invalidate_key(server, oldest, 0);
+    }
+    return true;
+}
+
 /* Records that the client has read the key. The client then receives a message when the key
  * changes. */
 static void record_reader_of_key(struct client *client, struct bytes name)
@@ -298,16 +319,7 @@ static void record_reader_of_key(struct client *client, struct bytes name)
     if (key->clients.count > 2 * tracking->clients)
         remove_closed_clients(server, key);
     tracking->items += add_id(&key->clients, client->id);
-    /* Above the limit, the oldest key is removed. Its readers would receive no message about a
-     * later change, so they receive the invalidation message now. */
-    uint64_t keys_max = (uint64_t)server->config->tracking_table_max_keys;
-    while (keys_max > 0 && tracking->keys.count > keys_max) {
-        struct tracked_key *oldest = find_oldest_key(tracking);
-        if (oldest->epoch < tracking->epoch)
-            free_tracked_key(tracking, oldest);
-        else
-            invalidate_key(server, oldest, 0);
-    }
+    (void)remove_keys_above_limit(server, 1);
 }
 
 /* ---- the clients that have changed keys (NOLOOP) ---- */
@@ -327,7 +339,8 @@ static struct tracked_write *find_tracked_write(const struct tracking *tracking,
 
 /* Records that the client has changed the key by the log entry of the gate. If another key has the
  * same hash, the writer becomes unknown, so that no client misses a message. */
-static void record_writer_of_key(struct client *client, struct exec_gate gate, struct bytes key)
+static void record_writer_of_key(struct client *client, struct exec_gate gate, struct bytes key,
+                                 bool in_script)
 {
     ASSERT(gate.index > 0);
     struct tracking *tracking = &client->server->tracking;
@@ -335,11 +348,13 @@ static void record_writer_of_key(struct client *client, struct exec_gate gate, s
     struct tracked_write *write = find_tracked_write(tracking, hash);
     if (write != NULL) {
         write->writer = write->writer == client->id ? client->id : 0;
+        write->is_by_script |= in_script;
         return;
     }
     write = mem_zero(sizeof(*write));
     write->gate = gate;
     write->writer = client->id;
+    write->is_by_script = in_script;
     tracking->new_writes++;
     list_init(&write->link);
     list_push_back(&tracking->write_list, &write->link);
@@ -388,8 +403,9 @@ static bool must_record_read_keys(const struct client_tracking *tracking,
                                  : true;
 }
 
-void tracking_record_command(struct client *client, const struct command *command,
-                             const struct bytes *argv, int argc, const struct exec_gate *gate)
+static void record_command(struct client *client, const struct command *command,
+                           const struct bytes *argv, int argc, const struct exec_gate *gate,
+                           bool in_script)
 {
     bool reads = must_record_read_keys(client->tracking, command);
     bool writes = client->server->tracking.noloop_clients > 0 && gate != NULL &&
@@ -406,9 +422,21 @@ void tracking_record_command(struct client *client, const struct command *comman
         if (reads)
             record_reader_of_key(client, argv[list.keys[i].position]);
         if (writes)
-            record_writer_of_key(client, *gate, argv[list.keys[i].position]);
+            record_writer_of_key(client, *gate, argv[list.keys[i].position], in_script);
     }
     command_key_list_fini(&list);
+}
+
+void tracking_record_command(struct client *client, const struct command *command,
+                             const struct bytes *argv, int argc, const struct exec_gate *gate)
+{
+    record_command(client, command, argv, argc, gate, false);
+}
+
+void tracking_record_inner_command(const struct exec_inner *inner)
+{
+    record_command(inner->client, inner->command, inner->argv, inner->argc,
+                   inner->gate.index == 0 ? NULL : &inner->gate, inner->in_script);
 }
 
 void tracking_end_request(struct client *client)
@@ -484,7 +512,7 @@ void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
     struct tracked_key *found = find_tracked_key(tracking, *key);
     if (found != NULL)
         invalidate_key(server, found, writer);
-    add_changed_key_to_prefixes(tracking, writer, *key);
+    add_changed_key_to_prefixes(tracking, write != NULL && write->is_by_script ? 0 : writer, *key);
 }
 
 /* The changed keys with a prefix that are sent to one client. */
@@ -572,6 +600,9 @@ void tracking_send_broadcasts(struct server *server)
 {
     free_completed_writes(server);
     free_old_keys(&server->tracking);
+    /* CONFIG SET may have lowered the limit. */
+    if (!remove_keys_above_limit(server, KEYS_FREED_PER_TURN))
+        server->needs_turn = true;
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &server->tracking.prefixes)
     {

@@ -54,12 +54,12 @@ struct client_tracking {
 void tracking_init(struct server *server, uint64_t seed);
 void tracking_fini(struct server *server);
 
-/* Records which keys the command has read or changed. To be called after each command, also after
- * those of transactions and scripts. `gate` is the log entry with the changes; NULL: there are
- * none, or a script has made them. A client does not know which keys its script changes, so the
- * option NOLOOP does not apply to them. */
+/* These functions record which keys a command has read or changed. They are called after each
+ * command; the second one after those of transactions and scripts. `gate` is the log entry with the
+ * changes; NULL: there are none. */
 void tracking_record_command(struct client *client, const struct command *command,
                              const struct bytes *argv, int argc, const struct exec_gate *gate);
+void tracking_record_inner_command(const struct exec_inner *inner);
 
 /* To be called when the reply of the current request is complete. Sends the messages that had to
  * wait for this reply, and ends the effect of CLIENT CACHING. client->tracking must not be NULL. */
@@ -71,8 +71,8 @@ void tracking_end_request(struct client *client);
 void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
                                  const struct bytes *key);
 
-/* Sends the changed keys to the clients with the option BCAST. To be called once per turn, after
- * log entries were applied. */
+/* Sends the changed keys to the clients with the option BCAST, and applies a lowered
+ * tracking-table-max-keys. To be called once per turn, after log entries were applied. */
 void tracking_send_broadcasts(struct server *server);
 
 /* Turns CLIENT TRACKING off for the client. No effect if it is already off. */

@@ -136,7 +136,30 @@ def bcast_tells_of_each_key_once(r, s):
 
 
 @test
-def noloop_does_not_apply_to_the_changes_of_scripts(r, s):
+def noloop_leaves_out_the_changes_of_the_scripts_of_the_client(r, s):
+    write = ("EVAL", "return redis.call('SET', 'k', 1)", 0)
+    track(s, "NOLOOP")
+    asks(s, ("GET k", None), (write, "OK"))
+    told(s)
+    asks(s, ("GET k", b"1"), ("MULTI", "OK"), (write, "QUEUED"), ("EXEC", ["OK"]))
+    told(s)
+    ask(s, "GET k", b"1")
+    ask(r, write, "OK")
+    told(s, [b"k"])
+
+
+@test(only="quoin")
+def a_lowered_limit_of_tracked_keys_applies_without_another_read(_):
+    with Server() as server, server.client() as r, server.client() as s:
+        track(s)
+        same(len(s("MGET", *(f"k{i}" for i in range(25000)))), 25000)
+        ask(r, "CONFIG SET tracking-table-max-keys 10", "OK")
+        same(len({s.read()[1][0] for _ in range(24990)}), 24990)
+        same(parse_info(r("INFO"))["tracking_total_keys"], "10")
+
+
+@test
+def with_bcast_noloop_does_not_apply_to_the_changes_of_scripts(r, s):
     track(s, "BCAST", "NOLOOP")
     same(s("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, "k"), b"OK")
     told(s, [b"k"])
