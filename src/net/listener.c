@@ -40,8 +40,18 @@ static bool parse_address(const char *text, uint16_t port, struct sockaddr_stora
     return false;
 }
 
-/* Creates a listening socket. Returns its descriptor, or -1 with errno set. */
-static int listen_at(const struct sockaddr *address, socklen_t size, int backlog)
+/* Sets the permissions of a bound Unix socket. mode 0: the umask decides. */
+static bool set_socket_mode(const struct sockaddr *address, uint32_t mode)
+{
+    if (address->sa_family != AF_UNIX || mode == 0)
+        return true;
+    return chmod(((const struct sockaddr_un *)(const void *)address)->sun_path, (mode_t)mode) == 0;
+}
+
+/* Creates a listening socket. Returns its descriptor, or -1 with errno set. A Unix socket gets its
+ * permissions before it listens, because a connection that was made earlier would stay open. */
+static int listen_at(const struct sockaddr *address, socklen_t size,
+                     const struct listen_options *options)
 {
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
@@ -51,7 +61,11 @@ static int listen_at(const struct sockaddr *address, socklen_t size, int backlog
         (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     if (address->sa_family == AF_INET6)
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
-    if (bind(fd, address, size) == 0 && listen(fd, backlog) == 0)
+    /* Linux creates the file with the mode of the descriptor, without the bits of the umask. */
+    if (address->sa_family == AF_UNIX && options->unix_mode != 0)
+        (void)fchmod(fd, (mode_t)options->unix_mode);
+    if (bind(fd, address, size) == 0 && set_socket_mode(address, options->unix_mode) &&
+        listen(fd, options->backlog) == 0)
         return fd;
     int reason = errno;
     (void)close(fd);
@@ -89,7 +103,7 @@ static bool open_tcp_listener(struct listeners *listeners, const struct listen_o
     socklen_t size;
     if (!parse_address(host, options->port, &address, &size))
         return set_error(listeners, text, "not a numeric IPv4 or IPv6 address");
-    int fd = listen_at((struct sockaddr *)&address, size, options->backlog);
+    int fd = listen_at((struct sockaddr *)&address, size, options);
     int reason = errno;
     if (fd < 0 && is_optional && is_missing_address_error(reason))
         return true;
@@ -131,14 +145,12 @@ static bool open_unix_listener(struct listeners *listeners, const struct listen_
     memcpy(address.sun_path, options->unix_path, size);
     int fd = -1;
     if (remove_dead_socket(options->unix_path, &address))
-        fd = listen_at((struct sockaddr *)&address, sizeof(address), options->backlog);
+        fd = listen_at((struct sockaddr *)&address, sizeof(address), options);
     if (fd < 0)
         return set_error(listeners, options->unix_path, strerror(errno));
     add_listener(listeners, fd, options, true);
     listeners->unix_path = mem_alloc(size + 1);
     memcpy(listeners->unix_path, options->unix_path, size + 1);
-    if (options->unix_mode != 0 && chmod(options->unix_path, (mode_t)options->unix_mode) != 0)
-        return set_error(listeners, options->unix_path, strerror(errno));
     return true;
 }
 

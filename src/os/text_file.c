@@ -92,15 +92,28 @@ static bool write_all(int fd, struct bytes content)
     return true;
 }
 
+/* Gives the new file the owner, group and permissions of the old one, as far as the process may. If
+ * the group cannot be kept, the new group gets no more permissions than all other users, because
+ * the file may contain passwords. */
+static bool copy_permissions(int fd, const struct stat *old)
+{
+    bool has_group =
+        fchown(fd, old->st_uid, old->st_gid) == 0 || fchown(fd, (uid_t)-1, old->st_gid) == 0;
+    mode_t mode = old->st_mode & 07777;
+    if (!has_group)
+        mode &= ~(mode_t)S_IRWXG | (mode & S_IRWXO) << 3;
+    return fchmod(fd, mode) == 0;
+}
+
 /* Writes the content durably to a temporary file in the same directory. `temporary` is a template
  * for mkostemp, which replaces it by the name of the file. Deletes the file if an error occurs, and
  * returns false. */
-static bool write_temporary(char *temporary, mode_t mode, struct bytes content)
+static bool write_temporary(char *temporary, const struct stat *old, struct bytes content)
 {
     int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)
         return false;
-    bool is_written = write_all(fd, content) && fchmod(fd, mode) == 0 && fsync(fd) == 0;
+    bool is_written = write_all(fd, content) && copy_permissions(fd, old) && fsync(fd) == 0;
     int saved = errno;
     (void)close(fd);
     if (!is_written)
@@ -134,8 +147,7 @@ bool text_file_replace(const char *path, struct bytes content)
     buf_printf(&temporary, "%s.XXXXXX", target);
     buf_append_u8(&temporary, '\0');
     char *name = (char *)temporary.data;
-    bool is_replaced =
-        stat(target, &status) == 0 && write_temporary(name, status.st_mode & 07777, content);
+    bool is_replaced = stat(target, &status) == 0 && write_temporary(name, &status, content);
     if (is_replaced && rename(name, target) != 0) {
         int saved = errno;
         (void)unlink(name);

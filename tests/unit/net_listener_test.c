@@ -16,6 +16,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -280,6 +281,41 @@ static void a_unix_socket_has_its_permissions_and_leaves_nothing_behind(void **s
     dir_remove(&dir);
 }
 
+/* The permissions that the last Unix socket had when it began to listen. */
+static mode_t mode_at_listen;
+
+/* Replaces the function of the C library in this program. */
+int listen(int fd, int backlog)
+{
+    struct sockaddr_un address = {0};
+    socklen_t size = sizeof(address);
+    struct stat info;
+    if (getsockname(fd, (struct sockaddr *)&address, &size) == 0 && address.sun_family == AF_UNIX &&
+        stat(address.sun_path, &info) == 0)
+        mode_at_listen = info.st_mode & 0777;
+    return (int)syscall(SYS_listen, fd, backlog);
+}
+
+static void a_unix_socket_has_its_permissions_before_it_listens(void **state)
+{
+    (void)state;
+    static const mode_t umasks[] = {0, 077};
+    for (size_t i = 0; i < COUNT_OF(umasks); i++) {
+        struct dir dir;
+        struct listeners listeners;
+        dir_make(&dir);
+        struct listen_options options = {
+            .unix_path = dir.socket, .unix_mode = 0660, .backlog = BACKLOG};
+        mode_t before = umask(umasks[i]);
+        mode_at_listen = 0;
+        assert_true(listeners_open(&listeners, &options));
+        (void)umask(before);
+        assert_int_equal(mode_at_listen, 0660);
+        listeners_close(&listeners);
+        dir_remove(&dir);
+    }
+}
+
 static void a_socket_that_a_dead_process_left_is_replaced(void **state)
 {
     (void)state;
@@ -523,6 +559,7 @@ int main(void)
         cmocka_unit_test(nobody_waiting_is_no_connection),
         cmocka_unit_test(out_of_descriptors_the_caller_is_turned_away_and_the_next_one_taken),
         cmocka_unit_test(a_unix_socket_has_its_permissions_and_leaves_nothing_behind),
+        cmocka_unit_test(a_unix_socket_has_its_permissions_before_it_listens),
         cmocka_unit_test(a_socket_that_a_dead_process_left_is_replaced),
         cmocka_unit_test(a_socket_that_somebody_answers_on_is_not_replaced),
         cmocka_unit_test(a_file_in_the_place_of_the_socket_is_left_alone),
