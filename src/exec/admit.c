@@ -221,6 +221,21 @@ static bool is_write_refused(struct exec *exec, const struct request *request)
     return false;
 }
 
+/* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to
+ * `last`. A blocked command whose timeout has passed writes nothing. */
+static bool lacks_replicas(const struct exec *exec, const struct request *request, uint32_t first,
+                           uint32_t last)
+{
+    if (exec->limits.replicas_min == 0 || request->wait.block.is_timed_out ||
+        !exec_has_flagged_write(request))
+        return false;
+    for (uint32_t id = first; id <= last; id++) {
+        if (includes_shard(request, id) && exec_lacks_replicas(&exec->shards[id]))
+            return true;
+    }
+    return false;
+}
+
 /* Returns the error for a write of a script, or NULL if the script may write. The result is the
  * same for all writes of a run. Disk space may run out, or become free, while the run is suspended,
  * but a log entry must not contain only half of a script's writes. */
@@ -228,6 +243,8 @@ const char *exec_get_script_write_error(struct run *run)
 {
     ASSERT(exec_request_runs_scripts(run->request) && !run->is_aborted);
     const char *refusal = run->exec->refusal;
+    if (!run->write_check_done && refusal == NULL && exec_lacks_replicas(run->shard))
+        refusal = EXEC_NO_REPLICAS;
     if (!run->write_check_done && refusal != NULL)
         (void)snprintf(run->refusal, sizeof(run->refusal), "%s", refusal);
     run->write_check_done = true;
@@ -350,6 +367,8 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
         return admit_to_queue(unready);
     if (exec->refusal != NULL && is_write_refused(exec, request))
         return refuse_write(es, request, exec->refusal);
+    if (lacks_replicas(exec, request, es->id, es->id))
+        return refuse_write(es, request, EXEC_NO_REPLICAS);
     if (is_backlog_full(es, request) || would_deadlock(exec, request))
         return admit_to_queue(es);
     return exec->limits.data_max == 0 ? admit_to_run(es) : admit_if_there_is_room(es, request);
@@ -419,6 +438,8 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
                                                  : admit_to_queue(unready);
     if (exec->refusal != NULL && is_write_refused(exec, request))
         return refuse_request(request, exec->refusal);
+    if (lacks_replicas(exec, request, 0, exec->shard_count - 1))
+        return refuse_request(request, EXEC_NO_REPLICAS);
     return admit_to_run(exec->shard_count == 1 ? &exec->shards[0] : NULL);
 }
 

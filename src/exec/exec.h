@@ -345,6 +345,12 @@ void exec_reserve_memory(struct exec *exec, uint64_t size);
 bool exec_is_full(const struct exec *exec);
 #define EXEC_NO_ROOM "OOM command not allowed when used memory > 'maxmemory'."
 
+/* Returns how many followers count for min-replicas-to-write, in the shard with the fewest of them
+ * among those that this node leads; -1: it leads none. With too few, writes get EXEC_NO_REPLICAS.
+ */
+int exec_count_good_replicas(const struct exec *exec);
+#define EXEC_NO_REPLICAS "NOREPLICAS Not enough good replicas to write."
+
 /* The state of a gate, that is, of the log entry for which a reply waits. After a lost leadership
  * another leader may still commit the entry. */
 enum exec_gate_state {

@@ -39,6 +39,10 @@ struct exec_limits {
     /* A replica whose rows may be older than this answers no reads (freshness.h). 0: the age of the
      * rows does not matter. */
     uint64_t replica_age_max_us;
+    /* A leader refuses writes if fewer followers than replicas_min have answered within
+     * replica_lag_max_s seconds. */
+    int replicas_min;
+    uint64_t replica_lag_max_s;
     struct type_env types; /* limits of the compact encodings; the hash seed is not used */
     /* Letters of the event classes that are published (notify-keyspace-events); "": none. */
     char events[16];

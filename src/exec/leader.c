@@ -67,6 +67,40 @@ uint64_t exec_lost_leaderships(const struct exec *exec)
     return exec->lost_leaderships;
 }
 
+/* A new leader has no answers yet, and contact_us is the beginning of its leadership. In its first
+ * second all followers count, so that a change of the leader causes no errors. */
+static int count_good_replicas(const struct exec_shard *es)
+{
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    size_t count = shard_peers(es->shard, peers);
+    uint64_t now_us = es->exec->now.boot_us;
+    int good = 0;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t lag_s =
+            now_us > peers[i].contact_us ? (now_us - peers[i].contact_us) / 1000000 : 0;
+        good += !peers[i].is_installing && !peers[i].has_lost_rows &&
+                lag_s <= (peers[i].match == 0 ? 0 : es->exec->limits.replica_lag_max_s);
+    }
+    return good;
+}
+
+bool exec_lacks_replicas(const struct exec_shard *es)
+{
+    int needed = es->exec->limits.replicas_min;
+    return needed > 0 && exec_leads(es) && count_good_replicas(es) < needed;
+}
+
+int exec_count_good_replicas(const struct exec *exec)
+{
+    int fewest = -1;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        int count = exec_leads(&exec->shards[id]) ? count_good_replicas(&exec->shards[id]) : -1;
+        if (count >= 0 && (fewest < 0 || count < fewest))
+            fewest = count;
+    }
+    return fewest;
+}
+
 bool exec_waits_for_leader(const struct exec_shard *es)
 {
     if (exec_leads(es) || es->leader[0] != 0)

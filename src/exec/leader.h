@@ -19,3 +19,6 @@ struct exec_redirect exec_get_redirect_to_all(const struct exec_shard *es,
 
 /* Returns whether this node leads no shard. O(shards). */
 bool exec_leads_no_shard(const struct exec *exec);
+
+/* Returns whether this node leads the shard with fewer followers than min-replicas-to-write. */
+bool exec_lacks_replicas(const struct exec_shard *es);

@@ -54,6 +54,16 @@ bool exec_has_write_command(const struct request *request)
     return request->token != NULL || has_matching_command(request, is_write_command);
 }
 
+static bool has_write_flag(const struct command *command)
+{
+    return (command->flags & CMD_WRITE) != 0;
+}
+
+bool exec_has_flagged_write(const struct request *request)
+{
+    return has_matching_command(request, has_write_flag);
+}
+
 static bool adds_data(const struct command *command)
 {
     return (command->flags & CMD_DENYOOM) != 0;

@@ -28,6 +28,9 @@ int exec_slot_of_request(const struct request *request);
 
 /* Returns whether a command of the request writes. Scripts do not count. */
 bool exec_has_write_command(const struct request *request);
+/* Like exec_has_write_command, but only for commands with the flag "write" of Redis. ACL SETUSER
+ * and the token of ONCE do not count. */
+bool exec_has_flagged_write(const struct request *request);
 /* Returns whether a command or a script of the request may write. */
 bool exec_request_may_write(const struct request *request);
 /* Returns whether a command of the request may need more memory. Scripts do not count. */

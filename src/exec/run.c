@@ -1,5 +1,7 @@
 #include "exec/run.h"
 
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "exec/admit.h"
@@ -266,6 +268,8 @@ enum exec_result exec_begin_run(struct exec *exec, struct request *request, enum
     run->covers_replicas = run->is_replica && exec_leads_no_shard(exec);
     /* A request that writes has already passed this check at admission. */
     run->write_check_done = exec_has_write_command(request);
+    if (run->write_check_done && shard != NULL && exec_lacks_replicas(shard))
+        (void)snprintf(run->refusal, sizeof(run->refusal), EXEC_NO_REPLICAS); /* ONCE EVAL */
     run->reply_from = request->reply.out->size;
     run->gates = mem_zero(exec->shard_count * sizeof(*run->gates));
     if (shard != NULL)

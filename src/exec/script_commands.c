@@ -8,6 +8,7 @@
 #include "exec/entry.h"
 #include "exec/functions.h"
 #include "exec/gate.h"
+#include "exec/leader.h"
 #include "exec/queue.h"
 #include "exec/script_changes.h"
 #include "exec/suspend.h"
@@ -265,6 +266,8 @@ static void execute_if_allowed(struct call *c, const struct callable *callable, 
         call_error(c, "ERR Can not execute a script with write flag using *_ro command.");
     else if (may_write && run_of(c)->shard->is_full && (callable->flags & SCRIPT_ALLOW_OOM) == 0)
         call_error(c, EXEC_NO_ROOM);
+    else if (may_write && !c->in_transaction && exec_lacks_replicas(run_of(c)->shard))
+        call_error(c, EXEC_NO_REPLICAS);
     else
         execute_callable(c, callable, key_count);
 }

@@ -90,6 +90,10 @@ static struct exec_limits exec_limits_of(const struct node *node)
         .is_cluster = node->config->cluster_enabled,
         .reads_need_quorum = !node->config->read_lease,
         .replicas_read_newest = node->config->replica_read == CONFIG_REPLICA_READ_LINEARIZABLE,
+        .replicas_min = node->config->min_replicas_max_lag_s == 0
+                            ? 0
+                            : (int)node->config->min_replicas_to_write,
+        .replica_lag_max_s = (uint64_t)node->config->min_replicas_max_lag_s,
         .replica_age_max_us = (uint64_t)node->config->replica_staleness_max_ms * 1000,
         .backlog_max = node_backlog_max(node),
         .types = type_limits_of(node->config),

@@ -104,6 +104,19 @@ static bool uses_keyspace(const struct client *client, const struct command *com
     return (flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE)) != 0;
 }
 
+/* Returns whether a write is refused when it is queued. The client of a proxy would not see this
+ * error, so for a proxy only EXEC is refused. */
+static bool lacks_replicas(const struct client *client, const struct command *command)
+{
+    const struct config *config = client->server->config;
+    if (config->min_replicas_to_write == 0 || config->min_replicas_max_lag_s == 0 ||
+        (command->flags & CMD_WRITE) == 0 || (command->runs & RUN_UNQUEUED) != 0 ||
+        client->proxy != NULL)
+        return false;
+    int count = exec_count_good_replicas(client->server->exec);
+    return count >= 0 && count < config->min_replicas_to_write;
+}
+
 static enum refusal_reason find_refusal_reason(struct refusal *refusal, const struct client *client)
 {
     const struct command *command = refusal->command;
@@ -126,6 +139,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal, const st
     if (client->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
         exec_is_full(client->server->exec))
         return REFUSAL_MEMORY;
+    if (client->transaction != NULL && lacks_replicas(client, command))
+        return REFUSAL_REPLICAS;
     if (input_current(&client->input)->has_large_argument &&
         call_has_long_key(command, client->request.argv, client->request.argc))
         return REFUSAL_LONG_KEY;
@@ -214,6 +229,12 @@ static void append_once_error(struct buf *out, const struct refusal *refusal,
     }
 }
 
+static void append_error_with_code(struct buf *out, const char *error, const char **code)
+{
+    *code = "";
+    buf_append_string(out, error);
+}
+
 /* Appends the text of the error without its code, and sets *code. */
 static void append_error_text(struct buf *out, const struct refusal *refusal,
                               const struct client *client, const char **code)
@@ -239,8 +260,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
                           "the server.");
         break;
     case REFUSAL_STALE_USERS:
-        *code = ""; /* the text begins with the code */
-        buf_append_string(out, STALE_USERS_ERROR);
+        append_error_with_code(out, STALE_USERS_ERROR, code);
         break;
     case REFUSAL_AUTH:
         *code = "NOAUTH ";
@@ -268,8 +288,10 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
                                  refusal->denial, refusal->position, false, out);
         break;
     case REFUSAL_MEMORY:
-        *code = ""; /* the text begins with the code */
-        buf_append_string(out, EXEC_NO_ROOM);
+        append_error_with_code(out, EXEC_NO_ROOM, code);
+        break;
+    case REFUSAL_REPLICAS:
+        append_error_with_code(out, EXEC_NO_REPLICAS, code);
         break;
     case REFUSAL_SUBSCRIBED:
         buf_append_string(out, "Can't execute '");

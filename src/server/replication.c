@@ -92,6 +92,19 @@ static void append_replica(struct buf *out, const struct replication *replicatio
     buf_append_string(out, "slave_priority:100\r\nslave_read_only:1\r\nreplica_announced:1\r\n");
 }
 
+/* A node that leads no shard counts the nodes from which it receives messages. */
+static void append_good_replicas(struct buf *out, const struct server *server,
+                                 const struct replication *replication)
+{
+    uint64_t lag_max_s = (uint64_t)server->config->min_replicas_max_lag_s;
+    if (server->config->min_replicas_to_write == 0 || lag_max_s == 0)
+        return;
+    int responding = 0, good = exec_count_good_replicas(server->exec);
+    for (uint32_t i = 0; i < replication->replica_count; i++)
+        responding += replication->replicas[i].last_message_s <= lag_max_s;
+    buf_printf(out, "min_slaves_good_slaves:%d\r\n", good >= 0 ? good : responding);
+}
+
 void replication_append_info(struct buf *out, void *ctx)
 {
     struct replication replication;
@@ -101,6 +114,7 @@ void replication_append_info(struct buf *out, void *ctx)
     else
         buf_append_string(out, "role:master\r\n");
     buf_printf(out, "connected_slaves:%u\r\n", replication.replica_count);
+    append_good_replicas(out, ctx, &replication);
     for (uint32_t i = 0; i < replication.replica_count; i++) {
         const struct replication_peer *replica = &replication.replicas[i];
         buf_printf(out, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n", i,

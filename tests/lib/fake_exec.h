@@ -328,6 +328,12 @@ bool exec_is_full(const struct exec *exec)
     return false;
 }
 
+int exec_count_good_replicas(const struct exec *exec)
+{
+    (void)exec;
+    return 0;
+}
+
 bool exec_is_blocked(const struct request *request)
 {
     (void)request;
