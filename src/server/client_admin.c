@@ -1,38 +1,12 @@
 /* The subcommands of CLIENT that concern other connections: LIST, KILL, PAUSE, UNPAUSE, UNBLOCK. */
-#include "base/number.h"
 #include "commands/call.h"
 #include "forward/home.h"
 #include "server/client_commands.h"
+#include "server/client_filter.h"
 #include "server/client_texts.h"
 #include "server/pause.h"
 #include "server/state.h"
 #include "server/wait_commands.h"
-
-enum client_type {
-    CLIENT_ANY,
-    CLIENT_NORMAL,
-    CLIENT_MASTER,  /* Matches no client: other nodes connect to another port. */
-    CLIENT_REPLICA, /* Matches no client: other nodes connect to another port. */
-    CLIENT_PUBSUB,  /* clients with subscriptions */
-};
-
-static bool parse_client_type(struct call *c, int position, enum client_type *type)
-{
-    if (call_is_word(c, position, "normal"))
-        *type = CLIENT_NORMAL;
-    else if (call_is_word(c, position, "master"))
-        *type = CLIENT_MASTER;
-    else if (call_is_word(c, position, "replica") || call_is_word(c, position, "slave"))
-        *type = CLIENT_REPLICA;
-    else if (call_is_word(c, position, "pubsub"))
-        *type = CLIENT_PUBSUB;
-    else {
-        call_error(c, "ERR Unknown client type '%.*s'", (int)c->argv[position].size,
-                   (const char *)c->argv[position].data);
-        return false;
-    }
-    return true;
-}
 
 static void append_client(const struct client *client, struct buf *out)
 {
@@ -53,134 +27,38 @@ static bool append_clients_by_id(struct call *c, struct buf *out)
     return true;
 }
 
-static bool is_of_type(const struct client *client, enum client_type type)
+/* Returns whether the command is CLIENT LIST ID id …, without other filters. As in Redis 7.2, it
+ * accepts any number, and lists the clients in the order of the arguments. */
+static bool lists_only_ids(const struct call *c)
 {
-    enum client_type own = pubsub_is_subscribed(client) ? CLIENT_PUBSUB : CLIENT_NORMAL;
-    return type == CLIENT_ANY || type == own;
+    bool has_only_ids = c->argc > 3 && call_is_word(c, 2, "id");
+    for (int i = 4; i < c->argc && has_only_ids; i++)
+        has_only_ids = !client_filter_is_name(c->argv[i]);
+    return has_only_ids;
 }
 
-static void append_clients_of_type(const struct server *server, enum client_type type,
-                                   struct buf *out)
+static bool append_matching_clients(struct call *c, struct buf *out)
 {
+    struct client_filter *filter = client_filter_parse(c, false);
+    if (filter == NULL)
+        return false;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->clients)
+    LIST_FOR_EACH(node, after, &c->client->server->clients)
     {
         const struct client *client = CONTAINER_OF(node, struct client, all_link);
-        if (!client->is_closing_soon && is_of_type(client, type))
+        if (client_filter_matches(filter, client))
             append_client(client, out);
     }
+    client_filter_free(filter);
+    return true;
 }
 
 void client_admin_list(struct call *c)
 {
-    enum client_type type = CLIENT_ANY;
     struct buf out = {0};
-    bool is_good = true;
-    if (c->argc == 4 && call_is_word(c, 2, "type")) {
-        is_good = parse_client_type(c, 3, &type);
-        append_clients_of_type(c->client->server, type, &out);
-    } else if (c->argc > 3 && call_is_word(c, 2, "id")) {
-        is_good = append_clients_by_id(c, &out);
-    } else if (c->argc != 2) {
-        call_error_syntax(c);
-        is_good = false;
-    } else {
-        append_clients_of_type(c->client->server, type, &out);
-    }
-    if (is_good)
+    if (lists_only_ids(c) ? append_clients_by_id(c, &out) : append_matching_clients(c, &out))
         reply_verbatim(&c->reply, "txt", buf_bytes(&out));
     buf_free(&out);
-}
-
-struct kill_filter {
-    enum client_type type;
-    int64_t id;                    /* 0: any */
-    struct bytes peer;             /* size 0: any */
-    struct bytes local;            /* size 0: any */
-    const struct account *account; /* NULL: any */
-    bool skips_me;
-};
-
-static bool parse_yes_no(struct call *c, int position, bool *value)
-{
-    *value = call_is_word(c, position, "yes");
-    if (*value || call_is_word(c, position, "no"))
-        return true;
-    call_error_syntax(c);
-    return false;
-}
-
-static bool parse_user(struct call *c, int position, struct kill_filter *filter)
-{
-    filter->account = users_find(c->client->server, c->argv[position]);
-    if (filter->account != NULL)
-        return true;
-    call_error(c, "ERR No such user '%.*s'", (int)c->argv[position].size,
-               (const char *)c->argv[position].data);
-    return false;
-}
-
-static bool parse_kill_option(struct call *c, int position, struct kill_filter *filter)
-{
-    int value = position + 1;
-    if (call_is_word(c, position, "id"))
-        return call_parse_int_range(c, value, 1, INT64_MAX, &filter->id,
-                                    "ERR client-id should be greater than 0");
-    if (call_is_word(c, position, "type"))
-        return parse_client_type(c, value, &filter->type);
-    if (call_is_word(c, position, "user"))
-        return parse_user(c, value, filter);
-    if (call_is_word(c, position, "skipme"))
-        return parse_yes_no(c, value, &filter->skips_me);
-    if (call_is_word(c, position, "addr")) {
-        filter->peer = c->argv[value];
-        return true;
-    }
-    if (call_is_word(c, position, "laddr")) {
-        filter->local = c->argv[value];
-        return true;
-    }
-    call_error_syntax(c);
-    return false;
-}
-
-/* Parses CLIENT KILL addr or CLIENT KILL option value …. By default, the first form can also close
- * the caller's own connection, but the second form cannot. */
-static bool parse_kill_arguments(struct call *c, struct kill_filter *filter)
-{
-    *filter = (struct kill_filter){.skips_me = c->argc > 3};
-    if (c->argc == 3) {
-        filter->peer = c->argv[2];
-        return true;
-    }
-    if (c->argc % 2 != 0) {
-        call_error_syntax(c);
-        return false;
-    }
-    for (int i = 2; i < c->argc; i += 2) {
-        if (!parse_kill_option(c, i, filter))
-            return false;
-    }
-    return true;
-}
-
-static bool matches_filter(const struct client *client, const struct kill_filter *filter,
-                           const struct client *caller)
-{
-    char text[NET_ADDRESS_TEXT_SIZE];
-    if (client->is_closing_soon || (filter->skips_me && client == caller))
-        return false;
-    if (filter->id != 0 && client->id != (uint64_t)filter->id)
-        return false;
-    if (!is_of_type(client, filter->type))
-        return false;
-    if (filter->account != NULL && client->account != filter->account)
-        return false;
-    client_format_peer_address(client, text);
-    if (filter->peer.size > 0 && !bytes_equal(filter->peer, bytes_of_string(text)))
-        return false;
-    client_format_local_address(client, text);
-    return filter->local.size == 0 || bytes_equal(filter->local, bytes_of_string(text));
 }
 
 /* Closes the connection of the client. If it is the caller itself, it first receives its reply. */
@@ -192,10 +70,13 @@ static void kill_client(struct client *client, const struct client *caller)
         client_close_soon(client);
 }
 
+/* CLIENT KILL address, or CLIENT KILL filter value …. By default, the first form can also close the
+ * caller's own connection, but the second form cannot. */
 void client_admin_kill(struct call *c)
 {
-    struct kill_filter filter;
-    if (!parse_kill_arguments(c, &filter))
+    struct client_filter *filter =
+        c->argc == 3 ? client_filter_of_address(c) : client_filter_parse(c, true);
+    if (filter == NULL)
         return;
     int64_t killed = 0;
     struct client *caller = NULL;
@@ -203,7 +84,7 @@ void client_admin_kill(struct call *c)
     LIST_FOR_EACH(node, after, &c->client->server->clients)
     {
         struct client *client = CONTAINER_OF(node, struct client, all_link);
-        if (!matches_filter(client, &filter, c->client))
+        if (!client_filter_matches(filter, client))
             continue;
         killed++;
         if (client == c->client)
@@ -211,6 +92,7 @@ void client_admin_kill(struct call *c)
         else
             kill_client(client, c->client);
     }
+    client_filter_free(filter);
     if (c->argc > 3)
         reply_int(&c->reply, killed);
     else if (killed > 0)

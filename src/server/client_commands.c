@@ -128,26 +128,21 @@ static void client_help(struct call *c)
         "    Return information about the current connection.",
         "KILL <ip:port>",
         "    Close the connection from this address.",
-        "KILL <option> <value> [<option> <value> [...]]",
-        "    Close connections. Options are:",
-        "    * ADDR (<ip:port>|<unixsocket>:0)",
-        "      Only connections from this address.",
-        "    * LADDR (<ip:port>|<unixsocket>:0)",
-        "      Only connections to this local address.",
-        "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
-        "      Only connections of this type.",
-        "    * USER <username>",
-        "      Only connections of this user.",
-        "    * ID <client-id>",
-        "      Only the connection of this client.",
-        "    * SKIPME (YES|NO)",
-        "      Do not close the current connection (default: yes).",
-        "LIST [options ...]",
-        "    Return information about connections. Options are:",
-        "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
-        "      Only connections of this type.",
+        "KILL <filter> <value> [<filter> <value> [...]]",
+        "    Close the connections that match all filters. Filters are:",
         "    * ID <client-id> [<client-id> ...]",
-        "      Only connections of these clients.",
+        "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+        "    * USER <username>",
+        "    * ADDR (<ip:port>|<unixsocket>:0), IP <ip>: the address of the client.",
+        "    * LADDR (<ip:port>|<unixsocket>:0): the local address.",
+        "    * NAME <name>, LIB-NAME <name>, LIB-VER <version>, DB <index>",
+        "    * FLAGS <letters>, CAPA <letters>: the connection has all of them.",
+        "    * Each filter above with the prefix NOT-: the connection does not match it.",
+        "    * MAXAGE <seconds>, IDLE <seconds>: it is at least that old, or idle that long.",
+        "    * SKIPME (YES|NO): leave out the current connection (default: yes).",
+        "LIST [<filter> <value> [...]]",
+        "    Return information about connections. The filters are those of KILL, but the",
+        "    default of SKIPME is no.",
         "NO-EVICT (ON|OFF)",
         "    Exclude the current connection from client eviction.",
         "NO-TOUCH (ON|OFF)",
@@ -249,38 +244,39 @@ static const struct argument type_parts[] = {
     ARGUMENTS_END,
 };
 
-static const struct argument list_arguments[] = {
-    {.name = "client-type",
-     .type = ARG_ONEOF,
-     .token = "TYPE",
-     .flags = ARG_OPTIONAL,
-     .since = "5.0.0",
-     .parts = type_parts},
-    {.name = "client-id",
-     .type = ARG_INTEGER,
-     .token = "ID",
-     .flags = ARG_OPTIONAL | ARG_MULTIPLE,
-     .since = "6.2.0"},
-    ARGUMENTS_END,
-};
-
 static const struct argument skipme_parts[] = {
     ARGUMENT_WORD("yes", "YES", 0),
     ARGUMENT_WORD("no", "NO", 0),
     ARGUMENTS_END,
 };
 
-static const struct argument kill_filter_parts[] = {
-    ARGUMENT_AFTER("ID", "client-id", ARG_INTEGER, ARG_OPTIONAL),
-    {.name = "client-type",
-     .type = ARG_ONEOF,
-     .token = "TYPE",
-     .flags = ARG_OPTIONAL,
-     .since = "2.8.12",
-     .parts = type_parts},
-    ARGUMENT_AFTER("USER", "username", ARG_STRING, ARG_OPTIONAL),
-    ARGUMENT_AFTER("ADDR", "addr", ARG_STRING, ARG_OPTIONAL),
-    ARGUMENT_AFTER("LADDR", "laddr", ARG_STRING, ARG_OPTIONAL),
+/* A filter of CLIENT LIST and KILL, and its opposite. */
+#define FILTERS(token_, name_, type_, flags_, parts_)                                              \
+    {.name = name_,                                                                                \
+     .type = type_,                                                                                \
+     .token = token_,                                                                              \
+     .flags = ARG_OPTIONAL | (flags_),                                                             \
+     .parts = parts_},                                                                             \
+    {                                                                                              \
+        .name = "not-" name_, .type = type_, .token = "NOT-" token_,                               \
+        .flags = ARG_OPTIONAL | (flags_), .parts = parts_                                          \
+    }
+
+static const struct argument filter_arguments[] = {
+    FILTERS("TYPE", "client-type", ARG_ONEOF, 0, type_parts),
+    FILTERS("ID", "client-id", ARG_INTEGER, ARG_MULTIPLE, NULL),
+    FILTERS("USER", "username", ARG_STRING, 0, NULL),
+    FILTERS("ADDR", "addr", ARG_STRING, 0, NULL),
+    FILTERS("LADDR", "laddr", ARG_STRING, 0, NULL),
+    FILTERS("IP", "ip", ARG_STRING, 0, NULL),
+    FILTERS("NAME", "name", ARG_STRING, 0, NULL),
+    FILTERS("LIB-NAME", "lib-name", ARG_STRING, 0, NULL),
+    FILTERS("LIB-VER", "lib-ver", ARG_STRING, 0, NULL),
+    FILTERS("DB", "db", ARG_INTEGER, 0, NULL),
+    FILTERS("FLAGS", "flags", ARG_STRING, 0, NULL),
+    FILTERS("CAPA", "capa", ARG_STRING, 0, NULL),
+    ARGUMENT_AFTER("MAXAGE", "maxage", ARG_INTEGER, ARG_OPTIONAL),
+    ARGUMENT_AFTER("IDLE", "idle", ARG_INTEGER, ARG_OPTIONAL),
     {.name = "skipme",
      .type = ARG_ONEOF,
      .token = "SKIPME",
@@ -291,7 +287,7 @@ static const struct argument kill_filter_parts[] = {
 
 static const struct argument kill_parts[] = {
     {.name = "old-format", .type = ARG_STRING, .deprecated_since = "2.8.12"},
-    {.name = "new-format", .type = ARG_ONEOF, .flags = ARG_MULTIPLE, .parts = kill_filter_parts},
+    {.name = "new-format", .type = ARG_ONEOF, .flags = ARG_MULTIPLE, .parts = filter_arguments},
     ARGUMENTS_END,
 };
 
@@ -359,7 +355,7 @@ static const struct command client_subcommands[] = {
     {CLIENT_ROW("list", "2.4.0", -2, ADMIN_FLAGS, client_admin_list,
                 "O(N) where N is the number of client connections",
                 "Returns information about all connections."),
-     .arguments = list_arguments, .tips = varying_tips},
+     .arguments = filter_arguments, .tips = varying_tips},
     {CLIENT_ROW("kill", "2.4.0", -3, ADMIN_FLAGS, client_admin_kill,
                 "O(N) where N is the number of client connections", "Closes connections."),
      .arguments = kill_arguments},

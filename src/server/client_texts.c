@@ -33,7 +33,7 @@ void client_format_local_address(const struct client *client,
  *   t  has CLIENT TRACKING                  T  has sent CLIENT NO-TOUCH ON
  *   R  the redirect of tracking is broken
  *   B  tracks with BCAST */
-static void append_flags(const struct client *client, struct buf *out)
+void client_append_flags(const struct client *client, struct buf *out)
 {
     const struct client_tracking *tracking = client->tracking;
     const struct {
@@ -63,7 +63,7 @@ static void append_flags(const struct client *client, struct buf *out)
         buf_append_u8(out, 'N');
 }
 
-static uint64_t seconds_since(const struct client *client, uint64_t then_us)
+uint64_t client_seconds_since(const struct client *client, uint64_t then_us)
 {
     uint64_t now_us = client->server->now.boot_us;
     return then_us == 0 || then_us > now_us ? 0 : (now_us - then_us) / 1000000;
@@ -82,9 +82,9 @@ static void append_identity(const struct client *client, struct buf *out)
     buf_printf(out, "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=",
                (unsigned long long)client->id, peer, local, client->conn.source.fd,
                text_or_empty(client->name),
-               (unsigned long long)seconds_since(client, client->created_us),
-               (unsigned long long)seconds_since(client, client->last_active_us));
-    append_flags(client, out);
+               (unsigned long long)client_seconds_since(client, client->created_us),
+               (unsigned long long)client_seconds_since(client, client->last_active_us));
+    client_append_flags(client, out);
 }
 
 static void append_buffers(const struct client *client, struct buf *out)

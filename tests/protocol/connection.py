@@ -213,6 +213,44 @@ def client_kill_closes_the_one_it_names(server, r):
          ("CLIENT KILL 1.2.3.4:5", E("ERR No such client")))
 
 
+@test(only="quoin")
+def client_list_and_kill_have_the_filters_of_valkey_9(_):
+    with Server(user="anna on nopass +@all") as server, server.client() as r, \
+            server.client(protocol=3) as s:
+        mine, other = r("CLIENT", "ID"), s("CLIENT", "ID")
+        for request in ("CLIENT SETNAME web", "CLIENT CAPA redirect", "CLIENT TRACKING ON",
+                        "CLIENT NO-EVICT ON", "CLIENT SETINFO LIB-NAME py", "SELECT 2",
+                        "CLIENT SETINFO LIB-VER 1.0", "AUTH anna any"):
+            ask(s, request, "OK")
+
+        def found(filters):
+            lines = r("CLIENT", "LIST", *filters.split()).splitlines()
+            return [int(line.split()[0][3:]) for line in lines]
+
+        wait_for(lambda: found("") == [mine, other], what="two clients")
+        address = "127.0.0.1:%d" % s.socket.getsockname()[1]
+        for one in (f"ID {other} 999", "USER anna", f"ADDR {address}", "NAME web", "LIB-NAME py",
+                    "LIB-VER 1.0", "DB 2", "FLAGS et", "CAPA r"):
+            same((one, found(one), found("NOT-" + one)), (one, [other], [mine]))
+        for one in ("TYPE normal", f"LADDR 127.0.0.1:{server.port}", "IP 127.0.0.1"):
+            same((one, found(one), found("NOT-" + one)), (one, [mine, other], []))
+        for none in ("IP 127.0.0", "FLAGS tb", "NAME WEB", "DB 2 NOT-NAME web", "MAXAGE 9999",
+                     "IDLE 9999", "TYPE primary"):
+            same((none, found(none)), (none, []))
+        same((found(f"ID {other} ID {mine}"), found("SKIPME yes")), ([mine, other], [other]))
+        asks(r, ("CLIENT KILL MAXAGE 0", E("ERR maxage should be greater than 0")),
+             ("CLIENT KILL IDLE x", E("ERR idle is not an integer or out of range")),
+             ("CLIENT LIST NOT-DB 16", E("ERR NOT-DB number should be between 0 and 15")),
+             ("CLIENT LIST FLAGS Q", E("ERR Unknown flags found in the provided filter: Q")),
+             ("CLIENT LIST NOT-CAPA x", E("ERR Unknown capa found in the NOT-CAPA filter: x")),
+             ("CLIENT KILL NOT-USER bob", E("ERR No such user 'bob'")),
+             ("CLIENT KILL NOT-IDLE 1", SYNTAX), ("CLIENT KILL DB 0 NAME", SYNTAX),
+             ("CLIENT KILL MAXAGE 9999", 0), (("CLIENT", "KILL", "ADDR", ""), 0))
+        wait_for(lambda: found("IDLE 1") == [other], what="an idle client")
+        ask(r, "CLIENT KILL MAXAGE 1", 1)
+        assert s.is_closed()
+
+
 @test
 def client_kill_spares_oneself_unless_told(server, r):
     with server.client() as one:
