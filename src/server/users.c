@@ -323,7 +323,6 @@ bool users_create_configured(struct server *server, struct buf *error)
     }
     if (has_file && !load_acl_file(server, error))
         return false;
-    buf_append_string(&server->users.password, config->requirepass);
     add_configured_password(server);
     return true;
 }

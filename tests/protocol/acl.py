@@ -180,6 +180,13 @@ def a_password_that_would_be_lost_at_a_restart_is_refused(_):
         assert "ACL user default: the rules and passwords of ACL SETUSER" in server.log()
 
 
+@test
+def config_set_of_another_directive_does_not_restore_requirepass(_):
+    with Server(requirepass="old") as server, server.client() as r:
+        asks(r, ("AUTH old", "OK"), ("ACL SETUSER default resetpass >new", "OK"),
+             ("CONFIG SET timeout 0", "OK"), ("AUTH old", WRONG), ("AUTH new", "OK"))
+
+
 @test(only="quoin")
 def a_change_holds_on_every_node_when_it_is_answered(_):
     with Nodes(3, cluster_enabled="no") as nodes:
