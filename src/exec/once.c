@@ -219,13 +219,15 @@ void exec_begin_once(struct once_reply *once, const struct request *request, str
 
 /* Returns whether a repeated request must get the same reply. EXEC has executed nothing if a
  * watched key has changed. */
-static bool must_store_reply(const struct request *request, const struct call *c)
+static bool must_store_reply(const struct request *request, const struct call *c,
+                             struct bytes reply)
 {
     if (request->queue != NULL)
         return c->in_transaction && !NODE_MUTANT(tokens_of_transactions_are_not_stored);
     if (request->wait.run != NULL && NODE_MUTANT(tokens_of_scripts_are_not_stored))
         return false;
-    return c->changes > 0 || !c->has_failed;
+    /* The error of a script does not set c->has_failed. */
+    return c->changes > 0 || !(c->has_failed || bytes_start_with(reply, BYTES_LITERAL("-")));
 }
 
 static int64_t end_of_token_ms(const struct exec_shard *es)
@@ -272,7 +274,8 @@ void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct 
     const struct run *run = request->wait.run;
     bool is_complete = !c->blocks && !c->needs_fiber && c->part_of == NULL;
     bool has_reply = (run == NULL || !run->is_aborted) && is_complete;
-    if (has_reply && must_store_reply(request, c) && !NODE_MUTANT(tokens_are_not_stored))
+    if (has_reply && must_store_reply(request, c, buf_bytes(&once->stored)) &&
+        !NODE_MUTANT(tokens_are_not_stored))
         store_reply(es, request, c, once);
     if (has_reply && once->bound.is_exceeded) {
         c->reply.bound->is_exceeded = true; /* The client is closed, because its reply is cut. */

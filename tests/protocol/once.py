@@ -94,6 +94,13 @@ def an_error_that_changed_nothing_is_not_stored(r):
 
 
 @test(only="quoin")
+def an_error_of_a_script_that_has_changed_nothing_is_not_stored(r):
+    request = ("ONCE", "failing script", "EVAL", "return redis.call('INCR', KEYS[1])", 1, "n")
+    asks(r, ("SET n text", "OK"), (request, E("ERR value is not an integer…")), ("DEL n", 1),
+         (request, 1), (request, 1))
+
+
+@test
 def an_error_of_a_script_that_has_changed_data_is_stored(r):
     script = "redis.call('INCR',KEYS[1]) return redis.error_reply('ERR later')"
     for _ in range(3):
