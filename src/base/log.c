@@ -26,6 +26,7 @@ bool log_init(struct log *log, enum log_level level, const char *path)
     log->fd = STDERR_FILENO;
     log->path = NULL;
     log->has_syslog = false;
+    memset(log->limits, 0, sizeof(log->limits));
     if (path == NULL || path[0] == '\0')
         return true;
     int fd = open_file(path);
@@ -142,4 +143,42 @@ void log_write(struct log *log, enum log_level level, const char *format, ...)
     line[size] = '\n';
     write_all(log->fd, line, size + 1);
     errno = saved;
+}
+
+/* Returns the limit of the format. A new format replaces the one that has been quiet longest. */
+static struct log_bucket *find_limit(struct log *log, const char *format)
+{
+    struct log_bucket *quietest = &log->limits[0];
+    for (size_t i = 0; i < LOG_LIMITED_FORMATS; i++) {
+        if (log->limits[i].format == format)
+            return &log->limits[i];
+        if (log->limits[i].full_us < quietest->full_us)
+            quietest = &log->limits[i];
+    }
+    *quietest = (struct log_bucket){.format = format};
+    return quietest;
+}
+
+void log_write_limited(struct log *log, uint64_t boot_us, enum log_level level, const char *format,
+                       ...)
+{
+    if (!log_is_on(log, level))
+        return;
+    struct log_bucket *limit = find_limit(log, format);
+    if (limit->full_us > boot_us + (uint64_t)(LOG_BURST - 1) * LOG_REPEAT_US) {
+        limit->left_out++;
+        return;
+    }
+    limit->full_us = (limit->full_us > boot_us ? limit->full_us : boot_us) + LOG_REPEAT_US;
+    char message[LOG_LINE_MAX];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(message, sizeof(message), format, args);
+    va_end(args);
+    if (limit->left_out == 0)
+        log_write(log, level, "%s", message);
+    else
+        log_write(log, level, "%s (%llu similar lines were left out)", message,
+                  (unsigned long long)limit->left_out);
+    limit->left_out = 0;
 }

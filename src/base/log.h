@@ -10,6 +10,7 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/assert.h"
 
@@ -23,11 +24,25 @@ enum log_level {
 
 enum { LOG_LINE_MAX = 1024 }; /* size of a line with its newline; longer messages are cut */
 
+enum {
+    LOG_BURST = 10,           /* log_write_limited writes so many lines of one format at once */
+    LOG_REPEAT_US = 10000000, /* and then one line in this time */
+    LOG_LIMITED_FORMATS = 32,
+};
+
+/* The token bucket of one format of log_write_limited. */
+struct log_bucket {
+    const char *format; /* NULL: this element is unused */
+    uint64_t full_us;   /* from this time on, LOG_BURST lines may be written again */
+    uint64_t left_out;  /* lines that were not written since the last one */
+};
+
 struct log {
     _Atomic int level; /* enum log_level; lower levels are not written */
     int fd;            /* the log file, or 2 (standard error) */
     char *path;        /* path of the log file; NULL: standard error */
     bool has_syslog;   /* lines are also sent to the system log */
+    struct log_bucket limits[LOG_LIMITED_FORMATS];
 };
 
 /* Opens the log; copies path. NULL or "" means standard error. If the file cannot be opened,
@@ -49,6 +64,12 @@ void log_reopen_if_moved(struct log *log);
 /* Writes one line. The message has no newline. Control characters, which may come from a client,
  * are replaced by '?'. */
 void log_write(struct log *log, enum log_level level, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/* Like log_write, for an event that may repeat without end, such as a failure that is retried or
+ * that clients can cause. Leaves lines out if there are too many with this format, which must be a
+ * literal. The next line that is written has their number. */
+void log_write_limited(struct log *log, uint64_t boot_us, enum log_level level, const char *format,
+                       ...) PRINTF_LIKE(4, 5);
 
 static inline bool log_is_on(const struct log *log, enum log_level level)
 {

@@ -223,8 +223,9 @@ static void fail_load(struct load *load)
 static void fail_damaged_load(struct load *load)
 {
     ASSERT(load->keyspace != NULL && load->part_id == 0);
-    log_write(load->es->exec->log, LOG_LEVEL_WARNING,
-              "Shard %u: the row of a key is damaged (%zu bytes)", load->es->id, load->value.size);
+    log_write_limited(load->es->exec->log, load->es->exec->now.boot_us, LOG_LEVEL_WARNING,
+                      "Shard %u: the row of a key is damaged (%zu bytes)", load->es->id,
+                      load->value.size);
     fail_load(load);
 }
 
@@ -532,8 +533,8 @@ static void handle_element_read(struct load *load)
         return;
     }
     if (load->is_damaged) {
-        log_write(load->es->exec->log, LOG_LEVEL_WARNING,
-                  "Shard %u: the element rows of a value are damaged", load->es->id);
+        log_write_limited(load->es->exec->log, load->es->exec->now.boot_us, LOG_LEVEL_WARNING,
+                          "Shard %u: the element rows of a value are damaged", load->es->id);
         fail_load(load);
         return;
     }
@@ -558,9 +559,9 @@ bool exec_handle_load_job(struct exec *exec, struct job *job)
     if (load->keyspace == NULL) {
         end_load(load, false);
     } else if (err != STORE_OK) {
-        log_write(exec->log, LOG_LEVEL_WARNING,
-                  "Shard %u: a key could not be read from LevelDB: %.*s", load->es->id,
-                  (int)load->read.error.size, (const char *)load->read.error.data);
+        log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
+                          "Shard %u: a key could not be read from LevelDB: %.*s", load->es->id,
+                          (int)load->read.error.size, (const char *)load->read.error.data);
         fail_load(load);
     } else if (load->reads_body) {
         handle_element_read(load);

@@ -71,9 +71,9 @@ bool exec_finish_row_read(struct walk *walk, struct walk_rows *result)
             .rows = walk->read.rows, .is_complete = walk->read.complete, .next = walk->read.next};
         walk->read.rows = walk->read.next = (struct buf){0};
     } else if (wake == RUN_WOKEN) {
-        log_write(walk->run->exec->log, LOG_LEVEL_WARNING,
-                  "Shard %u: keys could not be read from LevelDB: %.*s", walk->es->id,
-                  (int)walk->read.error.size, (const char *)walk->read.error.data);
+        log_write_limited(walk->run->exec->log, walk->run->exec->now.boot_us, LOG_LEVEL_WARNING,
+                          "Shard %u: keys could not be read from LevelDB: %.*s", walk->es->id,
+                          (int)walk->read.error.size, (const char *)walk->read.error.data);
     }
     store_read_fini(&walk->read);
     return is_read;

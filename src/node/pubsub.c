@@ -45,9 +45,9 @@ void node_handle_published_messages(struct node *node, const struct peers_input 
 {
     ASSERT(input->kind == PEERS_IN_REQUEST && input->request.kind == PEERS_REQUEST_PUBSUB);
     if (!server_pubsub_receive(node->server, input->node, input->request.payload))
-        log_write(node->log, LOG_LEVEL_WARNING,
-                  "Pub/sub: ignored malformed messages from node %llu",
-                  (unsigned long long)input->node);
+        log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
+                          "Pub/sub: ignored malformed messages from node %llu",
+                          (unsigned long long)input->node);
     (void)peers_send_answer(node->peers, input->node, input->request.id, input->request.kind,
                             bytes_of(NULL, 0));
 }

@@ -154,9 +154,9 @@ static void abort_receiving(struct transfer *transfer, uint32_t id, struct recei
                             const char *why)
 {
     ASSERT(receiving->state != RECEIVING_NONE && receiving->state != RECEIVING_SETTLING);
-    log_write(transfer->options.log, LOG_LEVEL_WARNING,
-              "Shard %u: could not receive the snapshot from node %llu: %s", id,
-              (unsigned long long)receiving->node, why);
+    log_write_limited(transfer->options.log, transfer->now_us, LOG_LEVEL_WARNING,
+                      "Shard %u: could not receive the snapshot from node %llu: %s", id,
+                      (unsigned long long)receiving->node, why);
     transfer->aborted++;
     transfer_stop_stream(transfer, receiving->node, receiving->stream, false);
     receiving->state = RECEIVING_ABORTING;

@@ -51,9 +51,9 @@ static void abort_sending(struct transfer *transfer, struct sending *sending, co
 {
     ASSERT(why != NULL);
     struct shard *shard = shard_at(transfer, sending->shard);
-    log_write(transfer->options.log, LOG_LEVEL_WARNING,
-              "Shard %u: could not send the snapshot to node %llu: %s", sending->shard,
-              (unsigned long long)sending->node, why);
+    log_write_limited(transfer->options.log, transfer->now_us, LOG_LEVEL_WARNING,
+                      "Shard %u: could not send the snapshot to node %llu: %s", sending->shard,
+                      (unsigned long long)sending->node, why);
     transfer->aborted++;
     if (sending->state != SENDING_WAITING) {
         transfer_stop_stream(transfer, sending->node, sending->stream, true);
