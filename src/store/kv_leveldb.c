@@ -1,11 +1,13 @@
-/* The only file that calls LevelDB. Three properties of LevelDB determine its form:
+/* The only file that calls LevelDB. Four properties of LevelDB determine its form:
  *
  * - Its C interface reports errors only as text, so classify_error_text classifies them by their
  *   words.
  * - It syncs the data of a log file, but not the directory entry of a new one, so op_write syncs
  *   the directory.
  * - It refuses a log with a torn tail like a damaged one, so open_and_cut_torn_log lets
- *   leveldb_log.c distinguish them. */
+ *   leveldb_log.c distinguish them.
+ * - It accepts no writes after it has failed to merge a damaged table, so create_overlay begins a
+ *   second database for them (kv_overlay.h). */
 #include "store/kv_leveldb.h"
 
 #include <leveldb/c.h>
@@ -13,6 +15,7 @@
 #include "base/mem.h"
 #include "os/disk.h"
 #include "os/worker.h"
+#include "store/kv_overlay.h"
 #include "store/leveldb_log.h"
 
 enum {
@@ -21,6 +24,7 @@ enum {
      * deleted rows (SWEEP_PIECE_SIZE). LevelDB must copy all other rows in the range. */
     RECLAIM_SIZE_MAX = 256 << 20,
     OPEN_FILES_MIN = 74, /* LevelDB uses 10 files itself and needs room for 64 tables */
+    OVERLAYS_MAX = 8,    /* An overlay that is damaged itself gets an overlay, too. */
 };
 
 struct leveldb_env {
@@ -32,8 +36,10 @@ struct leveldb_env {
 
 struct leveldb_kv {
     struct kv kv;
+    struct kv_env *env;
     struct disk *disk;
     char *path;
+    uint32_t depth; /* number of databases that this one is an overlay of */
     leveldb_t *db;
     leveldb_options_t *options;
     leveldb_writeoptions_t *synced;
@@ -81,6 +87,9 @@ static bool text_contains(const char *text, const char *part)
 static enum kv_err classify_error_text(const char *text)
 {
     if (strncmp(text, "Corruption", strlen("Corruption")) == 0)
+        return KV_DAMAGED;
+    /* A table is shorter than the MANIFEST says, or it is missing. */
+    if (text_contains(text, ".ldb: Invalid argument") || text_contains(text, ".ldb: No such file"))
         return KV_DAMAGED;
     if (text_contains(text, "No space left on device") ||
         text_contains(text, "Disk quota exceeded"))
@@ -176,6 +185,8 @@ static void op_batch_delete(struct kv_batch *batch, struct bytes key)
     leveldb_writebatch_delete(library_batch(batch), data_or_empty(key), key.size);
 }
 
+static void create_overlay(const struct leveldb_kv *base, struct buf *error);
+
 /* Writes a batch and syncs the directory. LevelDB syncs only the data of its log file. If it has
  * created a new log file for this batch, a power cut could lose the file together with the batch.
  * Without a new file the directory has no changes, and its sync takes microseconds. */
@@ -186,6 +197,8 @@ static enum kv_err op_write(struct kv *kv, struct kv_batch *batch, struct buf *e
     char *text = NULL;
     leveldb_write(self->db, self->synced, library_batch(batch), &text);
     enum kv_err err = convert_error(text, self->path, error);
+    if (err == KV_DAMAGED && self->depth < OVERLAYS_MAX)
+        create_overlay(self, error);
     if (err != KV_OK)
         return err;
     enum disk_err synced = self->disk->ops->sync_dir(self->disk, self->path);
@@ -395,13 +408,14 @@ static enum kv_err open_and_cut_torn_log(struct leveldb_kv *kv, struct buf *erro
     return err;
 }
 
-static enum kv_err env_open_database(struct kv_env *env, const char *path,
+static enum kv_err open_one_database(struct kv_env *env, const char *path,
                                      const struct kv_options *wanted, struct kv **out,
                                      struct buf *error)
 {
     ASSERT(path[0] != 0);
     struct leveldb_kv *kv = mem_zero(sizeof(*kv));
     kv->kv.ops = &leveldb_kv_ops;
+    kv->env = env;
     kv->disk = env_of(env)->disk;
     kv->path = mem_copy_string(path);
     kv->options = options_new(env_of(env), wanted);
@@ -417,7 +431,93 @@ static enum kv_err env_open_database(struct kv_env *env, const char *path,
     return KV_OK;
 }
 
-static enum kv_err env_destroy_database(struct kv_env *env, const char *path, struct buf *error)
+/* ---- overlays ---- */
+
+static const char *make_overlay_path(struct buf *out, const char *base, const char *suffix)
+{
+    buf_clear(out);
+    buf_printf(out, "%s/overlay%s", base, suffix);
+    buf_append_u8(out, 0);
+    return (const char *)out->data;
+}
+
+/* Creates an empty overlay, which the next opening finds. Until then, LevelDB refuses all writes to
+ * the base. If this fails, the next failed write tries again. */
+static void create_overlay(const struct leveldb_kv *base, struct buf *error)
+{
+    const struct kv_options options = {.create = true};
+    struct buf path = {0};
+    struct kv *overlay;
+    const char *name = make_overlay_path(&path, base->path, "");
+    buf_append_string(error, "; ");
+    if (open_one_database(base->env, name, &options, &overlay, error) == KV_OK) {
+        op_close(overlay);
+        buf_printf(error, "later writes go to %s", name);
+    }
+    buf_free(&path);
+}
+
+/* Syncs the directory of the overlay, as the caller of `open` does for the base. */
+static enum kv_err sync_overlay(struct disk *disk, const char *path, struct buf *error)
+{
+    enum disk_err err = disk->ops->sync_dir(disk, path);
+    if (err == DISK_OK)
+        return KV_OK;
+    buf_printf(error, "%s: cannot sync the directory: %s", path, disk_err_text(err));
+    return err == DISK_FULL ? KV_FULL : KV_IO;
+}
+
+/* LevelDB writes CURRENT last when it creates a database. Any error other than a missing file is
+ * left to the opening. */
+static bool has_overlay(struct disk *disk, const char *base)
+{
+    struct buf path = {0};
+    struct disk_file *file;
+    enum disk_err err =
+        disk->ops->open_cached(disk, make_overlay_path(&path, base, "/CURRENT"), &file);
+    if (err == DISK_OK)
+        file->ops->close(file);
+    buf_free(&path);
+    return err != DISK_ABSENT;
+}
+
+static enum kv_err open_with_overlays(struct kv_env *env, const char *path,
+                                      const struct kv_options *wanted, uint32_t depth,
+                                      struct kv **out, struct buf *error)
+{
+    struct kv *base, *overlay;
+    struct disk *disk = env_of(env)->disk;
+    enum kv_err err = open_one_database(env, path, wanted, &base, error);
+    if (err != KV_OK)
+        return err;
+    kv_of(base)->depth = depth;
+    if (depth > 0)
+        err = sync_overlay(disk, path, error);
+    if (err == KV_OK && depth < OVERLAYS_MAX && has_overlay(disk, path)) {
+        struct buf name = {0};
+        err = open_with_overlays(env, make_overlay_path(&name, path, ""), wanted, depth + 1,
+                                 &overlay, error);
+        buf_free(&name);
+        if (err == KV_OK)
+            base = kv_overlay_new(base, overlay);
+    }
+    if (err == KV_OK)
+        *out = base;
+    else
+        op_close(base);
+    return err;
+}
+
+/* ---- the environment ---- */
+
+static enum kv_err env_open_database(struct kv_env *env, const char *path,
+                                     const struct kv_options *wanted, struct kv **out,
+                                     struct buf *error)
+{
+    return open_with_overlays(env, path, wanted, 0, out, error);
+}
+
+static enum kv_err destroy_one_database(struct kv_env *env, const char *path, struct buf *error)
 {
     ASSERT(path[0] != 0);
     const struct kv_options none = {0};
@@ -426,6 +526,19 @@ static enum kv_err env_destroy_database(struct kv_env *env, const char *path, st
     leveldb_destroy_db(options, path, &text);
     leveldb_options_destroy(options);
     return convert_error(text, path, error);
+}
+
+/* Deletes the overlay first, because LevelDB deletes a directory only if it is empty. */
+static enum kv_err env_destroy_database(struct kv_env *env, const char *path, struct buf *error)
+{
+    struct disk *disk = env_of(env)->disk;
+    struct buf overlay = {0}, names = {0};
+    enum kv_err err = KV_OK;
+    if (disk->ops->list_dir(disk, make_overlay_path(&overlay, path, ""), &names) == DISK_OK)
+        err = env_destroy_database(env, (const char *)overlay.data, error);
+    buf_free(&overlay);
+    buf_free(&names);
+    return err == KV_OK ? destroy_one_database(env, path, error) : err;
 }
 
 static const struct kv_env_ops leveldb_env_ops = {

@@ -10,7 +10,7 @@
 #include "store/row_key.h"
 
 enum {
-    FORMAT_VERSION = 5,
+    FORMAT_VERSION = 6,
     APPLIED_SIZE = 24,
     IDENTITY_SIZE = 16,
 };

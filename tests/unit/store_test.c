@@ -302,10 +302,10 @@ static void store_refuses_newer_formats_and_missing_meta(void **state)
     store_free(fixture->store);
     uint8_t identity[16] = {0};
     put_le64(identity + 8, 7);
-    put_le32(identity, 6);
+    put_le32(identity, 7);
     tamper(fixture, "Midentity", identity, 16);
     assert_int_equal(open_store(fixture, true), STORE_NEWER_FORMAT);
-    assert_error_has(fixture, "gen-00000001: format 6 is newer");
+    assert_error_has(fixture, "gen-00000001: format 7 is newer");
     put_le32(identity, 1);
     tamper(fixture, "Midentity", identity, 15);
     assert_int_equal(open_store(fixture, true), STORE_LOST);
@@ -346,7 +346,7 @@ static void an_older_format_is_opened_and_gets_its_new_number_with_the_first_flu
     assert_int_equal(written_version(fixture), 1);
     apply_put(fixture->store, "Kb", "1");
     assert_int_equal(flush(fixture->store), STORE_OK);
-    assert_int_equal(written_version(fixture), 5);
+    assert_int_equal(written_version(fixture), 6);
 }
 
 static void store_meta_is_written_as_the_format_document_says(void **state)

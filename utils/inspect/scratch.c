@@ -106,7 +106,10 @@ static bool copy_database(const char *from, const char *to, struct buf *error)
     for (size_t at = 0; is_filled && at < names.size;) {
         const char *name = (const char *)names.data + at;
         at += strlen(name) + 1;
-        if (strcmp(name, "LOCK") != 0)
+        if (strcmp(name, "overlay") == 0) /* see store/kv_overlay.h */
+            is_filled = copy_database(join_path(&source, from, "/", name),
+                                      join_path(&target, to, "/", name), error);
+        else if (strcmp(name, "LOCK") != 0)
             is_filled = link_or_copy(join_path(&source, from, "/", name),
                                      join_path(&target, to, "/", name), name);
     }
