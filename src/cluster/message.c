@@ -3,8 +3,10 @@
 #include "cluster/message.h"
 
 enum {
-    FLAG_YES = 1 << 0, /* a granted vote, accepted entries, or a transfer of leadership */
+    /* a granted vote, accepted entries, a transfer of leadership, or lost entries */
+    FLAG_YES = 1 << 0,
     FLAG_ROWS_LOST = 1 << 1,
+    SICKNESS_SHIFT = 4, /* The upper bits of the flags of an answer are the sender's sickness. */
 };
 
 /* Larger indexes are refused, so that adding a count of entries to an index never overflows. */
@@ -24,11 +26,14 @@ static uint8_t message_flags(const struct raft_message *message)
         return message->vote_answer.is_granted ? FLAG_YES : 0;
     case RAFT_APPEND_ANSWER:
         return (uint8_t)((append->is_accepted ? FLAG_YES : 0) |
-                         (append->rows_lost ? FLAG_ROWS_LOST : 0));
+                         (append->rows_lost ? FLAG_ROWS_LOST : 0) |
+                         append->sickness << SICKNESS_SHIFT);
     case RAFT_HEARTBEAT_ANSWER:
-        return message->heartbeat_answer.rows_lost ? FLAG_ROWS_LOST : 0;
-    case RAFT_APPEND:
+        return (uint8_t)((message->heartbeat_answer.rows_lost ? FLAG_ROWS_LOST : 0) |
+                         message->heartbeat_answer.sickness << SICKNESS_SHIFT);
     case RAFT_HEARTBEAT:
+        return message->heartbeat.entries_lost ? FLAG_YES : 0;
+    case RAFT_APPEND:
     case RAFT_INSTALL:
     case RAFT_TIMEOUT_NOW:
         return 0;
@@ -50,6 +55,7 @@ static void encode_append_answer(struct buf *out, const struct raft_append_answe
     put_u64(out, answer->index);
     put_u64(out, answer->hint_index);
     put_u64(out, answer->hint_term);
+    put_u64(out, answer->round);
 }
 
 static void encode_append(struct buf *out, const struct raft_append *append, uint32_t count)
@@ -180,6 +186,8 @@ static void decode_append_answer(struct fields *in, uint8_t flags,
     answer->index = read_u64(in);
     answer->hint_index = read_u64(in);
     answer->hint_term = read_u64(in);
+    answer->round = read_u64(in);
+    answer->sickness = flags >> SICKNESS_SHIFT;
 }
 
 /* Decodes the fields after the head. The caller has checked the kind. */
@@ -204,11 +212,13 @@ static bool decode_body(struct fields *in, uint8_t flags, struct message_scratch
         decode_append_answer(in, flags, &message->append_answer);
         return true;
     case RAFT_HEARTBEAT:
+        message->heartbeat.entries_lost = (flags & FLAG_YES) != 0;
         message->heartbeat.round = read_u64(in);
         message->heartbeat.commit = read_u64(in);
         return true;
     case RAFT_HEARTBEAT_ANSWER:
         message->heartbeat_answer.rows_lost = (flags & FLAG_ROWS_LOST) != 0;
+        message->heartbeat_answer.sickness = flags >> SICKNESS_SHIFT;
         message->heartbeat_answer.round = read_u64(in);
         message->heartbeat_answer.received = read_u64(in);
         return true;

@@ -58,6 +58,7 @@ void raft_note_leader_contact(struct raft *raft)
     ASSERT(raft->role == RAFT_FOLLOWER && raft->leader != 0);
     raft->has_contact = true;
     raft->contact_us = raft->now_us;
+    raft->timeouts_skipped = 0;
     raft_restart_election_timer(raft);
 }
 
@@ -177,6 +178,8 @@ void raft_start_election(struct raft *raft)
         return;
     if (raft_is_lone_voter(raft))
         start_campaign(raft, false);
+    else if (raft->timeouts_skipped < raft->sickness)
+        raft->timeouts_skipped++; /* A healthier voter may win in the meantime. */
     else if (!raft_leader_may_have_lease(raft))
         start_pre_vote(raft);
 }
@@ -305,6 +308,7 @@ static void become_leader(struct raft *raft)
     raft->heartbeat_due_us = raft->now_us;
     raft->transfer_to = 0;
     raft->has_resigned = false;
+    raft->timeouts_skipped = 0;
     raft_log_append(&raft->log, raft->hard.term);
     raft->noop = raft->log.last;
     raft->noop_due = true;
@@ -432,4 +436,10 @@ void raft_set_electable(struct raft *raft, bool is_electable)
 {
     ASSERT(!raft->in_ready);
     raft->is_electable = is_electable;
+}
+
+void raft_set_sickness(struct raft *raft, uint8_t sickness)
+{
+    ASSERT(!raft->in_ready && sickness <= RAFT_SICKNESS_MAX);
+    raft->sickness = sickness;
 }

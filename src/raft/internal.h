@@ -100,6 +100,12 @@ struct raft_peer {
     raft_index received; /* newest index that heartbeat answers reported; not necessarily durable */
     uint32_t stalls;     /* number of successive heartbeat answers without progress */
     bool is_append_slow; /* raft_note_slow_append was called for the next heartbeat answer */
+    uint8_t sickness;
+    /* The next fields detect that the peer has lost acknowledged entries (replicate.c). */
+    uint64_t match_round;   /* the newest heartbeat round that was sent before `match` increased */
+    uint64_t ack_round_min; /* acknowledgements with an older round were sent before the loss */
+    raft_index lost_match;  /* `match` before the loss; the peer has recovered at this index */
+    bool loss_report_due;   /* no raft_ready has reported the loss yet */
     /* The next fields describe the transfer of a snapshot to this peer. */
     bool rows_lost;          /* the peer's last answer reported that its rows are lost */
     bool install_wanted;     /* the peer needs a snapshot that the caller has not begun to send */
@@ -139,6 +145,7 @@ void raft_window_pop_newest(struct raft_peer *peer);
 void raft_window_remove_acknowledged(const struct raft *raft, struct raft_peer *peer,
                                      raft_index index);
 bool raft_peer_note_match(struct raft *raft, struct raft_peer *peer, raft_index index);
+void raft_peer_forget_acknowledgements(struct raft *raft, struct raft_peer *peer);
 /* Begins a catch-up round unless one is running. */
 void raft_peer_begin_catch_up(const struct raft *raft, struct raft_peer *peer);
 bool raft_peer_is_caught_up(const struct raft *raft, const struct raft_peer *peer);
@@ -167,6 +174,8 @@ struct raft {
     bool rows_lost;
     bool promises_lost;
     bool is_electable;
+    uint8_t sickness;
+    uint8_t timeouts_skipped; /* election timeouts without a campaign because of the sickness */
 
     struct raft_hard_state hard;
     uint64_t hard_generation; /* number of changes of `hard` */
@@ -197,6 +206,9 @@ struct raft {
     raft_index matched; /* up to here, this log equals the leader's log; >= commit */
     raft_index acked;   /* the newest index acknowledged to this leader */
     bool ack_due;
+    uint64_t leader_round; /* the newest heartbeat round that was received from this leader */
+    bool entries_lost;     /* the field of the same name in the heartbeat of this round */
+    bool loss_report_due;  /* no raft_ready has reported yet that entries_lost was set */
     raft_node offer_from;
     struct raft_install offer;
 

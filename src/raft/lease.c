@@ -44,7 +44,10 @@ void raft_send_heartbeat_round(struct raft *raft)
         if (peer->id == raft->config.id)
             continue;
         struct raft_message *message = raft_add_message(raft, RAFT_HEARTBEAT, peer->id);
-        message->heartbeat = (struct raft_heartbeat){raft->round, raft->commit};
+        message->heartbeat =
+            (struct raft_heartbeat){.round = raft->round,
+                                    .commit = raft->commit,
+                                    .entries_lost = peer->match < peer->lost_match};
         /* Repeat TIMEOUT_NOW: the first one may have been lost. */
         raft_continue_transfer(raft, peer);
     }

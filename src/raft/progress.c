@@ -193,6 +193,7 @@ bool raft_peer_note_match(struct raft *raft, struct raft_peer *peer, raft_index 
     bool has_advanced = index > peer->match;
     if (has_advanced) {
         peer->match = index;
+        peer->match_round = raft->round;
         peer->stalls = 0;
     }
     if (peer->next <= peer->match)
@@ -200,6 +201,21 @@ bool raft_peer_note_match(struct raft *raft, struct raft_peer *peer, raft_index 
     raft_window_remove_acknowledged(raft, peer, index);
     update_catch_up_round(raft, peer);
     return has_advanced;
+}
+
+/* Call when the peer has lost entries that it had acknowledged. From now on, the peer counts for no
+ * commit until it acknowledges entries again, after it has received the next heartbeat. The commit
+ * index does not change: the leader has the committed entries, and sends them again. */
+void raft_peer_forget_acknowledgements(struct raft *raft, struct raft_peer *peer)
+{
+    ASSERT(raft->role == RAFT_LEADER && peer->match > 0);
+    if (peer->lost_match < peer->match)
+        peer->lost_match = peer->match;
+    peer->match = peer->received = 0;
+    peer->ack_round_min = raft->round + 1;
+    peer->loss_report_due = raft->round_wanted = true;
+    peer->timeout_now_due = peer->last_round_was_short = false;
+    raft_peer_begin_catch_up(raft, peer);
 }
 
 /* Returns whether a learner may become a voter: its last catch-up round was short, it has answered
@@ -250,6 +266,9 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
             .is_voter = peer->is_voter,
             .is_installing = peer->install_runs,
             .has_lost_rows = peer->rows_lost,
+            .has_lost_entries = peer->match < peer->lost_match,
+            .sickness = peer->sickness,
+            .behind_us = peer->is_catching_up ? raft->now_us - peer->catch_up_since_us : 0,
             .is_caught_up = raft_peer_is_caught_up(raft, peer),
             .state = peer->state,
             .match = peer->match,

@@ -168,6 +168,8 @@ void raft_become_follower(struct raft *raft, raft_term term, raft_node leader)
      * entries again. */
     raft->acked = raft->matched;
     raft->ack_due = false;
+    raft->leader_round = 0;
+    raft->entries_lost = false;
     raft->offer_from = 0;
 }
 

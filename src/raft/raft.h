@@ -48,6 +48,7 @@ enum {
     RAFT_MEMBERS_MAX = 9, /* voters and learners; adding another returns RAFT_FULL */
     /* The maximum number of messages in one raft_ready. */
     RAFT_MESSAGES_MAX = 80,
+    RAFT_SICKNESS_MAX = 15, /* see raft_set_sickness */
 };
 
 /* The last term. The upper 24 bits of an object id contain the term in which a leader created the
@@ -201,14 +202,20 @@ struct raft_append {
 struct raft_append_answer {
     raft_index index;
     bool is_accepted;
-    bool rows_lost; /* the follower needs a snapshot, even if its log is complete */
+    bool rows_lost;   /* the follower needs a snapshot, even if its log is complete */
+    uint8_t sickness; /* see raft_set_sickness */
     raft_index hint_index;
     raft_term hint_term;
+    /* The newest heartbeat round that the follower had received from this leader; 0: none. It shows
+     * the leader which answers are newer than an acknowledgement. */
+    uint64_t round;
 };
 
 struct raft_heartbeat {
     uint64_t round;
     raft_index commit;
+    /* The receiver has lost entries that it had acknowledged, and does not have them again yet. */
+    bool entries_lost;
 };
 
 struct raft_heartbeat_answer {
@@ -217,6 +224,7 @@ struct raft_heartbeat_answer {
      * may not be durable yet. */
     raft_index received;
     bool rows_lost;
+    uint8_t sickness; /* see raft_set_sickness */
 };
 
 /* Announces a snapshot of the rows as of `index`. The follower responds with RAFT_APPEND_ANSWER
@@ -293,6 +301,11 @@ struct raft_ready {
      * proposals of the caller, or were received. */
     raft_index noop;
     bool members_changed; /* raft_membership() has changed */
+
+    /* Members that have lost entries which they had acknowledged. A leader lists each such peer
+     * once. A follower lists itself when the leader has reported the loss. */
+    raft_node entries_lost[RAFT_MEMBERS_MAX];
+    size_t entries_lost_count;
 
     /* Leader: peers that need a snapshot because the log no longer has their next entry, or because
      * they lost their rows. A peer is listed until raft_note_install_begun. */
@@ -475,6 +488,11 @@ void raft_set_rows_lost(struct raft *raft);
  * should not lead (L6). */
 void raft_set_electable(struct raft *raft, bool is_electable);
 
+/* Sets how badly this node would lead: from 0 (healthy) to RAFT_SICKNESS_MAX. The leader receives
+ * the number with each answer. Without a leader, this node lets so many election timeouts pass
+ * before it campaigns. So it is elected only if no healthier voter can win. */
+void raft_set_sickness(struct raft *raft, uint8_t sickness);
+
 enum raft_role raft_role(const struct raft *raft);
 raft_node raft_leader(const struct raft *raft);
 struct raft_hard_state raft_hard_state(const struct raft *raft);
@@ -513,6 +531,11 @@ struct raft_peer_status {
     /* The last answer of the peer reported that its rows are lost. Such a peer cannot become the
      * leader. */
     bool has_lost_rows;
+    /* The peer has lost entries that it had acknowledged, and does not have them again yet. */
+    bool has_lost_entries;
+    uint8_t sickness; /* from the last answer of the peer; see raft_set_sickness */
+    /* For how long the peer has lacked the oldest entry that it lacks, at least; 0: it has all. */
+    uint64_t behind_us;
     enum raft_peer_state state;
     raft_index match;
     raft_index next;

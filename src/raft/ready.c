@@ -175,6 +175,19 @@ static void report_snapshots(struct raft *raft, struct raft_ready *out)
     }
 }
 
+static void report_lost_entries(struct raft *raft, struct raft_ready *out)
+{
+    ASSERT(raft->in_ready && out->entries_lost_count == 0);
+    if (raft->loss_report_due)
+        out->entries_lost[out->entries_lost_count++] = raft->config.id;
+    raft->loss_report_due = false;
+    for (uint32_t i = 0; raft->role == RAFT_LEADER && i < raft->membership.members.count; i++) {
+        if (raft->peers[i].loss_report_due && out->entries_lost_count < RAFT_MEMBERS_MAX)
+            out->entries_lost[out->entries_lost_count++] = raft->peers[i].id;
+        raft->peers[i].loss_report_due = false;
+    }
+}
+
 /* Reports the role, the term, the leader and the commit index. Three events are reported only once:
  * a change of the role, a change of the members, and the no-op that a new leader has appended. */
 static void report_role_and_commit(struct raft *raft, struct raft_ready *out)
@@ -208,6 +221,7 @@ void raft_ready(struct raft *raft, uint64_t now_us, struct raft_ready *out)
     report_state_to_store(raft, out);
     send_messages(raft);
     report_snapshots(raft, out);
+    report_lost_entries(raft, out);
     report_role_and_commit(raft, out);
     out->messages = raft->messages;
     out->message_count = raft->message_count;

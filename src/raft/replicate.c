@@ -180,6 +180,8 @@ static void refuse_append(struct raft *raft, const struct raft_message *message)
             {
                 .index = append->prev_index,
                 .rows_lost = raft->rows_lost,
+                .sickness = raft->sickness,
+                .round = raft->leader_round,
                 .hint_index = hint,
                 .hint_term = raft_log_term(&raft->log, hint),
             },
@@ -325,6 +327,8 @@ void raft_send_ack(struct raft *raft)
         .index = index,
         .is_accepted = true,
         .rows_lost = raft->rows_lost,
+        .sickness = raft->sickness,
+        .round = raft->leader_round,
     };
     raft->acked = index;
     if (is_all)
@@ -393,13 +397,23 @@ static void move_probe_back(struct raft *raft, struct raft_peer *peer,
 }
 
 /* Handles a refused append. A refusal may arrive late or twice. In PROBE, only the answer to the
- * last append counts, because each refusal that counts leads to another append. */
+ * last append counts, because each refusal that counts leads to another append.
+ *
+ * A refusal of an entry that the peer has acknowledged is usually older than the acknowledgement.
+ * But if it names a heartbeat round that was sent after the acknowledgement had arrived, it is
+ * newer. Then the peer has lost entries: its disk was restored from a copy, or the power failed
+ * with appendfsync everysec. Without a reaction, the leader would repeat its probe for ever. */
 static void on_append_refused(struct raft *raft, struct raft_peer *peer,
                               const struct raft_append_answer *answer)
 {
     ASSERT(raft->role == RAFT_LEADER);
-    if (answer->index <= peer->match)
-        return; /* the peer has accepted a later append */
+    if (answer->index <= peer->match) {
+        if (answer->round <= peer->match_round || RAFT_MUTANT(raft, lost_entries_stay_acknowledged))
+            return; /* the peer has accepted a later append */
+        raft_peer_forget_acknowledgements(raft, peer);
+        move_probe_back(raft, peer, answer);
+        return;
+    }
     switch (peer->state) {
     case RAFT_PROBE:
         if (answer->index == peer->sent_prev)
@@ -420,6 +434,8 @@ static void on_append_accepted(struct raft *raft, struct raft_peer *peer,
                                const struct raft_append_answer *answer)
 {
     ASSERT(raft->role == RAFT_LEADER);
+    if (answer->round < peer->ack_round_min)
+        return; /* the peer may have lost these entries since then */
     bool has_advanced = raft_peer_note_match(raft, peer, answer->index);
     bool can_replicate = peer->state == RAFT_PROBE ||
                          (peer->state == RAFT_SNAPSHOT && peer->match >= raft->log.base_index);
@@ -434,16 +450,18 @@ static void on_append_accepted(struct raft *raft, struct raft_peer *peer,
         raft_advance_commit(raft);
 }
 
-static void note_rows_lost(struct raft_peer *peer, bool rows_lost)
+static void note_condition(struct raft_peer *peer, bool rows_lost, uint8_t sickness)
 {
     ASSERT(peer->id != 0);
+    peer->sickness = sickness;
     peer->rows_lost = rows_lost;
     if (rows_lost && !peer->install_runs)
         peer->install_wanted = true;
 }
 
 /* Handles the answer to an append. Ignores impossible answers: an accepted index after the end of
- * the leader's log, or a hint that is not smaller than the refused index. */
+ * the leader's log, a hint that is not smaller than the refused index, or a round that was not
+ * sent yet. */
 void raft_on_append_answer(struct raft *raft, const struct raft_message *message)
 {
     ASSERT(message->kind == RAFT_APPEND_ANSWER);
@@ -453,12 +471,12 @@ void raft_on_append_answer(struct raft *raft, const struct raft_message *message
         return;
     bool is_sane = answer->is_accepted ? answer->index <= raft->log.last
                                        : answer->index > 0 && answer->hint_index < answer->index;
-    if (!is_sane) {
+    if (!is_sane || answer->round > raft->round) {
         raft_count_refused_message(raft);
         return;
     }
     peer->contact_us = raft->now_us;
-    note_rows_lost(peer, answer->rows_lost);
+    note_condition(peer, answer->rows_lost, answer->sickness);
     if (answer->is_accepted)
         on_append_accepted(raft, peer, answer);
     else
@@ -472,14 +490,21 @@ void raft_on_append_answer(struct raft *raft, const struct raft_message *message
 void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
 {
     ASSERT(raft->role == RAFT_FOLLOWER && raft->leader == message->from);
-    raise_commit(raft, message->heartbeat.commit);
+    const struct raft_heartbeat *heartbeat = &message->heartbeat;
+    raise_commit(raft, heartbeat->commit);
+    if (heartbeat->round > raft->leader_round) {
+        raft->leader_round = heartbeat->round;
+        raft->loss_report_due |= heartbeat->entries_lost && !raft->entries_lost;
+        raft->entries_lost = heartbeat->entries_lost;
+    }
     struct raft_message answer = {
         .kind = RAFT_HEARTBEAT_ANSWER,
         .to = message->from,
         .term = raft->hard.term,
         .heartbeat_answer =
             {
-                .round = message->heartbeat.round,
+                .round = heartbeat->round,
+                .sickness = raft->sickness,
                 .received = raft->matched,
                 .rows_lost = raft->rows_lost,
             },
@@ -534,7 +559,7 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
     if (answer->round > peer->round_acked)
         peer->round_acked = answer->round;
     raft_confirm_rounds(raft);
-    note_rows_lost(peer, answer->rows_lost);
+    note_condition(peer, answer->rows_lost, answer->sickness);
     switch (peer->state) {
     case RAFT_PROBE:
         peer->is_waiting = peer->is_waiting && is_slow;

@@ -489,6 +489,16 @@ void raft_net_lose_log(struct raft_net *net, uint32_t n)
     node->promises_lost = true;
 }
 
+void raft_net_lose_entries(struct raft_net *net, uint32_t n, raft_index count)
+{
+    struct raft_net_node *node = &net->nodes[n];
+    ASSERT(node->raft == NULL);
+    for (; count > 0 && node->disk_last > node->disk_base.index &&
+           node->disk_last > node->rows.index && node->disk[node->disk_last].config == 0;
+         count--)
+        node->disk_last--;
+}
+
 void raft_net_replace(struct raft_net *net, uint32_t n)
 {
     struct raft_net_node *node = &net->nodes[n];

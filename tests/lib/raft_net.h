@@ -177,6 +177,9 @@ void raft_net_start(struct raft_net *net, uint32_t n);
 void raft_net_lose_rows(struct raft_net *net, uint32_t n); /* REQUIRES: the node is not running */
 /* The node loses its log and its vote. REQUIRES: the node is not running. */
 void raft_net_lose_log(struct raft_net *net, uint32_t n);
+/* The node loses up to `count` entries from the end of its log, although it has acknowledged them.
+ * It keeps flushed entries and members entries. REQUIRES: the node is not running. */
+void raft_net_lose_entries(struct raft_net *net, uint32_t n, raft_index count);
 /* Restarts the node without data and with a new id. */
 void raft_net_replace(struct raft_net *net, uint32_t n);
 

@@ -386,8 +386,10 @@ static void act_as_operator(struct sim *sim)
             raft_note_unreachable(sim->net->nodes[n].raft, sim->net->nodes[any_node(sim)].id);
     }
     uint32_t n = any_node(sim);
-    if (is_up(sim, n) && prng_chance(prng, sim->options.electable))
-        raft_set_electable(sim->net->nodes[n].raft, prng_chance(prng, 500000));
+    if (!is_up(sim, n) || !prng_chance(prng, sim->options.electable))
+        return;
+    raft_set_electable(sim->net->nodes[n].raft, prng_chance(prng, 500000));
+    raft_set_sickness(sim->net->nodes[n].raft, (uint8_t)(sim->events % 3)); /* It is not healed. */
 }
 
 /* Aborts snapshot transfers at random, because the leader cannot see that a message with rows was
@@ -613,6 +615,19 @@ static void run_liveness(struct sim *sim)
     }
 }
 
+/* Lets a follower lose entries that it has acknowledged, and requires that it catches up. Raft is
+ * safe then only if the others have these entries, so this follows the recovery of the group. */
+static void run_loss_of_entries(struct sim *sim)
+{
+    struct raft_net *net = sim->net;
+    uint32_t n = any_node(sim);
+    if ((int32_t)n == raft_net_leader(net) || net->nodes[n].promises_lost)
+        return;
+    raft_net_crash(net, n, UINT32_MAX);
+    raft_net_lose_entries(net, n, 1 + prng_below(&sim->prng, 20));
+    run_liveness(sim);
+}
+
 /* ---- seeds ---- */
 
 static uint64_t run_seed(struct raft_net *net, uint64_t seed, int mutant, bool is_traced)
@@ -638,6 +653,7 @@ static uint64_t run_seed(struct raft_net *net, uint64_t seed, int mutant, bool i
         lie_in_wait(&sim);
     }
     run_liveness(&sim);
+    run_loss_of_entries(&sim);
     return sim.events;
 }
 

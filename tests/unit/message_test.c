@@ -34,15 +34,19 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
             .rows_lost = prng_chance(prng, 500000),
             .hint_index = prng_next(prng),
             .hint_term = prng_next(prng),
+            .round = prng_next(prng),
+            .sickness = (uint8_t)prng_below(prng, RAFT_SICKNESS_MAX + 1),
         };
         return;
     case RAFT_HEARTBEAT:
-        out->heartbeat = (struct raft_heartbeat){prng_next(prng), prng_next(prng)};
+        out->heartbeat =
+            (struct raft_heartbeat){prng_next(prng), prng_next(prng), prng_chance(prng, 500000)};
         return;
     case RAFT_HEARTBEAT_ANSWER:
         out->heartbeat_answer = (struct raft_heartbeat_answer){
             .round = prng_next(prng),
             .received = prng_next(prng),
+            .sickness = (uint8_t)prng_below(prng, RAFT_SICKNESS_MAX + 1),
             .rows_lost = prng_chance(prng, 500000),
         };
         return;
@@ -116,8 +120,13 @@ static void fields_keep_their_meaning(void **state)
     struct message_in in;
     struct buf bytes = {0};
     struct raft_message message = {.kind = RAFT_APPEND_ANSWER, .term = 5};
-    message.append_answer = (struct raft_append_answer){
-        .index = 1, .is_accepted = false, .rows_lost = true, .hint_index = 2, .hint_term = 3};
+    message.append_answer = (struct raft_append_answer){.index = 1,
+                                                        .is_accepted = false,
+                                                        .rows_lost = true,
+                                                        .hint_index = 2,
+                                                        .hint_term = 3,
+                                                        .round = 4,
+                                                        .sickness = 6};
     message_append(&bytes, 9, &message);
     struct fields fields = fields_of(buf_bytes(&bytes));
     assert_true(message_decode(&fields, &scratch, &in));
@@ -126,6 +135,8 @@ static void fields_keep_their_meaning(void **state)
     assert_true(in.message.append_answer.rows_lost);
     assert_int_equal(in.message.append_answer.hint_index, 2);
     assert_int_equal(in.message.append_answer.hint_term, 3);
+    assert_int_equal(in.message.append_answer.round, 4);
+    assert_int_equal(in.message.append_answer.sickness, 6);
     buf_free(&bytes);
     message_scratch_free(&scratch);
 }

@@ -421,9 +421,29 @@ static void raft_node_campaigns_for_the_last_term_but_not_beyond_it(void **state
     raft_check(raft);
 }
 
+static void a_sick_node_is_elected_only_if_no_healthy_node_can_win(void **state)
+{
+    for (int has_longer_log = 0; has_longer_log < 2; has_longer_log++) {
+        for (uint64_t seed = 1; seed <= 20; seed++) {
+            struct raft_net *net = *state;
+            struct raft_net_options options = net_options(3, 3);
+            options.seed = seed;
+            raft_net_begin(net, &options);
+            raft_net_elect(net, 0, 0);
+            raft_set_sickness(raft_net_raft(net, 1), 2);
+            (void)raft_net_propose(net, 0);
+            raft_net_deliver_all_without(net, has_longer_log ? 1U << 2 : 0);
+            raft_net_crash(net, 0, UINT32_MAX);
+            raft_net_run(net, 10 * options.config.election_max_us, 1U << 0);
+            assert_int_equal(raft_net_leader(net), has_longer_log ? 1 : 2);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_sick_node_is_elected_only_if_no_healthy_node_can_win),
         TEST(raft_follower_without_a_leader_stands_for_election),
         TEST(raft_heartbeats_keep_authority),
         TEST(raft_candidate_wins_with_a_majority_and_not_with_half),

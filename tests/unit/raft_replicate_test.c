@@ -739,9 +739,84 @@ static void raft_restarted_follower_of_a_quiet_leader_learns_the_commit_index(vo
     assert_int_equal(commit(net, 2), committed);
 }
 
+/* ---- a follower loses entries that it has acknowledged ---- */
+
+static struct raft_peer_status status_of_node_2(struct raft_net *net)
+{
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    assert_true(raft_peers(raft_net_raft(net, 0), peers) > 0);
+    assert_int_equal(peers[0].id, 2);
+    return peers[0];
+}
+
+static struct raft_message answer_of_node_2(struct raft_net *net, struct raft_append_answer answer)
+{
+    return (struct raft_message){
+        .kind = RAFT_APPEND_ANSWER, .from = 2, .term = term(net, 0), .append_answer = answer};
+}
+
+static void a_follower_that_has_lost_acknowledged_entries_receives_them_again(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    for (int i = 0; i < 5; i++)
+        (void)raft_net_propose(net, 0);
+    raft_net_deliver_all(net);
+    raft_net_crash(net, 1, UINT32_MAX);
+    raft_net_lose_entries(net, 1, 3);
+    raft_net_start(net, 1);
+    assert_int_equal(last(net, 1), last(net, 0) - 3);
+    raft_net_run(net, 20 * net->options.config.heartbeat_us, 0);
+    assert_int_equal(last(net, 1), last(net, 0));
+    assert_false(status_of_node_2(net).has_lost_entries);
+    raft_index index = raft_net_propose(net, 0);
+    raft_net_deliver_all_without(net, 1U << 2);
+    assert_int_equal(commit(net, 0), index);
+}
+
+/* Returns the newest heartbeat round of the leader, after it has sent another one. */
+static uint64_t send_heartbeat(struct raft_net *net)
+{
+    raft_net_advance_time(net, net->options.config.heartbeat_us);
+    raft_net_tick(net, 0);
+    int32_t at = raft_net_find(net, RAFT_HEARTBEAT, 1, 2);
+    assert_true(at >= 0);
+    uint64_t round = net->messages[at].message.heartbeat.round;
+    drop_all(net);
+    return round;
+}
+
+static void only_a_refusal_that_is_newer_than_an_acknowledgement_withdraws_it(void **state)
+{
+    struct raft_net *net = form_led(state, 5, 5);
+    raft_index index = raft_net_propose(net, 0);
+    drop_all(net);
+    uint64_t round = send_heartbeat(net);
+    struct raft_append_answer accepted = {.index = index, .is_accepted = true, .round = round};
+    struct raft_append_answer refused = {
+        .index = index, .hint_index = 1, .hint_term = term(net, 0), .round = round};
+    (void)give(net, 0, answer_of_node_2(net, accepted));
+    uint64_t later = send_heartbeat(net);
+    for (int i = 0; i < 2; i++)
+        (void)give(net, 0, answer_of_node_2(net, refused));
+    assert_int_equal(status_of_node_2(net).match, index);
+    assert_false(status_of_node_2(net).has_lost_entries);
+
+    refused.round = later;
+    (void)give(net, 0, answer_of_node_2(net, refused));
+    (void)give(net, 0, answer_of_node_2(net, accepted)); /* a duplicate from before the loss */
+    assert_int_equal(status_of_node_2(net).match, 0);
+    assert_true(status_of_node_2(net).has_lost_entries);
+    struct raft_message of_node_3 = answer_of_node_2(net, accepted);
+    of_node_3.from = 3;
+    (void)give(net, 0, of_node_3);
+    assert_true(commit(net, 0) < index); /* Only two of five voters have the entry. */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_follower_that_has_lost_acknowledged_entries_receives_them_again),
+        TEST(only_a_refusal_that_is_newer_than_an_acknowledgement_withdraws_it),
         TEST(raft_entry_commits_with_a_majority_and_not_before),
         TEST(raft_leaders_own_copy_counts_only_when_stored),
         TEST(raft_follower_acknowledges_only_what_is_stored),
