@@ -2,6 +2,7 @@
  *
  * peers.c      opening, the list of peers, status
  * tick.c       accepting, dialling, timeouts and closing of links
+ * watch.c      finds connections that are dead
  * handshake.c  turns a connection into a link
  * views.c      members that only the newer logs of other nodes name
  * receive.c    received frames become inputs
@@ -59,6 +60,20 @@ struct resolution {
     struct sockaddr_storage address;
 };
 
+/* What watch.c has observed of one channel since the peer had no link at all. */
+struct channel_watch {
+    uint32_t missing_ticks; /* ticks without a link in which other channels have worked */
+    uint64_t failed_us[2];  /* when the last link and the one before it failed; 0: never */
+    uint64_t dead_us;       /* since when the channel counts as dead; 0: it works */
+};
+
+struct peer_watch {
+    uint64_t input_us; /* when bytes were last received on any link */
+    /* When bytes were last received that the peer's loop has sent. Pulses do not count. */
+    uint64_t turn_us;
+    struct channel_watch channels[PEERS_CHANNELS];
+};
+
 /* The state of one of the four channels to a peer. */
 struct channel {
     struct link *link; /* the link of this channel, in any state; NULL: none */
@@ -107,6 +122,7 @@ struct peer {
     /* The position of the view that `reported` is from; last_index 0: none. */
     struct peers_view reported_at;
     struct channel channels[PEERS_CHANNELS];
+    struct peer_watch watch;
     uint64_t wire_store_id; /* set by peers_wire_handshake */
 
     struct sockaddr_storage address;
@@ -191,7 +207,9 @@ struct peers {
     /* The large entry in the last result of peers_next_input; entry NULL: none. */
     struct entry_view large;
     uint64_t links_made; /* number of links so far; new links and dials get their numbers from it */
-    uint64_t heartbeat_at_us; /* time of the next heartbeat frames */
+    uint64_t heartbeat_at_us;       /* time of the next heartbeat frames */
+    uint64_t tick_count;            /* number of ticks with heartbeat frames so far */
+    uint64_t delivered_entry_bytes; /* see peers_count_delivered_entry_bytes */
 
     /* For each group, the term in which this node leads it; 0: it does not lead the group. */
     raft_term leader_terms[PEERS_GROUPS_MAX];
@@ -233,6 +251,16 @@ void peers_dial_now(struct peers *peers, struct peer *peer);
 void peers_activate_link(struct peers *peers, struct peer *peer, struct link *link);
 /* Frees the channel's link, which has failed, and schedules the next dial. */
 void peers_close_link(struct peers *peers, struct peer *peer, enum peers_channel channel);
+
+/* ---- functions of watch.c ---- */
+
+/* Records that the link has received bytes, or has just been established. */
+void watch_note_input(const struct peers *peers, struct peer *peer, struct link *link);
+/* Records that a link of the channel, which was up, has been closed. */
+void watch_note_closed_link(const struct peers *peers, struct peer *peer, enum peers_channel at,
+                            bool has_failed);
+/* Ends the links that are silent, and sends keepalives. To be called once per tick. */
+void watch_peer(struct peers *peers, struct peer *peer);
 
 /* ---- functions of handshake.c ---- */
 

@@ -15,7 +15,7 @@ enum {
     READ_SIZE = 64 * 1024,   /* minimum free space in the buffer for a read */
     IDLE_CAPACITY = 1 << 20, /* maximum capacity of the buffers of an idle link */
     BUSY_CAPACITY = 8 << 20, /* maximum capacity of the buffers of a link that is in use */
-    KEEPALIVE_S = 30,        /* TCP keepalive, for channels that may be idle for hours */
+    KEEPALIVE_S = 30,        /* TCP keepalive */
     GROUPS_SIZE = 12 * PEERS_GROUPS_MAX, /* maximum payload of a pulse */
     HEARTBEATS_SIZE = 64 + MESSAGE_SIZE_MAX * PEERS_GROUPS_MAX,
 };
@@ -43,10 +43,12 @@ static const struct frame_limits limits[PEERS_CHANNELS] = {
         [FRAME_APPEND] = PEERS_WHOLE_ENTRY_MAX + (MESSAGE_ENTRIES_MAX + 8) * MESSAGE_ENTRY_SIZE,
         [FRAME_APPEND_LARGE] = MESSAGE_SIZE_MAX + MESSAGE_ENTRY_SIZE,
         [FRAME_ENTRY_PART] = PEERS_ENTRY_PART_MAX,
+        [FRAME_KEEPALIVE] = 1,
     }},
     [PEERS_FORWARD] = {{
         [FRAME_REQUEST] = PEERS_REQUEST_MAX + 13,
         [FRAME_ANSWER] = PEERS_REQUEST_MAX + 13,
+        [FRAME_KEEPALIVE] = 1,
     }},
     [PEERS_BULK] = {{
         [FRAME_STREAM_OPEN] = PEERS_OPEN_MAX + 12,
@@ -54,6 +56,7 @@ static const struct frame_limits limits[PEERS_CHANNELS] = {
         [FRAME_STREAM_END] = 8,
         [FRAME_STREAM_STOP] = 9,
         [FRAME_STREAM_CREDIT] = 12,
+        [FRAME_KEEPALIVE] = 1,
     }},
 };
 
@@ -113,6 +116,7 @@ void link_append_reason(const struct link *link, struct buf *out)
         [LINK_UNREACHABLE] = "cannot connect",
         [LINK_TIMED_OUT] = "the handshake timed out",
         [LINK_SILENT] = "timeout: nothing was received",
+        [LINK_DEAD] = "timeout: nothing was received, although other connections to the node work",
         [LINK_SUPERSEDED] = "replaced by a newer link",
         [LINK_DROPPED] = "closed by this node",
         [LINK_BAD_FRAME] = "received a damaged frame",

@@ -45,6 +45,7 @@ enum frame_kind {
     FRAME_STREAM_CREDIT = 18,
     FRAME_APPEND_LARGE = 19,
     FRAME_ENTRY_PART = 20,
+    FRAME_KEEPALIVE = 24,
 };
 
 enum link_state {
@@ -61,7 +62,8 @@ enum link_reason {
     LINK_BROKEN,      /* the kernel reported an error */
     LINK_UNREACHABLE, /* Connecting failed. `detail` has the reason. */
     LINK_TIMED_OUT,   /* the handshake took too long */
-    LINK_SILENT,      /* nothing was received on the control channel for too long */
+    LINK_SILENT,      /* nothing was received on any channel for too long */
+    LINK_DEAD,        /* nothing was received for too long, although other channels work */
     LINK_SUPERSEDED,  /* a newer link replaced it */
     LINK_DROPPED,     /* The member was removed or changed, or this node stops. */
     LINK_BAD_FRAME,   /* The checksum, size, kind or version of a frame was wrong. */
@@ -110,6 +112,8 @@ struct link {
     bool has_contact; /* bytes were received since the last tick */
     bool has_more;    /* the last read stopped at its limit, so more bytes may be available */
     uint64_t received_bytes;
+    /* Ticks since the last received byte in which other channels have worked (cluster/watch.c). */
+    uint32_t silent_ticks;
 
     struct buf out;
     size_t out_sent;     /* bytes of `out` that were sent */
@@ -117,6 +121,8 @@ struct link {
     size_t frame_at;     /* position in `out` of the frame that link_begin_frame has started */
     uint64_t sent_bytes;
     uint64_t delivered_bytes; /* the other machine had received so many at the last check */
+    uint64_t
+        counted_bytes; /* the part of them that peers_count_delivered_entry_bytes has counted */
     struct entry_parts_out parts_out;
     struct entry_parts_in parts_in;
     struct queued_entries *queued_entries; /* of each group; NULL: there were none */

@@ -119,8 +119,10 @@ struct peers_options {
     bool use_tls;               /* links use TLS, and both nodes verify the other's certificate */
     struct tls_files tls_files; /* borrowed until peers_open returns */
 
-    uint64_t tick_us;   /* length of a tick; in each one, every peer gets a heartbeat frame */
-    uint64_t silent_us; /* after this silence, links are closed and dialled anew; > tick_us */
+    uint64_t tick_us; /* length of a tick; in each one, every peer gets a heartbeat frame */
+    /* After this silence of a peer, its links are closed and dialled anew; > tick_us. A link that
+     * is silent while others work is closed after two thirds of this time. */
+    uint64_t silent_us;
     /* During a long turn, pulses are sent until the turn has lasted this long. 0: no pulses. */
     uint64_t busy_max_us;
     uint64_t seed; /* seed for the random delay of dials; nonces come from the system */
@@ -373,6 +375,21 @@ struct peers_status {
 
 MUST_USE bool peers_status(const struct peers *peers, uint64_t node, struct peers_status *out);
 struct peers_clock peers_clock(const struct peers *peers, uint64_t node);
+
+/* Returns since when the channel is dead, in microseconds since boot: other channels to the node
+ * work, but this one gets no link, or its links fail again and again. Returns 0 if the channel
+ * works, and also if no channel to the node works. */
+uint64_t peers_dead_since_us(const struct peers *peers, uint64_t node, enum peers_channel channel);
+/* Returns whether the channel has a link that receives nothing, although other links to the node
+ * do. Such a link is closed soon, unless it recovers. */
+bool peers_is_silent(const struct peers *peers, uint64_t node, enum peers_channel channel);
+const char *peers_channel_name(enum peers_channel channel); /* "control", "append", … */
+
+/* Returns whether the parts of a large entry are arriving from the node. */
+bool peers_is_receiving_large_entry(const struct peers *peers, uint64_t node);
+/* Returns how many bytes the other machines have received on all append channels since the start.
+ * Costs a system call for each peer. */
+uint64_t peers_count_delivered_entry_bytes(struct peers *peers);
 
 struct peers_counters {
     uint64_t connections_refused; /* accepted connections that failed before they became links */

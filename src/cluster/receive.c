@@ -83,6 +83,7 @@ static enum input_result receive_heartbeats(struct peers *peers, struct peer *pe
     peer->echo_us = read_u64(fields);
     peer->echo_at_us = peers->now.boot_us;
     peer->answer_due = true;
+    peer->watch.turn_us = peers->now.boot_us;
     return decode_first_in_batch(peers, peer, FRAME_HEARTBEATS, fields, out);
 }
 
@@ -201,6 +202,8 @@ static enum input_result receive_frame(struct peers *peers, struct peer *peer, s
     case FRAME_STREAM_STOP:
     case FRAME_STREAM_CREDIT:
         return peer_receive_stream(peer, link, frame, out);
+    case FRAME_KEEPALIVE:
+        return frame->payload.size == 1 && frame->payload.data[0] == 0 ? INPUT_NONE : INPUT_INVALID;
     case FRAME_HELLO:
     case FRAME_CHALLENGE:
     case FRAME_PROOF:

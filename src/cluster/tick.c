@@ -71,7 +71,13 @@ static void log_closed_link(struct peers *peers, struct peer *peer, const struct
     if (has_failed(link))
         (void)snprintf(peer->error, sizeof(peer->error), "%.*s", (int)why.size,
                        (const char *)why.data);
-    if (is_loss || (has_failed(link) && is_log_message_due(peers, &peer->logged_us)))
+    if (link->reason == LINK_DEAD)
+        log_write_limited(peers->log, peers->now.boot_us, LOG_LEVEL_WARNING,
+                          "Node %llu at %.100s:%u: %s connection lost: %.*s. Connecting again",
+                          (unsigned long long)peer->member.node, peer->member.host,
+                          peer->member.port, peers_channel_name(link->channel), (int)why.size,
+                          (const char *)why.data);
+    else if (is_loss || (has_failed(link) && is_log_message_due(peers, &peer->logged_us)))
         log_write(peers->log, has_failed(link) ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
                   "Node %llu at %.100s:%u: %s: %.*s", (unsigned long long)peer->member.node,
                   peer->member.host, peer->member.port, is_loss ? "link lost" : "no link",
@@ -87,6 +93,7 @@ static void start_control_link(struct peers *peers, struct peer *peer, struct li
     peer->contact_us = peers->now.boot_us;
     peer->heartbeat_due = true;
     peer->error[0] = 0;
+    peers_dial_now(peers, peer); /* The peer is back, so the other channels need not wait. */
     log_write(peers->log, LOG_LEVEL_NOTICE, "Node %llu: link established",
               (unsigned long long)peer->member.node);
 }
@@ -106,6 +113,7 @@ void peers_activate_link(struct peers *peers, struct peer *peer, struct link *li
     channel->dialled = link->dial;
     channel->up_due = true;
     peer->links++;
+    watch_note_input(peers, peer, link);
     if (link->channel == PEERS_CONTROL)
         start_control_link(peers, peer, link);
     link_write(link);
@@ -168,6 +176,7 @@ void peers_close_link(struct peers *peers, struct peer *peer, enum peers_channel
         if (at == PEERS_CONTROL)
             reset_control_channel(peer);
         peer_reset_calls(peer, at);
+        watch_note_closed_link(peers, peer, at, has_failed(link));
         if (peers->now.boot_us - link->up_us >= STEADY_US)
             channel->failures = 0;
     }
@@ -199,7 +208,7 @@ static void handle_socket_event(struct link *link, uint32_t what)
 }
 
 /* Sets the time after which the kernel ends a connection whose data is not acknowledged. Usually
- * close_silent_links detects a dead connection first. A busy node reads nothing and its receive
+ * watch.c detects a dead connection first. A busy node reads nothing and its receive
  * buffer fills up, so the timeout must not be shorter than busy_max_us. */
 static void set_user_timeout(const struct peers *peers, int fd)
 {
@@ -395,19 +404,9 @@ static void tick_channel(struct peers *peers, struct peer *peer, enum peers_chan
         handshake_continue(peers, link);
     if (at == PEERS_CONTROL && link->state == LINK_UP && link->has_contact)
         peer->contact_us = peers->now.boot_us;
+    if (link->state == LINK_UP && link->has_contact)
+        watch_note_input(peers, peer, link);
     link->has_contact = false;
-}
-
-/* Only the control channel has regular traffic. If it is silent for too long, the links of all
- * channels are closed, because they lead to the same node. */
-static void close_silent_links(struct peers *peers, struct peer *peer)
-{
-    bool is_silent = peer_active_link(peer, PEERS_CONTROL) != NULL && peers->loop != NULL &&
-                     peers->now.boot_us - peer->contact_us >= peers->options.silent_us;
-    for (int channel = 0; is_silent && channel < PEERS_CHANNELS; channel++) {
-        if (peer->channels[channel].link != NULL)
-            link_fail(peer->channels[channel].link, LINK_SILENT, NULL);
-    }
 }
 
 static void tick_peer(struct peers *peers, struct peer *peer, bool is_heartbeat_due)
@@ -416,7 +415,8 @@ static void tick_peer(struct peers *peers, struct peer *peer, bool is_heartbeat_
     peer->tick_entry_bytes = 0;
     for (int channel = 0; channel < PEERS_CHANNELS; channel++)
         tick_channel(peers, peer, (enum peers_channel)channel);
-    close_silent_links(peers, peer);
+    if (is_heartbeat_due)
+        watch_peer(peers, peer);
     for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
         struct link *link = peer->channels[channel].link;
         if (link != NULL && link->reason != LINK_OK)
@@ -467,6 +467,7 @@ static bool heartbeat_is_due(struct peers *peers)
     /* This heartbeat is sent at a multiple of the tick. Raft's heartbeats are sent at the same
      * times, so one frame to each peer can contain all of them. */
     peers->heartbeat_at_us = now_us - now_us % tick_us + tick_us;
+    peers->tick_count++;
     return true;
 }
 

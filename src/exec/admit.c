@@ -136,6 +136,8 @@ bool exec_should_wake_queue(struct exec_shard *es)
         return false;
     if (!exec_leads(es))
         return !waits_here_for_leader(es);
+    if (es->stall.reason != NULL)
+        return true;
     if (!exec_may_change_shard(es))
         return false;
     uint64_t confirmed = shard_confirmed_read_round(es->shard);
@@ -261,6 +263,24 @@ static bool is_backlog_full(const struct exec_shard *es, const struct request *r
            shard_backlog_bytes(es->shard) >= es->exec->limits.backlog_max;
 }
 
+/* Returns whether the request would wait for a shard whose writes make no progress. */
+static bool is_stopped_by_stall(const struct exec_shard *es, const struct request *request)
+{
+    ASSERT(es->stall.reason != NULL && exec_leads(es));
+    if (!es->stall.is_commit)
+        return is_backlog_full(es, request);
+    return exec_request_may_write(request) || !shard_may_execute(es->shard) || es->holder != NULL;
+}
+
+/* A client that waits for a key (BLPOP) continues to wait until the stall has ended. */
+static struct admission refuse_during_stall(struct exec_shard *es, const struct request *request)
+{
+    if (request->wait.block.is_waiting)
+        return admit_to_queue(es);
+    return (struct admission){
+        .verdict = ADMIT_REFUSE, .error = es->stall.reason, .error_prefix = "CLUSTERDOWN "};
+}
+
 /* Decides what happens to a request if the data of the shard have a limit. Scripts are admitted
  * even if there is no room, because they may only read or delete. While writes are refused, only
  * requests that write nothing arrive here. */
@@ -362,6 +382,8 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
     /* A client that waits for a key (BLPOP) receives the key or nil, never the error BUSY. */
     if (is_locked_by_slow_script(es) && !request->wait.block.is_waiting)
         return refuse_request(request, choose_busy_error(exec));
+    if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
+        return refuse_during_stall(es, request);
     struct exec_shard *unready = find_unready_shard(es, request);
     if (unready != NULL)
         return admit_to_queue(unready);
@@ -432,6 +454,12 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
     if (exec_leads_no_shard(exec))
         return admit_replica_reads(exec, request);
     request->wait.reads_replica = false;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (es->stall.is_commit && exec_leads(es) && includes_shard(request, id) &&
+            is_stopped_by_stall(es, request))
+            return refuse_during_stall(es, request);
+    }
     struct exec_shard *unready = find_first_unready_shard(exec, request);
     if (unready != NULL)
         return is_locked_by_slow_script(unready) ? refuse_request(request, choose_busy_error(exec))

@@ -361,6 +361,10 @@ enum exec_gate_state {
 };
 enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate gate);
 
+/* Appends the error that replaces a reply whose gate is EXEC_GATE_UNKNOWN although this node still
+ * leads the shard (exec_set_stall). Returns false, and appends nothing, in all other cases. */
+bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out);
+
 static inline bool exec_gate_is_open(const struct exec *exec, struct exec_gate gate)
 {
     return exec_gate_state(exec, gate) == EXEC_GATE_OPEN;

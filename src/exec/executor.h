@@ -26,6 +26,9 @@ struct exec_limits {
      * CALL_LONG_WORK. Simulators set a low number. */
     uint64_t long_work_min;
     uint64_t backlog_max; /* When a shard has more unflushed bytes, its writes wait. */
+    /* After a lost leadership, replies wait this long to find out whether their entry was committed
+     * (forward-timeout). 0: five seconds. */
+    uint64_t outcome_wait_us;
     /* When a script runs for longer, other requests for its shard get BUSY. 0: never. */
     uint64_t busy_threshold_us;
     uint64_t token_ttl_ms;  /* how long the tokens of ONCE are stored */
@@ -95,6 +98,16 @@ void exec_set_home(struct exec *exec, struct home *home);
  * error. Commands that only delete (RUN_MAKES_ROOM) are still admitted outside of MULTI, until they
  * have used deletes_max bytes of log. */
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max);
+
+/* Ends the wait of requests for a shard whose writes make no progress. They get CLUSTERDOWN with
+ * the reason, or INDETERMINATE if they are executed already. */
+struct exec_stall {
+    const char *reason; /* borrowed; NULL: writes make progress */
+    /* True: no entry is committed. False: entries are committed, but the backlog does not shrink.
+     */
+    bool is_commit;
+};
+void exec_set_stall(struct exec *exec, uint32_t shard, struct exec_stall stall);
 
 /* Returns whether a deleting command was admitted since the last call although writes are
  * refused. */

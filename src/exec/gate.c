@@ -5,8 +5,7 @@
 #include "exec/lend.h"
 #include "exec/route.h"
 
-/* After a lost leadership, replies wait this long to find out whether their entry was committed. */
-enum { OUTCOME_WAIT_US = 5000000 };
+enum { OUTCOME_WAIT_US = 5000000 }; /* the default of exec_limits.outcome_wait_us */
 
 /* Asserts that a reply does not wait for an entry without content. Such an entry is never proposed,
  * so the gate would stay closed until another client writes. */
@@ -108,20 +107,48 @@ static enum exec_gate_state state_of_applied_gate(const struct exec_shard *es,
     return is_committed ? EXEC_GATE_OPEN : EXEC_GATE_REPLACED;
 }
 
+static bool is_stalled(const struct exec_shard *es, struct exec_gate gate)
+{
+    return es->stall.is_commit && gate.index > shard_commit_index(es->shard);
+}
+
 enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate gate)
 {
     ASSERT(gate.shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[gate.shard];
     bool is_applied = gate.index <= shard_applied_index(es->shard) || NODE_MUTANT(gates_are_open);
+    if (gate.term == es->lead_term && is_applied)
+        return EXEC_GATE_OPEN;
     if (gate.term == es->lead_term)
-        return is_applied ? EXEC_GATE_OPEN : EXEC_GATE_CLOSED;
+        return is_stalled(es, gate) ? EXEC_GATE_UNKNOWN : EXEC_GATE_CLOSED;
     if (is_applied)
         return state_of_applied_gate(es, gate);
     /* Terms never decrease along the log, so an entry of the gate's term cannot follow any more. */
     if (es->term_count > 0 && es->terms[es->term_count - 1].term > gate.term)
         return EXEC_GATE_REPLACED;
-    bool is_late = exec->now.boot_us - es->lost_at_us >= OUTCOME_WAIT_US;
+    uint64_t wait_us = exec->limits.outcome_wait_us;
+    bool is_late = is_stalled(es, gate) ||
+                   exec->now.boot_us - es->lost_at_us >= (wait_us != 0 ? wait_us : OUTCOME_WAIT_US);
     if (is_late && NODE_MUTANT(lost_gates_say_nothing_happened))
         return EXEC_GATE_REPLACED;
     return is_late ? EXEC_GATE_UNKNOWN : EXEC_GATE_CLOSED;
+}
+
+void exec_set_stall(struct exec *exec, uint32_t shard, struct exec_stall stall)
+{
+    ASSERT(shard < exec->shard_count && (stall.reason != NULL || !stall.is_commit));
+    exec->shards[shard].stall = stall;
+}
+
+bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out)
+{
+    ASSERT(gate.shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[gate.shard];
+    if (gate.term != es->lead_term || !is_stalled(es, gate))
+        return false;
+    buf_printf(out,
+               gate.is_read ? "-CLUSTERDOWN %s\r\n"
+                            : "-INDETERMINATE %s. This write may or may not be committed\r\n",
+               es->stall.reason);
+    return true;
 }

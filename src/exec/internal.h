@@ -111,6 +111,7 @@ struct exec_shard {
     /* When the leader was lost, in microseconds since boot; 0: a leader is known. */
     uint64_t leaderless_since_us;
     uint64_t lost_at_us; /* when this node last lost the leadership, in microseconds since boot */
+    struct exec_stall stall;
     struct term_run terms[EXEC_TERM_RUNS]; /* terms of the last applied entries */
     int term_count;
 

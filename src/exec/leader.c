@@ -5,7 +5,8 @@
 #include "keyspace/slot.h"
 #include "router/router.h"
 
-/* Requests wait this long for a new leader. An election takes one or two seconds. */
+/* Requests wait this long for a new leader, unless forward-timeout is shorter. An election takes
+ * one or two seconds. */
 enum { LEADER_WAIT_US = 5000000 };
 
 /* Returns whether this node is the only member, and will therefore lead as soon as it can. Returns
@@ -106,8 +107,11 @@ bool exec_waits_for_leader(const struct exec_shard *es)
     if (exec_leads(es) || es->leader[0] != 0)
         return false;
     ASSERT(es->leaderless_since_us <= es->exec->now.boot_us);
+    uint64_t wait_us = es->exec->limits.outcome_wait_us;
+    if (wait_us == 0 || wait_us > LEADER_WAIT_US)
+        wait_us = LEADER_WAIT_US;
     return is_only_member(es) || es->leaderless_since_us == 0 ||
-           es->exec->now.boot_us - es->leaderless_since_us < LEADER_WAIT_US;
+           es->exec->now.boot_us - es->leaderless_since_us < wait_us;
 }
 
 bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard)

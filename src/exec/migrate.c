@@ -272,13 +272,19 @@ static bool parse_arguments(struct call *c, struct migration *migration, int *fi
 /* ---- functions on the loop thread ---- */
 
 /* Waits until all changes that the command reads are committed, because they become visible in the
- * reply and on the target server (L1). Returns false if the run was aborted. */
+ * reply and on the target server (L1). Returns false if the run was aborted, and after an error
+ * reply. */
 static bool wait_until_committed(struct call *c, const struct bytes *keys, int count)
 {
     ASSERT(count >= 0);
     for (int i = 0; i < count && !c->is_aborted; i++)
         (void)call_find(c, keys[i]);
-    return !c->is_aborted && exec_wait_until_committed(run_of(c)) == RUN_WOKEN;
+    if (c->is_aborted || exec_wait_until_committed(run_of(c)) != RUN_WOKEN)
+        return false;
+    const struct exec_stall *stall = &run_of(c)->shard->stall;
+    if (stall->is_commit)
+        call_error(c, "CLUSTERDOWN %s", stall->reason);
+    return !stall->is_commit;
 }
 
 static void prepare_parcel(struct call *c, struct migration *migration, struct bytes key,

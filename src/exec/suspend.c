@@ -99,7 +99,7 @@ enum run_wake exec_wait_until_committed(struct run *run)
     exec_close_entry(es);
     run->changes_from = es->hot->tail;
     ASSERT(run->call.gate <= shard_last_index(es->shard)); /* Otherwise the wait would not end. */
-    while (shard_applied_index(es->shard) < run->call.gate) {
+    while (shard_applied_index(es->shard) < run->call.gate && !es->stall.is_commit) {
         if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
             return RUN_ABORTED;
     }
@@ -114,8 +114,9 @@ bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
      * rows could not be read. */
     if (run == NULL || run->shard == NULL) {
         struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
-        log_write(exec->log, LOG_LEVEL_WARNING,
-                  "%s: the command failed because a key could not be read", c->command->name);
+        log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
+                          "%s: the command failed because a key could not be read",
+                          c->command->name);
         return false;
     }
     ASSERT(c == &run->call && !run->is_aborted);

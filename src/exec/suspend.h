@@ -49,7 +49,8 @@ void exec_separate_earlier_changes(struct run *run);
 bool exec_run_has_changes(const struct run *run);
 
 /* Proposes the open entry of the run's shard, and waits until all entries are applied that the
- * command has read. The run must not have changed anything except for deleting expired keys. */
+ * command has read, or until no majority stores them (exec_stall.is_commit). The run must not have
+ * changed anything except for deleting expired keys. */
 MUST_USE enum run_wake exec_wait_until_committed(struct run *run);
 
 /* Implements call_env.load_cold_key. */

@@ -8,6 +8,7 @@ enum {
     /* While this node receives the log that it lacks, requests wait this many times longer than
      * without a leader. */
     CATCH_UP_SHARE = 12,
+    PROGRESS_US = 250000, /* the log makes progress if an entry was applied within this time */
     /* If more time has passed since the last turn, the process was frozen or busy. Only this much
      * counts, because the messages of a new leader may not be handled yet. */
     TICK_MAX_US = 1000000,
@@ -307,6 +308,7 @@ void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t term, uint6
     struct home_shard *shard = &home->shards[shard_id];
     ASSERT(shard_id < home->options.shard_count && index > shard->applied);
     shard->applied = index;
+    shard->applied_us = home->now_us;
     struct effect effect;
     while (effect_next_row(&rows, &effect)) {
         if (home->requests.count > 0 && !FORWARD_MUTANT(effects_are_not_found))
@@ -450,15 +452,21 @@ void home_unblock(struct home *home, uint64_t client_id, bool with_error)
 /* ---- time ---- */
 
 /* Ends the requests that have waited for too long without a leader. A request that the leader has
- * received in this epoch is executed, even if this node has not applied its whole log yet. */
+ * received in this epoch is executed, even if this node has not applied its whole log yet. If the
+ * link is silent, a new epoch makes the leader end its requests, in case the link recovers. */
 static void end_overdue_requests(struct home *home, struct home_shard *shard)
 {
     struct list *at, *after;
+    shard->oldest_us = shard->leaderless_us;
     LIST_FOR_EACH(at, after, &shard->requests)
     {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
+        if (request->leaderless_us < shard->oldest_us)
+            shard->oldest_us = request->leaderless_us;
         if (shard->leaderless_us - request->leaderless_us < home->options.timeout_us)
-            break;
+            continue;
+        if (shard->trouble.is_link_silent && shard->is_entered)
+            begin_epoch(home, shard);
         bool is_served = shard->is_entered && is_sent(request);
         bool is_read = (request->flags & FORWARD_IS_READ) != 0 ||
                        FORWARD_MUTANT(late_writes_count_as_not_executed);
@@ -476,6 +484,19 @@ void home_set_timeout(struct home *home, uint64_t timeout_us)
     home->options.timeout_us = timeout_us;
 }
 
+void home_set_trouble(struct home *home, uint32_t shard, struct home_trouble trouble)
+{
+    ASSERT(shard < home->options.shard_count);
+    home->shards[shard].trouble = trouble;
+}
+
+/* Returns whether the leader is known, and this node is receiving the log up to the present. */
+static bool is_catching_up(const struct home *home, const struct home_shard *shard)
+{
+    return shard->is_entered && !shard->trouble.is_link_silent &&
+           (!shard->trouble.is_log_idle || home->now_us - shard->applied_us < PROGRESS_US);
+}
+
 void home_tick(struct home *home, uint64_t now_us)
 {
     ASSERT(now_us >= home->now_us);
@@ -485,11 +506,13 @@ void home_tick(struct home *home, uint64_t now_us)
         passed_us = TICK_MAX_US;
     for (uint32_t id = 0; id < home->options.shard_count; id++) {
         struct home_shard *shard = &home->shards[id];
-        if (shard->has_caught_up)
+        if (shard->has_caught_up && !shard->trouble.is_link_silent) {
+            shard->outage_began_us = shard->leaderless_us;
             continue;
-        /* The leader is known, but this node has to receive the log up to the present. */
-        shard->leaderless_us += shard->is_entered ? passed_us / CATCH_UP_SHARE : passed_us;
-        if (!list_is_empty(&shard->requests))
+        }
+        shard->leaderless_us +=
+            is_catching_up(home, shard) ? passed_us / CATCH_UP_SHARE : passed_us;
+        if (shard->leaderless_us - shard->oldest_us >= home->options.timeout_us)
             end_overdue_requests(home, shard);
     }
 }

@@ -90,6 +90,17 @@ static void refuse_large_request(struct home *home, struct home_request *request
     home_end_request(home, request, &answer);
 }
 
+/* A request may have waited before it is sent, for instance for its entry after a lost leadership.
+ * The part of this time in which the shard had no leader counts for the timeout. */
+static void begin_timeout(struct home_request *request, uint64_t waited_us)
+{
+    struct home_shard *shard = request->shard;
+    uint64_t outage_us = shard->leaderless_us - shard->outage_began_us;
+    request->leaderless_us = shard->leaderless_us - (waited_us < outage_us ? waited_us : outage_us);
+    if (request->leaderless_us < shard->oldest_us)
+        shard->oldest_us = request->leaderless_us;
+}
+
 uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
                    const struct forward_request *request)
 {
@@ -103,7 +114,7 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
     added->shard = &home->shards[shard];
     added->size = added->bytes.size;
     added->arrived_us = home->now_us - request->waited_us;
-    added->leaderless_us = added->shard->leaderless_us;
+    begin_timeout(added, request->waited_us);
     added->flags = request->flags;
     added->protocol = request->protocol;
     added->watch = request->watch;

@@ -126,6 +126,15 @@ void home_set_timeout(struct home *home, uint64_t timeout_us);
 void home_tick(struct home *home, uint64_t now_us);
 /* Sets the leader of a shard as this node knows it, which may be this node. node 0: unknown. */
 void home_set_leader(struct home *home, uint32_t shard, uint64_t node, uint64_t term);
+/* Why the requests for a shard may make no progress although its leader is known. The time counts
+ * as time without a leader. */
+struct home_trouble {
+    bool is_link_silent; /* nothing arrives on the link from the leader */
+    /* No snapshot and no large entry is on its way to this node. So the log that the home waits for
+     * makes progress only if entries are applied. */
+    bool is_log_idle;
+};
+void home_set_trouble(struct home *home, uint32_t shard, struct home_trouble trouble);
 /* To be called after transport_open_link and transport_close_link. */
 void home_handle_link(struct home *home, uint64_t node, bool is_up);
 /* Handles a message of a leader. Returns false if it is no message for a home (L11). */

@@ -16,9 +16,13 @@ struct home_shard {
      * have taken effect. */
     bool has_caught_up;
     struct list requests; /* open requests, in the order of home_send */
-    /* The time without a leader so far, in microseconds. It grows only while has_caught_up is
-     * false, and more slowly while is_entered is true. */
+    /* The time without a leader so far, in microseconds. It grows while has_caught_up is false or
+     * the link is silent, and more slowly while this node receives the log that it lacks. */
     uint64_t leaderless_us;
+    uint64_t outage_began_us; /* the value of leaderless_us when it last began to grow */
+    uint64_t oldest_us;       /* no open request has a lower leaderless_us */
+    uint64_t applied_us;      /* when `applied` last increased */
+    struct home_trouble trouble;
 };
 
 struct home_client {
@@ -51,7 +55,7 @@ struct home_request {
     size_t reply_at;  /* position of the reply in `bytes` */
     size_t size;      /* size of the encoded request */
     uint64_t arrived_us;
-    uint64_t leaderless_us; /* shard->leaderless_us when the request arrived */
+    uint64_t leaderless_us; /* shard->leaderless_us when the client sent the request */
     uint64_t epoch;         /* the request was last sent in this epoch; 0: never */
     /* An entry of the log may contain the effect of the request. */
     bool may_be_logged;

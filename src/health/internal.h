@@ -13,18 +13,48 @@ struct ballast {
     bool is_busy;    /* a job is in progress */
 };
 
-/* Records whether the disk of the log responds; see stall.c. */
+enum { HEALTH_TEXT_SIZE = 384 };
+
+/* Records whether a disk responds; see stall.c. */
 struct stall {
-    uint64_t progress_us; /* when the log last completed a job or had nothing to write */
-    uint64_t tried_us;    /* when a transfer of leadership was last tried */
+    uint64_t progress_us; /* when the last job completed, or there was nothing to write */
     bool is_stalled;
 };
 
-/* State for one shard; see damage.c. */
-struct damage {
-    bool is_logged;
-    /* When leadership was last transferred because of the damage; 0: never. */
-    uint64_t transferred_us;
+/* The sickness of one shard; see sickness.c. */
+struct shard_sickness {
+    enum sickness cause;    /* the worst problem that exists now */
+    enum sickness reported; /* `cause`, or an earlier cause that may return soon */
+    uint64_t began_us;      /* when `cause` last changed */
+    uint64_t retry_us;      /* no transfer of leadership begins before this time */
+};
+
+/* The progress of the commit index of one shard; see commits.c. */
+struct commit_watch {
+    uint64_t term;     /* the newest term in which this node has led the shard */
+    uint64_t commit;   /* the commit index at the last check */
+    uint64_t since_us; /* since when entries wait for the commit index to rise; 0: none waits */
+    uint64_t size;     /* bytes of the oldest of these entries */
+    uint64_t unsent;   /* so many more bytes on the links count as progress */
+    bool is_overdue;
+    char reason[HEALTH_TEXT_SIZE];
+};
+
+struct shard_health {
+    struct shard_sickness sickness;
+    struct commit_watch commits;
+    bool is_damage_logged;
+    uint64_t failing_us; /* since when LevelDB is closed or its flushes fail; 0: it works */
+};
+
+/* The connections to the other members; see contact.c. */
+struct contact {
+    uint64_t checked_us;
+    enum sickness sickness;
+    uint64_t dead_node; /* one of the nodes with a dead channel, and this channel */
+    enum peers_channel dead_channel;
+    uint64_t majority_us; /* when this node last had contact to a majority */
+    bool has_lost_majority;
 };
 
 struct health {
@@ -32,16 +62,40 @@ struct health {
     struct health_limits limits;
     struct health_subjects subjects;
     struct ballast ballast;
-    struct stall stall;
-    struct damage *damage; /* one for each shard */
+    struct stall log_stall, store_stall;
+    struct contact contact;
+    struct shard_health *shards; /* one for each shard */
+
+    uint64_t boot_us; /* time of the last step */
+    /* The clock of all fields above. It advances only while the loop runs, because a process that
+     * was frozen or busy has not seen the progress of its disk and of the other nodes yet. */
+    uint64_t now_us;
+    bool is_step_due;                    /* the next turn must take a step */
+    enum sickness sickness;              /* the worst that is reported for a shard */
+    uint64_t delivered;                  /* the last result of peers_count_delivered_entry_bytes */
+    char flush_error[HEALTH_TEXT_SIZE];  /* health_stall.reason if this node does not flush */
+    bool lacks_quorum_space;             /* the voters that have disk space are no majority */
+    char quorum_error[HEALTH_TEXT_SIZE]; /* the error for writes in this case */
 
     uint64_t checked_us; /* when disk space was last checked; 0: the next turn checks it */
     uint64_t free_bytes;
     bool started_full;
     bool took_deletes; /* a delete was executed while writes were refused */
     bool lacks_room;
+    enum sickness space_sickness;
     char refusal[256]; /* "": writes are accepted */
 };
+
+static inline unsigned long long health_node_id(const struct health *health)
+{
+    return shard_own_node_id(health->subjects.shards[0]);
+}
+
+/* ---- sickness.c ---- */
+
+/* Finds the sickness of each shard, and transfers the leaderships that this node should not
+ * have. */
+void sickness_step(struct health *health);
 
 /* ---- space.c ---- */
 
@@ -80,4 +134,14 @@ void ballast_reserve_again(struct health *health);
 
 /* Updates stall->is_stalled. Returns true if it has changed. log_is_busy: a write or sync of the
  * log is in progress. */
-bool stall_update(struct stall *stall, uint64_t boot_us, bool log_is_busy);
+bool stall_update(struct stall *stall, uint64_t now_us, bool log_is_busy);
+
+void stall_step(struct health *health);
+/* True if the flushes of the shard have failed for some time, or do not end. */
+bool stall_blocks_flushes(const struct health *health, uint32_t shard);
+
+/* ---- damage.c, contact.c, commits.c ---- */
+
+void damage_step(struct health *health);
+void contact_step(struct health *health);
+void commits_step(struct health *health);

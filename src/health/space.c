@@ -45,8 +45,8 @@ static void refuse_writes(struct health *health, const char *problem)
     (void)snprintf(
         health->refusal, sizeof(health->refusal),
         "MISCONF Errors writing to disk: %s. Commands that may modify the data set are refused "
-        "until there is space again.",
-        problem);
+        "until there is space again on node %llu.",
+        problem, health_node_id(health));
 }
 
 static void accept_writes(struct health *health)
@@ -71,7 +71,7 @@ size_t health_deletes_max(const struct health *health)
 {
     ASSERT(health->subjects.wal != NULL);
     const struct wal *wal = health->subjects.wal;
-    bool are_accepted = health->refusal[0] != 0 && !wal_is_full(wal) &&
+    bool are_accepted = health_write_error(health) != NULL && !wal_is_full(wal) &&
                         wal_room_bytes(wal) >= DELETES_LOG_ROOM &&
                         (!health->lacks_room || health->ballast.size > 0);
     return are_accepted ? (size_t)wal_room_bytes(wal) / 2 : 0;
@@ -120,6 +120,13 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
         refuse_writes(health, problem);
     else
         accept_writes(health);
+    bool is_full = state.log_is_full || state.stores_are_full;
+    enum sickness sickness = is_full           ? SICKNESS_FULL
+                             : problem != NULL ? SICKNESS_RESERVE
+                                               : SICKNESS_NONE;
+    /* The transfer of leadership must begin before the next write would be refused. */
+    health->is_step_due |= sickness != health->space_sickness;
+    health->space_sickness = sickness;
     ASSERT((problem != NULL) == (health_refusal_text(health) != NULL));
     ballast_reserve_again(health);
 }

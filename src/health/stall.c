@@ -1,85 +1,105 @@
-/* Detects that the disk of the write-ahead log does not respond, and transfers leadership. Without
- * the transfer, the other voters would still commit the leader's writes. But each write would need
- * a majority without the leader, and the shard would stop when memory is full of entries that the
- * leader's disk has not stored.
+/* Detects that the disk of the write-ahead log does not respond, and that flushes fail or do not
+ * end. If such a node kept its leaderships, the other voters would still commit its writes. But the
+ * shard would stop when memory is full of entries that the leader's disk has not stored.
  *
- *   responds --(a job of the log takes STALL_US)--> stalled --(the job completes)--> responds
- *
- * If all disks of a cluster stall together, no follower can take over immediately. So the transfer
- * is repeated until it succeeds. If it has not succeeded after RESIGN_US although the other voters
- * commit entries, the leader steps down, and they elect a new leader. If they do not commit
- * entries, no other node could lead, and this node continues to serve reads. */
+ *   responds --(a job takes too long)--> stalled --(the job completes)--> responds */
 #include "health/internal.h"
 
 enum {
-    STALL_US = 1000000,
-    RESIGN_US = 4000000,
-    /* Time between two attempts to transfer leadership. */
-    RETRY_US = 200000,
+    LOG_STALL_US = 1000000,
+    /* One error of LevelDB is no sickness, because opening it again ends most errors. */
+    FAILING_US = 1000000,
+    /* A job of the store may take wait_max_us, and this much for each unflushed kilobyte. */
+    FLUSH_US_PER_KB = 250,
 };
 
-bool stall_update(struct stall *stall, uint64_t boot_us, bool log_is_busy)
+static bool update(struct stall *stall, uint64_t now_us, bool is_busy, uint64_t busy_max_us)
 {
-    ASSERT(boot_us >= stall->progress_us);
-    if (!log_is_busy || stall->progress_us == 0)
-        stall->progress_us = boot_us;
-    bool is_stalled = boot_us - stall->progress_us > STALL_US;
+    ASSERT(now_us >= stall->progress_us);
+    if (!is_busy || stall->progress_us == 0)
+        stall->progress_us = now_us;
+    bool is_stalled = now_us - stall->progress_us > busy_max_us;
     bool has_changed = is_stalled != stall->is_stalled;
     stall->is_stalled = is_stalled;
-    ASSERT(log_is_busy || !is_stalled);
+    ASSERT(is_busy || !is_stalled);
     return has_changed;
 }
 
-static void handle_stall_change(struct health *health)
+bool stall_update(struct stall *stall, uint64_t now_us, bool log_is_busy)
 {
-    ASSERT(health->subjects.shards != NULL);
-    bool is_stalled = health->stall.is_stalled;
-    health->stall.tried_us = 0;
-    log_write(health->options.log, LOG_LEVEL_WARNING,
-              is_stalled
-                  ? "Write-ahead log: the disk stalled for over 1 s; transferring leadership "
-                    "to other nodes. Check the disk of this node"
-                  : "Write-ahead log: the disk responds again");
+    return update(stall, now_us, log_is_busy, LOG_STALL_US);
+}
+
+/* A node whose log is stalled must not campaign at all, because it cannot store its vote. */
+static void watch_log(struct health *health)
+{
+    if (!stall_update(&health->log_stall, health->now_us, wal_is_busy(health->subjects.wal)))
+        return;
+    bool is_stalled = health->log_stall.is_stalled;
+    log_write_limited(
+        health->options.log, health->boot_us, LOG_LEVEL_WARNING,
+        is_stalled ? "Write-ahead log: the disk stalled for over 1 s. Check the disk of this node"
+                   : "Write-ahead log: the disk responds again");
     for (uint32_t id = 0; id < health->subjects.shard_count; id++)
         shard_set_electable(health->subjects.shards[id], !is_stalled);
 }
 
-static void transfer_leadership(struct health *health, uint64_t boot_us, struct shard *shard)
+/* All shards share one store worker, so a completed job of any shard is progress. Under heavy load,
+ * LevelDB may delay a flush for seconds. So a slow job counts only while writes wait for it. */
+static void watch_store_worker(struct health *health)
 {
-    ASSERT(health->stall.is_stalled);
-    bool is_late = boot_us - health->stall.progress_us > RESIGN_US;
-    if (is_late && shard_commits_without_this_node(shard)) {
-        log_write(health->options.log, LOG_LEVEL_NOTICE,
-                  "Shard %u: stepping down because the disk is stalled", shard_id(shard));
-        shard_resign(shard);
-        return;
+    bool is_busy = false, is_awaited = false;
+    uint64_t backlog = 0;
+    for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
+        const struct shard *shard = health->subjects.shards[id];
+        is_busy |= shard_store_is_busy(shard);
+        is_awaited |= shard_backlog_is_full(shard);
+        backlog += shard_backlog_bytes(shard);
     }
-    uint64_t successor =
-        shard_may_execute(shard) ? shard_transfer_leadership_now(shard, boot_us, 0) : 0;
-    if (successor != 0)
-        log_write(health->options.log, LOG_LEVEL_NOTICE,
-                  "Shard %u: transferring leadership to node %llu because the disk is stalled",
-                  shard_id(shard), (unsigned long long)successor);
+    (void)update(&health->store_stall, health->now_us,
+                 is_busy && is_awaited && health->limits.wait_max_us != 0,
+                 health->limits.wait_max_us + backlog / 1024 * FLUSH_US_PER_KB);
 }
 
-void health_handle_stall(struct health *health, uint64_t boot_us)
+static void watch_flush_errors(struct health *health, uint32_t id)
+{
+    const char *text;
+    const struct shard *shard = health->subjects.shards[id];
+    uint64_t *failing_us = &health->shards[id].failing_us;
+    enum store_err err = shard_store_error(shard, &text);
+    if (err == STORE_OK || err == STORE_FULL || shard_has_lost_rows(shard))
+        *failing_us = 0; /* space.c and damage.c handle the other cases. */
+    else if (*failing_us == 0)
+        *failing_us = health->now_us;
+}
+
+/* Without other voters, no node could replace this one. Then a slow disk only delays the writes. */
+void stall_step(struct health *health)
 {
     ASSERT(health->subjects.wal != NULL);
-    struct stall *stall = &health->stall;
-    ASSERT(boot_us >= stall->tried_us);
-    if (stall_update(stall, boot_us, wal_is_busy(health->subjects.wal)))
-        handle_stall_change(health);
-    if (!stall->is_stalled || boot_us - stall->tried_us < RETRY_US)
-        return;
-    stall->tried_us = boot_us;
-    for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
-        struct shard *shard = health->subjects.shards[id];
-        if (shard_leader(shard) == shard_own_node_id(shard) && !shard_is_transferring(shard))
-            transfer_leadership(health, boot_us, shard);
-    }
+    if (health->subjects.peers != NULL || shard_has_other_voters(health->subjects.shards[0]))
+        watch_log(health);
+    if (shard_has_other_voters(health->subjects.shards[0]))
+        watch_store_worker(health);
+    else
+        health->store_stall = (struct stall){0};
+    for (uint32_t id = 0; id < health->subjects.shard_count; id++)
+        watch_flush_errors(health, id);
+}
+
+bool stall_blocks_flushes(const struct health *health, uint32_t shard)
+{
+    uint64_t failing_us = health->shards[shard].failing_us;
+    return health->store_stall.is_stalled ||
+           (failing_us != 0 && health->now_us - failing_us >= FAILING_US);
 }
 
 void health_record_log_progress(struct health *health)
 {
-    health->stall.progress_us = 0;
+    health->log_stall.progress_us = 0;
+}
+
+void health_record_store_progress(struct health *health)
+{
+    health->store_stall.progress_us = 0;
 }

@@ -1,5 +1,6 @@
 /* Balances the leaders of the shards over the nodes. A node that leads at least two shards more
- * than another node transfers the leadership of one shard to that node. */
+ * than another node transfers the leadership of one shard to that node, unless that node is sick.
+ */
 #include "membership/internal.h"
 #include "membership/plan.h"
 
@@ -14,6 +15,20 @@ uint32_t membership_count_led_shards(const struct membership *membership, uint64
     for (uint32_t id = 0; id < membership->options.shard_count; id++)
         leads += shard_leader(membership->options.shards[id]) == node;
     return leads;
+}
+
+/* True if the node has reported a sickness to one of the shards that this node leads. */
+static bool is_sick(const struct membership *membership, uint64_t node)
+{
+    for (uint32_t id = 0; id < membership->options.shard_count; id++) {
+        struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+        size_t count = shard_peers(membership->options.shards[id], peers);
+        for (size_t i = 0; i < count; i++) {
+            if (peers[i].id == node && peers[i].sickness != 0)
+                return true;
+        }
+    }
+    return false;
 }
 
 /* Counts the shards that each voter of shard 0 leads. Learners cannot lead, so they are not
@@ -31,7 +46,8 @@ static size_t count_led_shards_per_voter(const struct membership *membership,
         loads[count++] = (struct plan_load){
             .node = node,
             .leads = membership_count_led_shards(membership, node),
-            .is_well = membership_can_reach(membership, membership->now_us, node),
+            .is_well = membership_can_reach(membership, membership->now_us, node) &&
+                       !is_sick(membership, node),
         };
     }
     return count;

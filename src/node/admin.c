@@ -173,6 +173,8 @@ static void promote_node(struct node *node, struct call *c)
 
 /* ---- RAFT TRANSFER ---- */
 
+static const char IS_SICK[] = "is sick";
+
 /* Begins to transfer the leadership of a shard to the node `to`. Returns NULL, or the reason why
  * this is impossible. */
 static const char *begin_leadership_transfer(struct node *node, uint32_t shard, uint64_t to)
@@ -187,6 +189,8 @@ static const char *begin_leadership_transfer(struct node *node, uint32_t shard, 
         return "is a learner and cannot lead";
     if (!membership_can_reach(node->membership, node->now.boot_us, to))
         return "is not reachable";
+    if (peer.sickness != SICKNESS_NONE)
+        return IS_SICK;
     switch (shard_transfer_leadership(node->shards[shard], node->now.boot_us, to)) {
     case RAFT_OK:
         log_write(node->log, LOG_LEVEL_NOTICE,
@@ -209,11 +213,16 @@ static const char *begin_leadership_transfer(struct node *node, uint32_t shard, 
 
 /* Replies to RAFT TRANSFER. OK means only that the transfer has begun: the other node still has to
  * win an election. */
-static void reply_transfer(struct call *c, uint32_t shard, uint64_t to, const char *error)
+static void reply_transfer(struct node *node, struct call *c, uint32_t shard, uint64_t to,
+                           const char *error)
 {
     ASSERT(to != 0);
+    struct raft_peer_status peer;
     if (error == NULL)
         reply_ok(&c->reply);
+    else if (error == IS_SICK && find_other_member(node, shard, to, &peer))
+        call_error(c, "ERR shard %u: node %llu %s: %s", shard, (ull)to, error,
+                   sickness_text(peer.sickness));
     else
         call_error(c, "ERR shard %u: node %llu %s", shard, (ull)to, error);
 }
@@ -236,7 +245,7 @@ void node_transfer_leaderships(struct node *node, struct call *c, uint64_t to)
     if (begun == 0 && failed == NULL)
         call_error(c, "ERR this node leads no shard");
     else
-        reply_transfer(c, failed_shard, to, begun > 0 ? NULL : failed);
+        reply_transfer(node, c, failed_shard, to, begun > 0 ? NULL : failed);
 }
 
 /* RAFT TRANSFER [shard] node. */
@@ -253,7 +262,7 @@ static void transfer_leadership(struct node *node, struct call *c)
         return;
     }
     if (parse_shard_argument(node, c, 2, &shard) && check_is_leader(node, c, shard))
-        reply_transfer(c, shard, to, begin_leadership_transfer(node, shard, to));
+        reply_transfer(node, c, shard, to, begin_leadership_transfer(node, shard, to));
 }
 
 /* ---- snapshots ---- */

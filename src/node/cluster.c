@@ -403,11 +403,16 @@ static void send_messages(struct node *node, uint32_t id, const struct raft_read
 }
 
 /* Logs each change of this node's role, so that operators can follow elections. */
-static void log_role_change(const struct node *node, uint32_t id, const struct raft_ready *ready)
+static void log_role_change(struct node *node, uint32_t id, const struct raft_ready *ready)
 {
     ASSERT(id < node->shard_count);
     if (!ready->role_changed)
         return;
+    /* Without a majority, the pre-votes are repeated after each election timeout. */
+    uint64_t pre_vote_term = ready->role == RAFT_PRE_CANDIDATE ? ready->term + 1 : 0;
+    if (pre_vote_term != 0 && pre_vote_term == node->published[id].pre_vote_term)
+        return;
+    node->published[id].pre_vote_term = pre_vote_term;
     ASSERT(ready->role != RAFT_LEADER || ready->leader == node->identity.node_id);
     enum log_level level = node->shard_count > QUIET_SHARDS ? LOG_LEVEL_VERBOSE : LOG_LEVEL_NOTICE;
     unsigned long long term = ready->term, leader = ready->leader;
@@ -431,6 +436,18 @@ static void log_role_change(const struct node *node, uint32_t id, const struct r
                   id, term, (unsigned long long)RAFT_TERM_MAX);
 }
 
+static void log_lost_entries(const struct node *node, uint32_t id, const struct raft_ready *ready)
+{
+    for (size_t i = 0; i < ready->entries_lost_count; i++) {
+        bool is_own = ready->entries_lost[i] == node->identity.node_id;
+        log_write(node->log, LOG_LEVEL_WARNING,
+                  "Shard %u: node %llu%s has lost log entries that it had acknowledged; the leader "
+                  "sends them again. Its data directory was replaced by an older copy, or its disk "
+                  "has lost writes",
+                  id, (unsigned long long)ready->entries_lost[i], is_own ? " (this node)" : "");
+    }
+}
+
 /* Handles all output of the Raft core of one shard. Messages are queued first, because they use
  * memory of the Raft core, which is valid until shard_write_raft_output. */
 static void handle_raft_output(struct node *node, uint32_t id)
@@ -439,6 +456,7 @@ static void handle_raft_output(struct node *node, uint32_t id)
     while (shard_next_raft_output(node->shards[id], node->now.boot_us, &ready)) {
         send_messages(node, id, &ready);
         log_role_change(node, id, &ready);
+        log_lost_entries(node, id, &ready);
         uint64_t wanted[RAFT_MEMBERS_MAX];
         size_t wanted_count = ready.install_count;
         ASSERT(wanted_count <= RAFT_MEMBERS_MAX);
@@ -541,6 +559,17 @@ static void step_down_if_ids_run_out(struct node *node)
     }
 }
 
+/* Lets health/ look for problems, and tells exec/ which requests must not wait any longer. */
+static void check_health(struct node *node)
+{
+    if (!health_step(node->health, node->now.boot_us))
+        return;
+    for (uint32_t id = 0; id < node->shard_count; id++) {
+        struct health_stall stall = health_find_stall(node->health, id);
+        exec_set_stall(node->exec, id, (struct exec_stall){stall.reason, stall.is_commit});
+    }
+}
+
 void node_update_cluster(struct node *node)
 {
     ASSERT(node->exec != NULL && node->health != NULL);
@@ -548,14 +577,13 @@ void node_update_cluster(struct node *node)
         report_leader_to_exec(node, id);
         report_lead_term_to_links(node, id);
     }
-    health_handle_damage(node->health, node->now.boot_us);
+    check_health(node);
     step_down_if_ids_run_out(node);
     /* Without links there is no other member that could receive rows or take over a shard. */
     if (node->peers == NULL)
         return;
     membership_update_links(node->membership);
     transfer_step(node->transfer, node->now.boot_us, &node->transfer_limits);
-    health_handle_stall(node->health, node->now.boot_us);
     membership_step(node->membership, node->now.boot_us);
 }
 

@@ -39,8 +39,13 @@ static bool parse_failover(struct call *c, struct failover *failover)
     return true;
 }
 
-/* Finds the voter that becomes the leader: the one at the given address, or the reachable one that
- * has most of the log. Returns 0 if there is none. */
+static bool is_better(const struct raft_peer_status *a, const struct raft_peer_status *b)
+{
+    return a->sickness != b->sickness ? a->sickness < b->sickness : a->match > b->match;
+}
+
+/* Finds the voter that becomes the leader: the one at the given address, or the healthiest
+ * reachable one that has most of the log. Returns 0 if there is none. */
 static uint64_t find_successor(const struct node *node, const struct failover *failover)
 {
     ASSERT(shard_may_execute(node->shards[0])); /* Only a leader knows the other members. */
@@ -52,7 +57,7 @@ static uint64_t find_successor(const struct node *node, const struct failover *f
         bool is_named =
             failover->host.size == 0 || (member != NULL && member->port == failover->port &&
                                          bytes_is_word(failover->host, member->host));
-        if (is_named && peers[i].is_voter && (best == NULL || peers[i].match > best->match) &&
+        if (is_named && peers[i].is_voter && (best == NULL || is_better(&peers[i], best)) &&
             membership_can_reach(node->membership, node->now.boot_us, peers[i].id))
             best = &peers[i];
     }

@@ -77,9 +77,9 @@ void node_handle_forwarded_batch(struct node *node, const struct peers_input *in
 {
     ASSERT(input->kind == PEERS_IN_REQUEST && input->request.kind == PEERS_REQUEST_FORWARD);
     if (node->home != NULL && !handle_batch(node, input->node, input->request.payload))
-        log_write(node->log, LOG_LEVEL_WARNING,
-                  "Forwarding: ignored malformed messages from node %llu",
-                  (unsigned long long)input->node);
+        log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
+                          "Forwarding: ignored malformed messages from node %llu",
+                          (unsigned long long)input->node);
     (void)peers_send_answer(node->peers, input->node, input->request.id, input->request.kind,
                             bytes_of(NULL, 0));
 }
@@ -131,6 +131,18 @@ void node_send_forwarded(struct node *node)
 
 /* ---- the phases of a turn ---- */
 
+static struct home_trouble find_trouble(const struct node *node, const struct shard *shard)
+{
+    uint64_t leader = shard_leader(shard);
+    bool is_applying = shard_applied_index(shard) < shard_commit_index(shard) &&
+                       health_shard_sickness(node->health, shard_id(shard)) == SICKNESS_NONE;
+    return (struct home_trouble){
+        .is_link_silent = peers_is_silent(node->peers, leader, PEERS_FORWARD),
+        .is_log_idle = !is_applying && !peers_is_receiving_large_entry(node->peers, leader) &&
+                       transfer_counts(node->transfer).receiving == 0,
+    };
+}
+
 void node_update_forwarding(struct node *node)
 {
     if (node->home == NULL)
@@ -141,6 +153,9 @@ void node_update_forwarding(struct node *node)
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
         serving_set_leadership(node->serving, id, term);
         home_set_leader(node->home, id, shard_leader(shard), shard_term(shard));
+        bool has_requests = home_open_count(node->home) > 0;
+        home_set_trouble(node->home, id,
+                         has_requests ? find_trouble(node, shard) : (struct home_trouble){0});
     }
 }
 

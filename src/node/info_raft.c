@@ -80,11 +80,12 @@ static void append_followers(const struct node *node, uint32_t id, struct buf *o
         ASSERT(peers[i].match <= last); /* `match` counts only entries of this leader's log */
         buf_printf(out,
                    "shard%u_peer%llu:state=%s,role=%s,match=%llu,lag=%llu,caught_up=%d,"
-                   "heard_ms_ago=%lld\r\n",
+                   "heard_ms_ago=%lld,behind_ms=%llu,lost_entries=%d,sick=%s\r\n",
                    id, (ull)peers[i].id, peer_state_name(peers[i].state),
                    peers[i].is_voter ? "voter" : "learner", (ull)peers[i].match,
                    (ull)(last - peers[i].match), peers[i].is_caught_up ? 1 : 0,
-                   ms_ago(node, peers[i].contact_us));
+                   ms_ago(node, peers[i].contact_us), (ull)peers[i].behind_us / 1000,
+                   peers[i].has_lost_entries ? 1 : 0, sickness_name(peers[i].sickness));
     }
 }
 
@@ -97,13 +98,14 @@ void node_append_shard_info(const struct node *node, uint32_t id, struct buf *ou
                "shard%u:role=%s,term=%llu,last=%llu,commit=%llu,applied=%llu,flushed=%llu,"
                "mark=%llu,base=%llu,leader=%llu,lease=%d,campaigns=%llu,elections_won=%llu,"
                "step_downs=%llu,log_bytes=%llu,refused_entries=%llu,refused_messages=%llu,"
-               "rows=%s\r\n",
+               "writes=%s,rows=%s\r\n",
                id, status.is_leader ? "leader" : "follower", (ull)status.term, (ull)status.last,
                (ull)status.commit, (ull)status.applied, (ull)status.flushed, (ull)status.mark,
                (ull)status.base, (ull)shard_leader(shard),
                shard_has_lease(shard, node->now.boot_us) ? 1 : 0, (ull)status.raft.campaigns,
                (ull)status.raft.elections_won, (ull)status.raft.step_downs, (ull)status.log_bytes,
                (ull)status.refused_entries, (ull)status.raft.messages_refused,
+               health_find_stall(node->health, id).reason != NULL ? "stalled" : "ok",
                rows_state_name(node, id));
     append_shard_start(out, node, id);
     append_followers(node, id, out);
@@ -228,6 +230,8 @@ void node_append_raft_info(struct buf *out, void *context)
                role_name(node), (ull)node->identity.node_id, node_members(node)->count,
                membership_joining_count(node->membership), node->shard_count,
                (ull)node->identity.cluster_id, (ull)node->identity.store_id);
+    buf_printf(out, "sick:%s\r\nhas_majority:%d\r\n", sickness_name(health_sickness(node->health)),
+               health_has_majority(node->health) ? 1 : 0);
     append_election_counters(node, out);
     append_snapshot_counters(node, out);
     append_links(node, out);

@@ -35,6 +35,7 @@ struct shard_published {
     uint64_t last_leader; /* the last known leader, which may be this node; 0: there was none */
     uint64_t members_version;
     uint64_t lead_term;
+    uint64_t pre_vote_term; /* 1 + the term of the last log line about pre-votes; 0: none */
     /* Other nodes wait until they have applied this index (node_welcome_homes); 0: none does. */
     uint64_t awaited_index;
 };

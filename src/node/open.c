@@ -96,6 +96,7 @@ static struct exec_limits exec_limits_of(const struct node *node)
         .replica_lag_max_s = (uint64_t)node->config->min_replicas_max_lag_s,
         .replica_age_max_us = (uint64_t)node->config->replica_staleness_max_ms * 1000,
         .backlog_max = node_backlog_max(node),
+        .outcome_wait_us = (uint64_t)node->config->forward_timeout_ms * 1000,
         .types = type_limits_of(node->config),
     };
     node_set_data_limits(node->config, &limits);
@@ -139,6 +140,7 @@ static struct health_limits health_limits_of(const struct node *node)
     return (struct health_limits){
         .disk_reserve = node_disk_reserve(node),
         .segment_size = config_segment_size(node->config, node->disk_size),
+        .wait_max_us = (uint64_t)node->config->forward_timeout_ms * 1000,
     };
 }
 
@@ -402,6 +404,7 @@ static void connect_health_to_components(struct node *node)
         .shard_count = node->shard_count,
         .wal = node->wal,
         .store_worker = node->store_worker,
+        .peers = node->peers,
     };
     health_begin_watching(node->health, &subjects);
 }

@@ -25,6 +25,15 @@ static bool leads_any_shard(const struct node *node)
     return false;
 }
 
+/* True if a channel to the node has been dead for so long that the node should have stepped aside
+ * if it could. */
+static bool stays_dead(const struct node *node, uint64_t peer, enum peers_channel channel)
+{
+    enum { TRANSFER_US = 1000000 };
+    uint64_t since_us = node->peers == NULL ? 0 : peers_dead_since_us(node->peers, peer, channel);
+    return since_us != 0 && node->now.boot_us - since_us >= TRANSFER_US;
+}
+
 /* Returns whether this node serves all data to clients in plain mode. An election does not count as
  * an interruption, because requests wait for the new leader. */
 static bool forwards_all_requests(const struct node *node)
@@ -32,7 +41,9 @@ static bool forwards_all_requests(const struct node *node)
     if (node->config->cluster_enabled)
         return false;
     for (uint32_t id = 0; id < node->shard_count; id++) {
-        if (shard_leader(node->shards[id]) == 0 && !exec_shard_waits_for_leader(node->exec, id))
+        uint64_t leader = shard_leader(node->shards[id]);
+        if (leader == 0 ? !exec_shard_waits_for_leader(node->exec, id)
+                        : stays_dead(node, leader, PEERS_FORWARD))
             return false;
     }
     return true;
@@ -72,6 +83,27 @@ static uint64_t replication_offset_of(const struct node *node, uint64_t peer)
     return offset;
 }
 
+/* Sets the state and the lag of a replica from the shards that this node leads. The worst shard
+ * counts. */
+static void describe_progress(const struct node *node, uint64_t peer, struct replication_peer *out)
+{
+    bool is_installing = false, is_behind = false, is_sick = false;
+    for (uint32_t id = 0; id < node->shard_count; id++) {
+        struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+        size_t count = shard_peers(node->shards[id], peers);
+        for (const struct raft_peer_status *at = peers; at < peers + count; at++) {
+            if (at->id != peer)
+                continue;
+            uint64_t lag_s = at->behind_us / 1000000;
+            out->lag_s = lag_s > out->lag_s ? lag_s : out->lag_s;
+            is_installing |= at->is_installing || at->state == RAFT_SNAPSHOT;
+            is_behind |= at->has_lost_entries || (at->state == RAFT_PROBE && lag_s > 0);
+            is_sick |= at->sickness != SICKNESS_NONE;
+        }
+    }
+    out->state = is_installing ? "send_bulk" : is_behind ? "behind" : is_sick ? "sick" : NULL;
+}
+
 /* Describes this node as a master. Only linked members are connected replicas, as in Redis. */
 static void describe_master(const struct node *node, struct replication *out)
 {
@@ -87,8 +119,10 @@ static void describe_master(const struct node *node, struct replication *out)
         if (members.at[i].node == node->identity.node_id)
             continue;
         ASSERT(out->replica_count < COUNT_OF(out->replicas));
+        *replica = (struct replication_peer){0};
         describe_peer(node, &members.at[i], replica);
         replica->offset = replication_offset_of(node, members.at[i].node);
+        describe_progress(node, members.at[i].node, replica);
         out->replica_count += replica->is_linked;
     }
 }
@@ -126,7 +160,9 @@ static void describe_replica(const struct node *node, struct replication *out)
     if (leader == NULL)
         return;
     describe_peer(node, leader, &out->master);
-    out->master.is_linked &= shard_leader(node->shards[0]) != 0;
+    out->master.is_linked &= shard_leader(node->shards[0]) != 0 &&
+                             !stays_dead(node, leader->node, PEERS_APPEND) &&
+                             !stays_dead(node, leader->node, PEERS_FORWARD);
 }
 
 /* Describes this node; the server calls this function (replication_fn). A node without other

@@ -101,8 +101,9 @@ static void handle_store_job(struct node *node, struct job *job)
     struct buf error = {0};
     shard_end_job(node->shards[id], job, &error);
     if (error.size > 0)
-        log_write(node->log, LOG_LEVEL_WARNING, "Shard %u: flush to LevelDB failed: %.*s", id,
-                  (int)error.size, (const char *)error.data);
+        log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
+                          "Shard %u: flush to LevelDB failed: %.*s", id, (int)error.size,
+                          (const char *)error.data);
     buf_free(&error);
 }
 
@@ -117,8 +118,10 @@ void node_handle_done_jobs(struct node *node)
         node_record_log_sync(node);
         health_record_log_progress(node->health);
     }
-    while ((job = worker_pop_completed_job(node->store_worker)) != NULL)
+    while ((job = worker_pop_completed_job(node->store_worker)) != NULL) {
         handle_store_job(node, job);
+        health_record_store_progress(node->health);
+    }
     while ((job = worker_pop_completed_job(node->readers)) != NULL) {
         int kind = job->kind & ((1 << FSM_JOB_SHARD_SHIFT) - 1);
         if (kind == FSM_JOB_EXPORT || kind == FSM_JOB_PREPARE)
@@ -261,7 +264,7 @@ static void check_disk_space(struct node *node)
                                  took_deletes))
         return;
     log_reopen_if_moved(node->log);
-    exec_refuse_writes(node->exec, health_refusal_text(node->health),
+    exec_refuse_writes(node->exec, health_write_error(node->health),
                        health_deletes_max(node->health));
 }
 

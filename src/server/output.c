@@ -333,6 +333,20 @@ static void replace_items_by_error(struct output *output, const char *error)
     buf_free(&errors);
 }
 
+/* Replaces each item of the first barrier by the error of a shard whose writes make no progress.
+ * Returns false if the gate is lost for another reason. */
+static bool replace_items_by_stall_error(struct output *output, const struct exec *exec)
+{
+    const struct output_barrier *barrier = barrier_at(output, 0);
+    struct buf error = {0};
+    if (barrier->is_push || !exec_append_stall_error(exec, barrier->gate, &error))
+        return false;
+    buf_append_u8(&error, 0);
+    replace_items_by_error(output, (const char *)error.data);
+    buf_free(&error);
+    return true;
+}
+
 /* Returns the error that replaces the items of a barrier when leadership was lost; NULL for pushes,
  * which are deleted. The error for a read is always TRYAGAIN: a read can be repeated, whether the
  * write that it saw was committed or not. Clients of the Redis Cluster protocol repeat a request
@@ -430,7 +444,7 @@ static bool remove_first_barrier_if_decided(struct output *output, const struct 
     }
     if (barrier->items == 0)
         record_result_in_next_barrier(output, is_lost);
-    else if (is_lost)
+    else if (is_lost && !replace_items_by_stall_error(output, exec))
         replace_items_by_error(output, error_for_lost_gate(output, barrier, state));
     if (output->keeps_requests && !barrier->has_no_gate && !barrier->is_push)
         kept_requests_remove(&output->kept, barrier->items);

@@ -408,6 +408,21 @@ static void note_sent_messages(const struct server *server, struct proxy *proxy)
     }
 }
 
+/* Replaces the result by an error if no majority stores the entry of this gate. The result then
+ * names no log position, because the home takes such a position for committed. */
+static bool replace_stalled_result(const struct server *server, struct gated_result *gated,
+                                   struct exec_gate gate)
+{
+    struct buf error = {0};
+    if (!exec_append_stall_error(server->exec, gate, &error))
+        return false;
+    buf_free(&gated->reply);
+    gated->reply = error;
+    gated->result.has_failed = true;
+    gated->result.term = gated->result.index = 0;
+    return true;
+}
+
 /* Sends the first result of the proxy if its gates are open. Returns false if it must still wait.
  * If the leadership of the proxy's own shard was lost, the proxy ends in the next turn. */
 static bool send_first_result(struct server *server, struct proxy *proxy)
@@ -419,6 +434,10 @@ static bool send_first_result(struct server *server, struct proxy *proxy)
         bool is_own = first->gates[i].shard == serving_identity(proxy->served).shard;
         if (NODE_MUTANT(forwarded_results_ignore_gates))
             continue;
+        if (state == EXEC_GATE_UNKNOWN && replace_stalled_result(server, first, first->gates[i])) {
+            error = NULL;
+            break;
+        }
         if (state == EXEC_GATE_CLOSED || (state != EXEC_GATE_OPEN && is_own))
             return false;
         if (state != EXEC_GATE_OPEN)

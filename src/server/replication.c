@@ -117,9 +117,11 @@ void replication_append_info(struct buf *out, void *ctx)
     append_good_replicas(out, ctx, &replication);
     for (uint32_t i = 0; i < replication.replica_count; i++) {
         const struct replication_peer *replica = &replication.replicas[i];
-        buf_printf(out, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n", i,
-                   replica->host, replica->port, (ull)replica->offset,
-                   (ull)replica->last_message_s);
+        buf_printf(out, "slave%u:ip=%s,port=%u,state=%s,offset=%llu,lag=%llu\r\n", i, replica->host,
+                   replica->port, replica->state == NULL ? "online" : replica->state,
+                   (ull)replica->offset,
+                   (ull)(replica->lag_s > replica->last_message_s ? replica->lag_s
+                                                                  : replica->last_message_s));
     }
     buf_printf(out,
                "master_failover_state:no-failover\r\nmaster_replid:%s\r\nmaster_replid2:%040d\r\n"

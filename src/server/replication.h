@@ -16,6 +16,8 @@ struct replication_peer {
     uint16_t port;
     uint64_t offset;         /* of a replica: number of log entries that it has stored */
     uint64_t last_message_s; /* time since the last message of this node, in seconds */
+    const char *state;       /* of a replica: why it is not "online"; NULL: it is */
+    uint64_t lag_s;          /* of a replica: for how long it has lacked entries, in seconds */
     bool is_linked;
 };
 

@@ -33,6 +33,11 @@ void shard_set_electable(struct shard *shard, bool is_electable)
     raft_set_electable(shard->raft, is_electable);
 }
 
+void shard_set_sickness(struct shard *shard, uint8_t sickness)
+{
+    raft_set_sickness(shard->raft, sickness);
+}
+
 /* ---- transfers ---- */
 
 enum raft_err shard_transfer_leadership(struct shard *shard, uint64_t boot_us, uint64_t to)
@@ -51,21 +56,39 @@ static bool can_become_leader(const struct shard *shard, const struct raft_peer_
     return peer->is_voter && peer->is_caught_up && !peer->has_lost_rows && can_store;
 }
 
-uint64_t shard_transfer_leadership_now(struct shard *shard, uint64_t boot_us, uint64_t to)
+static bool is_better_successor(const struct raft_peer_status *a, const struct raft_peer_status *b)
+{
+    return a->sickness != b->sickness ? a->sickness < b->sickness : a->contact_us > b->contact_us;
+}
+
+static uint64_t transfer_to_best_voter(struct shard *shard, uint64_t boot_us, uint64_t to,
+                                       uint8_t sickness_max)
 {
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     const struct raft_peer_status *best = NULL;
     size_t count = raft_peers(shard->raft, peers);
     ASSERT(to != shard->node_id);
     for (size_t i = 0; i < count; i++) {
-        bool is_meant = to == 0 || peers[i].id == to;
+        bool is_meant = (to == 0 || peers[i].id == to) && peers[i].sickness <= sickness_max;
         if (is_meant && can_become_leader(shard, &peers[i]) &&
-            (best == NULL || peers[i].contact_us > best->contact_us))
+            (best == NULL || is_better_successor(&peers[i], best)))
             best = &peers[i];
     }
     return best != NULL && raft_transfer_leadership(shard->raft, boot_us, best->id) == RAFT_OK
                ? best->id
                : 0;
+}
+
+uint64_t shard_transfer_leadership_now(struct shard *shard, uint64_t boot_us, uint64_t to)
+{
+    return transfer_to_best_voter(shard, boot_us, to, RAFT_SICKNESS_MAX);
+}
+
+uint64_t shard_transfer_leadership_to_healthier(struct shard *shard, uint64_t boot_us,
+                                                uint8_t sickness)
+{
+    ASSERT(sickness > 0);
+    return transfer_to_best_voter(shard, boot_us, 0, sickness - 1);
 }
 
 bool shard_is_transferring(const struct shard *shard)

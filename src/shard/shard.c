@@ -373,6 +373,11 @@ uint64_t shard_backlog_bytes(const struct shard *shard)
     return shard_log_bytes_above(shard, shard->mark.index);
 }
 
+bool shard_backlog_is_full(const struct shard *shard)
+{
+    return shard->apply_backlog_max != 0 && shard_backlog_bytes(shard) >= shard->apply_backlog_max;
+}
+
 uint64_t shard_log_tail_max(const struct shard *shard)
 {
     return shard->tail_max;

@@ -174,10 +174,17 @@ bool shard_may_execute(const struct shard *shard);
  * disk is stalled. */
 void shard_set_electable(struct shard *shard, bool is_electable);
 
+/* Sets how badly this node would lead the shard; see raft_set_sickness and health/sickness.h. */
+void shard_set_sickness(struct shard *shard, uint8_t sickness);
+
 /* Leader only: transfers leadership to a voter that can take over immediately. `to`: only to this
- * voter; 0: to any voter. Returns the successor. Returns 0 if no voter can take over, or if a
- * transfer is already in progress. */
+ * voter; 0: to the healthiest one. Returns the successor. Returns 0 if no voter can take over, or
+ * if a transfer is already in progress. */
 MUST_USE uint64_t shard_transfer_leadership_now(struct shard *shard, uint64_t boot_us, uint64_t to);
+
+/* The same, but only to a voter whose sickness is lower than this one. */
+MUST_USE uint64_t shard_transfer_leadership_to_healthier(struct shard *shard, uint64_t boot_us,
+                                                         uint8_t sickness);
 
 /* Leader only: transfers leadership to this voter as soon as its log is complete. See
  * raft_transfer_leadership. */
@@ -233,6 +240,7 @@ uint64_t shard_flushed_index(const struct shard *shard); /* LevelDB has the rows
 /* Returns the payload bytes of the entries above the mark. The row buffer, the log in memory and
  * the WAL need space for these entries, so new writes wait when there are too many (L6). */
 uint64_t shard_backlog_bytes(const struct shard *shard);
+bool shard_backlog_is_full(const struct shard *shard); /* it has reached apply_backlog_max */
 /* Returns the payload bytes of the entries after `index`. */
 uint64_t shard_log_bytes_above(const struct shard *shard, uint64_t index);
 /* Returns the maximum bytes of old entries that the log keeps for slow followers. */

@@ -16,38 +16,12 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from cluster import Cluster, Follower, Workload, distinct_ports  # noqa: E402
 from data_files import is_refused  # noqa: E402
-from quoin import ROOT, Server, main, same, test, wait_for  # noqa: E402
+from preload import preloaded, rule  # noqa: E402
+from quoin import Server, main, same, test, wait_for  # noqa: E402
 
-PRELOAD = os.path.join(ROOT, os.environ.get("QUOIN_PRELOAD", "build/preload"))
 HOUR = 3600
 TTL_MS = 4000
 SKEW_MAX_MS = 500  # clock-skew-max
-
-
-@contextlib.contextmanager
-def preloaded(library, variable):
-    """A cluster whose nodes have the library in front; with a file for each that rules it."""
-    with Cluster(3, start=False) as cluster:
-        rules = {number: os.path.join(cluster.directory, f"rule-{number}")
-                 for number in cluster.nodes}
-        try:
-            os.environ["LD_PRELOAD"] = os.path.join(PRELOAD, library)
-            for number, server in cluster.nodes.items():
-                os.environ[variable] = rules[number]
-                server.start(wait=False)
-        finally:
-            os.environ.pop("LD_PRELOAD", None)
-            os.environ.pop(variable, None)
-        cluster.wait_for_leader()
-        for number in cluster.nodes:
-            cluster.wait_until_answers(number)
-        yield cluster, rules
-
-
-def rule(path, text):
-    with open(path + ".new", "w") as file:
-        file.write(text + "\n")
-    os.rename(path + ".new", path)
 
 
 # --- Disks --------------------------------------------------------------------------------------

@@ -376,6 +376,14 @@ bool exec_cancel_request(struct exec *exec, struct request *request)
     return true;
 }
 
+bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out)
+{
+    (void)exec;
+    (void)gate;
+    (void)out;
+    return false;
+}
+
 enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate gate)
 {
     ASSERT(gate.shard < FAKE_SHARDS);

@@ -3,6 +3,7 @@
     links = Links({1: port, 2: port, 3: port})   # where the nodes listen for each other
     links.ports[2]                               # what the others are told about node 2
     links.cut_one_way(1, 2)                      # what 1 says to 2 does not arrive
+    links.cut_channel(1, 2, FORWARD)             # the same for one of the four connections
     links.heal()
 
 Who dials is read from the first frame of a connection (net/PEER.md: HELLO), so one port per node
@@ -21,6 +22,8 @@ import time
 
 HELLO_SIZE = 48          # of a frame and its greeting up to from_node …
 HELLO_NODE_AT = 40       # … which stands here
+HELLO_CHANNEL_AT = 26
+CONTROL, APPEND, FORWARD, BULK = range(4)
 QUEUE_MAX = 1 << 20      # bytes under way on one connection and way; more wait at the sender
 READ_SIZE = 1 << 16
 RECEIVED_MAX = 1 << 16   # of a socket's buffer: a large one would hide that a link is slow
@@ -30,10 +33,13 @@ CLOSED = None            # in a queue: the sender closed
 class Way:
     """One direction between two nodes, as it is now."""
 
-    def __init__(self):
-        self.is_cut = False
+    def __init__(self, is_cut=False):
+        self.is_cut = is_cut
         self.delay_s = 0.0
         self.bytes_per_s = None
+
+
+CUT_WAY = Way(is_cut=True)
 
 
 class Half:
@@ -61,11 +67,13 @@ class Connection:
     def __init__(self, near, node):
         self.node = node
         self.dialler = None
+        self.channel = None
         self.near = near
         self.far = None
         self.there = Half(near)
         self.back = Half(None)
         self.greeting = b""
+        self.cut_senders = set()
 
     def sockets(self):
         return [end for end in (self.near, self.far) if end is not None]
@@ -75,6 +83,7 @@ class Links:
     def __init__(self, nodes):
         self.nodes = dict(nodes)
         self.ways = collections.defaultdict(Way)
+        self.cut_channels = set()
         self.connections = set()
         self.selector = selectors.DefaultSelector()
         self.lock = threading.RLock()   # of ways and connections
@@ -101,6 +110,22 @@ class Links:
         self.cut_one_way(one, other)
         self.cut_one_way(other, one)
 
+    def cut_channel(self, sender, receiver, channel):
+        """Cuts this way of the channel's connection, and of all that replace it."""
+        with self.lock:
+            self.cut_channels.add((sender, receiver, channel))
+        self.wake()
+
+    def cut_connection(self, sender, receiver, channel):
+        """Cuts this way of the present connection only, as a NAT does that has forgotten it."""
+        with self.lock:
+            found = [connection for connection in self.connections if connection.channel == channel
+                     and {connection.dialler, connection.node} == {sender, receiver}]
+            assert found, "no such connection"
+            for connection in found:
+                connection.cut_senders.add(sender)
+        self.wake()
+
     def isolate(self, node):
         for other in self.nodes:
             if other != node:
@@ -113,6 +138,7 @@ class Links:
         """Everything arrives again, at once; what was held back first."""
         with self.lock:
             self.ways.clear()
+            self.cut_channels.clear()
         self.wake()
 
     def change(self, sender, receiver, **facts):
@@ -173,7 +199,13 @@ class Links:
         if connection.dialler is None:
             return []
         there, back = (connection.dialler, connection.node), (connection.node, connection.dialler)
-        return [(connection.there, self.ways[there]), (connection.back, self.ways[back])]
+        return [(connection.there, self.way_of(connection, *there)),
+                (connection.back, self.way_of(connection, *back))]
+
+    def way_of(self, connection, sender, receiver):
+        is_cut = (sender in connection.cut_senders
+                  or (sender, receiver, connection.channel) in self.cut_channels)
+        return CUT_WAY if is_cut else self.ways[sender, receiver]
 
     def receive(self, connection, end):
         data = read_from(end)
@@ -199,6 +231,7 @@ class Links:
                 self.drop(connection)
                 return
             connection.dialler = dialler
+            connection.channel = connection.greeting[HELLO_CHANNEL_AT]
             way = self.ways[dialler, connection.node]
             connection.there.push(connection.greeting, way, time.monotonic())
 

@@ -86,7 +86,8 @@ static struct world *world_new(void)
         struct health_options options = {.disk = side->disk, .log = &world->log, .dir = "/"};
         world->shards[i][0] = side->shard;
         world->health[i] = health_new(&options);
-        struct health_subjects subjects = {world->shards[i], 1, side->wal, side->store_worker};
+        struct health_subjects subjects = {world->shards[i], 1, side->wal, side->store_worker,
+                                           NULL};
         health_begin_watching(world->health[i], &subjects);
     }
     return world;
@@ -108,8 +109,7 @@ static void turns(struct world *world, int count)
         for (size_t i = 0; i < 3; i++) {
             if (!world->trio.sides[i].holds_wal)
                 health_record_log_progress(world->health[i]);
-            health_handle_stall(world->health[i], world->trio.boot_us);
-            health_handle_damage(world->health[i], world->trio.boot_us);
+            (void)health_step(world->health[i], world->trio.boot_us);
         }
     }
 }
@@ -161,10 +161,10 @@ static void damaged_rows_of_a_single_node_are_kept(void **state)
     struct trio_side *side = trio_serve(&world->trio);
     struct health_options options = {.disk = side->disk, .log = &world->log, .dir = "/"};
     struct health *health = health_new(&options);
-    struct health_subjects subjects = {&side->shard, 1, side->wal, side->store_worker};
+    struct health_subjects subjects = {&side->shard, 1, side->wal, side->store_worker, NULL};
     health_begin_watching(health, &subjects);
     trio_read_damaged_rows(side);
-    health_handle_damage(health, world->trio.boot_us);
+    assert_true(health_step(health, world->trio.boot_us));
     assert_true(shard_may_execute(side->shard));
     assert_false(shard_has_lost_rows(side->shard));
     trio_fini(&world->trio);

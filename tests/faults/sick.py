@@ -1,0 +1,382 @@
+#!/usr/bin/env python3
+"""A sick node steps aside and says why, and no client waits for it without end.
+
+With QUOIN_SOAK, every channel is cut in every direction. test-timeout: 600
+"""
+
+import os
+import shutil
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from cluster import Cluster  # noqa: E402
+from data_files import files, flip, is_refused, value_files  # noqa: E402
+from links import APPEND, BULK, CONTROL, FORWARD  # noqa: E402
+from preload import preloaded, rule  # noqa: E402
+from quoin import Server, main, same, test, wait_for  # noqa: E402
+from resp import Error  # noqa: E402
+
+IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
+CHANNEL_NAMES = {CONTROL: "control", APPEND: "append", FORWARD: "forward", BULK: "bulk"}
+PATIENCE = 30  # seconds; the waits that these tests are about had no end, or took a minute
+
+
+def ask(cluster, number, *words):
+    with cluster.client(number, timeout=PATIENCE) as client:
+        return client(*words)
+
+
+def fields(cluster, number, section, name):
+    """The values of a line of INFO such as "shard0_peer2:state=…"; none if there is no line."""
+    line = (cluster.info(number, section) or {}).get(name, "")
+    return dict(part.split("=", 1) for part in line.split(",") if part)
+
+
+def wait_for_log(cluster, number, text):
+    wait_for(lambda: text in cluster.nodes[number].log(), PATIENCE, f"{text!r} on node {number}")
+
+
+def wait_for_sickness(cluster, number, name):
+    wait_for(lambda: (cluster.info(number, "raft") or {}).get("sick") == name, PATIENCE,
+             f"sick:{name} on node {number}")
+
+
+def wait_for_write(cluster, number):
+    wait_for(lambda: ask(cluster, number, "SET", "served", 1) == b"OK", PATIENCE, "a write")
+
+
+def is_error(reply, code, *parts):
+    assert isinstance(reply, Error) and reply.startswith(code), reply
+    assert all(part.encode() in reply for part in parts), reply
+
+
+def set_full(cluster, number, is_full):
+    same(ask(cluster, number, "CONFIG", "SET", "disk-reserve", "1000000gb" if is_full else "1mb"),
+         b"OK")
+    wait_for_sickness(cluster, number, "disk-reserve" if is_full else "none")
+
+
+# --- Full disks ---------------------------------------------------------------------------------
+
+@test
+def a_node_with_a_full_disk_gives_its_shards_away_and_gets_them_back_when_it_has_space(_):
+    with Cluster(3, shards=4) as cluster:
+        sick = cluster.wait_for_leader()
+        others = cluster.followers(sick)
+        set_full(cluster, sick, True)
+        wait_for(lambda: sorted(cluster.leaders(4) or []) == sorted(others * 2), PATIENCE,
+                 "the healthy nodes to share the shards")
+        for number in range(20):
+            same(ask(cluster, sick, "SET", f"k{number}", number), b"OK")
+        wait_for_log(cluster, sick, "because this node is sick: its disk has less")
+        leader = cluster.wait_for_leader()
+        is_error(ask(cluster, leader, "RAFT", "TRANSFER", 0, sick), b"ERR",
+                 f"node {sick} is sick: its disk")
+        same(fields(cluster, leader, "raft", f"shard0_peer{sick}")["sick"], "disk-reserve")
+        set_full(cluster, sick, False)
+        wait_for(lambda: sick in (cluster.leaders(4) or []), PATIENCE, "a shard to come back")
+
+
+@test
+def if_all_nodes_are_sick_one_of_them_keeps_leading_and_errors_name_it(_):
+    with Cluster(3) as cluster:
+        leader = cluster.wait_for_leader()
+        wait_for_write(cluster, leader)
+        for number in cluster.followers(leader):
+            set_full(cluster, number, True)
+            wait_for(lambda: fields(cluster, leader, "raft", f"shard0_peer{number}")["sick"]
+                     != "none", PATIENCE, "the report")
+        is_error(ask(cluster, leader, "FAILOVER"), b"ERR", "is sick")
+        same(ask(cluster, leader, "SET", "k", "v"), b"OK")
+        set_full(cluster, leader, True)
+        for number in list(cluster.nodes) * 10:
+            is_error(ask(cluster, number, "SET", "k", "w"), b"MISCONF", f"node {leader}")
+        assert all("transferring" not in server.log() for server in cluster.nodes.values())
+        cluster.kill9(leader)
+        same(ask(cluster, cluster.wait_for_leader(), "GET", "k"), b"v")
+
+
+# --- Lost entries -------------------------------------------------------------------------------
+
+def restore_old_copy_of_follower(needs_snapshot):
+    with Cluster(3, **({"log_tail": 0} if needs_snapshot else {})) as cluster:
+        leader = cluster.wait_for_leader()
+        victim, other = cluster.followers(leader)
+        data, copy = cluster.nodes[victim].data, os.path.join(cluster.directory, "copy")
+        wait_for_write(cluster, leader)
+        cluster.kill9(victim)
+        shutil.copytree(data, copy)
+        cluster.restart(victim)
+        with cluster.client(leader, timeout=PATIENCE) as client:
+            for _ in range(50):
+                client("INCR", "n")
+            same(client("WAIT", 2, 0), 2)
+            if needs_snapshot:
+                last = int(cluster.shard(leader)["last"])
+                same(client("RAFT", "SNAPSHOT"), b"OK")
+                wait_for(lambda: int(cluster.shard(leader)["base"]) >= last, PATIENCE, "compaction")
+            cluster.kill9(victim)
+            shutil.rmtree(data)
+            os.rename(copy, data)
+            cluster.restart(victim)
+            cluster.wait_until_caught_up(victim, PATIENCE)
+            for number in (leader, victim):
+                wait_for_log(cluster, number, "has lost log entries that it had acknowledged")
+            same(cluster.info(victim, "raft")["snapshots_received"], "1" if needs_snapshot else "0")
+            cluster.kill9(other)
+            same(client("INCR", "n"), 51)
+
+
+@test
+def a_follower_with_an_old_copy_of_its_directory_receives_the_entries_again(_):
+    restore_old_copy_of_follower(needs_snapshot=False)
+
+
+@test
+def a_follower_with_an_old_copy_of_its_directory_receives_a_snapshot_if_the_log_is_gone(_):
+    restore_old_copy_of_follower(needs_snapshot=True)
+
+
+# --- Writes that wait for a majority ------------------------------------------------------------
+
+@test
+def writes_that_no_majority_stores_get_an_error_on_every_node_and_reads_continue(_):
+    with preloaded("broken_disk.so", "BROKEN_DISK") as (cluster, rules):
+        leader = cluster.wait_for_leader()
+        follower, other = cluster.followers(leader)
+        for number in cluster.nodes:
+            wait_for_write(cluster, number)
+        for number in cluster.nodes:
+            same(ask(cluster, number, "CONFIG", "SET", "forward-timeout", 1500), b"OK")
+        for number in (follower, other):
+            rule(rules[number], "sync /wal/ 0")
+        with cluster.client(leader, timeout=PATIENCE) as near, \
+                cluster.client(follower, timeout=PATIENCE) as far:
+            for client, key in ((near, "a"), (far, "b")):
+                client.send_raw(f"INCR {key}\r\nGET {key}\r\n".encode())
+            for client in (near, far):
+                is_error(client.read(), b"INDETERMINATE", f"node {leader}")
+                is_error(client.read(), b"CLUSTERDOWN")
+            for client in (near, far):
+                for words in (("SET", "c", 1), ("FLUSHALL",), ("ONCE", "t", "SET", "c", 1),
+                              ("EVAL", "return redis.call('set', 'c', 1)", 1, "c")):
+                    is_error(client(*words), b"CLUSTERDOWN", f"node {leader}")
+                is_error(client.pipeline(("MULTI",), ("SET", "c", 1), ("EXEC",))[2], b"CLUSTERDOWN")
+                same(client("GET", "served"), b"1")
+            wait_for(lambda: f"Node {other} is sick: its disk is stalled".encode()
+                     in near("SET", "c", 1), PATIENCE, "the error to name the cause")
+            same(cluster.shard(leader)["writes"], "stalled")
+            assert int(fields(cluster, leader, "replication", "slave0")["lag"]) >= 1
+            for number in (follower, other):
+                os.remove(rules[number])
+            wait_for_write(cluster, follower)
+            same(far("MGET", "a", "b", "c"), [b"1", b"1", None])
+
+
+@test
+def a_large_entry_on_a_slow_link_may_take_longer_than_the_timeout(_):
+    with Cluster(3) as cluster:
+        leader = cluster.wait_for_leader()
+        wait_for_write(cluster, leader)
+        same(ask(cluster, leader, "CONFIG", "SET", "forward-timeout", 1000), b"OK")
+        for number in cluster.followers(leader):
+            cluster.links.slow(leader, number, 0, bytes_per_s=4 << 20)
+        same(ask(cluster, leader, "SET", "large", os.urandom(10 << 20)), b"OK")
+
+
+@test
+def a_leader_whose_flushes_fail_is_replaced(_):
+    with preloaded("broken_disk.so", "BROKEN_DISK", flush_age_ms=10) as (cluster, rules):
+        sick = cluster.wait_for_leader()
+        rule(rules[sick], "sync /shard-0000/ 5")
+        wait_for_write(cluster, sick)
+        cluster.wait_for_leader(other_than=sick)
+        wait_for_sickness(cluster, sick, "failing-flushes")
+        wait_for_write(cluster, sick)
+
+
+@test
+def the_loss_and_the_return_of_the_majority_are_logged_once(_):
+    with Cluster(3, forward_timeout=1000) as cluster:
+        leader = cluster.wait_for_leader()
+        wait_for_write(cluster, leader)
+        before = len(cluster.nodes[leader].log())
+        cluster.links.isolate(leader)
+        is_error(ask(cluster, leader, "SET", "k", "v"), (b"INDETERMINATE", b"CLUSTERDOWN"))
+        is_error(ask(cluster, leader, "GET", "k"), b"CLUSTERDOWN")
+        wait_for_log(cluster, leader, "the majority is lost")
+        same(cluster.info(leader, "raft")["has_majority"], "0")
+        assert cluster.nodes[leader].log()[before:].count("requesting pre-votes") <= 1
+        cluster.links.heal()
+        wait_for_log(cluster, leader, "the majority is back")
+        log = cluster.nodes[leader].log()[before:]
+        same((log.count("majority is lost"), log.count("majority is back")), (1, 1))
+
+
+# --- Dead connections ---------------------------------------------------------------------------
+
+@test
+def each_dead_connection_is_logged_and_replaced(_):
+    with Cluster(3) as cluster:
+        wait_for(lambda: all(fields(cluster, 1, "raft", f"link{peer}")["linked"] == "4"
+                             for peer in (2, 3)), PATIENCE, "all links")
+        cuts = [(1, 2, CONTROL), (2, 1, APPEND), (1, 3, FORWARD), (3, 1, BULK)]
+        for cut in cuts:
+            cluster.links.cut_connection(*cut)
+        for sender, receiver, channel in cuts:
+            wait_for_log(cluster, receiver, f"{CHANNEL_NAMES[channel]} connection lost")
+        wait_for(lambda: all(fields(cluster, 1, "raft", f"link{peer}")["linked"] == "4"
+                             for peer in (2, 3)), PATIENCE, "new links")
+        for number in cluster.nodes:
+            wait_for_write(cluster, number)
+
+
+@test
+def if_a_channel_stays_dead_a_third_node_leads(_):
+    cases = [(channel, is_from_leader) for channel in CHANNEL_NAMES for is_from_leader in (0, 1)]
+    for channel, is_from_leader in cases if IS_SOAK else [(FORWARD, 0)]:
+        with Cluster(3, forward_timeout=PATIENCE * 1000) as cluster:
+            leader = cluster.wait_for_leader()
+            follower, third = cluster.followers(leader)
+            wait_for_write(cluster, follower)
+            way = (leader, follower) if is_from_leader else (follower, leader)
+            cluster.links.cut_channel(*way, channel)
+            same(ask(cluster, follower, "INCR", "n"), 1)
+            wait_for(lambda: cluster.leader() == third, PATIENCE, "the third node to lead")
+            wait_for_log(cluster, leader, f"the {CHANNEL_NAMES[channel]} connection is dead")
+            same(cluster.info(leader, "raft")["sick"], "dead-connection")
+            same(ask(cluster, follower, "INCR", "n"), 2)
+            if IS_SOAK:
+                cluster.links.heal()
+                wait_for_sickness(cluster, leader, "none")
+
+
+@test
+def if_no_third_node_can_lead_clients_get_an_error_and_the_role_changes(_):
+    with Cluster(2) as cluster:
+        leader = cluster.wait_for_leader()
+        follower, = cluster.followers(leader)
+        wait_for_write(cluster, follower)
+        same(ask(cluster, follower, "CONFIG", "SET", "forward-timeout", 500), b"OK")
+        cluster.links.cut_channel(leader, follower, FORWARD)
+        is_error(ask(cluster, follower, "GET", "served"), b"CLUSTERDOWN")
+        wait_for(lambda: ask(cluster, follower, "ROLE")[0] == b"slave", PATIENCE, "the role")
+        same(cluster.info(follower, "replication")["master_link_status"], "down")
+        same(ask(cluster, leader, "SET", "k", "v"), b"OK")
+
+
+def a_leader_whose_entries_reach_nobody_steps_down(_):
+    with Cluster(3) as cluster:
+        leader = cluster.wait_for_leader()
+        wait_for_write(cluster, leader)
+        for number in cluster.followers(leader):
+            cluster.links.cut_channel(leader, number, APPEND)
+        reply = ask(cluster, leader, "INCR", "n")
+        assert reply == 1 or reply.startswith(b"INDETERMINATE"), reply
+        wait_for_write(cluster, cluster.wait_for_leader(other_than=leader))
+        wait_for_log(cluster, leader, "stepping down because this node is sick")
+
+
+if IS_SOAK:
+    test(a_leader_whose_entries_reach_nobody_steps_down)
+
+
+# --- Damaged files of a single node -------------------------------------------------------------
+
+KEYS = 6000
+
+
+def value_of(number, version, size=100):
+    return (b"%d.%d:" % (number, version)).ljust(size, b"%d" % (number % 10))
+
+
+def save(server, client):
+    same(client("RAFT", "SNAPSHOT"), b"OK")
+    wait_for(lambda: server.info("persistence")["unflushed_bytes"] == "0", PATIENCE, "a flush")
+
+
+def write_all(server, prefix, version, size=100):
+    with server.client(timeout=PATIENCE) as client:
+        same(set(client.pipeline(*[("SET", f"{prefix}{number}", value_of(number, version, size))
+                                   for number in range(KEYS)])), {b"OK"})
+        save(server, client)
+
+
+def read_all(server, prefix):
+    with server.client(timeout=PATIENCE) as client:
+        return client.pipeline(*[("GET", f"{prefix}{number}") for number in range(KEYS)])
+
+
+@test
+def with_one_wrong_bit_flushes_continue_and_no_key_is_lost_or_old(_):
+    with Server() as server:
+        for version in (1, 2):  # Each start writes a table.
+            write_all(server, "old", version)
+            server.restart()
+        server.stop()
+        table = files(server, ".ldb")[-1]
+        flip(table, os.path.getsize(table) // 8)
+        server.start()
+        rounds = 0
+        while not any("/overlay/" in path for path in files(server, "CURRENT")):
+            rounds += 1
+            assert rounds < 30, "LevelDB has not tried to merge the table"
+            write_all(server, f"new{rounds}:", 1)
+            server.restart()
+        errors = [isinstance(reply, Error) for reply in read_all(server, "old")]
+        deleted, changed = [number for number in range(KEYS) if not errors[number]][:2]
+        with server.client() as client:
+            same(client("DEL", f"old{deleted}"), 1)
+            same(client("SET", f"old{changed}", "changed"), b"OK")
+        write_all(server, "later", 1)
+        same(server.info("persistence")["flush_errors"], "0")
+        server.restart(hard=True)
+        assert 0 < sum(errors) < KEYS / 10, sum(errors)
+        for number, reply in enumerate(read_all(server, "old")):
+            if errors[number]:
+                is_error(reply, b"IOERR")
+            else:
+                same(reply, {deleted: None, changed: b"changed"}.get(number, value_of(number, 2)))
+        for prefix in ("later", f"new{rounds}:"):
+            same(read_all(server, prefix), [value_of(number, 1) for number in range(KEYS)])
+        assert "Restore a backup" in server.log(), server.log()
+        assert server.log().count("could not be read") < 30, "one line for each read"
+        same(server.info("raft")["sick"], "damaged-rows")
+
+
+@test
+def a_table_that_is_cut_short_is_damage_and_the_log_names_it(_):
+    with Cluster(3) as cluster:
+        leader = cluster.wait_for_leader()
+        victim = cluster.nodes[cluster.followers(leader)[0]]
+        write_all(cluster.nodes[leader], "k", 1)
+        cluster.wait_until_equal()
+        for _ in range(2):  # The second start writes a table.
+            cluster.restart(cluster.followers(leader)[0], hard=False)
+        victim.stop()
+        table = max(files(victim, ".ldb"), key=os.path.getsize)
+        os.truncate(table, os.path.getsize(table) // 2)
+        victim.start()
+        wait_for(lambda: victim.info("raft")["snapshots_received"] == "1", PATIENCE, "new rows")
+        assert os.path.basename(table) in victim.log(), victim.log()
+
+
+@test
+def a_value_file_that_is_cut_short_is_damage_and_the_log_names_it(_):
+    with Server() as server:
+        write_all(server, "k", 1, size=600)
+        server.restart()
+        path = max(value_files(server), key=os.path.getsize)
+        os.truncate(path, os.path.getsize(path) // 2)
+        replies = read_all(server, "k")
+        assert any(isinstance(reply, Error) for reply in replies)
+        assert all(reply == value_of(number, 1, 600) or reply.startswith(b"IOERR")
+                   for number, reply in enumerate(replies))
+        assert os.path.basename(path) in server.log(), server.log()
+        server.stop()
+        is_refused(server, os.path.basename(path))
+
+
+main()
