@@ -8,7 +8,9 @@ OPT     ?= -O2
 WARN    := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Wswitch-enum -Werror
 CFLAGS_ALL := -std=c11 -D_GNU_SOURCE -Isrc -Itests/lib -g $(OPT) $(WARN) -fno-omit-frame-pointer -pthread $(SANITIZE) $(CFLAGS)
 MALLOC  ?= -ljemalloc
-LIBS    := -lleveldb -lxxhash -lssl -lcrypto -llua5.1 -llua5.1-cjson $(MALLOC) -lm -pthread
+# Lua is linked statically, so that src/script/lua_wrappers.c can replace three of its functions.
+LUA     := -l:liblua5.1.a -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_next
+LIBS    := -lleveldb -lxxhash -lssl -lcrypto $(LUA) $(MALLOC) -lm -pthread
 
 SRC     := $(filter-out src/node/main.c,$(wildcard src/*/*.c))
 OBJ     := $(SRC:%.c=$(BUILD)/%.o)

@@ -452,7 +452,7 @@ bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct 
 
 /* For FUNCTION LOAD: compiles a library and runs its code once. Appends the library to `data` in
  * the form of its record (script/library.h). Returns false and writes the reason to `error` if the
- * code is invalid. REQUIRES: the command runs on a fiber (RUN_SUSPENDS). */
+ * code is invalid. May suspend the run. REQUIRES: the command runs on a fiber (RUN_SUSPENDS). */
 bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error);
 
 /* Adds the commands that exec implements itself because they use several shards or can be

@@ -4,14 +4,22 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "exec/suspend.h"
 #include "keyspace/records.h"
+
+enum {
+    LOAD_US_MAX = 500000,          /* for the code of one library in FUNCTION LOAD and RESTORE */
+    LOAD_REQUEST_US_MAX = 5000000, /* for all libraries of a request */
+    LOAD_TICKS_MAX = 5000,         /* replaces both if there is no clock */
+    LOAD_SLICE_US = 5000,          /* After this time the request is suspended for one turn. */
+};
 
 struct library {
     struct hash_node by_name;
     struct list link; /* functions->libraries */
     struct list functions;
     struct buf name, data; /* copied from the record of the library */
-    struct script_library *compiled;
+    struct script_library *code;
     bool is_current;
 };
 
@@ -53,20 +61,23 @@ static void remove_library(struct functions *functions, struct library *library)
     }
     hash_index_remove(&functions->libraries_by_name, &library->by_name);
     list_remove(&library->link);
-    script_library_free(library->compiled);
+    script_library_free(library->code);
     buf_free(&library->name);
     buf_free(&library->data);
     mem_free(library);
 }
 
-static void add_library(struct functions *functions, struct bytes name, struct bytes data)
+static void add_library(struct exec *exec, struct bytes name, struct bytes data)
 {
+    struct functions *functions = exec->functions;
     struct library *library = mem_zero(sizeof(*library));
     struct script_function described;
     list_init(&library->link);
     list_init(&library->functions);
     buf_append(&library->name, name);
     buf_append(&library->data, data);
+    library->code =
+        script_library_new(exec->scripts, script_read_library_code(buf_bytes(&library->data)));
     list_push_back(&functions->libraries, &library->link);
     hash_index_add(&functions->libraries_by_name, &library->by_name, hash_name(name));
     struct script_library_reader reader = script_read_library(buf_bytes(&library->data));
@@ -124,7 +135,7 @@ void exec_update_libraries(struct exec *exec)
     remove_old_libraries(functions);
     while ((record = records_next(records, RECORD_LIBRARY, record)) != NULL) {
         if (find_library(functions, buf_bytes(&record->name)) == NULL)
-            add_library(functions, buf_bytes(&record->name), record_newest_data(record));
+            add_library(exec, buf_bytes(&record->name), record_newest_data(record));
     }
     ASSERT(functions->libraries_by_name.count > 0 || functions->by_name.count == 0);
 }
@@ -173,32 +184,65 @@ void exec_log_for_script(const struct exec *exec, int level, struct bytes text)
     log_write(exec->log, levels[level], "%.*s", (int)text.size, (const char *)text.data);
 }
 
-static void log_for_library(struct script_run *run, int level, struct bytes text)
+struct script_library *exec_library_of(const struct function *function)
 {
-    exec_log_for_script(run->context, level, text);
+    return function->library->code;
 }
 
-static struct script_library *compile_library(struct exec *exec, struct bytes code,
-                                              struct buf *data, struct buf *error)
+/* ---- checking a new library ---- */
+
+#define TIMEOUT "FUNCTION LOAD timeout"
+
+struct check {
+    struct run *run;
+    uint64_t began_us; /* request.busy_us, which excludes the time in which the run is suspended */
+    uint32_t ticks;
+};
+
+static void log_for_library(struct script_run *script, int level, struct bytes text)
 {
-    ASSERT(exec->env.context != NULL); /* Lua needs the larger stack of a fiber. */
-    return script_library_new(exec->scripts, code, log_for_library, exec, exec->measure_us, data,
-                              error);
+    const struct check *check = script->context;
+    exec_log_for_script(check->run->exec, level, text);
+}
+
+/* Suspends the run for one turn after each LOAD_SLICE_US. Returns the error if the request must
+ * end, or NULL. */
+static const char *pause_loading(struct run *run)
+{
+    uint64_t slice = run->request->busy_us / LOAD_SLICE_US;
+    exec_add_busy_time(run->exec, run->request);
+    if (run->request->busy_us / LOAD_SLICE_US == slice)
+        return NULL;
+    if (run->request->busy_us >= LOAD_REQUEST_US_MAX)
+        return TIMEOUT;
+    run->exec->wake_now = true;
+    bool is_aborted = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED;
+    return is_aborted ? "this node does not lead the shard any more" : NULL;
+}
+
+static bool tick_for_library(struct script_run *script)
+{
+    struct check *check = script->context;
+    uint64_t used_us = check->run->request->busy_us - check->began_us;
+    bool is_late = used_us == 0 ? ++check->ticks > LOAD_TICKS_MAX : used_us >= LOAD_US_MAX;
+    script->end_error = is_late ? TIMEOUT : pause_loading(check->run);
+    return script->end_error == NULL;
 }
 
 bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)
 {
-    struct script_library *library = compile_library(exec, code, data, error);
-    script_library_free(library);
-    return library != NULL;
-}
-
-const struct script_library *
-exec_compile_library(struct exec *exec, const struct function *function, struct buf *error)
-{
-    struct library *library = function->library;
-    if (library->compiled == NULL)
-        library->compiled =
-            compile_library(exec, script_read_library_code(buf_bytes(&library->data)), NULL, error);
-    return library->compiled;
+    static const struct script_host host = {.tick = tick_for_library, .log = log_for_library};
+    struct run *run = exec->env.context;
+    /* Lua needs the larger stack of a fiber. No other request may change the libraries meanwhile.
+     */
+    ASSERT(run != NULL && run->is_exclusive);
+    exec_add_busy_time(exec, run->request);
+    struct check check = {.run = run, .began_us = run->request->busy_us};
+    if (!script_check_library(exec->scripts, code, &host, &check, data, error))
+        return false;
+    /* FUNCTION RESTORE may check many libraries, each of which ends before its first tick. */
+    const char *end_error = pause_loading(run);
+    if (end_error != NULL)
+        buf_printf(error, "Error registering functions: ERR %s", end_error);
+    return end_error == NULL;
 }

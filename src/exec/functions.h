@@ -1,5 +1,5 @@
 /* The functions that FCALL executes. Each node keeps the libraries of the cluster's records
- * (keyspace/records.h) with an index of their functions. It compiles a library when one of its
+ * (keyspace/records.h) with an index of their functions. It loads a library when one of its
  * functions is called first.
  *
  * On the leader of the first shard, the functions follow the newest records, which may not be
@@ -28,10 +28,8 @@ void functions_free(struct functions *functions);
 /* Returns NULL if there is no such function. The result is valid until a record changes. */
 const struct function *exec_find_function(struct exec *exec, struct bytes name);
 
-/* Returns the compiled library of the function. Returns NULL and writes the reason to `error` if
- * the library cannot be compiled. Valid until a record changes. */
-const struct script_library *
-exec_compile_library(struct exec *exec, const struct function *function, struct buf *error);
+/* Returns the library of the function. Valid until a record changes. */
+struct script_library *exec_library_of(const struct function *function);
 
 /* Writes a message of redis.log to the log of the server. level: 0 to 3. */
 void exec_log_for_script(const struct exec *exec, int level, struct bytes text);

@@ -208,7 +208,7 @@ static const struct script_host host = {call_command_for_script, suspend_long_sc
 /* What EVAL or FCALL runs: either a script, or a function of a library. */
 struct callable {
     const struct script *script;
-    const struct script_library *library;
+    struct script_library *library;
     struct bytes function;
     uint32_t flags; /* SCRIPT_NO_WRITES etc. */
     bool has_flags; /* false for a script without the line "#!lua", which may do anything */
@@ -339,18 +339,13 @@ static void wait_for_libraries(struct run *run)
 
 static void run_function(struct call *c, const struct function *function, int key_count)
 {
-    struct buf error = {0};
     struct callable callable = {
-        .library = exec_compile_library(run_of(c)->exec, function, &error),
+        .library = exec_library_of(function),
         .function = function->name,
         .flags = function->flags,
         .has_flags = true,
     };
-    if (callable.library == NULL)
-        call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
-    else
-        execute_if_allowed(c, &callable, key_count);
-    buf_free(&error);
+    execute_if_allowed(c, &callable, key_count);
 }
 
 static void fcall_command(struct call *c)

@@ -1,11 +1,10 @@
 /* Runs the Lua scripts of clients (EVAL) with Lua 5.1 in a sandbox. Scripts have the same global
  * variables and libraries as in Redis.
  *
- * An engine has one interpreter for all scripts. Each run has its own Lua thread. A run can be
- * suspended inside a function of struct script_host while other scripts run, because exec/ runs
- * scripts on fibers. Scripts are untrusted. A script cannot change global variables of other
- * scripts or exceed the limits of stack and memory. exec/ limits the run time with the function
- * `tick`.
+ * A run can be suspended inside a function of struct script_host while other scripts run, because
+ * exec/ runs scripts on fibers. Each run has an interpreter to itself (interpreter.h). Scripts are
+ * untrusted. A script cannot change global variables of other scripts or exceed the limits of stack
+ * and memory. exec/ limits the run time with the function `tick`.
  *
  * A run needs a C stack of SCRIPT_STACK_SIZE bytes. */
 #pragma once
@@ -21,12 +20,18 @@ struct library_load;
 enum {
     SCRIPT_SHA_SIZE = 40, /* hexadecimal digits */
     SCRIPT_TITLE_SIZE = 65,
-    /* In bytes. It is large, because Lua's pattern matching and parser are recursive. */
+    /* In bytes. It is large, because Lua's parser and calls from C functions are recursive. */
     SCRIPT_STACK_SIZE = 16 << 20,
-    SCRIPT_MEMORY_MAX = 256 << 20,     /* above this limit, scripts fail with "not enough memory" */
-    SCRIPT_REPLY_MAX = 256 << 20,      /* maximum size of a script's reply */
-    SCRIPT_CACHED_MAX = 5000,          /* maximum number of scripts in the cache */
-    SCRIPT_CACHED_SIZE_MAX = 16 << 20, /* maximum total size of their texts */
+    SCRIPT_MEMORY_MAX = 256 << 20, /* A run that needs more fails with "not enough memory". */
+    /* While all interpreters together have more memory, a run gets only an equal share of this. */
+    SCRIPT_SHARED_MEMORY = 512 << 20,
+    /* An interpreter that keeps more between two runs may be closed, and loses its values. */
+    SCRIPT_KEPT_MAX = 32 << 20,
+    SCRIPT_IDLE_MEMORY_MAX = 256 << 20, /* of all interpreters that have no run */
+    SCRIPT_COMPILE_US_MAX = 1000000,    /* processor time of script_find_or_compile */
+    SCRIPT_REPLY_MAX = 256 << 20,       /* maximum size of a script's reply */
+    SCRIPT_CACHED_MAX = 5000,           /* maximum number of scripts in the cache */
+    SCRIPT_CACHED_SIZE_MAX = 16 << 20,  /* maximum total size of their texts */
 };
 
 /* The flags that the first line of a script, or redis.register_function, can set. Only
@@ -47,9 +52,10 @@ struct script_host {
      * false if the script must end; end_error then contains the error. May suspend the run. */
     bool (*call)(struct script_run *run, const struct bytes *argv, int argc);
 
-    /* Called while a script runs, after every few thousand instructions, but never during a
-     * command. It may suspend the run, so that long scripts do not block the server. Returns false
-     * if the script must end; end_error then contains the error. */
+    /* Called while a script runs, after every few thousand instructions or as much other work
+     * (ticks.h), but never during a command. It may suspend the run, so that long scripts do not
+     * block the server. Returns false if the script must end; end_error then contains the error,
+     * and the function is not called again. */
     bool (*tick)(struct script_run *run);
 
     /* Logs a message of redis.log. level is 0 (debug) to 3 (warning). */
@@ -79,34 +85,23 @@ struct script_run {
     const char *end_error; /* the error, without "ERR", if a host function has ended the script */
 
     /* The fields below are private to the engine. */
-    struct script_engine *engine;
     char title[SCRIPT_TITLE_SIZE]; /* the SHA-1 of the script, or the name of the function */
     struct library_load *load;     /* not NULL while the code of a library is loaded */
-    struct bytes function_name;    /* name of the function that runs; empty: a script runs */
-    void *thread;
-    int function_ref, thread_ref, keys_ref, args_ref;
-    /* Registry reference to the run's own settings of cjson; LUA_NOREF: it has none. */
-    int json_ref;
-    bool has_large_json; /* cjson has allocated a large buffer outside of Lua's memory */
     uint16_t random[3];
-    size_t memory_before;
-    uint64_t large_blocks_before;
-    bool is_foreign;         /* Lua code of the client is running, so the memory limit applies */
-    uint32_t resumes;        /* number of coroutine resumes */
-    uint32_t values_written; /* number of values in the reply so far */
-    size_t reply_begin;      /* offset at which the reply begins in `out` */
-    bool is_ended;           /* a host function has ended the script */
+    uintptr_t stack_begin; /* address of the C stack when the run began */
+    size_t reply_begin;    /* offset at which the reply begins in `out` */
+    bool is_ended;         /* a host function has ended the script */
 };
 
 /* Creates an engine without an interpreter. The first script starts Lua, so an unused engine needs
  * almost no memory. */
 struct script_engine *script_engine_new(void);
 
-/* Frees the engine and its interpreter. Suspended runs must not be resumed after that. NULL is
+/* Frees the engine and its interpreters. Suspended runs must not be resumed after that. NULL is
  * legal. */
 void script_engine_free(struct script_engine *engine);
 
-/* Returns the size of the memory that the interpreter has allocated. */
+/* Returns the size of the memory that the interpreters have allocated. */
 uint64_t script_engine_memory(const struct script_engine *engine);
 uint64_t
 script_engine_script_count(const struct script_engine *engine); /* number of cached scripts */

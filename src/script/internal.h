@@ -8,23 +8,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "script/engine.h"
-
-/* The original Lua functions that were replaced by guarded functions (sandbox.c). A guarded
- * function checks its arguments and then calls the original. */
-enum script_original {
-    ORIGINAL_REP,
-    ORIGINAL_FIND,
-    ORIGINAL_MATCH,
-    ORIGINAL_GMATCH,
-    ORIGINAL_GSUB,
-    ORIGINAL_RAWSET,
-    ORIGINAL_SETMETATABLE,
-    ORIGINAL_INSERT,
-    ORIGINAL_COLLECT,
-    ORIGINAL_CREATE,
-    ORIGINAL_RESUME,
-    ORIGINAL_COUNT,
-};
+#include "script/interpreter.h"
 
 enum { SCRIPT_BUCKETS = 8192, SCRIPT_RECENT_TEXTS = 64 };
 
@@ -38,45 +22,28 @@ struct script {
     struct script *next;
     struct script_engine *engine;
     char sha[SCRIPT_SHA_SIZE + 1];
-    int function_ref;
+    uint64_t id; /* the key of the compiled script in each interpreter */
     struct buf text;
     bool has_shebang;
     uint32_t flags; /* SCRIPT_NO_WRITES etc. */
 };
 
 struct script_engine {
-    lua_State *lua; /* NULL until the first script runs */
-    size_t memory;
-    uint64_t large_blocks; /* number of large allocations since the start */
-    /* True while the memory limit applies. This is possible only while Lua errors are caught,
-     * because Lua throws an error when the limit is exceeded. */
-    bool is_limited;
-    int loading_globals_ref;    /* the global variables that a library has while it is loaded */
-    struct script_run *current; /* the run whose KEYS and ARGV are visible as globals */
-    lua_CFunction originals[ORIGINAL_COUNT];
+    struct interpreters interpreters;
+    struct list pool; /* the interpreters for the scripts of EVAL */
+    uint64_t last_id;
     struct script **buckets;
     /* Scripts that EVAL has used, by a hash of their text. Finding a script here saves the SHA-1 of
      * its text. */
     struct script *recent[SCRIPT_RECENT_TEXTS];
-    /* A Lua thread that the next run can use, and its registry reference; NULL: none. */
-    lua_State *idle_thread;
-    int idle_thread_ref;
     struct list scripts; /* the cache, least recently used first */
     uint64_t count;
     size_t texts_size;
 };
 
-/* Returns the engine of a Lua state. It is the argument of the state's allocator. */
-static inline struct script_engine *script_engine_of(lua_State *lua)
-{
-    void *engine;
-    (void)lua_getallocf(lua, &engine);
-    return engine;
-}
-
 static inline struct script_run *script_run_of(lua_State *lua)
 {
-    return script_engine_of(lua)->current;
+    return interpreter_of(lua)->run;
 }
 
 static inline struct bytes script_string(lua_State *lua, int position)
@@ -86,23 +53,59 @@ static inline struct bytes script_string(lua_State *lua, int position)
     return bytes_of(text, size);
 }
 
+static inline void script_push_string(lua_State *lua, struct bytes text)
+{
+    lua_pushlstring(lua, (const char *)text.data, text.size);
+}
+
 /* ---- engine.c ---- */
 
 /* Returns the flag with this name, or 0 if there is none. */
 uint32_t script_find_flag(struct bytes name);
 
-/* These parse the first line of a script or library. script_next_word removes the next word and the
- * blanks before it from `rest`, and returns the word; at the end its size is 0. */
-size_t script_first_line_size(struct bytes text); /* without the newline */
-struct bytes script_next_word(struct bytes *rest);
+/* Returns the size of the first line of a script or library, without the newline. */
+size_t script_first_line_size(struct bytes text);
 
-/* Starts Lua, unless it runs already. Returns the main state. */
-lua_State *script_start_interpreter(struct script_engine *engine);
+/* Returns whether all quotes in the words of a line are closed (base/words.h). */
+bool script_has_valid_quotes(struct bytes line);
 
-/* Runs a Lua function to its end. `function_ref` is the registry reference of the function, or of a
- * table that contains the function run->function_name. */
-void script_execute_function(struct script_engine *engine, struct script_run *run, int function_ref,
-                             struct bytes title);
+/* Removes the next word from a line with valid quotes, and replaces the content of `word` by it.
+ * Returns false at the end of the line. */
+bool script_next_word(struct bytes *line, struct buf *word);
+
+/* ---- compile.c ---- */
+
+/* Compiles a text and pushes the function. Returns false and pushes the reason if the text is
+ * invalid. May throw Lua errors. */
+bool script_compile(lua_State *lua, struct bytes text, const char *name);
+
+/* ---- run.c ---- */
+
+/* What a run executes. `main` is a Lua function whose argument is a pointer to this struct. It
+ * pushes everything that it borrows, and then calls script_begin_run. */
+struct script_job {
+    struct script_run *run;
+    struct bytes title;
+    lua_CFunction main;
+    const void *subject; /* for `main` */
+};
+
+/* Executes the job in an interpreter of the pool (NULL: in a temporary interpreter). If `main`
+ * throws an error, writes it to run->out. */
+void script_execute_job(struct script_engine *engine, struct list *pool, struct script_job *job);
+
+/* Pushes the arrays of the run's keys and of its arguments. */
+void script_push_keys_and_arguments(lua_State *lua, const struct script_run *run);
+
+/* Applies the limits of memory and work. From now on, the run may be suspended at any place. */
+void script_begin_run(lua_State *lua, struct script_run *run);
+
+/* Calls the Lua function below the topmost `argument_count` values, and pushes its result. If the
+ * function fails, pushes the text of the error reply and returns false. */
+bool script_call(lua_State *lua, int argument_count);
+
+/* Like script_call, but writes the result or the error to run->out. */
+void script_call_and_reply(lua_State *lua, int argument_count);
 
 /* ---- library.c ---- */
 int script_push_register_function(lua_State *lua); /* pushes redis.register_function */
@@ -125,9 +128,13 @@ void script_make_table_readonly(lua_State *lua);
 /* Sets the seed of the run's math.random. */
 void script_seed_random(struct script_run *run, uint32_t seed);
 
-/* Sets the global variables KEYS and ARGV to those of the run. Throws no error, because the memory
- * limit does not apply during this call. */
-void script_set_current_run(lua_State *lua, struct script_run *run);
+/* Pops two tables, and makes them the global variables KEYS and ARGV. */
+void script_set_keys_and_arguments(lua_State *lua);
+
+/* ---- string_library.c ---- */
+
+/* Replaces the functions with patterns in the table `string`, which is on top of the stack. */
+void script_replace_pattern_functions(lua_State *lua);
 
 /* ---- redis_library.c ---- */
 /* Throws an error table with this text, which begins with a code such as "ERR". */
@@ -135,22 +142,6 @@ int script_throw_error(lua_State *lua, const char *text);
 int script_push_redis_library(lua_State *lua); /* pushes the table `redis` */
 /* Pushes the table `redis` that a library can use while it is loaded. */
 int script_push_redis_for_loading(lua_State *lua);
-
-/* script_before_host_call must be called before each call of a host function, and
- * script_after_host_call after it. Other scripts may run during the call, so script_after_host_call
- * restores the global variables of this run.
- *
- * If the host function has ended the script (may_continue is false), script_after_host_call throws
- * an error. A script could catch this error with pcall. Therefore the function also sets a hook
- * that throws the error again at every further instruction. */
-void script_before_host_call(struct script_run *run);
-void script_after_host_call(lua_State *lua, struct script_run *run, bool may_continue);
-/* Calls the host function `tick`, enclosed in script_before_host_call and script_after_host_call.
- */
-void script_call_host_tick(lua_State *lua, struct script_run *run);
-
-/* ---- json_library.c ---- */
-int script_push_cjson_library(lua_State *lua); /* pushes the table `cjson` */
 
 /* ---- values.c ---- */
 

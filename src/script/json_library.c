@@ -1,129 +1,162 @@
-/* The Lua library `cjson`. The original library has one set of settings (such as
- * cjson.encode_max_depth) for the whole interpreter, so scripts of different clients would affect
- * each other. Here, a script that changes a setting gets its own settings until it ends.
- *
- * The original functions read their settings from their first upvalue. So each of them is replaced
- * by a wrapper with the same upvalue. Before the wrapper calls the original function, it stores the
- * settings of the current run in this upvalue (call_original). */
-#include "script/internal.h"
+/* The table `cjson` and its settings. The upvalue of each function points to the settings. */
+#include "script/json.h"
 
-#include <lua5.1/lua-cjson.h>
+#include <limits.h>
+#include <lua5.1/lauxlib.h>
+#include <stdbool.h>
 
-enum {
-    TEXT_MAX = 64 << 20,  /* maximum size of the encoded text; cjson would overflow an int */
-    TEXT_LARGE = 1 << 20, /* the buffer of a larger text is freed after the run */
-    VALUES_MAX = 4 << 20,
-    VALUES_PER_TICK = 1000,
-    DEPTH_MAX = 1000, /* maximum nesting; cjson itself returns the error for deeper nesting */
-};
+enum { PRECISION_MAX = 14 };
 
-enum { UPVALUE_SETTINGS = 1, UPVALUE_SHARED, UPVALUE_ORIGINAL, UPVALUE_NEW, UPVALUE_COUNT = 4 };
-
-/* Replaces the cjson function on top of the stack by its settings, which are its first upvalue. */
-static void replace_function_by_settings(lua_State *lua)
+struct json_settings json_default_settings(void)
 {
-    const char *name = lua_getupvalue(lua, -1, 1);
-    ASSERT(name != NULL && lua_isuserdata(lua, -1));
+    return (struct json_settings){.sparse_ratio = 2,
+                                  .sparse_safe = 10,
+                                  .encode_depth_max = 1000,
+                                  .decode_depth_max = 1000,
+                                  .precision = PRECISION_MAX,
+                                  .keeps_buffer = JSON_ON,
+                                  .decodes_invalid_numbers = JSON_ON};
+}
+
+static struct json_settings *settings_of(lua_State *lua)
+{
+    return lua_touserdata(lua, lua_upvalueindex(1));
+}
+
+static int encode(lua_State *lua)
+{
+    luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
+    json_encode(lua, settings_of(lua));
+    return 1;
+}
+
+static int decode(lua_State *lua)
+{
+    luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
+    json_decode(lua, settings_of(lua));
+    return 1;
+}
+
+/* ---- settings: each function changes those that are not nil, and returns all its settings ---- */
+
+static struct json_settings *expect_arguments(lua_State *lua, int count)
+{
+    luaL_argcheck(lua, lua_gettop(lua) <= count, count + 1, "found too many arguments");
+    lua_settop(lua, count);
+    return settings_of(lua);
+}
+
+static int update_integer(lua_State *lua, int argument, int *setting, int min, int max)
+{
+    if (!lua_isnil(lua, argument)) {
+        int value = (int)luaL_checkinteger(lua, argument);
+        if (value < min || value > max)
+            luaL_argerror(lua, 1,
+                          lua_pushfstring(lua, "expected integer between %d and %d", min, max));
+        *setting = value;
+    }
+    lua_pushinteger(lua, *setting);
+    return 1;
+}
+
+static int update_switch(lua_State *lua, int *setting, bool allows_null)
+{
+    const char *const names[] = {"off", "on", allows_null ? "null" : NULL, NULL};
+    if (lua_isboolean(lua, 1))
+        *setting = lua_toboolean(lua, 1);
+    else if (!lua_isnil(lua, 1))
+        *setting = luaL_checkoption(lua, 1, NULL, names);
+    if (*setting == JSON_AS_NULL)
+        lua_pushliteral(lua, "null");
+    else
+        lua_pushboolean(lua, *setting);
+    return 1;
+}
+
+static int encode_sparse_array(lua_State *lua)
+{
+    struct json_settings *settings = expect_arguments(lua, 3);
+    (void)update_switch(lua, &settings->converts_sparse, false);
+    (void)update_integer(lua, 2, &settings->sparse_ratio, 0, INT_MAX);
+    (void)update_integer(lua, 3, &settings->sparse_safe, 0, INT_MAX);
+    return 3;
+}
+
+static int encode_max_depth(lua_State *lua)
+{
+    return update_integer(lua, 1, &expect_arguments(lua, 1)->encode_depth_max, 1, INT_MAX);
+}
+
+static int decode_max_depth(lua_State *lua)
+{
+    return update_integer(lua, 1, &expect_arguments(lua, 1)->decode_depth_max, 1, INT_MAX);
+}
+
+static int encode_number_precision(lua_State *lua)
+{
+    return update_integer(lua, 1, &expect_arguments(lua, 1)->precision, 1, PRECISION_MAX);
+}
+
+static int encode_keep_buffer(lua_State *lua)
+{
+    return update_switch(lua, &expect_arguments(lua, 1)->keeps_buffer, false);
+}
+
+static int encode_invalid_numbers(lua_State *lua)
+{
+    return update_switch(lua, &expect_arguments(lua, 1)->encodes_invalid_numbers, true);
+}
+
+static int decode_invalid_numbers(lua_State *lua)
+{
+    return update_switch(lua, &expect_arguments(lua, 1)->decodes_invalid_numbers, false);
+}
+
+/* ---- the table ---- */
+
+static void replace_settings_by_library(lua_State *lua);
+
+/* cjson.new: returns another table `cjson`, which has its own settings. */
+static int new_library(lua_State *lua)
+{
+    struct json_settings *settings = lua_newuserdata(lua, sizeof(*settings));
+    *settings = json_default_settings();
+    replace_settings_by_library(lua);
+    return 1;
+}
+
+static void replace_settings_by_library(lua_State *lua)
+{
+    static const luaL_Reg functions[] = {
+        {"encode", encode},
+        {"decode", decode},
+        {"encode_sparse_array", encode_sparse_array},
+        {"encode_max_depth", encode_max_depth},
+        {"decode_max_depth", decode_max_depth},
+        {"encode_number_precision", encode_number_precision},
+        {"encode_keep_buffer", encode_keep_buffer},
+        {"encode_invalid_numbers", encode_invalid_numbers},
+        {"decode_invalid_numbers", decode_invalid_numbers},
+        {"new", new_library},
+        {NULL, NULL},
+    };
+    lua_newtable(lua);
+    for (const luaL_Reg *function = functions; function->name != NULL; function++) {
+        lua_pushvalue(lua, -2);
+        lua_pushcclosure(lua, function->func, 1);
+        lua_setfield(lua, -2, function->name);
+    }
+    lua_pushlightuserdata(lua, NULL);
+    lua_setfield(lua, -2, "null");
+    lua_pushliteral(lua, "cjson");
+    lua_setfield(lua, -2, "_NAME");
+    lua_pushliteral(lua, "2.1.0"); /* of the original library with the same functions */
+    lua_setfield(lua, -2, "_VERSION");
     lua_remove(lua, -2);
 }
 
-static void create_run_settings(lua_State *lua, struct script_run *run)
+void json_push_library(lua_State *lua, struct json_settings *settings)
 {
-    lua_pushvalue(lua, lua_upvalueindex(UPVALUE_NEW));
-    lua_call(lua, 0, 1);
-    lua_getfield(lua, -1, "encode");
-    replace_function_by_settings(lua);
-    run->json_ref = luaL_ref(lua, LUA_REGISTRYINDEX);
-    lua_pop(lua, 1);
-}
-
-static int call_original(lua_State *lua)
-{
-    const struct script_run *run = script_run_of(lua);
-    if (run->json_ref == LUA_NOREF)
-        lua_pushvalue(lua, lua_upvalueindex(UPVALUE_SHARED));
-    else
-        lua_rawgeti(lua, LUA_REGISTRYINDEX, run->json_ref);
-    lua_replace(lua, lua_upvalueindex(UPVALUE_SETTINGS));
-    return lua_tocfunction(lua, lua_upvalueindex(UPVALUE_ORIGINAL))(lua);
-}
-
-/* The wrapper of functions such as cjson.encode_max_depth, which change a setting if they have an
- * argument. */
-static int change_setting(lua_State *lua)
-{
-    struct script_run *run = script_run_of(lua);
-    if (run->json_ref == LUA_NOREF && lua_gettop(lua) > 0)
-        create_run_settings(lua, run);
-    return call_original(lua);
-}
-
-/* ---- cjson.encode, with a limit of the size ---- */
-
-struct extent {
-    uint64_t values, text;
-};
-
-/* Counts the values and the text bytes in the value on top of the stack. Throws an error if there
- * are too many. A table that occurs several times is counted each time. This check comes before the
- * encoding, because cjson allocates memory without Lua's limit and cannot be interrupted. */
-static void refuse_large_value(lua_State *lua, struct extent *extent, int depth)
-{
-    if (++extent->values % VALUES_PER_TICK == 0)
-        script_call_host_tick(lua, script_run_of(lua));
-    if (lua_type(lua, -1) == LUA_TSTRING)
-        extent->text += lua_objlen(lua, -1);
-    if (extent->values > VALUES_MAX || extent->text > TEXT_MAX)
-        luaL_error(lua, "Cannot serialise: too large");
-    if (!lua_istable(lua, -1) || depth == DEPTH_MAX || !lua_checkstack(lua, 3))
-        return;
-    for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
-        refuse_large_value(lua, extent, depth + 1);
-        if (lua_type(lua, -2) == LUA_TSTRING)
-            extent->text += lua_objlen(lua, -2);
-    }
-}
-
-static int encode_with_limit(lua_State *lua)
-{
-    struct extent extent = {0};
-    struct script_run *run = script_run_of(lua);
-    if (lua_gettop(lua) == 1)
-        refuse_large_value(lua, &extent, 0);
-    if (extent.text > TEXT_LARGE) {
-        run->has_large_json = true;
-        if (run->json_ref == LUA_NOREF)
-            create_run_settings(lua, run);
-    }
-    return call_original(lua);
-}
-
-/* Replaces a function of the table on top of the stack by a wrapper. */
-static void wrap_function(lua_State *lua, const char *name, lua_CFunction function)
-{
-    lua_getfield(lua, -1, name);
-    lua_pushvalue(lua, -1);
-    replace_function_by_settings(lua);
-    lua_pushvalue(lua, -1);
-    lua_pushvalue(lua, -3);
-    lua_getfield(lua, -5, "new");
-    lua_pushcclosure(lua, function, UPVALUE_COUNT);
-    lua_setfield(lua, -3, name);
-    lua_pop(lua, 1);
-}
-
-int script_push_cjson_library(lua_State *lua)
-{
-    static const char *const settings[] = {
-        "encode_sparse_array",    "encode_max_depth",
-        "decode_max_depth",       "encode_number_precision",
-        "encode_keep_buffer",     "encode_invalid_numbers",
-        "decode_invalid_numbers", NULL,
-    };
-    (void)luaopen_cjson(lua);
-    for (const char *const *name = settings; *name != NULL; name++)
-        wrap_function(lua, *name, change_setting);
-    wrap_function(lua, "encode", encode_with_limit);
-    wrap_function(lua, "decode", call_original);
-    return 1;
+    lua_pushlightuserdata(lua, settings);
+    replace_settings_by_library(lua);
 }

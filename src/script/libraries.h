@@ -5,7 +5,7 @@
  * libraries
  *   - allocate memory only with the state's allocator, and leak none when a Lua error is thrown;
  *   - need at most 128 KiB of C stack, however deeply the data are nested;
- *   - are not interrupted: hooks are not called before they return. */
+ *   - count their work (ticks.h), unless it is linear in the size of one string. */
 #pragma once
 
 #include <lua5.1/lua.h>

@@ -6,30 +6,29 @@
 #include "script/internal.h"
 
 enum {
-    LOAD_TIME_MAX_US = 500000,
-    LOAD_TICKS_MAX = 50000, /* replaces LOAD_TIME_MAX_US if there is no clock */
     FUNCTIONS_MAX = 1000,
     DESCRIPTIONS_SIZE_MAX = 1 << 20, /* names and descriptions of all functions */
 };
 
 #define CHUNK_NAME "@user_function"
+/* The field of the Lua registry with the table of the functions that are being registered. */
+#define REGISTERED "registered functions"
+/* Redis uses the same text for the name of a function. */
 #define NAME_RULE                                                                                  \
-    "can only contain letters, numbers, or underscores(_) and must be at least one character long"
+    "Library names can only contain letters, numbers, or underscores(_) and must be at least one " \
+    "character long"
 
 struct script_library {
     struct script_engine *engine;
-    int functions_ref; /* a Lua table: name -> function */
+    struct bytes code;
+    struct list pool;
 };
 
-/* A library whose code is running for the first time. */
+/* A library whose code is running in order to register its functions. */
 struct library_load {
-    struct buf functions; /* in the stored form */
+    struct buf *functions; /* receives the functions in the stored form; may be NULL */
+    size_t descriptions_size;
     uint32_t function_count;
-    int functions_ref;
-    uint32_t ticks;
-    uint64_t began_us;
-    uint64_t (*measure_us)(void);
-    void (*log)(struct script_run *run, int level, struct bytes text);
 };
 
 /* ---- the stored form ---- */
@@ -70,6 +69,14 @@ static void append_sized_text(struct buf *out, struct bytes text)
     buf_append(out, text);
 }
 
+static void append_function(struct buf *out, const struct script_function *function)
+{
+    append_sized_text(out, function->name);
+    put_u32(out, function->flags);
+    put_u8(out, function->has_description);
+    append_sized_text(out, function->description);
+}
+
 /* ---- the first line ---- */
 
 static bool is_valid_name(struct bytes name)
@@ -81,52 +88,56 @@ static bool is_valid_name(struct bytes name)
     return name.size > 0;
 }
 
-static bool find_name_option(struct bytes line, struct bytes *name, struct buf *error)
+static bool find_name_option(struct bytes line, struct buf *name, struct buf *error)
 {
     bool has_name = false;
-    struct bytes word, prefix = BYTES_LITERAL("name=");
-    while ((word = script_next_word(&line)).size > 0) {
+    struct buf word = {0};
+    struct bytes prefix = BYTES_LITERAL("name=");
+    while (error->size == 0 && script_next_word(&line, &word)) {
         bool is_name = word.size >= prefix.size &&
                        bytes_equal_nocase(bytes_of(word.data, prefix.size), prefix);
-        if (!is_name) {
+        if (!is_name)
             buf_printf(error, "Invalid metadata value given: %.*s", (int)word.size,
                        (const char *)word.data);
-            return false;
-        }
-        if (has_name) {
+        else if (has_name)
             buf_append_string(error,
                               "Invalid metadata value, name argument was given multiple times");
-            return false;
-        }
+        else
+            buf_append(name, bytes_of(word.data + prefix.size, word.size - prefix.size));
         has_name = true;
-        *name = bytes_of(word.data + prefix.size, word.size - prefix.size);
     }
+    buf_free(&word);
     if (!has_name)
         buf_append_string(error, "Library name was not given");
-    return has_name;
+    return error->size == 0;
 }
 
-bool script_parse_library_name(struct bytes code, struct bytes *name, struct buf *error)
+static void check_names(struct bytes engine, struct bytes name, struct buf *error)
 {
-    size_t line_size = script_first_line_size(code);
+    if (!is_valid_name(name))
+        buf_append_string(error, NAME_RULE);
+    else if (name.size > SCRIPT_LIBRARY_NAME_MAX)
+        buf_printf(error, "Library names can have at most %d bytes", SCRIPT_LIBRARY_NAME_MAX);
+    else if (!bytes_is_word(engine, "lua"))
+        buf_printf(error, "Engine '%.*s' not found", (int)engine.size, (const char *)engine.data);
+}
+
+bool script_parse_library_name(struct bytes code, struct buf *name, struct buf *error)
+{
+    ASSERT(name->size == 0 && error->size == 0);
+    struct bytes line = bytes_of(code.data, script_first_line_size(code));
     if (!bytes_start_with(code, BYTES_LITERAL("#!"))) {
         buf_append_string(error, "Missing library metadata");
         return false;
     }
-    if (line_size == code.size) {
+    if (line.size == code.size || !script_has_valid_quotes(line)) {
         buf_append_string(error, "Invalid library metadata");
         return false;
     }
-    struct bytes line = bytes_of(code.data + 2, line_size - 2);
-    struct bytes engine = script_next_word(&line);
-    if (!find_name_option(line, name, error))
-        return false;
-    if (!is_valid_name(*name))
-        buf_append_string(error, "Library names " NAME_RULE);
-    else if (name->size > SCRIPT_LIBRARY_NAME_MAX)
-        buf_printf(error, "Library names can have at most %d bytes", SCRIPT_LIBRARY_NAME_MAX);
-    else if (!bytes_is_word(engine, "lua"))
-        buf_printf(error, "Engine '%.*s' not found", (int)engine.size, (const char *)engine.data);
+    struct buf first = {0}; /* "#!" and the name of the engine */
+    if (script_next_word(&line, &first) && find_name_option(line, name, error))
+        check_names(bytes_of(first.data + 2, first.size - 2), buf_bytes(name), error);
+    buf_free(&first);
     return error->size == 0;
 }
 
@@ -235,13 +246,13 @@ static int register_function(lua_State *lua)
     }
     const struct script_function *function = &registration.function;
     if (!is_valid_name(function->name))
-        return script_throw_error(lua, "ERR Function names " NAME_RULE);
+        return script_throw_error(lua, "ERR " NAME_RULE);
     if (load->function_count == FUNCTIONS_MAX)
         return script_throw_error(lua, "ERR a library can have at most 1000 functions");
-    if (load->functions.size + function->name.size + function->description.size >
-        DESCRIPTIONS_SIZE_MAX)
+    load->descriptions_size += function->name.size + function->description.size;
+    if (load->descriptions_size > DESCRIPTIONS_SIZE_MAX)
         return script_throw_error(lua, "ERR the descriptions of the functions are too long");
-    lua_rawgeti(lua, LUA_REGISTRYINDEX, load->functions_ref);
+    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTERED);
     lua_pushlstring(lua, (const char *)function->name.data, function->name.size);
     lua_pushvalue(lua, -1);
     lua_rawget(lua, -3);
@@ -250,10 +261,8 @@ static int register_function(lua_State *lua)
     lua_pop(lua, 1);
     lua_pushvalue(lua, registration.callback);
     lua_rawset(lua, -3);
-    append_sized_text(&load->functions, function->name);
-    put_u32(&load->functions, function->flags);
-    put_u8(&load->functions, function->has_description);
-    append_sized_text(&load->functions, function->description);
+    if (load->functions != NULL)
+        append_function(load->functions, function);
     load->function_count++;
     return 0;
 }
@@ -266,136 +275,96 @@ int script_push_register_function(lua_State *lua)
 
 /* ---- loading ---- */
 
-/* The function `call` of load_host. A library cannot execute commands while it is loaded. */
-static bool refuse_command_while_loading(struct script_run *run, const struct bytes *argv, int argc)
+/* Returns the code without its first line. The newline stays, so that the line numbers in Lua's
+ * errors are correct. */
+static struct bytes skip_first_line(struct bytes code)
 {
-    (void)argv;
-    (void)argc;
-    run->end_error = "ERR commands are not possible in FUNCTION LOAD";
-    return false;
+    size_t size = script_first_line_size(code);
+    return bytes_of(code.data + size, code.size - size);
 }
 
-static int refuse_permission_query(struct script_run *run, const struct bytes *argv, int argc)
+/* Compiles the code and runs it. The interpreter then has the functions of the library. Returns
+ * false and writes an error to run->out if that fails. May throw Lua errors. */
+static bool load_library(lua_State *lua, struct bytes code, struct library_load *load)
 {
-    (void)run;
-    (void)argv;
-    (void)argc;
-    return -1;
+    struct script_run *run = script_run_of(lua);
+    struct interpreter *interpreter = interpreter_of(lua);
+    script_push_library_globals(lua);
+    int globals = lua_gettop(lua);
+    if (!script_compile(lua, code, CHUNK_NAME)) {
+        reply_error(&run->out, "ERR Error compiling function: %s", lua_tostring(lua, -1));
+        return false;
+    }
+    lua_pushvalue(lua, globals);
+    (void)lua_setfenv(lua, -2);
+    lua_newtable(lua);
+    lua_setfield(lua, LUA_REGISTRYINDEX, REGISTERED);
+    run->load = load;
+    bool has_run = script_call(lua, 0);
+    run->load = NULL;
+    if (!has_run)
+        reply_error(&run->out, "ERR Error registering functions: %s", lua_tostring(lua, -1));
+    else if (load->function_count == 0)
+        reply_error(&run->out, "ERR No functions registered");
+    if (!has_run || load->function_count == 0)
+        return false;
+    lua_settop(lua, globals);
+    script_complete_library_globals(lua);
+    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTERED);
+    interpreter->functions_ref = luaL_ref(lua, LUA_REGISTRYINDEX);
+    return true;
 }
 
-static bool check_load_time(struct script_run *run)
-{
-    struct library_load *load = run->load;
-    bool is_late = load->measure_us == NULL
-                       ? load->ticks++ >= LOAD_TICKS_MAX
-                       : load->measure_us() - load->began_us >= LOAD_TIME_MAX_US;
-    if (!is_late)
-        return true;
-    run->end_error = "ERR FUNCTION LOAD timeout";
-    return false;
-}
-
-static void forward_log_message(struct script_run *run, int level, struct bytes text)
-{
-    if (run->load->log != NULL)
-        run->load->log(run, level, text);
-}
-
-static const struct script_host load_host = {refuse_command_while_loading, check_load_time,
-                                             forward_log_message, refuse_permission_query};
-
-struct compilation {
-    struct bytes text;
-    int code_ref, globals_ref, functions_ref;
+struct check {
+    struct bytes code;
+    struct library_load *load;
 };
 
-static int compile(lua_State *lua)
+static int execute_check(lua_State *lua)
 {
-    struct compilation *work = lua_touserdata(lua, 1);
-    script_engine_of(lua)->is_limited = true;
-    (void)lua_gc(lua, LUA_GCSTOP, 0); /* the collector could free the name of the chunk */
-    int status = luaL_loadbuffer(lua, (const char *)work->text.data, work->text.size, CHUNK_NAME);
-    (void)lua_gc(lua, LUA_GCRESTART, 0);
-    if (status != 0)
-        return lua_error(lua);
-    script_push_library_globals(lua);
-    lua_pushvalue(lua, -1);
-    work->globals_ref = luaL_ref(lua, LUA_REGISTRYINDEX);
-    (void)lua_setfenv(lua, -2);
-    work->code_ref = luaL_ref(lua, LUA_REGISTRYINDEX);
-    lua_newtable(lua);
-    work->functions_ref = luaL_ref(lua, LUA_REGISTRYINDEX);
+    const struct script_job *job = lua_touserdata(lua, 1);
+    const struct check *check = job->subject;
+    script_begin_run(lua, job->run);
+    (void)load_library(lua, skip_first_line(check->code), check->load);
     return 0;
 }
 
-static bool compile_code(lua_State *lua, struct compilation *work, struct buf *error)
+bool script_check_library(struct script_engine *engine, struct bytes code,
+                          const struct script_host *host, void *context, struct buf *data,
+                          struct buf *error)
 {
-    int status = lua_cpcall(lua, compile, work);
-    script_engine_of(lua)->is_limited = false;
-    if (status == 0)
-        return true;
-    buf_printf(error, "Error compiling function: %s", lua_tostring(lua, -1));
-    lua_pop(lua, 1);
-    return false;
-}
-
-/* Runs the code of a library, which registers its functions. */
-static bool run_library_code(struct script_engine *engine, const struct compilation *work,
-                             struct library_load *load, void *context, struct buf *error)
-{
-    struct buf reply = {0};
-    struct script_run run = {.host = &load_host,
-                             .context = context,
-                             .out = {.out = &reply, .protocol = 2},
-                             .load = load};
-    script_execute_function(engine, &run, work->code_ref, BYTES_LITERAL("library"));
-    if (reply.size > 3) /* the error: '-', its text, and CR LF */
-        buf_printf(error, "Error registering functions: %.*s", (int)reply.size - 3,
-                   (const char *)reply.data + 1);
-    else if (load->function_count == 0)
-        buf_append_string(error, "No functions registered");
-    buf_free(&reply);
-    return error->size == 0;
-}
-
-struct script_library *
-script_library_new(struct script_engine *engine, struct bytes code,
-                   void (*log)(struct script_run *run, int level, struct bytes text), void *context,
-                   uint64_t (*measure_us)(void), struct buf *data, struct buf *error)
-{
-    ASSERT(error->size == 0);
-    size_t line_size = script_first_line_size(code);
-    struct compilation work = {
-        /* The newline stays in the text, so that the line numbers in Lua's errors are correct. */
-        .text = bytes_of(code.data + line_size, code.size - line_size),
-        .code_ref = LUA_NOREF,
-        .globals_ref = LUA_NOREF,
-        .functions_ref = LUA_NOREF,
-    };
-    lua_State *lua = script_start_interpreter(engine);
-    struct library_load load = {
-        .log = log, .measure_us = measure_us, .began_us = measure_us == NULL ? 0 : measure_us()};
-    struct script_library *library = NULL;
-    if (compile_code(lua, &work, error)) {
-        load.functions_ref = work.functions_ref;
-        if (run_library_code(engine, &work, &load, context, error)) {
-            lua_rawgeti(lua, LUA_REGISTRYINDEX, work.globals_ref);
-            script_complete_library_globals(lua);
-            library = mem_zero(sizeof(*library));
-            library->engine = engine;
-            library->functions_ref = work.functions_ref;
-            work.functions_ref = LUA_NOREF;
-        }
-    }
-    if (library != NULL && data != NULL) {
+    struct buf functions = {0}, reply = {0};
+    struct library_load load = {.functions = &functions};
+    struct check check = {.code = code, .load = &load};
+    struct script_run run = {
+        .host = host, .context = context, .out = {.out = &reply, .protocol = 2}};
+    struct script_job job = {
+        .run = &run, .title = BYTES_LITERAL("library"), .main = execute_check, .subject = &check};
+    script_execute_job(engine, NULL, &job);
+    bool is_valid = reply.size == 0 && !run.is_ended;
+    size_t prefix_size = strlen("-ERR ");
+    if (run.is_ended) {
+        buf_printf(error, "Error registering functions: ERR %s", run.end_error);
+    } else if (!is_valid) {
+        buf_append(error, bytes_of(reply.data + prefix_size, reply.size - prefix_size - 2));
+    } else {
         put_u32(data, load.function_count);
-        buf_append(data, buf_bytes(&load.functions));
+        buf_append(data, buf_bytes(&functions));
         buf_append(data, code);
     }
-    luaL_unref(lua, LUA_REGISTRYINDEX, work.code_ref);
-    luaL_unref(lua, LUA_REGISTRYINDEX, work.globals_ref);
-    luaL_unref(lua, LUA_REGISTRYINDEX, work.functions_ref);
-    buf_free(&load.functions);
+    buf_free(&functions);
+    buf_free(&reply);
+    return is_valid;
+}
+
+/* ---- calling ---- */
+
+struct script_library *script_library_new(struct script_engine *engine, struct bytes code)
+{
+    struct script_library *library = mem_zero(sizeof(*library));
+    library->engine = engine;
+    library->code = code;
+    list_init(&library->pool);
     return library;
 }
 
@@ -403,15 +372,39 @@ void script_library_free(struct script_library *library)
 {
     if (library == NULL)
         return;
-    luaL_unref(library->engine->lua, LUA_REGISTRYINDEX, library->functions_ref);
-    if (library->engine->memory > SCRIPT_MEMORY_MAX / 4)
-        (void)lua_gc(library->engine->lua, LUA_GCCOLLECT, 0);
+    interpreter_clear_pool(&library->pool);
     mem_free(library);
 }
 
-void script_run_function(const struct script_library *library, struct bytes name,
-                         struct script_run *run)
+static int execute_function(lua_State *lua)
 {
-    run->function_name = name;
-    script_execute_function(library->engine, run, library->functions_ref, name);
+    enum { JOB = 1, NAME, KEYS, ARGUMENTS, CODE };
+    const struct script_job *job = lua_touserdata(lua, JOB);
+    const struct script_library *library = job->subject;
+    struct interpreter *interpreter = interpreter_of(lua);
+    struct library_load load = {0};
+    bool is_loaded = interpreter->functions_ref != LUA_NOREF;
+    /* The name and the code are copied, because the library may be freed while the run is
+     * suspended. */
+    script_push_string(lua, job->title);
+    script_push_keys_and_arguments(lua, job->run);
+    if (!is_loaded)
+        script_push_string(lua, skip_first_line(library->code));
+    script_begin_run(lua, job->run);
+    if (!is_loaded && !load_library(lua, script_string(lua, CODE), &load))
+        return 0;
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, interpreter->functions_ref);
+    lua_pushvalue(lua, NAME);
+    lua_rawget(lua, -2);
+    lua_pushvalue(lua, KEYS);
+    lua_pushvalue(lua, ARGUMENTS);
+    script_call_and_reply(lua, 2);
+    return 0;
+}
+
+void script_run_function(struct script_library *library, struct bytes name, struct script_run *run)
+{
+    struct script_job job = {
+        .run = run, .title = name, .main = execute_function, .subject = library};
+    script_execute_job(library->engine, &library->pool, &job);
 }

@@ -40,22 +40,24 @@ bool script_read_next_function(struct script_library_reader *reader,
 /* Returns the complete code, with its first line. */
 struct bytes script_read_library_code(struct bytes data);
 
-/* Reads the name from the first line of the code. Returns false and writes the reason to `error` if
- * the line is invalid. *name borrows from code. */
-MUST_USE bool script_parse_library_name(struct bytes code, struct bytes *name, struct buf *error);
+/* Reads the name from the first line of the code, and writes it to the empty buffer `name`. Returns
+ * false and writes the reason to `error` if the line is invalid. */
+MUST_USE bool script_parse_library_name(struct bytes code, struct buf *name, struct buf *error);
 
-/* Compiles the code and runs it once. If `data` is not NULL, appends the library in its stored form
- * to it. Returns NULL and writes the reason to `error` if the code is invalid. `log` receives the
- * messages of redis.log, with run->context = context. The code must have a valid first line. It is
- * aborted after half a second, which is measured with the clock measure_us, or after a fixed number
- * of instructions if measure_us is NULL. */
-struct script_library *
-script_library_new(struct script_engine *engine, struct bytes code,
-                   void (*log)(struct script_run *run, int level, struct bytes text), void *context,
-                   uint64_t (*measure_us)(void), struct buf *data, struct buf *error);
+/* Compiles the code, runs it once, and appends the library in its stored form to `data`. Returns
+ * false and writes the reason to `error` if the code is invalid or `tick` has ended it. Only the
+ * functions `tick` and `log` of the host are called, with run->context = context. The code must
+ * have a valid first line. */
+MUST_USE bool script_check_library(struct script_engine *engine, struct bytes code,
+                                   const struct script_host *host, void *context, struct buf *data,
+                                   struct buf *error);
+
+/* Creates a library, which borrows the code until it is freed. The code is not compiled yet. */
+struct script_library *script_library_new(struct script_engine *engine, struct bytes code);
 /* Frees the library. A function of the library that is running continues. NULL is legal. */
 void script_library_free(struct script_library *library);
 
-/* Runs a function of the library to its end, and writes its reply or error to run->out. */
-void script_run_function(const struct script_library *library, struct bytes name,
-                         struct script_run *run);
+/* Runs a function of the library to its end, and writes its reply or error to run->out. If the
+ * library has no idle interpreter, the run first loads the code into a new interpreter. The local
+ * variables of the library then have their initial values. */
+void script_run_function(struct script_library *library, struct bytes name, struct script_run *run);

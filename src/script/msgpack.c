@@ -18,6 +18,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "script/ticks.h"
 
 /* The type bytes of MessagePack. Types that differ only in their width have consecutive numbers,
  * the narrowest first. */
@@ -413,6 +414,7 @@ static enum msgpack_err push_whole_value(lua_State *state, struct bytes *input)
     size_t depth = 0;
     do {
         struct open_table table = {0};
+        script_count_work(state, SCRIPT_ITEM_WORK);
         enum msgpack_err err = push_next_value(state, input, &table);
         if (err != MSGPACK_OK)
             return err;

@@ -4,41 +4,7 @@
 #include "base/number.h"
 #include "codec/redis_version.h"
 #include "script/internal.h"
-
-/* ---- ending a script from outside ---- */
-
-static void throw_error_that_ends_script(lua_State *lua, lua_Debug *unused)
-{
-    (void)unused;
-    lua_pushstring(lua, script_run_of(lua)->end_error);
-    (void)lua_error(lua);
-}
-
-void script_before_host_call(struct script_run *run)
-{
-    ASSERT(run->engine->current == run);
-    run->engine->is_limited = false;
-}
-
-void script_after_host_call(lua_State *lua, struct script_run *run, bool may_continue)
-{
-    if (run->engine->current != run)
-        script_set_current_run(lua, run);
-    run->engine->is_limited = run->is_foreign;
-    run->is_ended |= !may_continue;
-    if (!run->is_ended)
-        return;
-    ASSERT(run->end_error != NULL);
-    (void)lua_sethook(lua, throw_error_that_ends_script, LUA_MASKCOUNT, 1);
-    (void)lua_sethook(run->thread, throw_error_that_ends_script, LUA_MASKCOUNT, 1);
-    throw_error_that_ends_script(lua, NULL);
-}
-
-void script_call_host_tick(lua_State *lua, struct script_run *run)
-{
-    script_before_host_call(run);
-    script_after_host_call(lua, run, run->host->tick(run));
-}
+#include "script/ticks.h"
 
 /* ---- errors ---- */
 
@@ -96,6 +62,14 @@ static struct bytes *read_arguments(lua_State *lua, int count)
     return argv;
 }
 
+static size_t argument_size(const struct bytes *argv, int count)
+{
+    size_t size = 0;
+    for (int i = 0; i < count; i++)
+        size += argv[i].size;
+    return size;
+}
+
 static int execute_command(lua_State *lua, bool throws)
 {
     struct script_run *run = script_run_of(lua);
@@ -108,8 +82,9 @@ static int execute_command(lua_State *lua, bool throws)
         return return_or_throw_error(
             lua, throws, "ERR Lua redis lib command arguments must be strings or integers");
     buf_clear(&run->reply);
-    script_before_host_call(run);
-    script_after_host_call(lua, run, run->host->call(run, argv, count));
+    script_count_work(lua, argument_size(argv, count)); /* throws an error if the run has ended */
+    if (!run->host->call(run, argv, count))
+        return script_end_run(lua);
     /* Removes the arguments from the Lua stack to make room for the reply. There can be 8,000
      * arguments. The command has been executed, so a full stack must not cause an error now. */
     lua_settop(lua, 0);

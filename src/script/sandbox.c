@@ -9,22 +9,24 @@
  * Reading a global variable that does not exist throws an error.
  *
  * Some functions of Lua 5.1 are not safe for untrusted scripts. They are replaced by guarded
- * functions, which check their arguments first. Lua does not verify binary chunks, so binary chunks
- * are refused. Pattern matching calls itself for each quantifier, so the number of quantifiers is
- * limited to protect the C stack. The original unpack can overflow an int, so it was written
- * anew. */
+ * functions, which check their arguments first, and have the original function as their upvalue.
+ * The original unpack can overflow an int, so it was written anew. */
 #include "script/internal.h"
 #include "script/libraries.h"
+#include "script/ticks.h"
 
 #include <stdlib.h>
 #include <time.h>
 
-enum {
-    QUANTIFIERS_MAX = 16384,
-    RESUMES_PER_TICK = 16,
-};
+enum { COLLECTOR_STEP_KB = 64 };
 
 #define READONLY "Attempt to modify a readonly table"
+
+/* Calls the original of a guarded function, with the same arguments. */
+static int call_original(lua_State *lua)
+{
+    return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
 
 /* ---- read-only tables ---- */
 
@@ -37,7 +39,7 @@ static int throw_readonly_error(lua_State *lua)
  * light userdata, which scripts cannot create. */
 static void push_real_table_key(lua_State *lua)
 {
-    lua_pushlightuserdata(lua, script_engine_of(lua));
+    lua_pushlightuserdata(lua, interpreter_of(lua));
 }
 
 /* If the value at `position` is a read-only table, pushes the real table behind it and returns
@@ -125,36 +127,14 @@ static int guarded_rawget(lua_State *lua)
     return 1;
 }
 
-static int guarded_rawset(lua_State *lua)
+/* Replaces the functions that change their first argument without metamethods. */
+static int guarded_change(lua_State *lua)
 {
     refuse_readonly_table(lua);
-    return script_engine_of(lua)->originals[ORIGINAL_RAWSET](lua);
+    return call_original(lua);
 }
 
-static int guarded_setmetatable(lua_State *lua)
-{
-    refuse_readonly_table(lua);
-    return script_engine_of(lua)->originals[ORIGINAL_SETMETATABLE](lua);
-}
-
-static int guarded_table_insert(lua_State *lua)
-{
-    refuse_readonly_table(lua);
-    return script_engine_of(lua)->originals[ORIGINAL_INSERT](lua);
-}
-
-/* ---- patterns ---- */
-
-/* Throws an error if the pattern, which is the second argument, has too many quantifiers. */
-static void refuse_complex_pattern(lua_State *lua)
-{
-    size_t size, count = 0;
-    const char *pattern = luaL_checklstring(lua, 2, &size);
-    for (size_t i = 0; i < size; i++)
-        count += pattern[i] == '*' || pattern[i] == '+' || pattern[i] == '-' || pattern[i] == '?';
-    if (count > QUANTIFIERS_MAX)
-        luaL_error(lua, "pattern too complex");
-}
+/* ---- replacements of Lua's functions ---- */
 
 /* Replaces string.rep. An empty text is handled here, because the original function would repeat it
  * any number of times without an interruption. */
@@ -166,41 +146,16 @@ static int guarded_string_rep(lua_State *lua)
         lua_pushliteral(lua, "");
         return 1;
     }
-    return script_engine_of(lua)->originals[ORIGINAL_REP](lua);
+    return call_original(lua);
 }
-
-static int guarded_string_find(lua_State *lua)
-{
-    if (!lua_toboolean(lua, 4))
-        refuse_complex_pattern(lua);
-    return script_engine_of(lua)->originals[ORIGINAL_FIND](lua);
-}
-
-static int guarded_string_match(lua_State *lua)
-{
-    refuse_complex_pattern(lua);
-    return script_engine_of(lua)->originals[ORIGINAL_MATCH](lua);
-}
-
-static int guarded_string_gmatch(lua_State *lua)
-{
-    refuse_complex_pattern(lua);
-    return script_engine_of(lua)->originals[ORIGINAL_GMATCH](lua);
-}
-
-static int guarded_string_gsub(lua_State *lua)
-{
-    refuse_complex_pattern(lua);
-    return script_engine_of(lua)->originals[ORIGINAL_GSUB](lua);
-}
-
-/* ---- replacements of Lua's functions ---- */
 
 /* Replaces pcall. As in Redis, if the error is an error table, returns only its text. */
 static int guarded_pcall(lua_State *lua)
 {
     luaL_checkany(lua, 1);
     int status = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0);
+    if (status != 0)
+        script_count_caught_error(lua);
     lua_pushboolean(lua, status == 0);
     lua_insert(lua, 1);
     if (status != 0 && lua_istable(lua, -1)) {
@@ -214,20 +169,39 @@ static int guarded_pcall(lua_State *lua)
     return lua_gettop(lua);
 }
 
-/* Compiles a text, and pushes the function, or nil and the error. The garbage collector is stopped
- * meanwhile, because Lua's parser holds no reference to the name of the chunk, and the collector
- * could free it. */
+/* Calls the error handler of xpcall, which is the upvalue. Lua calls a handler at the place of the
+ * error, before it unwinds the C stack. So the handler is omitted in two cases:
+ *   - The run has been ended. The hook may have thrown the error, and Lua calls no hook while a
+ * hook is running. Nothing could interrupt the handler.
+ *   - Half of the C stack is used, because handlers have failed deep inside of C functions. */
+static int call_error_handler(lua_State *lua)
+{
+    const struct script_run *run = script_run_of(lua);
+    size_t stack_used = run->stack_begin - (uintptr_t)__builtin_frame_address(0);
+    if (run->is_ended || stack_used > SCRIPT_STACK_SIZE / 2)
+        return 1;
+    lua_pushvalue(lua, lua_upvalueindex(1));
+    lua_insert(lua, 1);
+    lua_call(lua, 1, 1);
+    return 1;
+}
+
+static int guarded_xpcall(lua_State *lua)
+{
+    luaL_checkany(lua, 2);
+    lua_settop(lua, 2);
+    if (lua_isfunction(lua, 2))
+        lua_pushcclosure(lua, call_error_handler, 1);
+    int count = call_original(lua);
+    if (!lua_toboolean(lua, -count))
+        script_count_caught_error(lua);
+    return count;
+}
+
+/* Compiles a text, and pushes the function, or nil and the error. */
 static int push_compiled_text(lua_State *lua, struct bytes text, const char *name)
 {
-    int status = LUA_ERRSYNTAX;
-    if (text.size > 0 && text.data[0] == LUA_SIGNATURE[0]) {
-        lua_pushliteral(lua, "binary chunks are not loaded");
-    } else {
-        (void)lua_gc(lua, LUA_GCSTOP, 0);
-        status = luaL_loadbuffer(lua, (const char *)text.data, text.size, name);
-        (void)lua_gc(lua, LUA_GCRESTART, 0);
-    }
-    if (status == 0)
+    if (script_compile(lua, text, name))
         return 1;
     lua_pushnil(lua);
     lua_insert(lua, -2);
@@ -258,6 +232,7 @@ static int guarded_load(lua_State *lua)
         if (!lua_isstring(lua, -1))
             return luaL_error(lua, "reader function must return a string");
         lua_rawseti(lua, 3, ++count);
+        script_count_step(lua); /* A C function as the reader executes no instructions. */
     }
     luaL_Buffer text;
     lua_settop(lua, 3);
@@ -285,6 +260,14 @@ static int guarded_unpack(lua_State *lua)
     return (int)count;
 }
 
+/* Frees all garbage in small steps. The first cycle may have marked values that are garbage now, so
+ * a second cycle follows. */
+static void collect_in_steps(lua_State *lua)
+{
+    for (int cycles = 0; cycles < 2; cycles += lua_gc(lua, LUA_GCSTEP, COLLECTOR_STEP_KB))
+        script_count_work(lua, COLLECTOR_STEP_KB << 10);
+}
+
 /* Replaces collectgarbage. A script may only run the garbage collector or query the used memory.
  * The other options would change the collector for all scripts, so they have no effect. */
 static int guarded_collectgarbage(lua_State *lua)
@@ -292,33 +275,37 @@ static int guarded_collectgarbage(lua_State *lua)
     static const char *const options[] = {"collect", "count",    "stop",       "restart",
                                           "step",    "setpause", "setstepmul", NULL};
     int option = luaL_checkoption(lua, 1, "collect", options);
-    bool is_harmless = option <= 1;
-    if (is_harmless)
-        return script_engine_of(lua)->originals[ORIGINAL_COLLECT](lua);
+    if (option == 1)
+        return call_original(lua);
+    if (option == 0)
+        collect_in_steps(lua);
     lua_pushinteger(lua, 0);
     return 1;
 }
 
 /* ---- coroutines ---- */
 
-/* Resumes a coroutine. Each coroutine has its own instruction count, which begins at 0. A script
- * with many short coroutines would therefore never call `tick`, so every 16th resume calls
- * it. If the server has ended the script inside the coroutine, script_after_host_call throws
- * the error again, because the script could catch the error of a coroutine. */
+/* Resumes a coroutine. Each coroutine has its own hook and instruction count. So both threads tick:
+ * otherwise many short coroutines would never reach a tick, and the script could catch the error
+ * that has ended the run inside of a coroutine. */
 static int resume_coroutine(lua_State *lua)
 {
-    struct script_run *run = script_run_of(lua);
-    if (++run->resumes % RESUMES_PER_TICK == 0)
-        script_call_host_tick(lua, run);
-    int count = run->engine->originals[ORIGINAL_RESUME](lua);
-    script_after_host_call(lua, run, true);
+    lua_State *coroutine = lua_tothread(lua, 1);
+    if (coroutine != NULL) {
+        script_tick(lua);
+        script_set_hook(coroutine);
+        interpreter_grow_stack(lua, coroutine, lua_gettop(lua) - 1);
+    }
+    int count = call_original(lua);
+    script_tick(lua);
     return count;
 }
 
-/* The function that coroutine.wrap returns to the script. Its upvalue is the coroutine. */
+/* The function that coroutine.wrap returns to the script. Its upvalues are the original
+ * coroutine.resume and the coroutine. */
 static int resume_wrapped_coroutine(lua_State *lua)
 {
-    lua_pushvalue(lua, lua_upvalueindex(1));
+    lua_pushvalue(lua, lua_upvalueindex(2));
     lua_insert(lua, 1);
     int count = resume_coroutine(lua);
     if (lua_toboolean(lua, -count))
@@ -331,11 +318,26 @@ static int resume_wrapped_coroutine(lua_State *lua)
     return lua_error(lua);
 }
 
+/* Its upvalues are the original coroutine.create and coroutine.resume. */
 static int guarded_coroutine_wrap(lua_State *lua)
 {
-    (void)script_engine_of(lua)->originals[ORIGINAL_CREATE](lua);
-    lua_pushcclosure(lua, resume_wrapped_coroutine, 1);
+    (void)call_original(lua);
+    lua_pushvalue(lua, lua_upvalueindex(2));
+    lua_insert(lua, -2);
+    lua_pushcclosure(lua, resume_wrapped_coroutine, 2);
     return 1;
+}
+
+/* lua_resume pushes these texts onto a coroutine that is not running. If that needed memory and
+ * failed, Lua would end the process. So the strings always exist. */
+static void keep_errors_of_resume(lua_State *lua)
+{
+    static const char *const texts[] = {"C stack overflow", "error in error handling",
+                                        "cannot resume non-suspended coroutine"};
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
+        lua_pushboolean(lua, 1);
+        lua_setfield(lua, LUA_REGISTRYINDEX, texts[i]);
+    }
 }
 
 /* ---- math.random ---- */
@@ -389,20 +391,11 @@ static int throw_unknown_global(lua_State *lua)
     return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", name);
 }
 
-static void save_original(lua_State *lua, const char *name, int original)
+/* Replaces a function of the table on top of the stack. The original becomes the upvalue. */
+static void replace_function(lua_State *lua, const char *name, lua_CFunction function)
 {
     lua_getfield(lua, -1, name);
-    script_engine_of(lua)->originals[original] = lua_tocfunction(lua, -1);
-    lua_pop(lua, 1);
-}
-
-/* Replaces a function of the table on top of the stack. Saves the original function in
- * originals[original], unless `original` is ORIGINAL_COUNT. */
-static void replace_function(lua_State *lua, const char *name, lua_CFunction function, int original)
-{
-    if (original != ORIGINAL_COUNT)
-        save_original(lua, name, original);
-    lua_pushcfunction(lua, function);
+    lua_pushcclosure(lua, function, 1);
     lua_setfield(lua, -2, name);
 }
 
@@ -426,15 +419,16 @@ static void remove_globals(lua_State *lua)
 static void replace_unsafe_globals(lua_State *lua)
 {
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
-    replace_function(lua, "rawget", guarded_rawget, ORIGINAL_COUNT);
-    replace_function(lua, "rawset", guarded_rawset, ORIGINAL_RAWSET);
-    replace_function(lua, "setmetatable", guarded_setmetatable, ORIGINAL_SETMETATABLE);
-    replace_function(lua, "collectgarbage", guarded_collectgarbage, ORIGINAL_COLLECT);
-    replace_function(lua, "pcall", guarded_pcall, ORIGINAL_COUNT);
-    replace_function(lua, "load", guarded_load, ORIGINAL_COUNT);
-    replace_function(lua, "loadstring", guarded_loadstring, ORIGINAL_COUNT);
-    replace_function(lua, "unpack", guarded_unpack, ORIGINAL_COUNT);
-    replace_function(lua, "next", guarded_next, ORIGINAL_COUNT);
+    replace_function(lua, "rawget", guarded_rawget);
+    replace_function(lua, "rawset", guarded_change);
+    replace_function(lua, "setmetatable", guarded_change);
+    replace_function(lua, "collectgarbage", guarded_collectgarbage);
+    replace_function(lua, "pcall", guarded_pcall);
+    replace_function(lua, "xpcall", guarded_xpcall);
+    replace_function(lua, "load", guarded_load);
+    replace_function(lua, "loadstring", guarded_loadstring);
+    replace_function(lua, "unpack", guarded_unpack);
+    replace_function(lua, "next", guarded_next);
     lua_getfield(lua, -1, "next");
     lua_pushcclosure(lua, guarded_pairs, 1);
     lua_setfield(lua, -2, "pairs");
@@ -444,39 +438,41 @@ static void replace_unsafe_globals(lua_State *lua)
 static void replace_unsafe_library_functions(lua_State *lua)
 {
     lua_getglobal(lua, "string");
-    replace_function(lua, "rep", guarded_string_rep, ORIGINAL_REP);
-    replace_function(lua, "find", guarded_string_find, ORIGINAL_FIND);
-    replace_function(lua, "match", guarded_string_match, ORIGINAL_MATCH);
-    replace_function(lua, "gmatch", guarded_string_gmatch, ORIGINAL_GMATCH);
-    replace_function(lua, "gfind", guarded_string_gmatch, ORIGINAL_GMATCH);
-    replace_function(lua, "gsub", guarded_string_gsub, ORIGINAL_GSUB);
+    replace_function(lua, "rep", guarded_string_rep);
+    script_replace_pattern_functions(lua);
     lua_pop(lua, 1);
     lua_getglobal(lua, "table");
-    replace_function(lua, "insert", guarded_table_insert, ORIGINAL_INSERT);
+    replace_function(lua, "insert", guarded_change);
     lua_pop(lua, 1);
     lua_getglobal(lua, "coroutine");
-    save_original(lua, "create", ORIGINAL_CREATE);
-    replace_function(lua, "resume", resume_coroutine, ORIGINAL_RESUME);
-    replace_function(lua, "wrap", guarded_coroutine_wrap, ORIGINAL_COUNT);
+    lua_getfield(lua, -1, "create");
+    lua_getfield(lua, -2, "resume");
+    lua_pushcclosure(lua, guarded_coroutine_wrap, 2);
+    lua_setfield(lua, -2, "wrap");
+    replace_function(lua, "resume", resume_coroutine);
     lua_pop(lua, 1);
     lua_getglobal(lua, "math");
-    replace_function(lua, "random", draw_random_number, ORIGINAL_COUNT);
-    replace_function(lua, "randomseed", seed_random, ORIGINAL_COUNT);
+    replace_function(lua, "random", draw_random_number);
+    replace_function(lua, "randomseed", seed_random);
     lua_pop(lua, 1);
 }
 
 static void add_libraries(lua_State *lua)
 {
     static const struct luaL_Reg opened[] = {
-        {"cjson", script_push_cjson_library},   {"bit", script_push_bit_library},
-        {"struct", script_push_struct_library}, {"cmsgpack", script_push_cmsgpack_library},
-        {"redis", script_push_redis_library},   {NULL, NULL},
+        {"bit", script_push_bit_library},
+        {"struct", script_push_struct_library},
+        {"cmsgpack", script_push_cmsgpack_library},
+        {"redis", script_push_redis_library},
+        {NULL, NULL},
     };
     for (const struct luaL_Reg *library = opened; library->name != NULL; library++) {
         lua_pushcfunction(lua, library->func);
         lua_call(lua, 0, 1);
         lua_setglobal(lua, library->name);
     }
+    json_push_library(lua, &interpreter_of(lua)->json);
+    lua_setglobal(lua, "cjson");
     lua_createtable(lua, 0, 1);
     lua_pushcfunction(lua, os_clock);
     lua_setfield(lua, -2, "clock");
@@ -527,26 +523,13 @@ static void create_global_table(lua_State *lua)
     lua_pop(lua, 1);
 }
 
-/* Sets a global variable of scripts to the value of a registry reference. The real table of the
- * global variables must be on top of the stack. */
-static void set_script_global(lua_State *lua, const char *name, int ref)
+void script_set_keys_and_arguments(lua_State *lua)
 {
-    lua_pushstring(lua, name);
-    lua_rawgeti(lua, LUA_REGISTRYINDEX, ref);
-    lua_rawset(lua, -3);
-}
-
-void script_set_current_run(lua_State *lua, struct script_run *run)
-{
-    ASSERT(run->keys_ref != LUA_NOREF && run->args_ref != LUA_NOREF);
-    ASSERT(!run->engine->is_limited);
-    run->engine->current = run;
     bool is_protected = push_real_table(lua, LUA_GLOBALSINDEX);
     ASSERT(is_protected);
-    /* Functions of libraries receive both as parameters. */
-    bool is_script = run->load == NULL && run->function_name.size == 0;
-    set_script_global(lua, "KEYS", is_script ? run->keys_ref : LUA_REFNIL);
-    set_script_global(lua, "ARGV", is_script ? run->args_ref : LUA_REFNIL);
+    lua_insert(lua, -3);
+    lua_setfield(lua, -3, "ARGV");
+    lua_setfield(lua, -2, "KEYS");
     lua_pop(lua, 1);
 }
 
@@ -571,20 +554,20 @@ static void create_loading_globals(lua_State *lua)
     lua_setfield(lua, -3, "server");
     lua_setfield(lua, -2, "redis");
     refuse_unknown_fields(lua);
-    script_engine_of(lua)->loading_globals_ref = luaL_ref(lua, LUA_REGISTRYINDEX);
+    interpreter_of(lua)->loading_globals_ref = luaL_ref(lua, LUA_REGISTRYINDEX);
 }
 
 void script_push_library_globals(lua_State *lua)
 {
     lua_newtable(lua);
-    lua_rawgeti(lua, LUA_REGISTRYINDEX, script_engine_of(lua)->loading_globals_ref);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, interpreter_of(lua)->loading_globals_ref);
     push_readonly_metatable(lua);
     lua_setmetatable(lua, -2);
 }
 
 void script_complete_library_globals(lua_State *lua)
 {
-    ASSERT(lua_istable(lua, -1) && !script_engine_of(lua)->is_limited);
+    ASSERT(lua_istable(lua, -1));
     bool is_protected = push_real_table(lua, LUA_GLOBALSINDEX);
     ASSERT(is_protected);
     push_readonly_metatable(lua);
@@ -602,6 +585,7 @@ void script_create_sandbox(lua_State *lua)
     remove_globals(lua);
     replace_unsafe_globals(lua);
     replace_unsafe_library_functions(lua);
+    keep_errors_of_resume(lua);
     make_libraries_readonly(lua);
     hide_string_metatable(lua);
     create_loading_globals(lua);

@@ -5,11 +5,9 @@
 
 #include "base/number.h"
 #include "script/internal.h"
+#include "script/ticks.h"
 
-enum {
-    SLOTS = 8, /* slots of the Lua stack that each level of nesting needs */
-    VALUES_PER_TICK = 1000,
-};
+enum { SLOTS = 8 }; /* slots of the Lua stack that each level of nesting needs */
 
 /* ---- from replies to values ---- */
 
@@ -160,16 +158,20 @@ void script_push_reply(lua_State *lua, struct bytes *rest, uint8_t protocol)
 
 /* ---- from values to replies ---- */
 
-/* Writes a reply that consists of one line. CR and LF in the text are replaced by spaces. */
-static void write_line(struct reply *out, char kind, struct bytes text)
+/* Appends a text for a reply that consists of one line. CR and LF are replaced by spaces. */
+static void append_line_text(struct buf *line, struct bytes text)
+{
+    uint8_t *copy = buf_extend(line, text.size);
+    for (size_t i = 0; i < text.size; i++)
+        copy[i] = text.data[i] == '\r' || text.data[i] == '\n' ? ' ' : text.data[i];
+}
+
+/* Writes an error or a status. As in Redis, the text ends at its first zero byte. */
+static void write_line(struct reply *out, char kind, const char *text)
 {
     struct buf line = {0};
     buf_append_u8(&line, (uint8_t)kind);
-    buf_append(&line, text);
-    for (size_t i = 0; i < line.size; i++) {
-        if (line.data[i] == '\r' || line.data[i] == '\n')
-            line.data[i] = ' ';
-    }
+    append_line_text(&line, bytes_of_string(text));
     buf_append_string(&line, "\r\n");
     reply_append(out, buf_bytes(&line));
     buf_free(&line);
@@ -194,14 +196,14 @@ static bool write_error(lua_State *lua, struct reply *out, uint8_t protocol)
 {
     (void)protocol;
     script_read_counted_field(lua, -2);
-    write_line(out, '-', script_string(lua, -1));
+    write_line(out, '-', lua_tostring(lua, -1));
     return true;
 }
 
 static bool write_status(lua_State *lua, struct reply *out, uint8_t protocol)
 {
     (void)protocol;
-    write_line(out, '+', script_string(lua, -1));
+    write_line(out, '+', lua_tostring(lua, -1));
     return true;
 }
 
@@ -215,11 +217,18 @@ static bool write_double(lua_State *lua, struct reply *out, uint8_t protocol)
 static bool write_big_number(lua_State *lua, struct reply *out, uint8_t protocol)
 {
     (void)protocol;
-    if (out->protocol == 2)
-        reply_bulk(out, script_string(lua, -1));
-    else
-        write_line(out, '(', script_string(lua, -1));
+    struct buf text = {0};
+    append_line_text(&text, script_string(lua, -1));
+    reply_big_number(out, buf_bytes(&text));
+    buf_free(&text);
     return true;
+}
+
+/* A head with more than one digit moves the elements behind it, again at each level of nesting. */
+static void count_move(lua_State *lua, const struct reply *out, size_t mark, size_t count)
+{
+    if (count >= 10 && out->out->size > mark)
+        script_count_work(lua, out->out->size - mark);
 }
 
 /* Writes a map. Each key is copied before it is written. Writing converts a number to text in
@@ -232,6 +241,7 @@ static bool write_map(lua_State *lua, struct reply *out, uint8_t protocol)
         script_write_reply(lua, out, protocol);
         script_write_reply(lua, out, protocol);
     }
+    count_move(lua, out, mark, 2 * count);
     reply_defer_map(out, mark, count);
     return true;
 }
@@ -244,6 +254,7 @@ static bool write_set(lua_State *lua, struct reply *out, uint8_t protocol)
         lua_pushvalue(lua, -1);
         script_write_reply(lua, out, protocol);
     }
+    count_move(lua, out, mark, count);
     reply_defer_set(out, mark, count);
     return true;
 }
@@ -255,9 +266,9 @@ static bool write_verbatim(lua_State *lua, struct reply *out, uint8_t protocol)
     push_raw_field(lua, -2, "format");
     bool is_complete = lua_type(lua, -1) == LUA_TSTRING && lua_type(lua, -2) == LUA_TSTRING;
     if (is_complete) {
-        char format[4] = "txt";
-        struct bytes given = script_string(lua, -1);
-        memcpy(format, given.data, given.size < 3 ? given.size : 3);
+        char format[] = "   "; /* As in Redis, a short format is filled with spaces. */
+        const char *given = lua_tostring(lua, -1);
+        memcpy(format, given, strnlen(given, sizeof(format) - 1));
         reply_verbatim(out, format, script_string(lua, -2));
     }
     lua_pop(lua, 2);
@@ -297,6 +308,7 @@ static void write_table(lua_State *lua, struct reply *out, uint8_t protocol)
         script_write_reply(lua, out, protocol);
     }
     lua_pop(lua, 1);
+    count_move(lua, out, mark, count);
     reply_defer_array(out, mark, count);
 }
 
@@ -315,8 +327,7 @@ void script_write_reply(lua_State *lua, struct reply *out, uint8_t protocol)
     struct script_run *run = script_run_of(lua);
     if (out->out->size - run->reply_begin > SCRIPT_REPLY_MAX)
         luaL_error(lua, "the script's reply is too large");
-    if (++run->values_written % VALUES_PER_TICK == 0)
-        script_call_host_tick(lua, run);
+    script_count_work(lua, SCRIPT_ITEM_WORK);
     switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
         reply_bulk(out, script_string(lua, -1));

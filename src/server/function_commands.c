@@ -32,6 +32,13 @@ static const struct records *records_of(const struct call *c)
     return exec_records(exec_of(c));
 }
 
+static void refuse_argument_count(struct call *c)
+{
+    call_error(c,
+               "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try FUNCTION HELP.",
+               (int)c->argv[1].size, (const char *)c->argv[1].data);
+}
+
 /* ---- adding libraries ---- */
 
 enum policy { POLICY_APPEND, POLICY_REPLACE, POLICY_FLUSH };
@@ -84,9 +91,10 @@ static const struct addition *find_addition(const struct additions *additions, s
 static bool compile_addition(struct call *c, const struct additions *additions, int number)
 {
     struct addition *addition = &additions->list[number];
-    struct bytes name = {0}, code = buf_bytes(&addition->code), ignored;
-    struct buf error = {0};
-    bool is_valid = script_parse_library_name(code, &name, &error);
+    struct bytes code = buf_bytes(&addition->code), ignored;
+    struct buf error = {0}, parsed = {0};
+    bool is_valid = script_parse_library_name(code, &parsed, &error);
+    struct bytes name = buf_bytes(&parsed);
     bool exists = is_valid && additions->policy == POLICY_APPEND &&
                   records_find(records_of(c), RECORD_LIBRARY, name, &ignored);
     if (exists || (is_valid && find_addition(additions, name) != NULL)) {
@@ -101,6 +109,7 @@ static bool compile_addition(struct call *c, const struct additions *additions, 
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else
         buf_append(&addition->name, name);
+    buf_free(&parsed);
     buf_free(&error);
     return is_valid;
 }
@@ -272,7 +281,7 @@ static void function_restore(struct call *c)
 {
     struct additions additions = {0};
     if (c->argc > 4) {
-        call_error_syntax(c);
+        refuse_argument_count(c);
         return;
     }
     if (c->argc == 4 && call_is_word(c, 3, "replace")) {
@@ -305,6 +314,10 @@ static void function_delete(struct call *c)
 
 static void function_flush(struct call *c)
 {
+    if (c->argc > 3) {
+        refuse_argument_count(c);
+        return;
+    }
     bool has_mode = c->argc == 3 && (call_is_word(c, 2, "sync") || call_is_word(c, 2, "async"));
     if (c->argc > 2 && !has_mode) {
         call_error(c, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");

@@ -114,7 +114,7 @@ static void append_fragmentation_fields(struct buf *out, const struct memory_all
 }
 
 /* Appends the fields about scripts. Cached scripts have no memory of their own, because their
- * compiled code is part of the memory of the interpreter. */
+ * compiled code is part of the memory of the interpreters. */
 static void append_script_fields(struct buf *out, const struct server *server)
 {
     const struct script_engine *scripts = exec_script_engine(server->exec);

@@ -2,8 +2,7 @@
  * the server aborts it, and it must not change anything that the next script can see.
  *
  * Each input byte chooses a fragment of Lua code, so most inputs compile. Larger byte values stand
- * for single characters. Pattern functions get only short texts, because their time can grow with a
- * power of the text's size, also in Redis. */
+ * for single characters. */
 #include "base/prng.h"
 #include "script/engine.h"
 
@@ -125,6 +124,7 @@ static const char *const FRAGMENTS[] = {
     "string.gsub('abc', '%w', a) ",
     "string.gmatch('a b', '%w') ",
     "string.find('abc', 'b', a) ",
+    "string.find(('a'):rep(3000), '.-.-.-.-b') ",
     "string.byte('abc', 1, -1) ",
     "string.char(1, 2) ",
     "string.dump(a) ",

@@ -102,11 +102,45 @@ def a_transaction_can_load_and_call(r):
          [b"OK", Error(b"ERR Function not found"), b"counter", 4])
 
 
+@test
+def the_first_line_has_quotes_and_errors_as_in_redis(r):
+    ask(r, "FUNCTION FLUSH", "OK")
+    code = "\n" + function("f", "")
+    for line in '#!lua name="lib"', "#!LUA name='lib'", r'#!lua "name=l\x69b"':
+        ask(r, ["FUNCTION", "LOAD", "REPLACE", line + code], b"lib")
+    rule = ("Library names can only contain letters, numbers, or underscores(_) and must be at "
+            "least one character long")
+    for text, error in (('#!lua name="lib' + code, "Invalid library metadata"),
+                        ("#! name=a" + code, "Engine '' not found"),
+                        ("#! lua name=a" + code, "Invalid metadata value given: lua"),
+                        ("#!" + code, "Library name was not given"), ('#!lua name=""' + code, rule),
+                        (library("a", function("a-b", "")),
+                         "Error registering functions: ERR " + rule)):
+        ask(r, ["FUNCTION", "LOAD", text], E("ERR " + error))
+    for words in "FLUSH SYNC x", "RESTORE a b c":
+        ask(r, "FUNCTION " + words, E("ERR unknown subcommand or wrong number of arguments for "
+                                      f"'{words.split()[0]}'. Try FUNCTION HELP."))
+
+
 @test(only="quoin")
 def a_library_that_does_not_end_is_refused(r):
-    reply = r("FUNCTION", "LOAD", library("loop", "while true do end"))
-    assert b"FUNCTION LOAD timeout" in reply, reply
+    for code in ("while true do end", "local _ = ('a'):rep(3000):find('.-.-.-.-b')",
+                 "local a return " + "a or " * 1000000 + "a"):
+        reply = r("FUNCTION", "LOAD", library("loop", code))
+        assert b"FUNCTION LOAD timeout" in reply, reply
     ask(r, "PING", "PONG")
+
+
+@test(only="quoin")
+def a_library_cannot_keep_the_memory_of_other_scripts(r):
+    ask(r, "FUNCTION FLUSH", "OK")
+    fill = "local s = ('x'):rep(2^10):rep(2^10) while true do kept[#kept + 1] = s .. #kept end"
+    ask(r, ["FUNCTION", "LOAD", library("greedy", "local kept = {}", function("fill", fill),
+                                        function("count", "return #kept"))], b"greedy")
+    assert b"not enough memory" in r("FCALL", "fill", 0)
+    ask(r, ["EVAL", "return #('x'):rep(2^10):rep(2^14)", 0], 2**24)
+    ask(r, "FCALL count 0", 0)
+    ask(r, "FUNCTION FLUSH", "OK")
 
 
 @test(only="quoin")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Random calls of the libraries bit, struct and cmsgpack, by EVAL in redis-server and in Quoin: the
-results, or the texts of the errors, must be equal.
+"""Random calls of the libraries bit, struct, cmsgpack and cjson, by EVAL in redis-server and in
+Quoin: the results, or the texts of the errors, must be equal.
 
     script_libraries.py [--calls N] [--seed S] [--batch B]
 
@@ -28,6 +28,7 @@ end
 local function render(value)
   if type(value) == 'number' then return string.format('%.17g', value) end
   if type(value) == 'string' then return '"' .. hex(value) .. '"' end
+  if value == cjson.null then return 'null' end
   if type(value) ~= 'table' then return tostring(value) end
   local pairs_of = {}
   for key, item in pairs(value) do pairs_of[#pairs_of + 1] = render(key) .. '=' .. render(item) end
@@ -43,6 +44,11 @@ end
 local function nest(count, value)
   for i = 1, count do value = {value} end
   return value
+end
+local function json(setting, ...)
+  local library = cjson.new()
+  library[setting](...)
+  return library
 end
 local out = {}
 """
@@ -111,6 +117,18 @@ struct.pack('!1073741824i', 1)
 struct.pack('!2147483648i', 1)
 struct.size('c2147483647c2147483647c2147483647')
 #struct.pack(('x'):rep(100000) .. 'i', 1)
+#cjson.encode(nest(1000, 1))
+cjson.encode(nest(1001, 1))
+#cjson.decode(('['):rep(1000) .. (']'):rep(1000))
+cjson.decode(('['):rep(1001))
+cjson.decode(('{"a":'):rep(1001))
+cjson.encode({[10] = 1}), pcall(cjson.encode, {[11] = 1})
+cjson.encode({1, 2, 3, 4, 5, [12] = 1}), pcall(cjson.encode, {1, 2, 3, 4, 5, [13] = 1})
+cjson.encode({id = 1, name = 2, queue = 3, args = 4, retry = 5, jid = 6, [('k'):rep(31)] = 7})
+cjson.encode(), cjson.encode(1, 2)
+cjson.decode(), cjson.decode({})
+cjson.decode({})
+cjson.decode(12), cjson.encode(nil), cjson._NAME, cjson._VERSION
 bit.tohex(-1, -2^31), bit.tohex(-1, 2^31 - 1), bit.tohex(-1, 2^31)
 """.strip().splitlines()
 
@@ -119,6 +137,14 @@ EDGES = [0, 1, 2, 31, 32, 127, 128, 255, 256, 32767, 32768, 65535, 65536, 2**31 
 NUMBERS = ["0/0", "1/0", "-1/0", "1e300", "0.5", "1.5", "2.5", "-0.5", "3.4028234663852886e38",
            "3.5e38", "2^-149", "2^-150", "1.1", "2^63 - 1024", "2^64 - 2048"]
 NO_NUMBERS = ["nil", "true", "'x'", "''", "{}", "'12'", "' 0x10 '", "'1e3'"]
+JSON_PIECES = [*"{}[]:,\"\\ \t\n-+.eE0019x", "\0", "\x7f", "\xe9", "true", "false", "null", "nul",
+               "nan", "Infinity", "inf", '"a"', '"b":', "\\u", "\\u00e9", "\\u20AC", "\\u0000",
+               "\\ud83d", "\\ude00", "\\ud83d\\ude00", "\\n", "\\/", "1e400", "0x1F"]
+JSON_SETTINGS = {"encode_sparse_array": ["true", "true, 1, 2", "false, 0, 3", "nil, 1, 0"],
+                 "encode_max_depth": ["1", "3"], "decode_max_depth": ["1", "2"],
+                 "encode_number_precision": ["1", "5", "14"], "encode_keep_buffer": ["false"],
+                 "encode_invalid_numbers": ["true", "'null'", "'off'"],
+                 "decode_invalid_numbers": ["false", "'on'"]}
 STRUCT_OPTIONS = "bBhHlLTfdxsiIc"
 
 
@@ -243,6 +269,40 @@ class Draw:
         options = [str(self.random.randint(-1, 5)) for _ in range(self.random.randint(0, 2))]
         return f"cmsgpack.{name}({', '.join([data] + options)})"
 
+    # --- cjson ---
+
+    def json_value(self, depth=0):
+        """Keys are small, because Redis converts large ones to int in an undefined way."""
+        if self.chance(0.6) or depth > 3:
+            return self.one([self.number(), self.number(), self.data(), self.data(), "cjson.null",
+                             "true", "false", "bit.bor" if self.chance(0.2) else "{}"])
+        keys = ["", "", f"[{self.random.randint(-1, 14)}] = ", f"[{self.data(3)}] = ",
+                self.one(["[1.5] = ", "[true] = ", "a = ", "b = "])]
+        keys = keys[:self.random.randint(1, 5)]
+        return "{" + ", ".join(self.one(keys) + self.json_value(depth + 1)
+                               for _ in range(self.random.randint(0, 5))) + "}"
+
+    def json_text(self, depth=0):
+        """A text that is JSON, or nearly."""
+        pieces = "".join(self.one(JSON_PIECES) for _ in range(self.random.randint(0, 4)))
+        if self.chance(0.6) or depth > 2:
+            return self.one([pieces, f'"{pieces}"', f'"{pieces}"', "1.5", "-12e3", "null", "true"])
+        items = [self.json_text(depth + 1) for _ in range(self.random.randint(0, 3))]
+        if self.chance(0.5):
+            return "[" + ", ".join(items) + "]"
+        return "{" + ",".join(f'"{self.one("abc")}": {item}' for item in items) + "}"
+
+    def cjson(self):
+        setting = self.one(list(JSON_SETTINGS))
+        if self.chance(0.1):
+            values = [self.one(["nil", "true", "false", "'on'", "'null'", "'x'", "{}", "-1", "0",
+                                "1", "14", "15"]) for _ in range(self.one([0, 1, 1, 1, 2, 3, 4]))]
+            return f"cjson.new().{setting}({', '.join(values)})"
+        library = self.one(["cjson", f"json('{setting}', {self.one(JSON_SETTINGS[setting])})"])
+        if self.chance(0.5):
+            return f"{library}.encode({self.json_value()})"
+        return f"{library}.decode({literal(self.json_text().encode('latin-1'))})"
+
 
 def literal(data):
     return "'" + "".join(f"\\{byte:03}" for byte in data) + "'"
@@ -288,13 +348,13 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--batch", type=int, help="this batch of calls only")
     options = parser.parse_args(OPTIONS_REST)
-    print("1..4")
+    print("1..5")
     failures = 0
     with Server(target="redis") as redis, Server(target="quoin") as quoin, \
             redis.client() as theirs, quoin.client() as ours:
         clients = (theirs, ours)
         found = {"limits_are_the_same": difference(clients, LIMITS)}
-        for library in ("bit", "struct", "cmsgpack"):
+        for library in ("bit", "struct", "cmsgpack", "cjson"):
             found[f"{library}_answers_alike"] = random_difference(clients, library, options)
     for number, (name, text) in enumerate(found.items(), 1):
         print(f"{'not ok' if text else 'ok'} {number} - script_libraries_{name}")

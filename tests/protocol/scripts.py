@@ -9,7 +9,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import E, OPTIONS, Server, ask, asks, main, same, test  # noqa: E402
+from quoin import E, OPTIONS, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import NULL_ARRAY, BigNumber, Double, Error, Map, Set  # noqa: E402
 
 ON_REDIS = OPTIONS.target == "redis"
@@ -71,6 +71,19 @@ def values_become_replies_of_protocol_3(r3):
                                                                                None),
               ("redis.setresp(3) return true", True), ("redis.setresp(3) return {false}", [False]),
               ("return {big_number = '123'}", BigNumber(b"123")))
+
+
+@test(only="quoin")
+def no_value_can_break_the_protocol(r, r3):
+    for client, number in (r, b"1  :2"), (r3, BigNumber(b"1  :2")):
+        evaluates(client, (r"return {big_number = '1\r\n:2'}", number),
+                  (r"return {ok = 'a\nb\0\r\n'}", "a b"), (r"return {err = 'A\rb\0c'}", E("A b")),
+                  (r"error('a\r\n+b', 0)", E("ERR a  +b script: …")))
+        for form in "", "a", r"a\0b", r"\r\n", "long":
+            value = f"{{format = '{form}', string = 'x'}}"
+            found = client("EVAL", f"return {{verbatim_string = {value}}}", 0)
+            assert found.endswith(b"x"), found
+        ask(client, "PING", "PONG")
 
 
 @test
@@ -213,6 +226,10 @@ def hostile_scripts_end_with_an_error(r):
             "return string.find(string.rep('a', 100000), string.rep('a?', 100000))",
             "local s = string.rep('x', 2^20) local t = {} for i = 1, 100 do t[i] = s end "
             "return cjson.encode(t)",
+            "return cjson.new().encode({(('x'):rep(2^10)):rep(2^16)})",
+            "cjson.encode_max_depth(2000) local s = ('x'):rep(2^10):rep(2^14) "
+            "local t = {s, s, s, s, s, s, s, s} for i = 1, 1001 do t = {t} end "
+            "return cjson.encode(t)",
             "local t = {1} for i = 1, 40 do t = {t, t} end return cjson.encode(t)",
             "local t = {string.rep('x', 1000)} for i = 1, 40 do t = {t, t} end return t",
             "return {unpack({}, -2147483648, 2147483647)}", "return {unpack({}, 1, 1e8)}", deep]
@@ -338,6 +355,8 @@ def the_first_line_may_name_the_engine(r):
                        ("#!lua name=x", "Unknown lua shebang option: name=x"),
                        ("#!lua flags=nosuch", "Unexpected flag in script shebang: nosuch")):
         ask(r, ["EVAL", line + "\nreturn 1", 0], E("ERR " + text))
+    ask(r, ["EVAL", '#!lua flags="no-writes"\nreturn 1', 0], 1)
+    ask(r, ["EVAL", '#!lua flags="no\nreturn 1', 0], E("ERR Invalid engine in script shebang"))
     ask(r, ["EVAL", "#!lua", 0], E("ERR Invalid script shebang"))
     ask(r, ["EVAL", "#!lua flags=allow-oom,no-cluster\nreturn 1", 0], 1)
 
@@ -434,6 +453,26 @@ def a_script_that_has_written_is_not_killed(_):
         server.start()
         with server.client() as later:
             ask(later, "GET a", None)  # no client was told that the write succeeded
+
+
+ENDLESS = ["return ('a'):rep(3000):find('.-.-.-.-b')",
+           "local function f() while true do end end xpcall(f, f)",
+           "table.insert({}, -2^31 + 1, 1)",
+           "local s = ('\\0'):rep(2^10):rep(2^12) local t = s .. 'x' while s < t do end",
+           "loadstring('local a return ' .. ('a or '):rep(2^20) .. 'a')"]
+
+
+@test(only="quoin")
+def a_script_is_killed_inside_of_library_functions_and_error_handlers(_):
+    with Server(busy_reply_threshold=20) as server, server.client() as r, server.client() as other:
+        for script in ENDLESS:
+            r.send("EVAL", script, 0)
+            wait_for(lambda: isinstance(other("GET", "a"), Error), what="BUSY")
+            ask(other, "SCRIPT KILL", "OK")
+            assert b"Script killed by user with SCRIPT KILL" in r.read(), script
+        r.send("EVAL", ENDLESS[0], 0)
+        wait_for(lambda: isinstance(other("GET", "a"), Error), what="BUSY")
+        server.restart()  # with SIGTERM
 
 
 @test

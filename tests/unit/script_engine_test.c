@@ -13,9 +13,10 @@
 #include "base/mem.h"
 #include "exec/fiber.h"
 #include "script/engine.h"
+#include "script/library.h"
 
 enum {
-    TICKS_MAX = 1000, /* more than a script that should have ended can need */
+    TICKS_MAX = 10000, /* more than a script that should have ended can need */
     TURNS_MAX = 1000,
 };
 
@@ -23,13 +24,17 @@ enum {
 struct player {
     struct script_run run; /* first, because the host's functions receive a pointer to it */
     const struct script *script;
+    struct script_library *library; /* if not NULL, its function `f` runs instead of the script */
     struct fiber *fiber;
     struct buf out;
     struct bytes keys[4], args[4];
     bool yields;      /* in each call and tick */
     int ends_at_call; /* the host ends the script at this call; 0: never */
     int ends_at_tick; /* the host ends the script at this tick; 0: never */
+    /* If not 0, the host ends the script this many ticks after its first call. */
+    int ticks_after_call;
     int calls, ticks;
+    bool is_long; /* the script may need more than TICKS_MAX ticks */
     bool is_ended;
 };
 
@@ -55,7 +60,8 @@ static bool on_call(struct script_run *run, const struct bytes *argv, int argc)
 {
     struct player *player = player_of(run);
     struct reply reply = {.out = &run->reply, .protocol = run->protocol};
-    player->calls++;
+    if (++player->calls == 1 && player->ticks_after_call > 0)
+        player->ends_at_tick = player->ticks + player->ticks_after_call;
     if (player->yields)
         fiber_yield(player->fiber);
     if (bytes_is_word(argv[0], "null"))
@@ -73,7 +79,7 @@ static bool on_tick(struct script_run *run)
     player->ticks++;
     if (player->yields)
         fiber_yield(player->fiber);
-    if (player->ticks > TICKS_MAX)
+    if (player->is_ended || (player->ticks > TICKS_MAX && !player->is_long))
         fail_msg("the script goes on although it was ended");
     return goes_on(player, player->ticks == player->ends_at_tick);
 }
@@ -138,7 +144,10 @@ static const struct script *make(struct fixture *f, const char *text)
 static void player_main(void *argument)
 {
     struct player *player = argument;
-    script_run(player->script, &player->run);
+    if (player->library != NULL)
+        script_run_function(player->library, BYTES_LITERAL("f"), &player->run);
+    else
+        script_run(player->script, &player->run);
 }
 
 /* Starts a script with `word` as its only key and its only argument. */
@@ -325,7 +334,290 @@ static void coroutines_do_not_avoid_ticks(void **state)
     }
 }
 
+/* Each script prepares its data, calls the host, and then works for a long time or for ever, but
+ * executes almost no instructions that Lua's hook would count. */
+#define BEGIN " redis.call('begin') "
+#define SLOW  "local s, p = ('a'):rep(3000), '.-.-.-.-b'" BEGIN
+#define LONG  "local s = ('x'):rep(1024):rep(8192) "
+static const char *const BUSY[] = {
+    SLOW "s:find(p)",
+    SLOW "s:match(p)",
+    SLOW "s:gmatch(p)()",
+    SLOW "s:gsub(p, '')",
+    SLOW "pcall(string.find, s, 'a*a*a*a*b')",
+    SLOW "s:find(('a?'):rep(40) .. 'b')",
+    SLOW "xpcall(error, function() s:find(p) end)",
+    SLOW "coroutine.resume(coroutine.create(function() s:find(p) end))",
+    LONG BEGIN "s:find('%bxy')",
+    LONG BEGIN "s:find('(.*)%1y')",
+    LONG "local p = '[' .. s .. ']y'" BEGIN "s:find(p)",
+    LONG "local r = ('%0'):rep(2 ^ 20)" BEGIN "s:gsub('', r)",
+    LONG BEGIN "s:gsub('x', type)",
+    BEGIN "local function f() while true do end end xpcall(f, f)",
+    BEGIN "local function f() while true do xpcall(f, f) end end f()",
+    BEGIN "local function f() while true do end end coroutine.wrap(function() xpcall(f, f) end)()",
+    BEGIN "tostring(setmetatable({}, {__tostring = function() while true do end end}))",
+    BEGIN "table.insert({}, -2 ^ 31 + 1, 1)",
+    "local t = {} for i = 1, 200000 do t[i] = i * 7919 % 200003 end" BEGIN "table.sort(t)",
+    "local t = {} for i = 1, 200000 do t[i] = i end" BEGIN "table.sort(t, rawequal)",
+    "local t = {} for i = 1, 200000 do t[i] = '' end" BEGIN "table.concat(t)",
+    "local t = {} for i = 1, 200000 do t[i] = i end" BEGIN "table.remove(t, 1)",
+    "local t = {} for i = 1, 200000 do t[i] = i end" BEGIN "table.maxn(t)",
+    "local t = {} for i = 1, 200000 do t[i] = {} end" BEGIN "collectgarbage()",
+    BEGIN "string.rep('x', 2 ^ 27)",
+    LONG BEGIN "s:upper()",
+    LONG BEGIN "string.format('%q', s)",
+    LONG "local t = s .. 'y'" BEGIN "for i = 1, 500 do local _ = s < t end",
+    LONG "local t = s .. 'y'" BEGIN "for i = 1, 500 do local _ = s .. 'y' end",
+    LONG BEGIN "for i = 1, 500 do redis.sha1hex(s) end",
+    LONG BEGIN "struct.pack(s)",
+    LONG BEGIN "loadstring('--' .. s)",
+    "local s = 'local a return ' .. ('a or '):rep(200000) .. 'a'" BEGIN "loadstring(s)",
+    BEGIN "load(os.clock)",
+    "local t = {} for i = 1, 40 do t = {t, t} end" BEGIN "cjson.encode(t)",
+    "cjson.encode_sparse_array(false, 0)" BEGIN "cjson.encode({[2 ^ 31 - 1] = 1})",
+    "local s = '{' .. ('\"a\":1,'):rep(2 ^ 18) .. '\"a\":1}'" BEGIN "cjson.decode(s)",
+    "local t = {} for i = 1, 16 do t = {t, t, t, t} end" BEGIN "cmsgpack.pack(t)",
+    "local s = '\\223\\0\\4\\0\\0' .. ('\\1'):rep(2 ^ 19)" BEGIN "cmsgpack.unpack(s)",
+};
+
+static void a_script_can_be_ended_inside_of_every_long_function(void **state)
+{
+    struct fixture *f = *state;
+    for (size_t i = 0; i < COUNT_OF(BUSY); i++) {
+        struct player player;
+        player_init(&player, f, BUSY[i], "word");
+        player.is_long = player.yields = true;
+        player.ticks_after_call = 4;
+        while (fiber_resume(player.fiber))
+            expect(f, "return ('abc'):find('b+')", ":2\r\n");
+        if (strncmp(reply_of(&player), "-ERR ended by the host", 22) != 0)
+            fail_msg("%s: %s", BUSY[i], reply_of(&player));
+        player_fini(&player);
+    }
+}
+
+/* ---- hash collisions ---- */
+
+/* Returns the number of ticks, which grows with the strings that were compared in vain. */
+static int count_ticks(struct fixture *f, const char *text, struct bytes argument,
+                       const char *reply)
+{
+    struct player player;
+    player_init(&player, f, text, "word");
+    player.args[0] = argument;
+    assert_false(fiber_resume(player.fiber));
+    assert_string_equal(reply_of(&player), reply);
+    player_fini(&player);
+    return player.ticks;
+}
+
+static void similar_texts_need_the_same_work_wherever_they_differ(void **state)
+{
+    static const char TEXT[] =
+        "local t, n, before = {}, 0, ('x'):rep(ARGV[1]) local behind = ('x'):rep(274 - ARGV[1]) "
+        "for i = 100001, 130000 do t[before .. i .. behind] = true end "
+        "for _ in pairs(t) do n = n + 1 end return n";
+    static const char *const PLACES[] = {"0", "1", "10", "100", "270"};
+    int usual = count_ticks(*state, TEXT, BYTES_LITERAL("274"), ":30000\r\n");
+    for (size_t i = 0; i < COUNT_OF(PLACES); i++)
+        assert_in_range(count_ticks(*state, TEXT, bytes_of_string(PLACES[i]), ":30000\r\n"), 1,
+                        2 * usual);
+}
+
+/* Continues the hash of short strings with two bytes, of which the second comes first. */
+static unsigned hash_two_bytes(unsigned hash, unsigned bytes)
+{
+    hash ^= (hash << 5) + (hash >> 2) + (bytes >> 8);
+    return hash ^ ((hash << 5) + (hash >> 2) + (bytes & 255));
+}
+
+/* For each of 14 places, the test finds two pairs of bytes that lead to the same hash. The script
+ * creates all 2^14 combinations, twice, and must find each string again. */
+static void texts_that_were_chosen_to_collide_need_little_work(void **state)
+{
+    enum { PLACES = 14, FIRST = 0x8080 };
+    uint8_t choices[PLACES][4], harmless[PLACES][4];
+    unsigned hash = 2 * PLACES;
+    for (int i = PLACES - 1; i >= 0; i--) {
+        unsigned other = 0;
+        while (other == FIRST || hash_two_bytes(hash, other) != hash_two_bytes(hash, FIRST))
+            assert_true(++other < 1 << 16);
+        memcpy(choices[i], (uint8_t[]){0x80, 0x80, (uint8_t)other, (uint8_t)(other >> 8)}, 4);
+        memcpy(harmless[i], "abcd", 4);
+        hash = hash_two_bytes(hash, FIRST);
+    }
+    static const char TEXT[] =
+        "local t, n = {}, 0 local function add(text, at) "
+        "  if at > #ARGV[1] then n = n + (t[text] and 0 or 1) t[text] = 1 return end "
+        "  add(text .. ARGV[1]:sub(at, at + 1), at + 4) "
+        "  add(text .. ARGV[1]:sub(at + 2, at + 3), at + 4) "
+        "end add('', 1) collectgarbage() add('', 1) return n";
+    int ticks = count_ticks(*state, TEXT, bytes_of(choices, sizeof(choices)), ":16384\r\n");
+    int usual = count_ticks(*state, TEXT, bytes_of(harmless, sizeof(harmless)), ":16384\r\n");
+    assert_in_range(ticks, 1, 2 * usual);
+}
+
 /* ---- limits ---- */
+
+/* Keeps `count` different strings of 1 MB in the table `kept`. */
+#define KEEP(count)                                                                                \
+    "local block = ('x'):rep(1024):rep(1024) "                                                     \
+    "for i = 1, " #count " do kept[#kept + 1] = block .. #kept end "
+
+static void finish(struct player *player, const char *reply)
+{
+    while (fiber_resume(player->fiber))
+        continue;
+    assert_non_null(strstr(reply_of(player), reply));
+    player_fini(player);
+}
+
+static void run_until_first_call(struct player *player, struct fixture *f, const char *text)
+{
+    player_init(player, f, text, "word");
+    player->is_long = player->yields = true;
+    while (player->calls == 0)
+        assert_true(fiber_resume(player->fiber));
+}
+
+/* The script `early` began before the others took their memory. */
+static void suspended_scripts_do_not_take_the_memory_of_others(void **state)
+{
+    struct fixture *f = *state;
+    struct player early, greedy[3];
+    run_until_first_call(&early, f, "redis.call('x') local kept = {} " KEEP(50) "return #kept");
+    for (size_t i = 0; i < COUNT_OF(greedy); i++)
+        run_until_first_call(
+            &greedy[i], f,
+            "local kept = {} pcall(function() " KEEP(
+                999) "end) "
+                     "kept[1] = nil collectgarbage() redis.call('x') return #kept < 256");
+    assert_in_range(script_engine_memory(f->engine), SCRIPT_SHARED_MEMORY,
+                    SCRIPT_SHARED_MEMORY + SCRIPT_SHARED_MEMORY / 4);
+    expect(f, "local kept = {} " KEEP(50) "return #kept", ":50\r\n");
+    finish(&early, ":50\r\n");
+    for (size_t i = 0; i < COUNT_OF(greedy); i++)
+        finish(&greedy[i], ":1\r\n");
+    assert_true(script_engine_memory(f->engine) <= SCRIPT_IDLE_MEMORY_MAX);
+}
+
+static void start_function(struct player *player, struct fixture *f, struct script_library *library)
+{
+    player_init(player, f, "", "word");
+    player->library = library;
+}
+
+static void expect_function(struct fixture *f, struct script_library *library, const char *reply)
+{
+    struct player player;
+    start_function(&player, f, library);
+    finish(&player, reply);
+}
+
+#define LIBRARY(body)                                                                              \
+    BYTES_LITERAL("#!lua name=l\nlocal kept = {} redis.register_function('f', function() " body    \
+                  " return #kept end)")
+
+static void a_library_that_keeps_too_much_is_loaded_again(void **state)
+{
+    struct fixture *f = *state;
+    struct script_library *library = script_library_new(f->engine, LIBRARY(KEEP(25)));
+    static const char *const REPLIES[] = {":25\r\n", ":50\r\n", ":75\r\n", ":25\r\n"};
+    for (size_t i = 0; i < COUNT_OF(REPLIES); i++)
+        expect_function(f, library, REPLIES[i]);
+    script_library_free(library);
+    assert_true(script_engine_memory(f->engine) < 1 << 20);
+}
+
+static void many_large_libraries_do_not_displace_a_small_one(void **state)
+{
+    struct fixture *f = *state;
+    struct script_library *small = script_library_new(f->engine, LIBRARY("kept[#kept + 1] = 1"));
+    struct script_library *large[12];
+    expect_function(f, small, ":1\r\n");
+    for (size_t i = 0; i < COUNT_OF(large); i++) {
+        large[i] = script_library_new(f->engine, LIBRARY(KEEP(25)));
+        expect_function(f, large[i], ":25\r\n");
+        assert_true(script_engine_memory(f->engine) <= SCRIPT_IDLE_MEMORY_MAX);
+    }
+    expect_function(f, small, ":2\r\n");
+    for (size_t i = 0; i < COUNT_OF(large); i++)
+        script_library_free(large[i]);
+    script_library_free(small);
+}
+
+static void a_library_can_be_freed_and_ended_while_it_is_loaded(void **state)
+{
+    struct fixture *f = *state;
+    struct buf code = {0};
+    struct player player;
+    buf_append_string(&code, "#!lua name=l\n");
+    memset(buf_extend(&code, 2000), ' ', 2000);
+    buf_append_string(&code, "local _ = ('a'):rep(3000):find('.-.-.-.-b')");
+    start_function(&player, f, script_library_new(f->engine, buf_bytes(&code)));
+    player.yields = true;
+    player.ends_at_tick = 10;
+    assert_true(fiber_resume(player.fiber));
+    script_library_free(player.library);
+    buf_free(&code);
+    finish(&player, "ended by the host");
+}
+
+/* Lua ends the process if it cannot enlarge the stack of a coroutine that is not running. */
+static void resuming_a_coroutine_without_memory_is_an_error(void **state)
+{
+    struct fixture *f = *state;
+    struct player player;
+    player_init(&player, f,
+                "local kept, threads = {}, {} "
+                "for i = 1, 99 do threads[i] = coroutine.create(function() end) end "
+                "local function f(...) pcall(function() " KEEP(
+                    999) "end) "
+                         "  for i = 1, 99 do coroutine.resume(threads[i], ...) end "
+                         "end f(unpack({}, 1, 7000))",
+                "word");
+    player.is_long = true;
+    finish(&player, "not enough memory");
+}
+
+/* Each handler begins where the last one has failed, thousands of C calls deep. */
+static void error_handlers_cannot_overflow_the_c_stack(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const CALLS[] = {
+        "cjson.encode(t)",          "cjson.decode(('['):rep(9000))",
+        "cmsgpack.unpack('\\145')", "('a'):rep(16000):find(('a?'):rep(16000) .. '%')",
+        "('a'):gsub('a', f)",       "table.sort({1, 2}, f)",
+        "coroutine.wrap(f)()",
+    };
+    for (size_t i = 0; i < COUNT_OF(CALLS); i++) {
+        struct buf text = {0};
+        struct player player;
+        buf_printf(&text,
+                   "local t = {} t[1] = t cjson.encode_max_depth(1e9) cjson.decode_max_depth(1e9) "
+                   "local function f() return %s end return tostring((xpcall(f, f)))%c",
+                   CALLS[i], 0);
+        player_init(&player, f, (const char *)text.data, "word");
+        player.is_long = true;
+        finish(&player, "false");
+        buf_free(&text);
+    }
+}
+
+static void a_script_that_compiles_for_minutes_is_refused(void **state)
+{
+    struct fixture *f = *state;
+    struct buf text = {0}, error = {0};
+    buf_append_string(&text, "local a return a");
+    for (int i = 0; i < 1000000; i++)
+        buf_append_string(&text, " or a");
+    assert_null(script_find_or_compile(f->engine, buf_bytes(&text), &error));
+    buf_append_u8(&error, 0);
+    assert_non_null(strstr((const char *)error.data, "compiling takes too long"));
+    buf_free(&text);
+    buf_free(&error);
+}
 
 static void scripts_cannot_define_finalizers(void **state)
 {
@@ -513,6 +805,16 @@ int main(void)
         ENGINE_TEST(a_script_ended_during_a_call_cannot_continue),
         ENGINE_TEST(a_script_ended_during_a_tick_cannot_continue),
         ENGINE_TEST(coroutines_do_not_avoid_ticks),
+        ENGINE_TEST(a_script_can_be_ended_inside_of_every_long_function),
+        ENGINE_TEST(similar_texts_need_the_same_work_wherever_they_differ),
+        ENGINE_TEST(texts_that_were_chosen_to_collide_need_little_work),
+        ENGINE_TEST(suspended_scripts_do_not_take_the_memory_of_others),
+        ENGINE_TEST(a_library_that_keeps_too_much_is_loaded_again),
+        ENGINE_TEST(many_large_libraries_do_not_displace_a_small_one),
+        ENGINE_TEST(a_library_can_be_freed_and_ended_while_it_is_loaded),
+        ENGINE_TEST(resuming_a_coroutine_without_memory_is_an_error),
+        ENGINE_TEST(error_handlers_cannot_overflow_the_c_stack),
+        ENGINE_TEST(a_script_that_compiles_for_minutes_is_refused),
         ENGINE_TEST(scripts_cannot_define_finalizers),
         ENGINE_TEST(a_script_that_needs_too_much_memory_fails),
         ENGINE_TEST(a_deep_recursion_leaves_no_memory_behind),

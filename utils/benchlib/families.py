@@ -1,6 +1,7 @@
 """The other default tests of redis-benchmark (without GET and SET), and XADD."""
 
-from .base import QUICK, awake, compare, is_wanted, pair, rate_heading, rate_row, send_all
+from .base import (QUICK, ROUNDS, awake, compare, is_wanted, pair, rate_heading, rate_row,
+                   sample_awake, send_all)
 
 SECONDS = 0.2 if QUICK else 1.0
 RANGE = 20_000 if QUICK else 100_000  # number of different members
@@ -70,6 +71,26 @@ def types():
             fill_range(one)
         for title, text, filled in READS:
             measure(servers, title, text, filled)
+        measure_similar_texts(servers)
+
+
+def measure_similar_texts(servers):
+    """The texts have 280 bytes and differ only in six digits, like jobs in JSON. With the hash of
+    plain Lua 5.1, the script needs quadratic time."""
+    what, count = "EVAL of an LRANGE of 30,000 similar texts", 10
+    if not is_wanted(what):
+        return
+    texts = [b'{"jid":"%06d","args":"%s"}' % (number, b"x" * 254) for number in range(30_000)]
+    for one in servers.values():
+        with awake(one):
+            send_all(one, [["RPUSH", "jobs"] + texts[at:at + CHUNK]
+                           for at in range(0, len(texts), CHUNK)], batch=20)
+    words = ["-c", "1", "eval", "return #redis.call('lrange',KEYS[1],0,-1)", "1", "jobs"]
+    samples = {name: [] for name in servers}
+    for _ in range(ROUNDS):
+        for name, one in servers.items():
+            samples[name].append(sample_awake(one, words, count))
+    rate_row(what, words, count, samples)
 
 
 def fill_range(one):
