@@ -37,6 +37,7 @@ static const struct frame_limits limits[PEERS_CHANNELS] = {
         [FRAME_MESSAGE] = MESSAGE_SIZE_MAX,
         [FRAME_PULSE] = GROUPS_SIZE,
         [FRAME_PULSE_ANSWER] = GROUPS_SIZE,
+        [FRAME_NOTICE] = 8 + 8 + 1,
     }},
     [PEERS_APPEND] = {{
         [FRAME_MESSAGE] = MESSAGE_SIZE_MAX,
@@ -255,7 +256,10 @@ void link_write(struct link *link)
         return;
     link_lock(link);
     enum conn_err err = link_write_some(link);
-    if (err == CONN_BROKEN || err == CONN_ENDED)
+    /* The last notice of a node that has crashed may still be unread. So a control link fails only
+     * when the next read finds its end. */
+    bool must_be_read = link->state == LINK_UP && link->channel == PEERS_CONTROL;
+    if ((err == CONN_BROKEN || err == CONN_ENDED) && !must_be_read)
         link_fail(link, LINK_BROKEN, NULL);
     link_update_events(link);
     link_unlock(link);

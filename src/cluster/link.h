@@ -45,6 +45,7 @@ enum frame_kind {
     FRAME_STREAM_CREDIT = 18,
     FRAME_APPEND_LARGE = 19,
     FRAME_ENTRY_PART = 20,
+    FRAME_NOTICE = 21,
     FRAME_KEEPALIVE = 24,
 };
 

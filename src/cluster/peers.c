@@ -63,7 +63,7 @@ static bool open_network(struct peers *peers, struct buf *error)
     if (!peers_load_certificates(peers, &options->tls_files, error) ||
         !open_cluster_port(peers, error))
         return false;
-    if (options->has_thread && options->busy_max_us > 0 && !pulse_start(&peers->pulse)) {
+    if (options->has_thread && !pulse_start(&peers->pulse)) {
         buf_printf(error, "cannot start the pulse thread: %s", strerror(errno));
         return false;
     }

@@ -193,6 +193,7 @@ enum peers_input_kind {
     PEERS_IN_MESSAGE,      /* a decoded Raft message, for raft_step */
     PEERS_IN_PULSE,        /* the peer is busy and leads this group in this term: raft_note_pulse */
     PEERS_IN_PULSE_ANSWER, /* the peer received this node's pulse: raft_note_pulse_answer */
+    PEERS_IN_NOTICE,       /* see peers_send_notice */
     PEERS_IN_LINK_UP,      /* the channel has a new link */
     /* The channel has lost its link. On the append channel, the caller calls raft_note_unreachable
      * in every group. On the forward channel, pending requests get no answer. On the bulk channel,
@@ -207,6 +208,12 @@ enum peers_input_kind {
     PEERS_IN_STREAM_CHUNK, /* the caller confirms it with peers_stream_confirm_bytes */
     PEERS_IN_STREAM_END,   /* all chunks were received, in order */
     PEERS_IN_STREAM_STOP,  /* the other node aborted the stream, as sender or receiver */
+};
+
+/* A notice about a forwarded request. forward/notice.h defines the fields. */
+struct peers_notice {
+    uint64_t run, number;
+    uint8_t kind;
 };
 
 struct peers_request_id {
@@ -235,6 +242,7 @@ struct peers_input {
             uint32_t group;
             raft_term term;
         } pulse;
+        struct peers_notice notice;
         struct {
             enum peers_channel channel;
             uint64_t incarnation;
@@ -296,6 +304,14 @@ MUST_USE uint32_t peers_send_append(struct peers *peers, uint32_t group,
 /* Returns whether entries of this group are on their way to the node. Until they have arrived, the
  * missing answer of the node does not mean that they were lost. */
 bool peers_is_sending_entries(const struct peers *peers, uint64_t node, uint32_t group);
+
+/* Writes a notice to the socket of the control link at once. Without a link, the notice is lost.
+ * The function of peers_set_tick_function may call this function, too. */
+void peers_send_notice(struct peers *peers, uint64_t node, struct peers_notice notice);
+
+/* Sets a function that the pulse thread calls once per tick; NULL: none. The earlier function is
+ * not running any more when this one returns. */
+void peers_set_tick_function(struct peers *peers, void (*function)(void *ctx), void *ctx);
 
 /* Sets the term in which this node leads the group, for pulses. 0: it does not lead the group. */
 void peers_set_leadership(struct peers *peers, uint32_t group, raft_term term);

@@ -139,28 +139,52 @@ void pulse_set_payload(struct pulse *pulse, struct bytes payload)
     unlock_mutex(&pulse->mutex);
 }
 
-/* Sends a pulse on the link. A failed write is ignored: the loop finds the error, and only the loop
- * closes links. */
-static void send_pulse(struct pulse *pulse, struct link *link)
+void pulse_set_tick_function(struct pulse *pulse, void (*function)(void *ctx), void *ctx)
 {
-    size_t size = FRAME_HEADER_SIZE + pulse->payload.size;
+    lock_mutex(&pulse->mutex);
+    pulse->on_tick = function;
+    pulse->on_tick_ctx = ctx;
+    unlock_mutex(&pulse->mutex);
+}
+
+/* ---- functions for both threads ---- */
+
+/* Returns false if the link is down or full. A failed write is ignored: the loop finds the error,
+ * and only the loop closes links. */
+static bool write_frame(struct link *link, enum frame_kind kind, struct bytes payload)
+{
+    size_t size = FRAME_HEADER_SIZE + payload.size;
     if (!link_is_up(link) || link_unsent_bytes(link) + size > PEERS_CONTROL_QUEUE_MAX)
-        return;
-    buf_append(link_begin_frame(link), buf_bytes(&pulse->payload));
-    link_end_frame(link, FRAME_PULSE);
+        return false;
+    buf_append(link_begin_frame(link), payload);
+    link_end_frame(link, kind);
     if (link->loop != NULL)
         (void)link_write_some(link);
-    atomic_fetch_add(&pulse->sent, 1);
+    return true;
+}
+
+void pulse_send_frame(struct pulse *pulse, uint64_t node, enum frame_kind kind,
+                      struct bytes payload)
+{
+    lock_mutex(&pulse->mutex);
+    for (size_t i = 0; i < pulse->link_count; i++) {
+        if (pulse->links[i]->node == node)
+            (void)write_frame(pulse->links[i], kind, payload);
+    }
+    unlock_mutex(&pulse->mutex);
 }
 
 void pulse_tick(struct pulse *pulse, uint64_t boot_us)
 {
     uint64_t turn_us = atomic_load(&pulse->turn_us);
     uint64_t age_us = boot_us > turn_us ? boot_us - turn_us : 0;
-    if (age_us <= pulse->tick_us + pulse->tick_us / 2 || age_us >= pulse->busy_max_us)
-        return;
+    bool is_due = age_us > pulse->tick_us + pulse->tick_us / 2 && age_us < pulse->busy_max_us;
     lock_mutex(&pulse->mutex);
-    for (size_t i = 0; i < pulse->link_count; i++)
-        send_pulse(pulse, pulse->links[i]);
+    if (pulse->on_tick != NULL)
+        pulse->on_tick(pulse->on_tick_ctx);
+    for (size_t i = 0; is_due && i < pulse->link_count; i++) {
+        if (write_frame(pulse->links[i], FRAME_PULSE, buf_bytes(&pulse->payload)))
+            atomic_fetch_add(&pulse->sent, 1);
+    }
     unlock_mutex(&pulse->mutex);
 }

@@ -13,12 +13,14 @@
 #include "cluster/link.h"
 
 struct pulse {
-    /* Recursive; guards `links`, `payload` and some fields of the links (link.h). */
+    /* Recursive; guards `links`, `payload`, `on_tick` and some fields of the links (link.h). */
     pthread_mutex_t mutex;
     struct link *links[PEERS_MAX];
     size_t link_count;
     /* Payload of a PULSE frame: the groups that this node led after the last turn. */
     struct buf payload;
+    void (*on_tick)(void *ctx); /* NULL: none */
+    void *on_tick_ctx;
 
     _Atomic uint64_t turn_us; /* start of the current turn, in microseconds since boot */
     _Atomic uint64_t sent;
@@ -42,7 +44,12 @@ void pulse_add_link(struct pulse *pulse, struct link *link);
 void pulse_remove_link(struct pulse *pulse, struct link *link);
 
 void pulse_set_payload(struct pulse *pulse, struct bytes payload);
+void pulse_set_tick_function(struct pulse *pulse, void (*function)(void *ctx), void *ctx);
 
-/* Called once per tick. Sends a pulse to each peer if the current turn is older than one and a half
- * ticks and younger than busy_max_us. */
+/* Writes a frame to the control link of the node at once, if there is one. For both threads. */
+void pulse_send_frame(struct pulse *pulse, uint64_t node, enum frame_kind kind,
+                      struct bytes payload);
+
+/* Called once per tick. Calls on_tick, and sends a pulse to each peer if the current turn is older
+ * than one and a half ticks and younger than busy_max_us. */
 void pulse_tick(struct pulse *pulse, uint64_t boot_us);

@@ -142,6 +142,15 @@ static enum input_result receive_message(struct peers *peers, struct peer *peer,
     return INPUT_READY;
 }
 
+static enum input_result receive_notice(struct fields *fields, struct peers_input *out)
+{
+    out->kind = PEERS_IN_NOTICE;
+    out->notice.run = read_u64(fields);
+    out->notice.number = read_u64(fields);
+    out->notice.kind = read_u8(fields);
+    return fields_are_complete(fields) ? INPUT_READY : INPUT_INVALID;
+}
+
 static enum input_result receive_large_append(struct link *link, const struct frame *frame)
 {
     struct fields fields = fields_of(frame->payload);
@@ -186,6 +195,8 @@ static enum input_result receive_frame(struct peers *peers, struct peer *peer, s
     case FRAME_PULSE:
     case FRAME_PULSE_ANSWER:
         return receive_pulse(peers, peer, link, frame, out);
+    case FRAME_NOTICE:
+        return receive_notice(&fields, out);
     case FRAME_MESSAGE:
     case FRAME_APPEND:
         return receive_message(peers, peer, frame, out);

@@ -263,6 +263,20 @@ static void update_pulse_payload(struct peers *peers)
     peers->leadership_changed = false;
 }
 
+void peers_send_notice(struct peers *peers, uint64_t node, struct peers_notice notice)
+{
+    uint8_t payload[8 + 8 + 1];
+    put_le64(payload, notice.run);
+    put_le64(payload + 8, notice.number);
+    payload[16] = notice.kind;
+    pulse_send_frame(&peers->pulse, node, FRAME_NOTICE, bytes_of(payload, sizeof(payload)));
+}
+
+void peers_set_tick_function(struct peers *peers, void (*function)(void *ctx), void *ctx)
+{
+    pulse_set_tick_function(&peers->pulse, function, ctx);
+}
+
 void peers_send_due_pulses(struct peers *peers, uint64_t boot_us)
 {
     pulse_tick(&peers->pulse, boot_us);

@@ -202,9 +202,11 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
 {
     ASSERT(list_is_empty(&request->wait.link));
     struct run *run = request->wait.run;
-    const void *outer = crash_swap_subject(request);
+    const void *subject = crash_swap_subject(request);
+    struct request *outer = exec_begin_step(&exec->culprits, request);
     enum exec_result result = run != NULL ? exec_resume_run(run) : start_request(exec, request);
-    (void)crash_swap_subject(outer);
+    exec_end_step(&exec->culprits, outer);
+    (void)crash_swap_subject(subject);
     ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
     if (result == EXEC_DONE)
         exec_leave_key_queues(exec, request);

@@ -109,6 +109,9 @@ struct exec_origin {
     /* Rows that the log entry with the effect of the request must contain as well. */
     struct bytes earlier;
     bool is_recorded; /* Set by exec: the entry contains these rows and the reply. */
+    /* The home needs to know when the request is being executed (forward/notice.h). */
+    bool is_suspect;
+    bool is_reported_running; /* set by exec */
 };
 
 /* A key of a request, with its position in the order of K rows (keyspace/hot.h). */
@@ -165,6 +168,9 @@ struct request {
     /* The events and messages of a run, until it ends (exec/events.h). If some remain when the
      * request is complete, they wait for no log entry: the caller calls exec_publish_messages. */
     struct buf unpublished;
+    /* The request has occupied this node for too long, so no other node may execute it. Also valid
+     * while the request waits. The caller resets this field after the request. */
+    bool is_culprit;
     uint64_t changes; /* number of changed keys */
     uint64_t busy_us; /* time that the loop spent on the request, without its waits */
 

@@ -15,6 +15,7 @@
  *   suspend                 suspends a run; used by walk and offload
  *   lend                    long commands on helper threads; all files may call exec_is_lent and
  *                           exec_take_shard_back
+ *   culprits                requests that occupy the node for too long
  *   large_entry             applying entries with very many keys in several turns
  *   gate, prepare           log entries that a reply waits for; preparing a request
  *   once                    replies that are stored for repeated requests (ONCE)
@@ -27,6 +28,7 @@
 #include "base/log.h"
 #include "base/prng.h"
 #include "commands/call.h"
+#include "exec/culprits.h"
 #include "exec/exec.h"
 #include "exec/executor.h"
 #include "exec/fiber.h"
@@ -197,6 +199,7 @@ struct exec {
     bool tracks_changes; /* exec_callbacks.changed is called for each changed key */
     struct exec_counters counters;
     struct exec_delays delays;
+    struct culprits culprits;
     /* A clock for the run time of scripts; NULL: scripts are never suspended. */
     uint64_t (*measure_us)(void);
     struct turn_time now;
@@ -259,6 +262,7 @@ struct run {
     struct request *request;
     struct fiber *fiber;
     struct call call;
+    struct run_suspicion suspicion;
 
     /* If this node loses the leadership of one of these shards, the run is aborted. */
     struct shard_set shards;

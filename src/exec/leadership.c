@@ -99,6 +99,7 @@ void exec_update_leadership(struct exec *exec, struct turn_time now)
 {
     ASSERT(exec->env.context == NULL && now.boot_us >= exec->now.boot_us);
     exec->now = now;
+    exec_count_time_of_runs(exec); /* before a lost leadership aborts them */
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
         uint64_t term = shard_lead_term(es->shard);

@@ -153,7 +153,7 @@ static enum exec_result end_run(struct run *run)
     ASSERT(request->wait.run == run);
     if (run->call.blocks && !run->is_aborted)
         exec_redirect_run(run); /* Only the leader can wake a request that waits for a key. */
-    if (run->is_aborted && run->is_replica && !run->is_redirected)
+    if (run->is_aborted && run->is_replica && !run->is_redirected && !request->is_culprit)
         return restart_request(run);
     if (!run->is_aborted) {
         exec_add_entry_for_messages(run);

@@ -66,6 +66,8 @@ static void send_request(struct home *home, struct home_request *request)
     transport_send(home->options.transport, shard->leader, client->id, &message);
     request->epoch = shard->epoch;
     request->may_be_logged = true;
+    request->suspicion.sent_to = shard->leader;
+    request->suspicion.is_running = false;
     if (request->unblock != UNBLOCK_NONE)
         send_unblock(home, request);
 }
@@ -101,8 +103,14 @@ static bool handle_next_request(struct home *home, struct home_client *client)
          */
         bool is_other_shard = client->flying > 0 && oldest->shard != request->shard &&
                               !FORWARD_MUTANT(shards_are_not_ordered);
-        if (is_other_shard || !may_send(request))
+        bool is_culprit = request->suspicion.is_culprit && !FORWARD_MUTANT(culprits_are_repeated);
+        if (is_other_shard ||
+            !(may_send(request) || (is_culprit && FORWARD_MUTANT(culprits_end_at_once))))
             return false;
+        if (is_culprit) {
+            home_give_up_request(home, request, HOME_NOT_REPEATED);
+            return true;
+        }
         if (has_lost_watches(request)) {
             answer_nil(home, request);
             return true;
@@ -244,6 +252,9 @@ static void resolve_older_requests(struct home *home, struct home_shard *shard)
     LIST_FOR_EACH(at, after, &shard->requests)
     {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
+        /* A BLPOP may outlast any number of leaders, so their elections must not add up. */
+        if (request->suspicion.may_block)
+            request->leaderless_us = shard->leaderless_us;
         if (is_sent(request) || !request->may_be_logged)
             continue;
         if (!FORWARD_MUTANT(migrations_are_repeated))
@@ -444,7 +455,10 @@ void home_unblock(struct home *home, uint64_t client_id, bool with_error)
         return;
     struct home_request *request =
         CONTAINER_OF(client->requests.next, struct home_request, by_client);
-    request->unblock = with_error ? UNBLOCK_ERROR : UNBLOCK_TIMEOUT;
+    enum unblock unblock = with_error ? UNBLOCK_ERROR : UNBLOCK_TIMEOUT;
+    if (request->unblock == unblock)
+        return;
+    request->unblock = (uint8_t)unblock;
     if (is_sent(request))
         send_unblock(home, request);
 }

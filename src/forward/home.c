@@ -118,6 +118,8 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
     added->flags = request->flags;
     added->protocol = request->protocol;
     added->watch = request->watch;
+    added->suspicion =
+        (struct suspicion){.may_block = request->may_block, .is_culprit = request->is_culprit};
     added->answer = (struct home_answer){.number = ++home->last_number,
                                          .client = client_id,
                                          .database = request->database,

@@ -37,6 +37,9 @@ enum {
     HOME_CLIENT_REQUESTS_MAX = 1024,
     HOME_CLIENT_SIZE_MAX = 1 << 20,
     HOME_SIZE_MAX = 256 << 20,
+    /* The last defence if no notice explains why nodes fail: a request that was under way to so
+     * many lost nodes is not repeated, unless it may block. */
+    HOME_LOST_NODES_MAX = 5,
 };
 
 struct home;
@@ -62,6 +65,8 @@ enum home_result {
     /* Nobody can determine whether the request has taken effect, or what its reply was:
      * -INDETERMINATE. Never the result of a read. */
     HOME_UNKNOWN,
+    /* The request is a culprit (notice.h). It has had no effect and never will: -ABORTED. */
+    HOME_NOT_REPEATED,
 };
 
 struct home_answer {
@@ -137,5 +142,12 @@ struct home_trouble {
 void home_set_trouble(struct home *home, uint32_t shard, struct home_trouble trouble);
 /* To be called after transport_open_link and transport_close_link. */
 void home_handle_link(struct home *home, uint64_t node, bool is_up);
+/* Handles a notice (enum forward_notice) about the request `number` of the process `run`. Ignores
+ * unknown requests and kinds. Returns whether the request has become a culprit by this notice. */
+bool home_handle_notice(struct home *home, uint64_t node, uint64_t run, uint64_t number,
+                        unsigned notice);
+/* To be called when the link that carries the notices of the node has ended, after all of these
+ * notices were handled. The process of the node may have ended. O(open requests). */
+void home_handle_lost_node(struct home *home, uint64_t node);
 /* Handles a message of a leader. Returns false if it is no message for a home (L11). */
 MUST_USE bool home_receive(struct home *home, uint64_t node, const struct forward_message *message);

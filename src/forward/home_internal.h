@@ -45,6 +45,15 @@ struct home_client {
 
 enum unblock { UNBLOCK_NONE, UNBLOCK_TIMEOUT, UNBLOCK_ERROR };
 
+/* Why a request may be harmful (notice.h). */
+struct suspicion {
+    uint64_t sent_to;   /* the node that received the request last; 0: none, or it was lost */
+    bool is_running;    /* that node has reported that it is executing the request */
+    uint8_t lost_nodes; /* nodes that were lost while the request was under way to them */
+    bool may_block;
+    bool is_culprit; /* The request is not sent again. */
+};
+
 struct home_request {
     struct list by_client; /* client->requests, and then home->answers */
     struct list by_shard;  /* shard->requests, until the request has a result */
@@ -71,6 +80,7 @@ struct home_request {
     uint8_t flags, protocol;
     uint8_t unblock; /* enum unblock */
     uint64_t watch;
+    struct suspicion suspicion;
     struct home_answer answer; /* number and client are always valid, the rest with has_result */
 };
 

@@ -40,6 +40,10 @@
     X(block_states_are_forgotten)                                                                  \
     /* The home confirms earlier results that it has not received. */                              \
     X(missing_results_are_confirmed)                                                               \
+    /* The home sends a request again although its leader has named it as a culprit. */            \
+    X(culprits_are_repeated)                                                                       \
+    /* The home answers a culprit as not executed before it has looked for its effect. */          \
+    X(culprits_end_at_once)                                                                        \
     /* WELCOME has the commit index instead of the last index. The simulator plants this bug. */   \
     X(welcome_names_the_commit_index)
 

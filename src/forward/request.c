@@ -7,7 +7,7 @@
 enum {
     ALL_FLAGS = FORWARD_IS_READ | FORWARD_IS_TRANSACTION | FORWARD_KEEPS_ACCESS |
                 FORWARD_HAS_WATCHES | FORWARD_ONE_SHARD | FORWARD_IS_SENT_ONCE |
-                FORWARD_HAS_NO_LOGIN,
+                FORWARD_HAS_NO_LOGIN | FORWARD_IS_SUSPECT,
     WAITED_AT = 1 + 1 + 4 + 8, /* position of waited_us in an encoded request */
 };
 
@@ -78,6 +78,12 @@ void forward_request_set_waited(struct buf *encoded, uint64_t waited_us)
 {
     ASSERT(encoded->size >= WAITED_AT + sizeof(waited_us));
     put_le64(encoded->data + WAITED_AT, waited_us);
+}
+
+void forward_request_mark_suspect(struct buf *encoded)
+{
+    ASSERT(encoded->size > 0);
+    encoded->data[0] |= FORWARD_IS_SUSPECT;
 }
 
 void forward_request_add_block_state(struct buf *encoded, struct bytes state)

@@ -26,6 +26,8 @@ enum forward_flag {
     FORWARD_IS_SENT_ONCE = 1 << 5,
     /* The client is not logged in, so the user "default" must need no password at the leader. */
     FORWARD_HAS_NO_LOGIN = 1 << 6,
+    /* Set by the home: a node was lost while the request was under way to it (notice.h). */
+    FORWARD_IS_SUSPECT = 1 << 7,
 };
 
 /* A request of a client of this node. */
@@ -43,7 +45,9 @@ struct forward_request {
     /* This node has executed the request already, but its log entry was lost. With
      * FORWARD_IS_SENT_ONCE, the answer is then HOME_UNKNOWN. */
     bool was_executed;
-    struct bytes user;    /* name of the ACL user */
+    bool is_culprit;   /* That execution has taken too long: the answer is HOME_NOT_REPEATED. */
+    bool may_block;    /* The request may wait at its leaders for any time, like BLPOP or WAIT. */
+    struct bytes user; /* name of the ACL user */
     struct bytes address; /* "host:port" of the client, for SLOWLOG and MONITOR */
     struct bytes name;    /* CLIENT SETNAME; empty: none */
     /* The state of a blocked command that this node has executed as the leader
@@ -79,6 +83,9 @@ void forward_request_encode(struct buf *out, const struct forward_request *reque
 
 /* Sets waited_us in an encoded request. */
 void forward_request_set_waited(struct buf *encoded, uint64_t waited_us);
+
+/* Sets FORWARD_IS_SUSPECT in an encoded request. */
+void forward_request_mark_suspect(struct buf *encoded);
 
 /* Adds the state of a blocked command to an encoded request. No effect if it already has one: the
  * command continues from where it was blocked first. Copies the request. */

@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "base/mutants.h"
+#include "exec/culprits.h"
 #include "exec/script_changes.h"
+#include "forward/home.h"
 #include "membership/links.h"
 #include "node/internal.h"
 #include "server/tls_settings.h"
@@ -210,6 +212,8 @@ static void handle_link_down(struct node *node, const struct peers_input *input)
         server_pubsub_handle_link(node->server, input->node, false);
         node_handle_forward_link(node, input->node, false);
     }
+    if (input->link.channel == PEERS_CONTROL)
+        home_handle_lost_node(node->home, input->node);
     if (input->link.channel == PEERS_BULK)
         transfer_handle_link_down(node->transfer, node->now.boot_us, input->node);
 }
@@ -330,6 +334,9 @@ static void handle_input(struct node *node, struct peers_input *input)
     case PEERS_IN_PULSE:
     case PEERS_IN_PULSE_ANSWER:
         handle_pulse(node, input);
+        break;
+    case PEERS_IN_NOTICE:
+        node_handle_notice(node, input);
         break;
     case PEERS_IN_LINK_UP:
         handle_link_up(node, input);
@@ -589,11 +596,19 @@ void node_update_cluster(struct node *node)
 
 /* Transfers leadership of all shards before the node stops. Without the transfer, the other nodes
  * would elect a new leader only after an election timeout. */
-void node_transfer_all_leaderships(struct node *node)
+bool node_transfer_all_leaderships(struct node *node)
 {
     ASSERT(node->stopping != NODE_NOT_STOPPING);
+    bool is_done = true;
     for (uint32_t id = 0; id < node->shard_count; id++) {
         struct shard *shard = node->shards[id];
+        if (node->published[id].is_handed_over)
+            continue;
+        if (exec_delays_stop(node->exec, id)) {
+            is_done = false;
+            continue;
+        }
+        node->published[id].is_handed_over = true;
         uint64_t successor = shard_may_execute(shard)
                                  ? shard_transfer_leadership_now(shard, node->now.boot_us, 0)
                                  : 0;
@@ -603,6 +618,7 @@ void node_transfer_all_leaderships(struct node *node)
                       "Shard %u: transferring leadership to node %llu because this node stops", id,
                       (unsigned long long)successor);
     }
+    return is_done;
 }
 
 /* A stopping node waits for its transfers: if it stopped in the middle of one, the shard would have

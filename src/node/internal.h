@@ -38,6 +38,17 @@ struct shard_published {
     uint64_t pre_vote_term; /* 1 + the term of the last log line about pre-votes; 0: none */
     /* Other nodes wait until they have applied this index (node_welcome_homes); 0: none does. */
     uint64_t awaited_index;
+    bool is_handed_over; /* the leadership was transferred because the node stops */
+};
+
+/* The state of watchdog.c. */
+struct watchdog {
+    /* Only the pulse thread uses these fields. */
+    uint64_t step, ticks; /* the event loop has been in this step for so many ticks */
+    uint64_t hang_ticks;  /* after so many ticks, the request of a step is a culprit */
+    /* A thread that has crashed writes `crashed`, and then sets the flag for the pulse thread. */
+    struct exec_origin crashed;
+    atomic_bool must_send_crash;
 };
 
 enum { NODE_JOB_PURGE = 0x4d4550 }; /* job.kind of the job that returns unused pages */
@@ -88,8 +99,9 @@ struct node {
     struct peers *peers; /* NULL: no links to other nodes */
     /* Forwarded requests; NULL if there are no links. */
     struct transport *transport;
-    struct home *home;           /* those of the clients of this node */
-    struct serving *serving;     /* those that this node executes for other nodes */
+    struct home *home;       /* those of the clients of this node */
+    struct serving *serving; /* those that this node executes for other nodes */
+    struct watchdog watchdog;
     struct buf commit_questions; /* struct commit_question: questions of other nodes */
     struct membership *membership;
     struct transfer *transfer;
@@ -127,10 +139,9 @@ struct node {
     enum node_stopping stopping;
     uint64_t stopping_since_us;
     uint64_t flushing_since_us;
-    bool has_handed_over; /* leadership was transferred because the node stops */
-    bool has_settled;     /* the node stopped with every row in LevelDB */
-    bool is_hurried;      /* the node stops without the final flush */
-    char failure[512];    /* why the log cannot be written; "": it can */
+    bool has_settled;  /* the node stopped with every row in LevelDB */
+    bool is_hurried;   /* the node stops without the final flush */
+    char failure[512]; /* why the log cannot be written; "": it can */
 };
 
 /* join.c: waits until this node belongs to a cluster. After a restart the cluster is in quoin.id,
@@ -173,6 +184,7 @@ bool node_handle_purge_job(struct node *node, const struct job *job);
 /* watchdog.c: names the request during which this node crashes or hangs. */
 void node_open_watchdog(struct node *node);  /* after exec and the links were opened */
 void node_close_watchdog(struct node *node); /* before they are closed */
+void node_handle_notice(struct node *node, const struct peers_input *input);
 
 /* memory_only.c: gives the node a disk and a store that keep nothing. Called before any file is
  * opened. */
@@ -198,7 +210,9 @@ void node_handle_raft_output(struct node *node);
 void node_flush_links(struct node *node); /* passes all queued messages to the kernel */
 /* Adapts all components to changes of leaders and members. */
 void node_update_cluster(struct node *node);
-void node_transfer_all_leaderships(struct node *node); /* transfers the leadership of every shard */
+/* Transfers the leadership of every shard once. Returns false if a shard has to wait for a script.
+ */
+bool node_transfer_all_leaderships(struct node *node);
 bool node_is_transferring_leadership(const struct node *node);
 /* Keeps now.wall_us near the median of a quorum's clocks (L10). Returns false while too few clocks
  * are known. A leader executes no commands during this time, which lasts about one heartbeat. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "exec/culprits.h"
 #include "node/internal.h"
 
 enum {
@@ -411,6 +412,27 @@ static bool final_flush_timed_out(const struct node *node)
     return node->peers != NULL && node->now.boot_us - node->flushing_since_us >= FOLLOWING_MAX_US;
 }
 
+/* Hands the leaderships over and answers the requests that have begun. Returns true when the final
+ * flush begins, which must delay neither the next leaders nor the clients. */
+static bool settle(struct node *node)
+{
+    ASSERT(node->stopping == NODE_SETTLING);
+    if (node->stopping_since_us == 0) {
+        node->stopping_since_us = node->now.boot_us;
+        exec_begin_stopping(node->exec);
+    }
+    bool has_handed_over = node_transfer_all_leaderships(node);
+    bool has_answered = server_close_connections(node->server, true);
+    bool is_settled = has_handed_over && has_answered && exec_is_idle(node->exec) &&
+                      !node_is_transferring_leadership(node);
+    if (!is_settled && !command_wait_timed_out(node))
+        return false;
+    node->stopping = NODE_FLUSHING;
+    node->flushing_since_us = node->now.boot_us;
+    wal_request_sync(node->wal);
+    return true;
+}
+
 /* Takes the next step of stopping the node. First the node waits until every proposed entry is
  * applied. Then it flushes all rows, which makes the next start faster. This flush is skipped on a
  * full disk and after a second signal. */
@@ -423,24 +445,12 @@ static enum node_state continue_stopping(struct node *node)
         log_write(node->log, LOG_LEVEL_WARNING, "Shutting down");
         node->stopping = NODE_SETTLING;
     }
-    if (node->stopping == NODE_SETTLING && !node->has_handed_over) {
-        node->has_handed_over = true;
-        node_transfer_all_leaderships(node);
-    }
-    if (node->stopping != NODE_NOT_STOPPING)
-        exec_cancel_offloads(node->exec);
-    if (node->stopping != NODE_NOT_STOPPING && node->stopping_since_us == 0)
-        node->stopping_since_us = node->now.boot_us;
-    bool is_settled = exec_is_idle(node->exec) && !node_is_transferring_leadership(node) &&
-                      (node->stopping != NODE_SETTLING || !server_awaits_other_nodes(node->server));
-    if (node->stopping == NODE_SETTLING && (is_settled || command_wait_timed_out(node))) {
-        node->stopping = NODE_FLUSHING;
-        node->flushing_since_us = node->now.boot_us;
-        wal_request_sync(node->wal);
-    }
-    if (node->stopping != NODE_FLUSHING)
+    if (node->stopping == NODE_NOT_STOPPING)
         return NODE_RUNNING;
-    ASSERT(node->has_handed_over); /* the final flush must not delay the next leaders */
+    exec_cancel_offloads(node->exec);
+    if (node->stopping == NODE_SETTLING && !settle(node))
+        return NODE_RUNNING;
+    (void)server_close_connections(node->server, false);
     ASSERT(node->flushing_since_us >= node->stopping_since_us);
     bool is_still = !wal_is_busy(node->wal) &&
                     (!should_flush_before_exit(node) || are_all_shards_flushed(node)) &&
@@ -473,9 +483,7 @@ static void receive_input(struct node *node, struct net_events events)
      * pointers to freed memory. */
     if (node->peers != NULL)
         peers_process_events(node->peers, events);
-    /* A stopping node accepts no more commands. */
-    if (node->stopping == NODE_NOT_STOPPING)
-        server_receive(node->server, events);
+    server_receive(node->server, events);
     uint64_t last_us = node->now.boot_us;
     node->now = node->options.read_clocks(node->options.clock_context);
     ASSERT(node->now.boot_us >= last_us); /* leases and timeouts rely on this */

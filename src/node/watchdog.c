@@ -1,9 +1,29 @@
-/* Names the request during which this node crashes. */
+/* Names the request during which this node crashes or hangs: in the log, and to the home of the
+ * request, which then does not repeat it (forward/notice.h).
+ *
+ * In both cases the event loop cannot send anything, so the pulse thread does. A signal handler
+ * must not use the links itself, because its thread may hold their lock or one of the allocator. */
+#include <time.h>
+
+#include "exec/culprits.h"
+#include "forward/home.h"
 #include "node/internal.h"
 #include "os/crash.h"
 #include "server/account.h"
 
-enum { QUEUED_SHOWN_MAX = 16 };
+enum {
+    QUEUED_SHOWN_MAX = 16,
+    CRASH_WAIT_MS = 2000, /* a thread that has crashed waits this long for the pulse thread */
+    HANG_TICKS_MIN = 2,
+};
+
+static void send_notice(struct node *node, uint64_t home, uint64_t run, uint64_t number,
+                        enum forward_notice notice)
+{
+    peers_send_notice(node->peers, home, (struct peers_notice){run, number, (uint8_t)notice});
+}
+
+/* ---- on the thread that has crashed ---- */
 
 static void log_command(struct node *node, const char *title, struct queued command)
 {
@@ -26,21 +46,101 @@ static void log_request(struct node *node, const struct request *request)
         log_command(node, "running command", inner);
 }
 
-/* Runs in the signal handler. All subjects of crashes are requests. */
+static void wait_until_notice_is_sent(struct watchdog *watchdog, const struct exec_origin *origin)
+{
+    watchdog->crashed = *origin;
+    atomic_store(&watchdog->must_send_crash, true);
+    for (int i = 0; i < CRASH_WAIT_MS && atomic_load(&watchdog->must_send_crash); i++)
+        (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+}
+
+/* All subjects of crashes are requests. The notice comes first, because the arguments of the
+ * request may be damaged. */
 static void report_crash(void *ctx, const void *subject, bool is_own_fault)
 {
-    (void)is_own_fault;
-    log_request(ctx, subject);
+    struct node *node = ctx;
+    const struct request *request = subject;
+    if (is_own_fault && request->origin != NULL)
+        wait_until_notice_is_sent(&node->watchdog, request->origin);
+    log_request(node, request);
+}
+
+/* ---- on the pulse thread ---- */
+
+/* Counts ticks instead of reading a clock, so a request is not blamed for the time in which the
+ * process was frozen. The notice is repeated, because the link to the home may be replaced. */
+static void check_for_hang(struct node *node)
+{
+    struct watchdog *watchdog = &node->watchdog;
+    struct exec_step step = exec_inspect_step(node->exec);
+    watchdog->ticks = step.id != 0 && step.id == watchdog->step ? watchdog->ticks + 1 : 0;
+    watchdog->step = step.id;
+    if (watchdog->ticks < watchdog->hang_ticks)
+        return;
+    exec_blame_step(node->exec, step.id);
+    if (step.home != 0)
+        send_notice(node, step.home, step.run, step.number, FORWARD_NOTICE_CULPRIT);
+    if (watchdog->ticks == watchdog->hang_ticks)
+        log_write(node->log, LOG_LEVEL_WARNING,
+                  "A request (%s) has blocked the event loop for %llu ms. If this node fails or "
+                  "loses the leadership, no other node will repeat the request",
+                  step.command, (unsigned long long)watchdog->ticks * SHARD_HEARTBEAT_US / 1000);
+}
+
+static void handle_tick(void *ctx)
+{
+    struct node *node = ctx;
+    struct watchdog *watchdog = &node->watchdog;
+    if (atomic_load(&watchdog->must_send_crash)) {
+        const struct exec_origin *origin = &watchdog->crashed;
+        send_notice(node, origin->home, origin->run, origin->number, FORWARD_NOTICE_CULPRIT);
+        atomic_store(&watchdog->must_send_crash, false);
+    }
+    check_for_hang(node);
+}
+
+/* ---- on the event loop ---- */
+
+/* This node may be the home itself, if it has won the leadership while the request was open. */
+static void send_notice_of_exec(void *ctx, const struct exec_origin *origin,
+                                enum forward_notice notice)
+{
+    struct node *node = ctx;
+    if (origin->home == node->identity.node_id)
+        (void)home_handle_notice(node->home, origin->home, origin->run, origin->number, notice);
+    else
+        send_notice(node, origin->home, origin->run, origin->number, notice);
+}
+
+void node_handle_notice(struct node *node, const struct peers_input *input)
+{
+    ASSERT(input->kind == PEERS_IN_NOTICE);
+    const struct peers_notice *notice = &input->notice;
+    if (home_handle_notice(node->home, input->node, notice->run, notice->number, notice->kind))
+        log_write(node->log, LOG_LEVEL_WARNING,
+                  "Forwarding: node %llu has crashed or is busy with a request of a client of this "
+                  "node. The request will not be repeated; see the log of that node",
+                  (unsigned long long)input->node);
 }
 
 void node_open_watchdog(struct node *node)
 {
     if (node->options.has_threads)
         crash_set_reporter(report_crash, node);
+    if (node->peers == NULL)
+        return;
+    /* The home must have the notice before the pulses end and another leader is elected. */
+    uint64_t hang_us = (uint64_t)node->config->busy_max_ms * 1000 / 2;
+    uint64_t ticks = (hang_us < EXEC_CULPRIT_US ? hang_us : EXEC_CULPRIT_US) / SHARD_HEARTBEAT_US;
+    node->watchdog.hang_ticks = ticks > HANG_TICKS_MIN ? ticks : HANG_TICKS_MIN;
+    exec_set_notice_sender(node->exec, send_notice_of_exec, node);
+    peers_set_tick_function(node->peers, handle_tick, node);
 }
 
 void node_close_watchdog(struct node *node)
 {
     if (node->options.has_threads)
         crash_set_reporter(NULL, NULL);
+    if (node->peers != NULL)
+        peers_set_tick_function(node->peers, NULL, NULL);
 }

@@ -335,9 +335,10 @@ void client_handle_output_change(struct client *client)
     set_list_membership(&client->write_link, &server->writable, can_write);
     if (client->link != NULL)
         request_written_report(client, has_output && !can_write);
+    bool awaits_reply = client->request_state == REQUEST_WAITING || client->forwarded > 0;
     /* Muted and lost replies have no bytes, but their requests may have to be executed again. */
     bool is_decided = !output_is_gated(&client->output) || NODE_MUTANT(closing_drops_lost_writes);
-    if (client->is_closing && client_unsent_size(client) == 0 && is_decided)
+    if (client->is_closing && !awaits_reply && client_unsent_size(client) == 0 && is_decided)
         client_close_soon(client);
 }
 

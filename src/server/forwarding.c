@@ -124,6 +124,8 @@ static struct bytes reply_of_answer(const struct home_answer *answer)
         return bytes_of_string(NO_LEADER);
     case HOME_UNKNOWN:
         return bytes_of_string(UNKNOWN);
+    case HOME_NOT_REPEATED:
+        return BYTES_LITERAL("-" FORWARDING_ABORTED "\r\n");
     }
     UNREACHABLE();
 }
@@ -172,6 +174,13 @@ static bool changes_other_servers(const struct command *command)
     return command != NULL && (command->runs & RUN_EXTERNAL) != 0;
 }
 
+/* WAIT and WAITAOF are the only local commands that are forwarded and wait. */
+static bool may_block(const struct command *command)
+{
+    return command != NULL &&
+           ((command->flags & CMD_BLOCKING) != 0 || strncmp(command->name, "wait", 4) == 0);
+}
+
 /* Sends the client's request. Returns its number. */
 static uint64_t send_request(struct client *client, uint32_t shard)
 {
@@ -193,6 +202,7 @@ static uint64_t send_request(struct client *client, uint32_t shard)
         .protocol = client->protocol,
         .database = (uint32_t)client->database,
         .watch = client->watch,
+        .may_block = may_block(request->command),
         .waited_us = client->server->now.boot_us - client->arrived_us,
         .user = buf_bytes(&client->account->name),
         .block_state = buf_bytes(&request->block_state),
@@ -427,8 +437,10 @@ static void set_properties_of_repeat(const struct server *server, struct kept_re
     struct forward_request *request = &kept->request;
     struct bytes name =
         request->command_count > 0 ? request->commands[0].argv[0] : (struct bytes){0};
-    if (changes_other_servers(command_table_find(server->table, name)))
+    const struct command *command = command_table_find(server->table, name);
+    if (changes_other_servers(command))
         request->flags |= FORWARD_IS_SENT_ONCE;
+    request->may_block = may_block(command);
     request->was_executed = true;
     request->waited_us = server->now.boot_us - kept->arrived_us;
 }
@@ -541,7 +553,7 @@ static void complete_request(struct client *client, const struct home_answer *an
     }
     bool is_merged = request->queue != NULL && answer->result == HOME_ANSWERED &&
                      merge_transaction(client, answer->reply, &reply);
-    if (!is_merged)
+    if (!is_merged && !server_stop_withholds_reply(client, answer->reply))
         buf_append(reply.out, reply_of_answer(answer));
     if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
         client->database = (int)answer->database;
@@ -593,17 +605,6 @@ void forwarding_handle_answers(struct server *server)
     }
     if (has_answers && forwarding->is_full)
         release_all_clients(forwarding);
-}
-
-bool server_awaits_other_nodes(const struct server *server)
-{
-    for (const struct list *at = server->clients.next; at != &server->clients; at = at->next) {
-        const struct client *client = CONTAINER_OF(at, struct client, all_link);
-        bool awaits_one = client->awaited_number != 0 && !client_is_blocked(client);
-        if (client->forwarded > 0 || awaits_one)
-            return true;
-    }
-    return false;
 }
 
 void forwarding_forget_client(struct client *client)

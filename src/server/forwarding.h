@@ -19,6 +19,11 @@
 
 #include "server/frontend.h"
 
+/* The error for a culprit (forward/notice.h). Clients repeat no request with this code. */
+#define FORWARDING_ABORTED                                                                         \
+    "ABORTED A node crashed or was busy for too long with this request, so it is not repeated; "   \
+    "nothing was changed"
+
 struct home;
 
 struct forwarding {

@@ -188,9 +188,11 @@ struct server_shutdown server_get_pending_shutdown(const struct server *server);
 /* Cancels the pending SHUTDOWN; the clients that requested it get an error. */
 void server_cancel_shutdown(struct server *server);
 
-/* Returns whether clients still wait for replies of other nodes, except in blocking commands. A
- * node that stops waits for them. O(clients). */
-bool server_awaits_other_nodes(const struct server *server);
+/* To be called after each turn of a node that stops. Closes the listening sockets, begins no more
+ * requests, and closes each connection when its requests are answered. Blocked clients are closed
+ * at once. Returns false while replies are missing. With may_wait false, their connections are
+ * closed, too. O(clients). */
+bool server_close_connections(struct server *server, bool may_wait);
 
 /* To be called before the process ends. Closes the listening sockets, and writes as much of the
  * output that may be sent as the sockets accept. */

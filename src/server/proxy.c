@@ -225,6 +225,7 @@ static void start_request(struct server *server, const struct serving_task *task
         .run = identity.run,
         .number = task->number,
         .earlier = task->earlier,
+        .is_suspect = (task->request.flags & FORWARD_IS_SUSPECT) != 0,
     };
     proxy->replies_left = task->request.request_count;
     input_move_to_front(&client->input);

@@ -119,7 +119,7 @@ static void finish_request(struct client *client, const struct exec_gate *gates,
         buf_free(&client->request.block_state);
     client->request_state = REQUEST_NONE;
     client->request_stats = NULL;
-    client->is_request_shown = false;
+    client->is_request_shown = client->request.is_culprit = false;
     input_finish_request(&client->input);
 }
 
@@ -146,7 +146,7 @@ static void finish_exec_request(struct client *client)
 {
     ASSERT(client->request_state == REQUEST_WAITING && !client->is_closed);
     struct request *request = &client->request;
-    if (request->redirect.reason != EXEC_REDIRECT_NONE &&
+    if (request->redirect.reason != EXEC_REDIRECT_NONE && !request->is_culprit &&
         forwarding_applies(client, &request->redirect)) {
         forwarding_send_returned(client);
         return;
@@ -156,7 +156,10 @@ static void finish_exec_request(struct client *client)
     bool changes_records = exec_request_changes_records(request);
     bool is_redirected = request->redirect.reason != EXEC_REDIRECT_NONE;
     if (is_redirected) {
-        redirect_write_error(&request->redirect, client, &request->reply);
+        if (request->is_culprit)
+            reply_error(&request->reply, FORWARDING_ABORTED);
+        else
+            redirect_write_error(&request->redirect, client, &request->reply);
     } else if (client->server->tracking.clients > 0 && request->queue == NULL) {
         tracking_record_command(client, request->command, request->argv, request->argc,
                                 request->gate_count == 0 ? NULL : &request->gates[0]);

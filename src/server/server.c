@@ -90,7 +90,7 @@ static void close_listeners(struct server *server, struct listeners *listeners)
     listeners_close(listeners);
 }
 
-static void stop_listening(struct server *server)
+void server_stop_listening(struct server *server)
 {
     if (!server->is_listening)
         return;
@@ -103,7 +103,7 @@ void server_free(struct server *server)
 {
     if (server == NULL)
         return;
-    stop_listening(server);
+    server_stop_listening(server);
     while (!list_is_empty(&server->clients)) {
         struct client *client = CONTAINER_OF(server->clients.next, struct client, all_link);
         ASSERT(!client->is_owned); /* server_client_free must be called before */
@@ -207,7 +207,7 @@ bool server_listen(struct server *server, const char **error)
 
 bool server_reopen_listeners(struct server *server, const char **error)
 {
-    stop_listening(server);
+    server_stop_listening(server);
     return server_listen(server, error);
 }
 
@@ -579,7 +579,7 @@ void server_cancel_shutdown(struct server *server)
 
 void server_flush_output(struct server *server)
 {
-    stop_listening(server);
+    server_stop_listening(server);
     server_handle_applied_entries(server);
     server_write(server);
     if (server->io != NULL)

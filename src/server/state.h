@@ -65,6 +65,8 @@ struct server {
     struct listeners listeners;     /* for plain connections and the Unix socket */
     struct listeners tls_listeners; /* for connections with TLS */
     bool is_listening;
+    uint64_t
+        stopping_us; /* the first server_close_connections, in microseconds since boot; 0: none */
     struct tls *tls; /* certificates and settings of tls-port; NULL: tls-port was always 0 */
     struct handshakes handshakes;
     struct resp_limits limits;
@@ -151,6 +153,13 @@ void server_note_completed_request(struct server *server, bool is_gated);
 /* Applies the settings that server/ copies from the configuration: the size limit of arguments, and
  * requirepass. Called at the start and after each CONFIG SET. */
 void server_apply_config(struct server *server);
+
+void server_stop_listening(struct server *server); /* closes the listening sockets, if any */
+
+/* Returns whether this reply of a leader only confirms that a blocked request has ended because
+ * this node stops. The client is then closed without a reply, like one that is blocked on this
+ * node. */
+bool server_stop_withholds_reply(const struct client *client, struct bytes reply);
 
 /* Closes the listening sockets and opens those of the current configuration. On failure returns
  * false with the reason in *error, and no socket is open. */

@@ -1,19 +1,26 @@
 #!/usr/bin/env python3
-"""Stopping: under load, and with a directory that has gone.
+"""Stopping: under load, with a slow last flush, and with a directory that has gone.
 
 test-timeout: 120
 """
 
+import contextlib
 import os
 import shutil
+import socket
 import sys
+import tempfile
 import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import Server, main, same, test, wait_for  # noqa: E402
-from resp import ConnectionClosed  # noqa: E402
+from certificates import Certificates  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from quoin import ROOT, Server, free_port, main, same, test, wait_for  # noqa: E402
+from resp import Client, ConnectionClosed  # noqa: E402
+
+PRELOAD = os.path.join(ROOT, os.environ.get("QUOIN_PRELOAD", "build/preload"), "broken_disk.so")
 
 
 class Writer(threading.Thread):
@@ -75,6 +82,72 @@ def a_server_whose_directory_has_gone_stops_all_the_same(_):
         begin = time.monotonic()
         server.stop()
         assert time.monotonic() - begin < 10
+
+
+@contextlib.contextmanager
+def flushes_that_can_stall():
+    """For servers started inside. Gives the path of the rule for broken_disk.so."""
+    with tempfile.TemporaryDirectory(prefix="quoin-test-") as folder:
+        os.environ.update(LD_PRELOAD=PRELOAD, BROKEN_DISK=os.path.join(folder, "rule"))
+        try:
+            yield os.environ["BROKEN_DISK"]
+        finally:
+            del os.environ["LD_PRELOAD"], os.environ["BROKEN_DISK"]
+
+
+def expect_closed_during_the_last_flush(server, rule, connect):
+    """Stops a server whose flush cannot end. Clients in each state must be closed meanwhile."""
+    requests = [("PING",), ("SUBSCRIBE", "news"), ("MONITOR",), ("MULTI",), ("BLPOP", "list", 0),
+                ("XREAD", "BLOCK", 0, "STREAMS", "stream", "$"), ("WAIT", 9, 0)]
+    clients = [connect() for _ in requests]
+    for client, request in zip(clients, requests):
+        client.send(*request)
+    writer = Writer(server, 0)
+    wait_for(lambda: writer.acknowledged > 20, 60, "writes")
+    with open(rule, "w") as file:
+        file.write(f"sync {server.data}/shard- 0\n")
+    server.process.terminate()
+    for client, request in zip(clients, requests):
+        rest = client.read_until_closed()
+        assert request[0] not in ("BLPOP", "XREAD", "WAIT") or rest == b"", (request, rest)
+        client.close()
+    writer.join()
+    with contextlib.suppress(ConnectionRefusedError), connect():
+        raise AssertionError("the server accepts connections")
+    assert server.process.poll() is None, "the flush has not stalled"
+    return writer.acknowledged
+
+
+@test
+def a_stopping_server_closes_all_connections_before_its_last_flush(_):
+    port = free_port()
+    with Certificates() as files, flushes_that_can_stall() as rule:
+        files.make("server")
+        with Server(io_threads=2, tls_port=port, tls_cert_file=files["server.crt"],
+                    tls_key_file=files["server.key"], tls_auth_clients="no") as server, \
+                socket.create_connection(("127.0.0.1", port), timeout=20) as without_handshake:
+            expect_closed_during_the_last_flush(server, rule,
+                                                lambda: Client(port, tls=files.context()))
+            same(without_handshake.recv(1), b"")
+            os.remove(rule)
+            same(server.wait_until_ended(), 0)
+
+
+@test
+def a_stopping_member_closes_all_connections_and_hands_over_before_its_last_flush(_):
+    with flushes_that_can_stall() as rule, Cluster(3) as cluster:
+        for is_leader in (False, True):
+            leader = cluster.wait_for_leader()
+            stopped = leader if is_leader else cluster.followers(leader)[0]
+            server = cluster.nodes[stopped]
+            count = expect_closed_during_the_last_flush(server, rule, server.client)
+            with cluster.client(cluster.followers(stopped)[0]) as client:
+                same(client.pipeline(("RPUSH", "list", 1), ("LPOP", "list"), ("DBSIZE",),
+                                     ("FLUSHALL",)), [1, b"1", count, b"OK"])
+            assert not is_leader or "because this node stops" in server.log()
+            os.remove(rule)
+            same(server.wait_until_ended(), 0)
+            cluster.start()
 
 
 main()

@@ -157,6 +157,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     give_batch(&pair, in);
     draw_batch(in, &batch);
     give_batch(&pair, buf_bytes(&batch));
+    (void)home_handle_notice(pair.home, OTHER, data[0] & 1, data[0] >> 1 & 1, data[0] >> 2);
+    home_handle_lost_node(pair.home, OTHER);
     home_apply_entry(pair.home, 0, 1, 1, in);
     close_pair(&pair);
     buf_free(&batch);

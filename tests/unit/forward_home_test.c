@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "forward/effect.h"
 #include "forward/home.h"
+#include "forward/notice.h"
 #include "forward/serving.h"
 #include "store/row_buffer.h"
 
@@ -506,6 +507,80 @@ static void rows_about_requests_are_not_written_to_the_store(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
+/* ---- culprits and suspects ---- */
+
+/* The leader ends, and the home enters at the next one, which has the same number here. */
+static void lose_leader(struct fixture *f, uint64_t next_term)
+{
+    home_handle_lost_node(f->home, LEADER);
+    home_set_leader(f->home, 0, 0, 0);
+    pass_time(f, TIMEOUT_US / 10);
+    (void)enter(f, next_term, 0);
+}
+
+static bool notify(struct fixture *f, uint64_t number, unsigned notice)
+{
+    return home_handle_notice(f->home, LEADER, 5, number, notice);
+}
+
+static void only_a_valid_notice_makes_a_request_a_culprit(void **state)
+{
+    struct fixture *f = *state;
+    (void)enter(f, 1, 0);
+    uint64_t culprit = send_sized(f, 0, 1), innocent = send_sized(f, 0, 1);
+    assert_false(home_handle_notice(f->home, LEADER, 6, innocent, FORWARD_NOTICE_CULPRIT));
+    assert_false(notify(f, innocent + 1, FORWARD_NOTICE_CULPRIT) || notify(f, innocent, 200));
+    assert_true(notify(f, culprit, FORWARD_NOTICE_CULPRIT));
+    expect_no_answer(f); /* The leader may still answer. */
+    lose_leader(f, 2);
+    expect_answer(f, culprit, HOME_NOT_REPEATED);
+    expect_no_answer(f);
+}
+
+static void a_suspect_is_a_culprit_if_a_node_is_lost_while_it_executes_it(void **state)
+{
+    struct fixture *f = *state;
+    (void)enter(f, 1, 0);
+    uint64_t first = send_sized(f, 0, 1), second = send_sized(f, 0, 1);
+    lose_leader(f, 2);
+    (void)notify(f, second, FORWARD_NOTICE_BEGUN);
+    (void)notify(f, second, FORWARD_NOTICE_ENDED);
+    (void)notify(f, first, FORWARD_NOTICE_BEGUN);
+    (void)enter(f, 3, 0); /* A transfer of the leadership is no evidence. */
+    expect_no_answer(f);
+    (void)notify(f, first, FORWARD_NOTICE_BEGUN);
+    lose_leader(f, 4);
+    expect_answer(f, first, HOME_NOT_REPEATED);
+    expect_no_answer(f);
+}
+
+static void a_request_outlasts_only_a_limited_number_of_lost_nodes(void **state)
+{
+    struct fixture *f = *state;
+    (void)enter(f, 1, 0);
+    uint64_t number = send_sized(f, 0, 1);
+    for (uint64_t lost = 1; lost <= HOME_LOST_NODES_MAX; lost++) {
+        expect_no_answer(f);
+        lose_leader(f, lost + 1);
+    }
+    expect_answer(f, number, HOME_NOT_REPEATED);
+}
+
+/* All elections together take three times the timeout. */
+static void a_blocking_request_outlasts_any_number_of_lost_nodes(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes argv = BYTES_LITERAL("BLPOP");
+    struct forward_command command = {.argv = &argv, .argc = 1};
+    struct forward_request request = {
+        .protocol = 2, .commands = &command, .command_count = 1, .may_block = true};
+    (void)enter(f, 1, 0);
+    (void)home_send(f->home, 0, CLIENT, &request);
+    for (uint64_t term = 2; term < 32; term++)
+        lose_leader(f, term);
+    expect_no_answer(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -527,6 +602,10 @@ int main(void)
         cmocka_unit_test(each_large_message_arrives_although_others_follow_it),
         cmocka_unit_test(batches_wait_until_earlier_ones_are_answered),
         cmocka_unit_test(rows_about_requests_are_not_written_to_the_store),
+        TEST(only_a_valid_notice_makes_a_request_a_culprit),
+        TEST(a_suspect_is_a_culprit_if_a_node_is_lost_while_it_executes_it),
+        TEST(a_request_outlasts_only_a_limited_number_of_lost_nodes),
+        TEST(a_blocking_request_outlasts_any_number_of_lost_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

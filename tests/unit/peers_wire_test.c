@@ -559,6 +559,18 @@ static void a_pulse_has_the_led_groups_and_is_answered(void **state)
     assert_int_equal(pulse->pulse.term, 7);
 }
 
+static void a_notice_reaches_only_its_node(void **state)
+{
+    (void)state;
+    drain(&box);
+    peers_send_notice(box.nodes[0].peers, 77, (struct peers_notice){1, 2, 3});
+    peers_send_notice(box.nodes[0].peers, 2, (struct peers_notice){UINT64_MAX, 5, 1});
+    wire_move(&box, 0, 1, PEERS_CONTROL, 7);
+    assert_int_equal(box_count(&box, 1, PEERS_IN_NOTICE), 1);
+    struct peers_notice notice = box_find(&box, 1, PEERS_IN_NOTICE, 0)->input.notice;
+    assert_true(notice.run == UINT64_MAX && notice.number == 5 && notice.kind == 1);
+}
+
 /* Pulses and frames of the loop may alternate in any order. */
 static void pulses_and_other_frames_share_a_link(void **state)
 {
@@ -593,6 +605,7 @@ int main(void)
         TEST(frames_with_wrong_content_are_refused),
         TEST(parts_with_wrong_content_are_refused),
         TEST(a_pulse_has_the_led_groups_and_is_answered),
+        TEST(a_notice_reaches_only_its_node),
         TEST(pulses_and_other_frames_share_a_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

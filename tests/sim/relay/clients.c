@@ -5,6 +5,7 @@
 
 #include "base/number.h"
 #include "forward/home_internal.h"
+#include "forward/notice.h"
 #include "relay.h"
 
 static uint32_t new_key(struct world *world)
@@ -80,6 +81,9 @@ void relay_send_request(struct world *world, uint32_t n, struct client *client)
     client->queue[client->open++] = world->request_count;
     uint32_t at = world->request_count++;
     request.number = home_send(node->home, request.shard, client->id, &forwarded);
+    /* The earliest possible notice, after which the request may reach at most one leader. */
+    request.is_culprit = at % 41 == 0 && home_handle_notice(node->home, n + 1, node->run,
+                                                            request.number, FORWARD_NOTICE_CULPRIT);
     world->requests[at] = request;
     if (world->is_traced)
         printf("%llu send %u op %d node %u client %u number %llu shard %u\n",
@@ -182,7 +186,9 @@ void relay_take_answers(struct world *world, uint32_t n)
         if (answer.result == HOME_ANSWERED)
             check_reply(world, client, at, &answer);
         else
-            request->must_have_none = answer.result == HOME_NOT_EXECUTED;
+            request->must_have_none = answer.result != HOME_UNKNOWN;
+        if (answer.result == HOME_NOT_REPEATED && !request->is_culprit)
+            relay_fail(world, "not repeated, although it is no culprit", at);
         if (request->must_have_none && request->effects > 0)
             relay_fail(world, "executed, but answered as not executed", at);
         if (answer.result == HOME_UNKNOWN ||

@@ -241,6 +241,9 @@ static void start_task(struct world *world, uint32_t n, const struct serving_tas
     proxy->number = task->number;
     proxy->term = relay_lead_term(world, n, proxy->shard);
     proxy->running = find_request(world, serving_identity(task->client), task->number) + 1;
+    struct request *request = &world->requests[proxy->running - 1];
+    if (++request->starts > 1 && request->is_culprit)
+        relay_fail(world, "a culprit was repeated", proxy->running - 1);
     proxy->awaited_after = ABSENT;
     proxy->must_report = false;
     if (task->request.block_state.size == sizeof(proxy->awaited_after))

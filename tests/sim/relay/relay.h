@@ -44,6 +44,8 @@ struct request {
     uint32_t home, client, shard;
     uint64_t number, run; /* at the home */
     int64_t argument;     /* for EXEC: the value that WATCH has returned */
+    bool is_culprit;      /* a notice has told the home not to repeat the request */
+    uint32_t starts;      /* how often a leader has begun to execute the request */
     uint32_t effects;     /* committed entries with the effect */
     uint32_t sent;        /* OP_SEND: how often it has changed the other server */
     bool is_answered, must_have_effect, must_have_none;
