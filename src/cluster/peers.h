@@ -326,6 +326,7 @@ enum peers_request_kind {
     PEERS_REQUEST_SCRIPT = 5,       /* payload and answer: see exec/script_changes.c */
     PEERS_REQUEST_COMMIT_INDEX = 7, /* payload and answer: see node/commit_rounds.c */
     PEERS_REQUEST_FORWARD = 6, /* payload: a batch of forward/transport.h; the answer is empty */
+    PEERS_REQUEST_KILL = 12,   /* payload and answer: see server/script_kill.c */
 };
 
 /* Sends a request on the forward channel. The answer will have the same *id. If the link is lost

@@ -476,6 +476,7 @@ bool call_check_entry_size(struct call *c, size_t size)
     uint64_t rows = (uint64_t)size + (size / STRING_CHUNK_SIZE + 4) * 64;
     if (c->hot->open_size + rows <= c->entry_size_max)
         return true;
+    c->fails_run = true;
     call_error(c, "ERR the change does not fit into one log entry (entry-max)");
     return false;
 }
@@ -782,6 +783,7 @@ void call_run(struct call *c)
     if (!c->is_aborted)
         return;
     c->is_aborted = false;
+    c->fails_run = true;
     c->reply.out->size = begin;
     if (c->wrong_shard)
         call_error(c, CALL_CROSS_SLOT);

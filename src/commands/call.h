@@ -97,6 +97,9 @@ struct call {
      * error. */
     bool is_aborted;
     bool wrong_shard; /* the run was aborted because a key belongs to another shard */
+    /* The command has failed for a reason that Redis does not have: a key of another shard,
+     * entry-max, or unreadable rows. A transaction or script must not continue without it. */
+    bool fails_run;
     uint64_t changes; /* number of keys changed so far */
 
     /* The next fields are for a request that was blocked by call_block and now runs again. */

@@ -52,6 +52,7 @@ static bool pattern_is_allowed(struct call *c, const char *option, struct bytes 
 {
     if (!c->env->has_many_shards || !is_pattern(pattern))
         return true;
+    c->fails_run = true;
     call_error(c, "ERR %s option of SORT is not supported with several shards", option);
     return false;
 }

@@ -12,11 +12,7 @@
 static const char *choose_busy_error(const struct exec *exec)
 {
     struct exec_running_function ignored;
-    return exec_get_running_function(exec, &ignored)
-               ? "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN "
-                 "NOSAVE."
-               : "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN "
-                 "NOSAVE.";
+    return exec_get_running_function(exec, &ignored) ? EXEC_BUSY_FUNCTION : EXEC_BUSY_SCRIPT;
 }
 
 /* ---- creating a struct admission ---- */
@@ -41,9 +37,7 @@ static struct admission refuse_request(const struct request *request, const char
     ASSERT(error != NULL && error[0] != 0);
     return (struct admission){.verdict = ADMIT_REFUSE,
                               .error = error,
-                              .error_prefix = request->queue == NULL
-                                                  ? ""
-                                                  : "EXECABORT Transaction discarded because of: "};
+                              .error_prefix = request->queue == NULL ? "" : EXEC_DISCARDED};
 }
 
 /* Like refuse_request, for a write that the leader could execute now if it had room for it. */
@@ -151,6 +145,13 @@ static bool is_locked_by_slow_script(const struct exec_shard *es)
 {
     ASSERT(es->holder == NULL || !es->holder->has_ended);
     return es->holder != NULL && es->holder->is_late;
+}
+
+const char *exec_get_busy_error(const struct exec *exec)
+{
+    const struct exec_shard *es = &exec->shards[0];
+    bool is_busy = exec->shard_count == 1 && is_locked_by_slow_script(es) && exec_leads(es);
+    return is_busy ? choose_busy_error(exec) : NULL;
 }
 
 /* Returns whether a command for all shards uses this one. */

@@ -25,6 +25,16 @@ static enum exec_result wait_for_loads(struct request *request)
     return EXEC_WAITING;
 }
 
+/* If a key has already turned out to be unreadable, admission refuses the request. */
+static enum exec_result wait_for_keys(struct exec *exec, struct request *request)
+{
+    if (request->wait.loads_left > 0)
+        return wait_for_loads(request);
+    ASSERT(request->wait.has_load_failed);
+    exec_make_request_ready(exec, request);
+    return EXEC_WAITING;
+}
+
 static enum exec_result wait_for_key_change(struct exec_shard *es, struct request *request,
                                             const struct call *c)
 {
@@ -61,7 +71,7 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     exec_prepare_call(es, &c, request);
     exec->has_read_now = false;
     if (!c.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
-        return wait_for_loads(request);
+        return wait_for_keys(exec, request);
     exec_open_entry(es);
     exec->env.context = NULL;
     uint64_t hits = exec->env.keyspace_hits, misses = exec->env.keyspace_misses;
@@ -229,6 +239,7 @@ enum exec_result exec_run(struct exec *exec, struct request *request)
     list_init(&request->wait.loads);
     request->redirect.reason = EXEC_REDIRECT_NONE;
     request->has_failed = request->is_error_counted = request->has_published = false;
+    request->is_undone = false;
     request->changes = request->busy_us = 0;
     if (request->origin != NULL)
         request->origin->reply_from = request->reply.out->size;

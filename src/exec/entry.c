@@ -19,18 +19,32 @@ bool exec_entry_has_content(const struct exec_shard *es, const struct hot *hot)
     return hot_has_changes(hot) || es->effects.size > 0;
 }
 
-void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *payload)
+/* Appends what an entry contains before the rows of its changes, which have about this size. */
+static void begin_payload(struct exec_shard *es, size_t rows_size, struct buf *payload)
 {
-    ASSERT(hot->is_open && payload->size == 0);
-    bool has_content = exec_entry_has_content(es, hot);
-    bool has_rows = has_content && !hot->is_only_copy;
-    (void)buf_reserve(payload, ENTRY_STAMP_SIZE + (has_rows ? hot->open_size : 0));
+    (void)buf_reserve(payload, ENTRY_STAMP_SIZE + rows_size);
     put_le64(buf_extend(payload, ENTRY_STAMP_SIZE), 0);
     buf_append(payload, buf_bytes(&es->effects));
     if (es->effects.capacity > EFFECTS_KEPT_MAX)
         buf_free(&es->effects);
     buf_clear(&es->effects);
+}
+
+static uint64_t propose_payload(struct exec_shard *es, struct buf *payload)
+{
+    ASSERT(exec_leads(es));
+    put_le64(payload->data, es->now_us);
+    return shard_propose(es->shard, payload);
+}
+
+void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *payload)
+{
+    ASSERT(hot->is_open && payload->size == 0);
+    bool has_content = exec_entry_has_content(es, hot);
+    bool has_rows = has_content && !hot->is_only_copy;
+    begin_payload(es, has_rows ? hot->open_size : 0, payload);
     hot->names_changed_keys = es->exec->tracks_changes;
+    hot_clear_savepoint(hot);
     hot_close_entry(hot, payload);
     /* Only an entry without content may be discarded, because replies wait for all others. In the
      * memory-only mode, an entry with changes may have no rows. */
@@ -44,9 +58,31 @@ void exec_propose_entry(struct exec_shard *es, struct buf *payload)
     ASSERT(exec_leads(es) && es->hot->open_index == shard_next_index(es->shard));
     if (payload->size == 0)
         return;
-    put_le64(payload->data, es->now_us);
-    uint64_t index = shard_propose(es->shard, payload);
+    uint64_t index = propose_payload(es, payload);
     ASSERT(index == es->hot->open_index);
+}
+
+void exec_propose_earlier_changes(struct exec_shard *es)
+{
+    struct hot *hot = es->hot;
+    ASSERT(hot->is_open && hot_has_savepoint(hot));
+    if (!hot_has_earlier_changes(hot) && es->effects.size == 0) {
+        hot_clear_savepoint(hot);
+        return;
+    }
+    struct buf payload = {0};
+    begin_payload(es, hot->savepoint.open_size, &payload);
+    hot_close_earlier_changes(hot, &payload);
+    uint64_t index = propose_payload(es, &payload);
+    ASSERT(index + 1 == hot->open_index);
+}
+
+void exec_propose_empty_entry(struct exec_shard *es)
+{
+    ASSERT(!es->hot->is_open && es->effects.size == 0);
+    struct buf payload = {0};
+    begin_payload(es, 0, &payload);
+    (void)propose_payload(es, &payload);
 }
 
 void exec_close_entry(struct exec_shard *es)

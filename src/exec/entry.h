@@ -23,3 +23,11 @@ void exec_close_entry(struct exec_shard *es);
 
 /* Does the same if the open entry has reached EXEC_ENTRY_CLOSE_SIZE. */
 void exec_close_full_entry(struct exec_shard *es);
+
+/* Proposes the changes before the savepoint of the open entry as an entry of their own, if there
+ * are any. The later changes stay in the open entry, which then has the next index and no
+ * savepoint. */
+void exec_propose_earlier_changes(struct exec_shard *es);
+
+/* Proposes an entry without rows. REQUIRES: no entry is open. */
+void exec_propose_empty_entry(struct exec_shard *es);

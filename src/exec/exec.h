@@ -171,6 +171,9 @@ struct request {
     /* The request has occupied this node for too long, so no other node may execute it. Also valid
      * while the request waits. The caller resets this field after the request. */
     bool is_culprit;
+    /* The transaction or script was ended and has had no effect (exec/undo.h). The caller must not
+     * execute it again. */
+    bool is_undone;
     uint64_t changes; /* number of changed keys */
     uint64_t busy_us; /* time that the loop spent on the request, without its waits */
 
@@ -437,11 +440,28 @@ bool exec_request_changes_records(const struct request *request);
 /* Drops the compiled libraries whose records have changed. */
 void exec_update_libraries(struct exec *exec);
 
-/* SCRIPT KILL and FUNCTION KILL: end the script of EVAL, or the function of FCALL, that has run for
- * the longest time. EXEC_KILL_REFUSED: the script or function has already changed data.
- * EXEC_KILL_OTHER: SCRIPT KILL found only a function, or FUNCTION KILL found only a script. */
-enum exec_kill { EXEC_KILL_DONE, EXEC_KILL_NONE, EXEC_KILL_REFUSED, EXEC_KILL_OTHER };
+/* SCRIPT KILL and FUNCTION KILL: end all scripts of EVAL, or all functions of FCALL, that run on
+ * this node. If the results for them differ, returns the largest one. net/PEER.md has these
+ * numbers. */
+enum exec_kill {
+    EXEC_KILL_NONE = 0,
+    EXEC_KILL_OTHER = 1,   /* SCRIPT KILL found a function, or FUNCTION KILL found a script. */
+    EXEC_KILL_REFUSED = 2, /* The script has written, and the memory-only mode cannot undo this. */
+    EXEC_KILL_DONE = 3,
+};
 enum exec_kill exec_kill_script(struct exec *exec, bool is_function);
+
+#define EXEC_BUSY_SCRIPT                                                                           \
+    "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+#define EXEC_BUSY_FUNCTION                                                                         \
+    "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
+
+/* Returns the error BUSY if there is only one shard, this node leads it, and a script has held it
+ * for longer than busy-reply-threshold. Otherwise returns NULL. */
+const char *exec_get_busy_error(const struct exec *exec);
+
+/* The beginning of the error of an EXEC that has had no effect. The reason follows. */
+#define EXEC_DISCARDED "EXECABORT Transaction discarded because of: "
 
 /* exec_get_running_function describes the function of FCALL that has run for the longest time. It
  * returns false if no function runs. */

@@ -4,6 +4,7 @@
 #include "exec/entry.h"
 #include "exec/gate.h"
 #include "exec/load.h"
+#include "exec/suspend.h"
 #include "exec/tables.h"
 #include "keyspace/slot.h"
 #include "keyspace/watch.h"
@@ -64,12 +65,21 @@ static bool is_present_after_swap(void *context, struct bytes key, bool *was_exp
 
 /* ---- the commands ---- */
 
+/* An entry that has changed databases cannot be divided at a savepoint. Also, it would not get the
+ * K rows of flushed keys, which the sweep needs to find element rows that a savepoint has added. */
+static void open_entry_for_databases(struct run *run, struct exec_shard *es)
+{
+    exec_open_entry(es);
+    if (run->shard == es && !es->hot->is_only_copy)
+        exec_separate_earlier_changes(run);
+    ASSERT(es->hot->is_open);
+}
+
 static void flush_shard(struct call *c, struct exec_shard *es, int database)
 {
     ASSERT(exec_leads(es) && run_of(c)->is_exclusive);
     struct watched watched = {es->hot, database, c->now_ms};
-    exec_open_entry(es);
-    ASSERT(es->hot->is_open);
+    open_entry_for_databases(run_of(c), es);
     watch_notify_database(es->hot->watches, database, is_changed_by_removal, &watched);
     c->changes += (uint64_t)es->hot->databases[database]->keys;
     struct keyspace *old = hot_flush_database(es->hot, database);
@@ -125,8 +135,7 @@ static bool parse_database_arguments(struct call *c, int *a, int *b)
 static void swap_databases(struct call *c, struct exec_shard *es, int a, int b)
 {
     ASSERT(a != b && exec_leads(es) && run_of(c)->is_exclusive);
-    exec_open_entry(es);
-    ASSERT(es->hot->is_open);
+    open_entry_for_databases(run_of(c), es);
     struct watched in_a = {es->hot, a, c->now_ms}, in_b = {es->hot, b, c->now_ms};
     watch_notify_database(es->hot->watches, a, is_changed_by_removal, &in_a);
     watch_notify_database(es->hot->watches, b, is_changed_by_removal, &in_b);

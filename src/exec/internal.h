@@ -13,6 +13,7 @@
  *   freshness               whether a replica is new enough for a read
  *   admit                   decides whether a request runs, waits, is redirected or refused
  *   suspend                 suspends a run; used by walk and offload
+ *   undo                    undoes transactions and scripts that cannot run to their end
  *   lend                    long commands on helper threads; all files may call exec_is_lent and
  *                           exec_take_shard_back
  *   culprits                requests that occupy the node for too long
@@ -255,6 +256,13 @@ struct exec {
     bool took_deletes;   /* A deleting command was admitted although writes are refused. */
 };
 
+/* The state of a transaction or script that may have to be undone (undo.h). */
+struct run_undo {
+    bool has_savepoint; /* All changes of the run can be undone. */
+    bool is_killed;     /* SCRIPT KILL or FUNCTION KILL has ended a script of the run. */
+    struct buf error;   /* why the run has failed; empty: it has not */
+};
+
 /* A request on its own fiber, which can be suspended in the middle (suspend.h). */
 struct run {
     struct list link; /* exec->runs */
@@ -279,6 +287,7 @@ struct run {
     char refusal[EXEC_REFUSAL_SIZE];
     /* A script has run for longer than busy-reply-threshold, so other requests get BUSY. */
     bool is_late;
+    struct run_undo undo;
 
     struct lend *lend;  /* The command has moved to a helper thread; NULL: it has not. */
     bool wants_helper;  /* The run was suspended to continue on a helper thread. */
@@ -370,6 +379,11 @@ static inline void exec_add_busy_time(struct exec *exec, struct request *request
 {
     if (exec->callbacks.stopwatch != NULL)
         request->busy_us += stopwatch_lap_us(exec->callbacks.stopwatch);
+}
+
+static inline bool exec_run_has_failed(const struct run *run)
+{
+    return run->undo.error.size > 0;
 }
 
 /* Returns the run to which the call belongs, or NULL if the command runs without a fiber. */

@@ -314,7 +314,8 @@ void key_slice_free(struct key_slice *slice)
 
 void key_slice_reply_error(struct call *c, const struct exec_shard *es)
 {
-    call_error(c, exec_run_may_read_shard(run_of(c), es)
+    c->fails_run = exec_run_may_read_shard(run_of(c), es);
+    call_error(c, c->fails_run
                       ? "IOERR keys could not be read from disk; see the log"
                       : "TRYAGAIN This node lost the leadership of a shard while it read the keys");
 }

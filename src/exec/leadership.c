@@ -66,6 +66,7 @@ static void handle_lost_leadership(struct exec_shard *es)
     if (!NODE_MUTANT(step_down_keeps_ahead))
         hot_drop_unapplied_changes(es->hot);
     buf_free(&es->effects);
+    watch_drop_held_notifications(es->watches);
     ASSERT(!es->hot->is_open || NODE_MUTANT(step_down_keeps_ahead));
     if (es->id == 0)
         exec_reload_stored_scripts(es->exec);

@@ -222,6 +222,8 @@ void exec_begin_once(struct once_reply *once, const struct request *request, str
 static bool must_store_reply(const struct request *request, const struct call *c,
                              struct bytes reply)
 {
+    if (request->wait.run != NULL && exec_run_has_failed(request->wait.run))
+        return false;
     if (request->queue != NULL)
         return c->in_transaction && !NODE_MUTANT(tokens_of_transactions_are_not_stored);
     if (request->wait.run != NULL && NODE_MUTANT(tokens_of_scripts_are_not_stored))

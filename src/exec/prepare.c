@@ -83,10 +83,13 @@ bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *
     struct command_key_list list;
     command_key_list_init(&list, c->command, c->argv, c->argc);
     exec_open_entry(es); /* call_find_in_memory deletes expired keys, which needs an open entry. */
+    uint64_t errors = es->exec->counters.load_errors;
     bool is_loaded = list.count <= 0 || load_cold_keys(es, c, request, list.keys, list.count);
     command_key_list_fini(&list);
     ASSERT(is_loaded == (request->wait.loads_left == 0));
-    return is_loaded;
+    /* A row in memory may be damaged, too. The command would stop after some of its keys. */
+    request->wait.has_load_failed |= es->exec->counters.load_errors != errors;
+    return is_loaded && !request->wait.has_load_failed;
 }
 
 /* ---- requests on fibers ---- */

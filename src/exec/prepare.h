@@ -9,7 +9,8 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
                                      uint64_t now_us);
 
 /* Loads the cold keys of a command that runs without a fiber. Returns true if all its keys are in
- * memory or known to be absent. Otherwise returns false, and the request waits for loads. */
+ * memory or known to be absent. Otherwise returns false: the request waits for loads, or
+ * request->wait.has_load_failed is set. */
 MUST_USE bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *request);
 
 /* Loads the cold keys of a request that will run on a fiber, including its watched keys and the

@@ -17,6 +17,7 @@
 #include "exec/queue.h"
 #include "exec/suspend.h"
 #include "exec/transaction.h"
+#include "exec/undo.h"
 
 /* ---- the shards of a run ---- */
 
@@ -98,6 +99,7 @@ static void run_free(struct run *run)
         buf_free(&run->request->unpublished);
     run->request->wait.run = NULL;
     list_remove(&run->link);
+    buf_free(&run->undo.error);
     mem_free(run->gates);
     mem_free(run);
 }
@@ -166,10 +168,11 @@ static enum exec_result end_run(struct run *run)
     request->database = run->call.database;
     request->has_failed = run->call.has_failed;
     request->is_error_counted = run->call.is_error_counted;
+    request->is_undone = run->is_aborted ? run->undo.is_killed : exec_run_has_failed(run);
     request->changes = run->call.changes;
     exec->counters.changes += run->call.changes;
     struct exec_shard *es = shard_of_effect(run);
-    if (!run->is_aborted && es != NULL)
+    if (!run->is_aborted && !request->is_undone && es != NULL)
         exec_record_effect(es, request, run->gates[es->id].index);
     unlock_shards_and_wake_queues(run);
     run_free(run);
@@ -201,10 +204,12 @@ static void execute_run(void *argument)
     ASSERT(run->exec->env.context == run && !run->is_aborted);
     struct once_reply once;
     exec_begin_once(&once, run->request, &run->call);
+    size_t reply_begin = run->call.reply.out->size;
     if (run->request->queue != NULL)
         exec_run_transaction(run);
     else
         call_run(&run->call);
+    exec_keep_or_undo_changes(run, reply_begin);
     exec_end_once(&once, run->shard, run->request, &run->call);
     exec_close_entry_of_run(run);
     run->has_ended = true;
@@ -245,6 +250,10 @@ static void separate_changes_of_run(struct run *run)
             exec_close_entry(run->shard);
         exec_open_entry(run->shard);
         run->changes_from = run->shard->hot->tail;
+        const struct request *request = run->request;
+        if (!run->is_replica &&
+            (request->queue != NULL || (request->command->runs & RUN_SCRIPT) != 0))
+            exec_set_savepoint(run);
         return;
     }
     /* Earlier requests must not wait for the changes of this run, so their entries are closed. The

@@ -10,13 +10,18 @@
 #include "exec/gate.h"
 #include "exec/leader.h"
 #include "exec/queue.h"
+#include "exec/route.h"
 #include "exec/script_changes.h"
 #include "exec/suspend.h"
 #include "exec/tables.h"
 #include "exec/transaction.h"
+#include "exec/undo.h"
 #include "keyspace/records.h"
+#include "router/router.h"
 
 enum { SLICE_US = 5000 }; /* After this time a script is suspended for one turn. */
+
+#define KILLED "Script killed by user with SCRIPT KILL..."
 
 /* A running script. The struct is on the stack of its fiber. */
 struct evaluation {
@@ -26,6 +31,7 @@ struct evaluation {
     struct run *run;
     /* When the script started, and when it was last resumed (clock measure_us). */
     uint64_t began_us, slice_us;
+    uint64_t checked_busy_us; /* request.busy_us when a command last caused a look at the clock */
     const struct bytes *argv; /* of EVAL or FCALL */
     int argc;
     bool is_function; /* true for FCALL; false for EVAL and EVALSHA */
@@ -38,16 +44,33 @@ struct evaluation {
 
 /* ---- callbacks of the script engine ---- */
 
-/* Returns false if the script was killed or its run aborted. The engine then ends the script at
- * once, even inside of pcall. */
+/* Returns false if the script was killed, or if its run was aborted or has failed. The engine then
+ * ends the script at once, even inside of pcall. */
 static bool script_may_continue(struct evaluation *evaluation)
 {
     ASSERT(!evaluation->run->has_ended);
     if (evaluation->run->is_aborted)
         evaluation->script.end_error = "this node does not lead the shard any more";
     else if (evaluation->is_killed)
-        evaluation->script.end_error = "Script killed by user with SCRIPT KILL...";
+        evaluation->script.end_error = KILLED;
+    else if (exec_run_has_failed(evaluation->run))
+        evaluation->script.end_error = "a command has failed"; /* Its error becomes the reply. */
     return evaluation->script.end_error == NULL;
+}
+
+/* Returns the error if the command needs other shards, or NULL. The keys are checked here only if
+ * the command cannot be undone; otherwise the lookup of each key does this at no cost. */
+static const char *get_other_shard_error(const struct run *run, const struct command *command,
+                                         const struct bytes *argv, int argc)
+{
+    uint32_t shard_count = run->exec->shard_count, shard = run->shard->id;
+    if (shard_count == 1 || (command->runs & RUN_LOCAL) != 0)
+        return NULL;
+    if ((command->runs & RUN_ALL_SHARDS) != 0)
+        return "ERR This command uses all shards, which is not possible in a script";
+    bool may_run = run->undo.has_savepoint ||
+                   router_find_shard_of_command(shard_count, command, argv, argc, &shard);
+    return may_run ? NULL : CALL_CROSS_SLOT;
 }
 
 /* Returns the error if the script may not run the command, or NULL if it may. */
@@ -70,8 +93,6 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
                                         container, argv, argc, false);
     if (denial != NULL)
         return denial;
-    if (exec->shard_count > 1 && (command->runs & RUN_ALL_SHARDS) != 0)
-        return "ERR This command uses all shards, which is not possible in a script";
     if (call_has_long_key(command, argv, argc))
         return "ERR a key is too long";
     /* PFCOUNT has the flag CMD_MAY_REPLICATE, because it may store its result in the key. */
@@ -129,26 +150,6 @@ static void report_refused_command(const struct evaluation *evaluation,
         callbacks->inner(callbacks->context, &inner);
 }
 
-/* Implements redis.call and redis.pcall. An error of the command is returned to the script, which
- * may handle it. */
-static bool call_command_for_script(struct script_run *script, const struct bytes *argv, int argc)
-{
-    struct evaluation *evaluation = script->context;
-    ASSERT(run_of(evaluation->call) == evaluation->run);
-    const struct command *container;
-    const struct command *command =
-        command_table_resolve(evaluation->call->table, argv, argc, &container);
-    struct reply reply = {.out = &script->reply, .protocol = script->protocol};
-    const char *refusal = get_forbidden_command_error(evaluation, command, container, argv, argc);
-    if (refusal != NULL) {
-        reply_error(&reply, "%s", refusal);
-        report_refused_command(evaluation, command, container, refusal);
-    } else if (script_may_continue(evaluation)) {
-        run_command(evaluation, command, container, argv, argc, reply);
-    }
-    return script_may_continue(evaluation);
-}
-
 /* Suspends the script for one turn if it has run for SLICE_US. The engine calls this function after
  * some thousand instructions, so reading the clock here costs little. */
 static bool suspend_long_script(struct script_run *script)
@@ -163,7 +164,8 @@ static bool suspend_long_script(struct script_run *script)
     ASSERT(exec->measure_us != NULL && run->shard != NULL);
     ASSERT(run->shard->holder == run || NODE_MUTANT(holder_is_ignored));
     uint64_t threshold_us = exec->limits.busy_threshold_us;
-    if (!run->is_late && threshold_us != 0 && now_us - evaluation->began_us >= threshold_us) {
+    bool is_late = threshold_us != 0 && now_us - evaluation->began_us >= threshold_us;
+    if (is_late && !run->is_late && !evaluation->is_killed) {
         run->is_late = true;
         /* The waiting requests are admitted again and get the error BUSY. */
         exec_wake_queued_requests(run->shard);
@@ -174,6 +176,36 @@ static bool suspend_long_script(struct script_run *script)
     if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
         evaluation->slice_us = exec->measure_us();
     return script_may_continue(evaluation);
+}
+
+/* Implements redis.call and redis.pcall. An error of the command is returned to the script, which
+ * may handle it. */
+static bool call_command_for_script(struct script_run *script, const struct bytes *argv, int argc)
+{
+    struct evaluation *evaluation = script->context;
+    ASSERT(run_of(evaluation->call) == evaluation->run);
+    const struct command *container;
+    const struct command *command =
+        command_table_resolve(evaluation->call->table, argv, argc, &container);
+    struct reply reply = {.out = &script->reply, .protocol = script->protocol};
+    const char *refusal = get_forbidden_command_error(evaluation, command, container, argv, argc);
+    if (refusal == NULL) {
+        refusal = get_other_shard_error(evaluation->run, command, argv, argc);
+        if (refusal != NULL && exec_request_may_write(evaluation->run->request))
+            exec_fail_run(evaluation->run, bytes_of_string(refusal));
+    }
+    if (refusal != NULL) {
+        reply_error(&reply, "%s", refusal);
+        report_refused_command(evaluation, command, container, refusal);
+    } else if (script_may_continue(evaluation)) {
+        run_command(evaluation, command, container, argv, argc, reply);
+    }
+    /* A loop of slow commands executes few instructions, so the engine would check too rarely. */
+    uint64_t busy_us = evaluation->run->request->busy_us;
+    if (!script_may_continue(evaluation) || busy_us - evaluation->checked_busy_us < SLICE_US)
+        return script->end_error == NULL;
+    evaluation->checked_busy_us = busy_us;
+    return suspend_long_script(script);
 }
 
 static void write_log_for_script(struct script_run *script, int level, struct bytes text)
@@ -244,6 +276,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
         .lacks_room = run->shard->is_full && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
     };
     int database = c->database;
+    size_t reply_begin = c->reply.out->size;
     list_init(&evaluation.link);
     list_push_back(&exec->evaluations, &evaluation.link);
     if (callable->script != NULL)
@@ -252,6 +285,8 @@ static void execute_callable(struct call *c, const struct callable *callable, in
         script_run_function(callable->library, callable->function, &evaluation.script);
     ASSERT(run_of(c) == run && !c->in_script && c->argv == evaluation.argv);
     list_remove(&evaluation.link);
+    if (evaluation.is_killed)
+        exec_fail_run_with_reply(run, reply_begin);
     c->is_error_counted = evaluation.script.is_error_counted;
     call_use_database(c, database); /* A SELECT in the script has no effect after the script. */
 }
@@ -383,18 +418,31 @@ static struct evaluation *find_oldest_evaluation(const struct exec *exec, bool i
     return NULL;
 }
 
-/* A script that has changed data cannot be killed, because only a part of its changes would take
- * effect. */
+static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_function)
+{
+    struct run *run = evaluation->run;
+    ASSERT(!run->has_ended);
+    if (evaluation->is_function != is_function)
+        return EXEC_KILL_OTHER;
+    if (evaluation->has_written && !run->undo.has_savepoint)
+        return EXEC_KILL_REFUSED;
+    evaluation->is_killed = run->undo.is_killed = true;
+    run->is_late = false; /* New requests wait for the end of the run. */
+    /* If the run is aborted before it ends, its request must not be executed again. */
+    run->lost_text = run->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED : "ERR " KILLED;
+    run->is_redirected = true;
+    return EXEC_KILL_DONE;
+}
+
 enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
 {
-    struct evaluation *oldest = find_oldest_evaluation(exec, is_function);
-    if (oldest == NULL)
-        return list_is_empty(&exec->evaluations) ? EXEC_KILL_NONE : EXEC_KILL_OTHER;
-    ASSERT(!oldest->run->has_ended);
-    if (oldest->has_written)
-        return EXEC_KILL_REFUSED;
-    oldest->is_killed = true;
-    return EXEC_KILL_DONE;
+    enum exec_kill result = EXEC_KILL_NONE;
+    for (struct list *at = exec->evaluations.next; at != &exec->evaluations; at = at->next) {
+        enum exec_kill one =
+            kill_evaluation(CONTAINER_OF(at, struct evaluation, link), is_function);
+        result = one > result ? one : result;
+    }
+    return result;
 }
 
 bool exec_get_running_function(const struct exec *exec, struct exec_running_function *running)

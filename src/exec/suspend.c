@@ -13,11 +13,26 @@ bool exec_run_has_changes(const struct run *run)
     return run->call.changes > 0 || hot->tail != run->changes_from || hot->map_changed;
 }
 
+/* Divides the open entry of a run that has changed data, if the entry still has its savepoint. */
+static void divide_entry(struct run *run)
+{
+    const struct hot *hot = run->shard->hot;
+    if (!hot_has_savepoint(hot))
+        return;
+    exec_propose_earlier_changes(run->shard);
+    if (hot_has_changes(hot))
+        run->call.gate = hot->open_index;
+}
+
 void exec_separate_earlier_changes(struct run *run)
 {
-    ASSERT(run->exec->env.context == run && run->is_exclusive && run->shard != NULL);
-    if (run->is_aborted || run->is_replica || exec_run_has_changes(run))
+    ASSERT(run->is_exclusive && run->shard != NULL);
+    if (run->is_aborted || run->is_replica)
         return;
+    if (exec_run_has_changes(run)) {
+        divide_entry(run);
+        return;
+    }
     exec_close_entry(run->shard);
     exec_open_entry(run->shard);
     run->changes_from = run->shard->hot->tail;
@@ -30,11 +45,13 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
     ASSERT(exec->env.context == run && !run->has_ended);
     ASSERT(held == NULL || held->holder == run || NODE_MUTANT(holder_is_ignored));
     /* If the run has changed nothing yet, the open entry contains only changes of earlier requests.
-     * It is closed, so that their replies need not wait for this run. Otherwise the entry remains
-     * open, because all changes of the run must be in one entry. */
+     * It is closed, so that their replies need not wait for this run. Otherwise the changes of the
+     * run remain in the open entry, because they must all be in one entry. */
     bool is_unchanged = held != NULL && !run->is_aborted && !exec_run_has_changes(run);
     if (is_unchanged)
         exec_close_entry(held);
+    else if (held != NULL && !run->is_aborted)
+        divide_entry(run);
     /* The objects that the command has found may be freed when the entry is applied. */
     run->call.found_count = 0;
     run->keeps_objects = keeps == RUN_KEEPS_OBJECTS;

@@ -41,8 +41,8 @@ MUST_USE enum run_wake exec_load_key_and_wait(struct run *run, struct exec_shard
                                               struct bytes key, struct object *object,
                                               bool needs_value);
 
-/* If the run has changed nothing yet, closes the entry with the changes of earlier requests, so
- * that their replies need not wait for the run, and opens a new one. */
+/* Proposes the changes of earlier requests as an entry of their own, so that their replies need not
+ * wait for the run. Has no effect if the run has changed data without a savepoint (undo.h). */
 void exec_separate_earlier_changes(struct run *run);
 
 /* Returns whether the run, which has locked one shard, has changed data of this shard. */

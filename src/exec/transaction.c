@@ -3,7 +3,9 @@
 #include "base/mutants.h"
 #include "exec/entry.h"
 #include "exec/lend.h"
+#include "exec/route.h"
 #include "exec/suspend.h"
+#include "exec/undo.h"
 #include "keyspace/slot.h"
 #include "keyspace/watch.h"
 #include "router/router.h"
@@ -95,6 +97,9 @@ void exec_run_inner_command(struct run *run, const struct command *container)
         report_script(run);
     call_run(c);
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
+    if (c->fails_run && exec_request_may_write(run->request))
+        exec_fail_run_with_reply(run, reply_begin);
+    c->fails_run = false;
     run->has_published |= command_publishes(c->command);
     exec_add_busy_time(run->exec, run->request);
     if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
@@ -134,13 +139,15 @@ static bool has_watched_key_changed(struct run *run)
 }
 
 /* Lets other shards continue after each slice of a long transaction. Returns false if the run was
- * aborted. `done` is the number of queued commands that have run. */
+ * aborted or has failed. `done` is the number of queued commands that have run. */
 static bool may_run_next_command(struct run *run, int done)
 {
     int slice = (int)run->exec->env.long_work_min;
     ASSERT(slice > 0 && done >= 0);
-    if (done == 0 || done % slice != 0 || run->is_aborted)
-        return !run->is_aborted;
+    if (run->is_aborted || exec_run_has_failed(run))
+        return false;
+    if (done == 0 || done % slice != 0)
+        return true;
     run->exec->wake_now = true;
     return exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN;
 }

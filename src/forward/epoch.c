@@ -91,6 +91,15 @@ static void answer_nil(struct home *home, struct home_request *request)
     home_end_request(home, request, &answer);
 }
 
+void home_stop_repeating_scripts(struct home *home)
+{
+    struct hash_node *at = NULL;
+    while ((at = hash_index_next(&home->requests, at)) != NULL) {
+        struct home_request *request = CONTAINER_OF(at, struct home_request, by_number);
+        request->suspicion.is_culprit |= request->runs_script && request->epoch != 0;
+    }
+}
+
 /* Sends the next request of the client, or passes over it if it needs not be sent. Returns false if
  * the request has to wait. */
 static bool handle_next_request(struct home *home, struct home_client *client)

@@ -116,6 +116,7 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
     added->arrived_us = home->now_us - request->waited_us;
     begin_timeout(added, request->waited_us);
     added->flags = request->flags;
+    added->runs_script = request->runs_script;
     added->protocol = request->protocol;
     added->watch = request->watch;
     added->suspicion =

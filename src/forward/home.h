@@ -98,6 +98,11 @@ void home_forget_client(struct home *home, uint64_t client);
  * exec_unblock_request does. The request is then answered like any other. */
 void home_unblock(struct home *home, uint64_t client, bool with_error);
 
+/* SCRIPT KILL: the open requests with a script that were sent already are not sent again. If their
+ * leader fails before they have taken effect, their result is HOME_NOT_REPEATED. O(open requests).
+ */
+void home_stop_repeating_scripts(struct home *home);
+
 /* Returns the number of requests that have no result yet. */
 size_t home_open_count(const struct home *home);
 

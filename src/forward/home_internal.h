@@ -75,6 +75,7 @@ struct home_request {
      * for the leader's answer (EFFECT_HAS_MESSAGES). */
     bool is_logged;
     struct buf logged_reply;
+    bool runs_script;
     bool is_flying; /* counted in client->flying */
     bool has_result;
     uint8_t flags, protocol;

@@ -110,6 +110,9 @@ void hot_free(struct hot *hot)
     cold_uses_free(hot->cold_uses);
     mem_free(hot->flushed);
     buf_free(&hot->open_rows);
+    buf_free(&hot->savepoint.objects);
+    buf_free(&hot->savepoint.rows);
+    buf_free(&hot->savepoint.key_rows);
     mem_free(hot->ring);
     mem_free(hot);
 }

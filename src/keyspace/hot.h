@@ -102,6 +102,21 @@ struct hot_slot {
     uint64_t logged_size;  /* result of hot_recorded_size before this entry */
 };
 
+struct hot_counts {
+    int64_t keys, expiring;
+};
+
+/* The state of the open entry before the changes of a run (hot_savepoint.c). */
+struct hot_savepoint {
+    uint64_t from;    /* the changes of the run begin at this ring position; 0: no savepoint */
+    size_t rows_size; /* size of hot.open_rows */
+    size_t open_size;
+    struct hot_counts counts[HOT_KEYSPACES];
+    /* The objects with earlier changes that the run has changed again, the element rows and T rows
+     * of these earlier changes, and their K rows. */
+    struct buf objects, rows, key_rows;
+};
+
 struct watch_table;
 struct waiters;
 struct records;
@@ -133,6 +148,7 @@ struct hot {
     uint64_t open_index;  /* index of the open entry, or of the newest entry if none is open */
     size_t open_size;     /* approximate size of the open entry in bytes */
     struct buf open_rows; /* element rows and G rows of the open entry */
+    struct hot_savepoint savepoint;
 
     struct hot_flushed *flushed; /* keyspaces whose flush is not applied yet, ordered by index */
     size_t flushed_count, flushed_capacity;
@@ -311,6 +327,32 @@ void hot_rename_key(struct hot *hot, struct keyspace *keyspace, struct object *f
  * thread will free. The caller must therefore abort all loads of its keys at once. */
 struct keyspace *hot_flush_database(struct hot *hot, int database);
 void hot_swap_databases(struct hot *hot, int a, int b);
+
+/* ---- undoing changes ---- */
+
+/* Marks the present end of the open entry, so that the changes before it can later become an entry
+ * of their own. Until hot_clear_savepoint or hot_close_earlier_changes, the entry must not be
+ * closed, and databases and records must not change. REQUIRES: hot_may_set_savepoint, which is
+ * false if the entry has changed databases or records; not is_only_copy. O(1). */
+bool hot_may_set_savepoint(const struct hot *hot);
+void hot_set_savepoint(struct hot *hot);
+void hot_clear_savepoint(struct hot *hot); /* legal without a savepoint */
+
+static inline bool hot_has_savepoint(const struct hot *hot)
+{
+    return hot->savepoint.from != 0;
+}
+
+/* True if the open entry has changes before its savepoint. */
+bool hot_has_earlier_changes(const struct hot *hot);
+
+/* Like hot_close_entry for the changes before the savepoint. The later changes remain in an open
+ * entry with the next log index, which has no savepoint. */
+void hot_close_earlier_changes(struct hot *hot, struct buf *rows);
+
+/* Drops the changes of the open entry and closes it. REQUIRES: all other entries are applied, no
+ * load is active, and not is_only_copy. */
+void hot_undo_open_entry(struct hot *hot);
 
 /* ---- following the log ---- */
 

@@ -48,8 +48,19 @@ static void double_ring(struct hot *hot)
     hot->ring_mask = capacity - 1;
 }
 
+void hot_append_slot(struct hot *hot, struct hot_slot slot)
+{
+    if (hot->tail - hot->head > hot->ring_mask)
+        double_ring(hot);
+    if (hot_is_ahead(hot, slot.object))
+        hot->ring[slot.object->ahead & hot->ring_mask].object = NULL;
+    hot->ring[hot->tail & hot->ring_mask] = slot;
+    slot.object->ahead = hot->tail++;
+}
+
 struct object *hot_prepare_change(struct hot *hot, struct keyspace *keyspace, struct object *object)
 {
+    hot_protect_savepoint(hot, object);
     return hot_record_change(hot, keyspace, object, hot_earliest_expiry_ms(object),
                              EDIT_SIGNALS_ALL);
 }
@@ -129,18 +140,14 @@ struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, str
      * state of the key. */
     if (hot_is_in_open_entry(hot, object))
         return object;
-    if (hot->tail - hot->head > hot->ring_mask)
-        double_ring(hot);
-    if (hot_is_ahead(hot, object))
-        hot->ring[object->ahead & hot->ring_mask].object = NULL;
-    hot->ring[hot->tail & hot->ring_mask] = (struct hot_slot){
+    const struct hot_slot slot = {
         .object = object,
         .keyspace = keyspace,
         .index = hot->open_index,
         .logged_due_ms = object->is_logged ? due_ms : 0,
         .logged_size = hot_recorded_size(object),
     };
-    object->ahead = hot->tail++;
+    hot_append_slot(hot, slot);
     hot->open_size += 2 * (size_t)object->key_size + 64 + hot_object_tail_size(object);
     return object;
 }
@@ -491,7 +498,7 @@ static void add_keyspace_sweep(struct hot *hot, uint32_t id)
  * entry (hot_object_change_index). */
 static void record_keyspace_reassignment(struct hot *hot)
 {
-    ASSERT(hot->is_open && hot->open_index >= hot->map_index);
+    ASSERT(hot->is_open && hot->open_index >= hot->map_index && !hot_has_savepoint(hot));
     hot->map_changed = true;
     hot->map_index = hot->open_index;
     hot->open_size += 256;

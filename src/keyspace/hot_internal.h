@@ -60,6 +60,29 @@ static inline bool hot_is_in_open_entry(const struct hot *hot, const struct obje
     return hot->is_open && object->ahead >= hot->open_from;
 }
 
+/* Gives slot.object a new slot with this content at the end of the ring, and clears its old one. */
+void hot_append_slot(struct hot *hot, struct hot_slot slot);
+
+void hot_save_earlier_change(struct hot *hot, struct object *object);
+
+/* Must be called before an object changes, because it may have a change before the savepoint. */
+static inline void hot_protect_savepoint(struct hot *hot, struct object *object)
+{
+    if (object->ahead < hot->savepoint.from && object->ahead >= hot->open_from)
+        hot_save_earlier_change(hot, object);
+}
+
+/* These functions append the rows for the change in a slot of the open entry: the element rows that
+ * commands have not appended, the changes of the T row, and the K row. */
+void hot_append_element_rows(struct hot *hot, const struct hot_slot *slot, struct buf *rows);
+void hot_append_expiry_rows(const struct hot_slot *slot, struct buf *rows);
+void hot_append_key_row(const struct hot_slot *slot, struct buf *rows);
+
+/* Updates the size that the K row of a changed object will contain. Returns hot_recorded_size. */
+uint64_t hot_measure_object(struct object *object);
+/* Adds the difference between `size` and slot->logged_size to the size of the keyspace. */
+void hot_record_size(const struct hot_slot *slot, uint64_t size);
+
 /* Like hot_prepare_change, for a change that has already been made. due_ms is the result of
  * hot_earliest_expiry_ms before the change. */
 struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, struct object *object,

@@ -90,9 +90,7 @@ static void forget_changed_chunks(struct keyspace *keyspace, struct string_raw *
     string_raw_clear_dirty(raw);
 }
 
-/* Appends the changed element rows of one key, and the changes of its T row, which stores when the
- * key expires. */
-static void append_element_rows(struct hot *hot, struct hot_slot *slot, struct buf *rows)
+void hot_append_element_rows(struct hot *hot, const struct hot_slot *slot, struct buf *rows)
 {
     ASSERT(slot->index == hot->open_index);
     struct object *object = slot->object;
@@ -110,6 +108,11 @@ static void append_element_rows(struct hot *hot, struct hot_slot *slot, struct b
     }
     if (object->encoding == ENCODING_VALUE)
         append_value_rows(hot, object_tail_pointer(object), rows);
+}
+
+void hot_append_expiry_rows(const struct hot_slot *slot, struct buf *rows)
+{
+    const struct object *object = slot->object;
     int64_t due_ms = hot_earliest_expiry_ms(object);
     if (due_ms == slot->logged_due_ms)
         return;
@@ -122,17 +125,15 @@ static void append_element_rows(struct hot *hot, struct hot_slot *slot, struct b
 /* Appends the K row of a changed key. is_logged is true if the key already had a K row. A new key
  * is written with ROW_PUT_NEW, so that every node adds the key to its key filter. A key that was
  * created and deleted in the same entry gets no row. */
-static void append_key_row(const struct hot_slot *slot, struct buf *rows)
+void hot_append_key_row(const struct hot_slot *slot, struct buf *rows)
 {
     struct object *object = slot->object;
     ASSERT(object->state != OBJECT_LOADING);
-    bool is_present = object_is_present(object);
-    if (is_present)
+    if (object_is_present(object))
         head_row_append(rows, object->is_logged ? ROW_PUT : ROW_PUT_NEW, slot->keyspace->id,
                         object);
     else if (object->is_logged)
         head_row_append(rows, ROW_DELETE, slot->keyspace->id, object);
-    object->is_logged = is_present;
 }
 
 /* Appends a row that only names the changed key, so that clients with CLIENT TRACKING are notified.
@@ -168,18 +169,20 @@ static void close_entry_without_rows(struct hot *hot, struct buf *rows)
     hot->is_open = false;
 }
 
-/* Adds the changed size of one key to its keyspace. The size may come from a wrong N row, so it is
- * kept above 0 (L11). */
-static void record_changed_size(const struct hot_slot *slot)
+uint64_t hot_measure_object(struct object *object)
 {
-    struct object *object = slot->object;
-    struct keyspace *keyspace = slot->keyspace;
     if (object->encoding == ENCODING_VALUE && object->state == OBJECT_LOADED) {
         size_t units = value_memory(object_tail_pointer(object)) / OBJECT_SIZE_UNIT;
         object->value_size = units < UINT32_MAX ? (uint32_t)units : UINT32_MAX;
     }
-    uint64_t size = hot_recorded_size(object);
-    if (size == slot->logged_size || object->order >= keyspace->counted_until)
+    return hot_recorded_size(object);
+}
+
+/* The size of the keyspace may come from a wrong N row, so it is kept above 0 (L11). */
+void hot_record_size(const struct hot_slot *slot, uint64_t size)
+{
+    struct keyspace *keyspace = slot->keyspace;
+    if (size == slot->logged_size || slot->object->order >= keyspace->counted_until)
         return;
     keyspace->size += (int64_t)(size - slot->logged_size);
     if (keyspace->size < 0)
@@ -194,7 +197,7 @@ void hot_close_entry(struct hot *hot, struct buf *rows)
     for (uint64_t at = hot->open_from; at < hot->tail; at++) {
         const struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
         if (slot->object != NULL)
-            record_changed_size(slot);
+            hot_record_size(slot, hot_measure_object(slot->object));
     }
     if (hot->map_changed)
         append_keyspace_ids(hot, rows);
@@ -214,13 +217,17 @@ void hot_close_entry(struct hot *hot, struct buf *rows)
     buf_clear(&hot->open_rows);
     for (uint64_t at = hot->open_from; at < hot->tail; at++) {
         struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
-        if (slot->object != NULL)
-            append_element_rows(hot, slot, rows);
+        if (slot->object == NULL)
+            continue;
+        hot_append_element_rows(hot, slot, rows);
+        hot_append_expiry_rows(slot, rows);
     }
     for (uint64_t at = hot->open_from; at < hot->tail; at++) {
         struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
-        if (slot->object != NULL)
-            append_key_row(slot, rows);
+        if (slot->object == NULL)
+            continue;
+        hot_append_key_row(slot, rows);
+        slot->object->is_logged = object_is_present(slot->object);
     }
     hot->open_from = hot->tail;
     hot->is_open = false;
@@ -622,22 +629,35 @@ static void drop_objects_in_ring(struct hot *hot)
     shrink_ring(hot);
 }
 
-/* It is not known yet whether the entries that are ahead will be committed. So memory returns to
- * the applied state. If the entries are committed, they arrive through hot_apply_entry. */
-void hot_drop_unapplied_changes(struct hot *hot)
+static void return_to_applied_state(struct hot *hot)
 {
-    ASSERT(!hot->is_replica && !hot->is_expiring);
-    ASSERT(!hot->is_only_copy); /* a single node never loses the leadership */
-    hot->is_replica = true;
+    ASSERT(!hot->is_replica && !hot->is_expiring && !hot->is_only_copy);
+    hot_clear_savepoint(hot);
     drop_objects_in_ring(hot);
     hot->is_open = false;
     hot->map_changed = false;
-    hot->map_index = hot->open_index = 0;
+    hot->map_index = 0;
     buf_clear(&hot->open_rows);
     records_drop_unapplied_changes(hot->records);
     assign_applied_keyspaces(hot);
     hot->flushed_count = 0;
     reset_to_applied_counts(hot);
+}
+
+/* It is not known yet whether the entries that are ahead will be committed. So memory returns to
+ * the applied state. If the entries are committed, they arrive through hot_apply_entry. */
+void hot_drop_unapplied_changes(struct hot *hot)
+{
+    return_to_applied_state(hot);
+    hot->is_replica = true;
+    hot->open_index = 0;
+}
+
+void hot_undo_open_entry(struct hot *hot)
+{
+    ASSERT(hot->is_open && !hot_has_earlier_changes(hot));
+    ASSERT(hot->open_index == hot->released + 1);
+    return_to_applied_state(hot);
 }
 
 void hot_set_term(struct hot *hot, uint64_t term)

@@ -22,6 +22,8 @@ void hot_edit_begin(struct hot *hot, struct object *object, enum object_type typ
     bool is_new = object == NULL || object->state == OBJECT_ABSENT;
     ASSERT(is_new || (object->state == OBJECT_LOADED && object->type == type &&
                       object->encoding == ENCODING_VALUE));
+    if (!is_new)
+        hot_protect_savepoint(hot, object);
     struct value *value =
         is_new ? type_of((uint8_t)type)->create(&hot->env) : object_tail_pointer(object);
     *edit = (struct edit){

@@ -11,12 +11,15 @@ struct watch {
     struct hash_node by_key; /* removed when the key changes: one notification is enough */
     /* Hashed by key and connection, to find out whether the connection already watches the key. */
     struct hash_node by_owner;
-    struct list in_set; /* link in the list of all watches of the connection */
+    struct list in_set;    /* link in the list of all watches of the connection */
+    struct list held_link; /* table->held */
     struct watch_table *table;
     bool *is_dirty;
     int database;
     bool was_expired;
     bool is_notified;
+    /* Valid in table->held: whether the key has changed, and the earlier value of was_expired. */
+    bool has_held_change, was_expired_before;
     size_t key_size;
     uint8_t key[];
 };
@@ -24,12 +27,15 @@ struct watch {
 struct watch_table {
     struct hash_index by_key, by_owner;
     uint64_t hash_seed;
+    bool is_holding;
+    struct list held; /* the watches whose state has changed while is_holding is true */
 };
 
 struct watch_table *watch_table_new(uint64_t hash_seed)
 {
     struct watch_table *table = mem_zero(sizeof(*table));
     table->hash_seed = hash_seed;
+    list_init(&table->held);
     return table;
 }
 
@@ -77,6 +83,7 @@ void watch_add(struct watch_table *table, struct list *watches, bool *is_dirty, 
                             .database = database,
                             .was_expired = was_expired,
                             .key_size = key.size};
+    list_init(&watch->held_link);
     if (key.size > 0)
         memcpy(watch->key, key.data, key.size);
     hash_index_add(&table->by_key, &watch->by_key, key_hash);
@@ -94,9 +101,58 @@ void watch_remove_all(struct list *watches)
             hash_index_remove(&watch->table->by_key, &watch->by_key);
         hash_index_remove(&watch->table->by_owner, &watch->by_owner);
         list_remove(&watch->in_set);
+        list_remove(&watch->held_link);
         mem_free(watch);
     }
     ASSERT(list_is_empty(watches));
+}
+
+/* To be called before the state of a watch changes, so that the change can be undone. */
+static void remember_state(struct watch *watch)
+{
+    if (!watch->table->is_holding || !list_is_empty(&watch->held_link))
+        return;
+    watch->has_held_change = false;
+    watch->was_expired_before = watch->was_expired;
+    list_push_back(&watch->table->held, &watch->held_link);
+}
+
+static void notify_connection(struct watch *watch)
+{
+    remember_state(watch);
+    if (watch->table->is_holding)
+        watch->has_held_change = true;
+    else
+        *watch->is_dirty = true;
+}
+
+void watch_hold_notifications(struct watch_table *table)
+{
+    table->is_holding = true;
+}
+
+void watch_send_held_notifications(struct watch_table *table)
+{
+    table->is_holding = false;
+    while (!list_is_empty(&table->held)) {
+        struct watch *watch = CONTAINER_OF(table->held.next, struct watch, held_link);
+        list_remove(&watch->held_link);
+        *watch->is_dirty |= watch->has_held_change;
+    }
+}
+
+void watch_drop_held_notifications(struct watch_table *table)
+{
+    table->is_holding = false;
+    while (!list_is_empty(&table->held)) {
+        struct watch *watch = CONTAINER_OF(table->held.next, struct watch, held_link);
+        struct bytes key = bytes_of(watch->key, watch->key_size);
+        list_remove(&watch->held_link);
+        watch->was_expired = watch->was_expired_before;
+        if (watch->is_notified)
+            hash_index_add(&table->by_key, &watch->by_key, hash_key(table, watch->database, key));
+        watch->is_notified = false;
+    }
 }
 
 /* Notifies the connections that watch a key, and removes their watches from by_key. So only the
@@ -112,7 +168,8 @@ static void notify_watches(struct watch_table *table, int database, struct bytes
         if (!watch_is_for_key(watch, database, key) || (by_expiry && watch->was_expired))
             continue;
         ASSERT(!watch->is_notified);
-        *watch->is_dirty = watch->is_notified = true;
+        notify_connection(watch);
+        watch->is_notified = true;
         hash_index_remove(&table->by_key, at);
     }
 }
@@ -138,9 +195,11 @@ void watch_notify_database(struct watch_table *table, int database,
         struct watch *watch = CONTAINER_OF(at, struct watch, by_key);
         struct bytes key = bytes_of(watch->key, watch->key_size);
         ASSERT(!watch->is_notified);
-        if (watch->database == database &&
-            (is_changed == NULL || is_changed(context, key, &watch->was_expired)))
-            *watch->is_dirty = true;
+        if (watch->database != database)
+            continue;
+        remember_state(watch);
+        if (is_changed == NULL || is_changed(context, key, &watch->was_expired))
+            notify_connection(watch);
     }
 }
 

@@ -28,6 +28,12 @@ void watch_notify_key(struct watch_table *table, int database, struct bytes key)
  * removed. */
 void watch_notify_expired_key(struct watch_table *table, int database, struct bytes key);
 
+/* After watch_hold_notifications, no connection is notified until one of the other two functions is
+ * called. watch_drop_held_notifications restores the watches as if no key had changed. */
+void watch_hold_notifications(struct watch_table *table);
+void watch_send_held_notifications(struct watch_table *table);
+void watch_drop_held_notifications(struct watch_table *table);
+
 /* True if at least one key has expired since the connection began to watch it. is_expired must
  * return whether a key has expired. */
 bool watch_has_expired_key(struct list *watches,

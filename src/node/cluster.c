@@ -226,6 +226,8 @@ static void handle_request(struct node *node, const struct peers_input *input)
         node_handle_published_messages(node, input);
     else if (input->request.kind == PEERS_REQUEST_SCRIPT)
         node_handle_script_change(node, input);
+    else if (input->request.kind == PEERS_REQUEST_KILL)
+        node_handle_kill(node, input);
     else if (input->request.kind == PEERS_REQUEST_FORWARD)
         node_handle_forwarded_batch(node, input);
     else if (input->request.kind == PEERS_REQUEST_COMMIT_INDEX)
@@ -242,6 +244,8 @@ static void handle_answer(struct node *node, const struct peers_input *input)
         server_pubsub_handle_answer(node->server, input->node);
     else if (input->request.kind == PEERS_REQUEST_SCRIPT)
         exec_receive_script_answer(node->exec, input->request.payload);
+    else if (input->request.kind == PEERS_REQUEST_KILL)
+        server_receive_kill_answer(node->server, input->node, input->request.payload);
     else if (input->request.kind == PEERS_REQUEST_FORWARD)
         node_handle_forward_answer(node, input);
     else if (input->request.kind == PEERS_REQUEST_COMMIT_INDEX)

@@ -226,9 +226,11 @@ void node_flush_late_messages(struct node *node);
 /* Handles a batch of published messages from another node. */
 void node_handle_published_messages(struct node *node, const struct peers_input *input);
 
-/* scripts.c: exchanges scripts that are to be stored */
+/* scripts.c: exchanges scripts that are to be stored, and commands that end scripts */
 void node_send_script_changes(struct node *node);
 void node_handle_script_change(struct node *node, const struct peers_input *input);
+void node_connect_kills(struct node *node);
+void node_handle_kill(struct node *node, const struct peers_input *input);
 
 /* forward.c: requests that one node forwards to another */
 /* REQUIRES: exec and the server exist. */

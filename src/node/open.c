@@ -554,6 +554,7 @@ static bool open_server(struct node *node, struct buf *error)
     node_register_saving(node);
     node_register_replication(node);
     node_connect_pubsub(node);
+    node_connect_kills(node);
     server_register_config_set_function(node->server, apply_changed_config, node);
     server_register_tls_port_function(node->server, find_tls_port_of_leader, node);
     if (!server_load_users(node->server, error) || !server_load_certificates(node->server, error))

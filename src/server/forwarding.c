@@ -181,6 +181,19 @@ static bool may_block(const struct command *command)
            ((command->flags & CMD_BLOCKING) != 0 || strncmp(command->name, "wait", 4) == 0);
 }
 
+static bool is_script(const struct command *command)
+{
+    return command != NULL && (command->runs & RUN_SCRIPT) != 0;
+}
+
+static bool runs_script(const struct request *request)
+{
+    bool has_script = is_script(request->command);
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
+        has_script |= is_script(request->queue[i].command);
+    return has_script;
+}
+
 /* Sends the client's request. Returns its number. */
 static uint64_t send_request(struct client *client, uint32_t shard)
 {
@@ -199,6 +212,7 @@ static uint64_t send_request(struct client *client, uint32_t shard)
                            (client->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
                            (client->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                            (changes_other_servers(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
+        .runs_script = runs_script(request),
         .protocol = client->protocol,
         .database = (uint32_t)client->database,
         .watch = client->watch,
@@ -441,6 +455,9 @@ static void set_properties_of_repeat(const struct server *server, struct kept_re
     if (changes_other_servers(command))
         request->flags |= FORWARD_IS_SENT_ONCE;
     request->may_block = may_block(command);
+    for (int i = 0; i < request->command_count; i++)
+        request->runs_script |=
+            is_script(command_table_find(server->table, request->commands[i].argv[0]));
     request->was_executed = true;
     request->waited_us = server->now.boot_us - kept->arrived_us;
 }

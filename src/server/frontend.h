@@ -146,6 +146,14 @@ void server_pubsub_handle_link(struct server *server, uint64_t node, bool is_up)
 MUST_USE bool server_pubsub_receive(struct server *server, uint64_t node, struct bytes batch);
 void server_pubsub_handle_answer(struct server *server, uint64_t node);
 
+/* Exchanges SCRIPT KILL and FUNCTION KILL with other nodes (server/script_kill.h). The registered
+ * function sends a message to a node, or returns false. That node passes the message to
+ * server_receive_kill, which appends the answer for server_receive_kill_answer. */
+typedef bool server_send_fn(void *ctx, uint64_t node, struct bytes message);
+void server_register_kill_sender(struct server *server, server_send_fn *send, void *ctx);
+void server_receive_kill(struct server *server, struct bytes message, struct buf *answer);
+void server_receive_kill_answer(struct server *server, uint64_t node, struct bytes answer);
+
 /* Sets where the requests come from that other nodes forward to this node (forward/serving.h). To
  * be called once; without it, there are none. Borrows it until server_free. */
 struct serving;

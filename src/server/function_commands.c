@@ -13,7 +13,7 @@
 #include "commands/help.h"
 #include "keyspace/records.h"
 #include "script/library.h"
-#include "server/script_commands.h"
+#include "server/script_kill.h"
 #include "server/state.h"
 
 enum {
@@ -454,7 +454,7 @@ static void function_stats(struct call *c)
 
 static void function_kill(struct call *c)
 {
-    script_execute_kill(c, true);
+    script_kill_execute(c, true);
 }
 
 static void function_help(struct call *c)
@@ -467,7 +467,7 @@ static void function_help(struct call *c)
         "FLUSH [ASYNC|SYNC]",
         "    Delete all libraries.",
         "KILL",
-        "    End the function that has been running longest, unless it has written.",
+        "    End the running functions of all nodes, and undo their changes.",
         "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
         "    Return the libraries and their functions.",
         "LOAD [REPLACE] <code>",

@@ -117,6 +117,21 @@ static bool lacks_replicas(const struct client *client, const struct command *co
     return count >= 0 && count < config->min_replicas_to_write;
 }
 
+/* Returns whether the command gets BUSY because a script blocks the only shard. For proxies, and
+ * outside of MULTI for commands that use the shard, exec decides this. Unlike in Redis, operators
+ * can still use INFO, CONFIG, CLIENT, RAFT and similar commands. */
+static bool is_blocked_by_script(const struct refusal *refusal, const struct client *client)
+{
+    const struct command *command = refusal->command;
+    if ((client->transaction == NULL && (command->runs & RUN_LOCAL) == 0) || client->proxy != NULL)
+        return false;
+    if ((command->flags & CMD_ALLOW_BUSY) != 0 || exec_get_busy_error(client->server->exec) == NULL)
+        return false;
+    bool is_for_operators = command->group == GROUP_SERVER || command->group == GROUP_CLUSTER ||
+                            (command->group == GROUP_CONNECTION && refusal->container != NULL);
+    return client->transaction != NULL || !is_for_operators;
+}
+
 static enum refusal_reason find_refusal_reason(struct refusal *refusal, const struct client *client)
 {
     const struct command *command = refusal->command;
@@ -147,6 +162,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal, const st
     if (pubsub_is_subscribed(client) && client->protocol == 2 &&
         !pubsub_is_allowed_command(command))
         return REFUSAL_SUBSCRIBED;
+    if (is_blocked_by_script(refusal, client))
+        return REFUSAL_BUSY;
     if ((command->runs & RUN_WRAPS) != 0 && client->request.argv[1].size == 0)
         return REFUSAL_EMPTY_TOKEN;
     if (!list_is_empty(&client->monitor_link) && uses_keyspace(client, command))
@@ -292,6 +309,9 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         break;
     case REFUSAL_REPLICAS:
         append_error_with_code(out, EXEC_NO_REPLICAS, code);
+        break;
+    case REFUSAL_BUSY:
+        append_error_with_code(out, exec_get_busy_error(client->server->exec), code);
         break;
     case REFUSAL_SUBSCRIBED:
         buf_append_string(out, "Can't execute '");

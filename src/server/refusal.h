@@ -20,6 +20,7 @@ enum refusal_reason {
     REFUSAL_ACL,         /* the user lacks a permission */
     REFUSAL_MEMORY,      /* the data have reached their limit (only in MULTI) */
     REFUSAL_REPLICAS,    /* min-replicas-to-write is not met (only in MULTI) */
+    REFUSAL_BUSY,        /* a script blocks the only shard */
     REFUSAL_ONCE,        /* ONCE cannot execute this command */
     REFUSAL_ONCE_QUEUE,  /* ONCE cannot execute a command of this transaction */
     REFUSAL_EMPTY_TOKEN, /* of ONCE */

@@ -168,7 +168,7 @@ static void finish_exec_request(struct client *client)
     client->database = request->database;
     account_record_request(client);
     struct exec_gate gate;
-    bool is_kept = client->output.keeps_requests &&
+    bool is_kept = client->output.keeps_requests && !request->is_undone &&
                    !(NODE_MUTANT(muted_writes_are_not_kept) && is_reply_muted(client));
     if (is_kept && !is_redirected && !changes_records)
         forwarding_order_behind_writes(client, &gate);

@@ -3,9 +3,11 @@
  * nodes have received the change. */
 #include "server/script_commands.h"
 
+#include "commands/call.h"
 #include "commands/help.h"
 #include "exec/script_changes.h"
 #include "script/engine.h"
+#include "server/script_kill.h"
 #include "server/script_wait.h"
 #include "server/state.h"
 
@@ -23,15 +25,6 @@ static void reply_sha(struct server *server, const struct bytes *argv, int argc,
     script_append_sha(&sha, argv[2]);
     reply_bulk(reply, buf_bytes(&sha));
     buf_free(&sha);
-}
-
-static void reply_done(struct server *server, const struct bytes *argv, int argc,
-                       struct reply *reply)
-{
-    (void)server;
-    (void)argv;
-    (void)argc;
-    reply_ok(reply);
 }
 
 static void reply_which_scripts_exist(struct server *server, const struct bytes *argv, int argc,
@@ -91,35 +84,21 @@ static void script_flush_all(struct call *c)
         call_error(c, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
         return;
     }
-    change_scripts(c, SCRIPT_CHANGE_FLUSH, bytes_of(NULL, 0), reply_done);
+    change_scripts(c, SCRIPT_CHANGE_FLUSH, bytes_of(NULL, 0), script_wait_reply_ok);
 }
 
-void script_execute_kill(struct call *c, bool is_function)
+static void script_show(struct call *c)
 {
-    switch (exec_kill_script(exec_of(c), is_function)) {
-    case EXEC_KILL_DONE:
-        reply_ok(&c->reply);
-        return;
-    case EXEC_KILL_NONE:
-        call_error(c, "NOTBUSY No scripts in execution right now.");
-        return;
-    case EXEC_KILL_REFUSED:
-        call_error(c, "UNKILLABLE Sorry the script already executed write commands against the "
-                      "dataset. You can either wait the script termination or kill the server in a "
-                      "hard way using the SHUTDOWN NOSAVE command.");
-        return;
-    case EXEC_KILL_OTHER:
-        call_error(c,
-                   "BUSY Redis is busy running a script. You can only call %s KILL or SHUTDOWN "
-                   "NOSAVE.",
-                   is_function ? "SCRIPT" : "FUNCTION");
-        return;
-    }
+    const struct script *script = exec_find_script(exec_of(c), c->argv[2]);
+    if (script == NULL)
+        call_error(c, "NOSCRIPT No matching script. Please use EVAL.");
+    else
+        reply_bulk(&c->reply, script_text(script));
 }
 
 static void script_kill(struct call *c)
 {
-    script_execute_kill(c, false);
+    script_kill_execute(c, false);
 }
 
 static void script_debug(struct call *c)
@@ -142,9 +121,11 @@ static void script_help(struct call *c)
         "FLUSH [ASYNC|SYNC]",
         "    Delete all scripts on all nodes.",
         "KILL",
-        "    End the script that has been running longest, unless it has written.",
+        "    End the running scripts of all nodes, and undo their changes.",
         "LOAD <script>",
         "    Store a script on all nodes without running it, and return its SHA-1.",
+        "SHOW <sha1>",
+        "    Return the text of a script.",
         NULL,
     };
     help_reply(c, "SCRIPT", lines);
@@ -157,6 +138,11 @@ static const struct argument load_arguments[] = {
 
 static const struct argument exists_arguments[] = {
     {.name = "sha1", .type = ARG_STRING, .flags = ARG_MULTIPLE},
+    {0},
+};
+
+static const struct argument show_arguments[] = {
+    {.name = "sha1", .type = ARG_STRING},
     {0},
 };
 
@@ -219,6 +205,9 @@ static const struct command script_subcommands[] = {
     {SUBCOMMAND("kill", "2.6.0", 2, CMD_NOSCRIPT | CMD_ALLOW_BUSY, script_kill, "O(1)",
                 "Ends a script that is running."),
      .tips = kill_tips},
+    {SUBCOMMAND("show", "8.0.0", 3, CMD_NOSCRIPT, script_show, "O(1)",
+                "Returns the text of a script."),
+     .arguments = show_arguments},
     {SUBCOMMAND("debug", "3.2.0", 3, CMD_NOSCRIPT, script_debug, "O(1)",
                 "Sets the debug mode of scripts."),
      .arguments = debug_arguments},

@@ -4,10 +4,11 @@
 #include "exec/script_changes.h"
 #include "keyspace/records.h"
 #include "server/run.h"
+#include "server/script_kill.h"
 #include "server/state.h"
 
 enum {
-    STORE_MAX_US = 5 * 1000 * 1000, /* after this time, SCRIPT LOAD and SCRIPT FLUSH fail */
+    STORE_MAX_US = 5 * 1000 * 1000, /* after this time, SCRIPT LOAD, FLUSH and KILL fail */
     /* Other nodes, and scripts that EVAL is storing, delay a reply by at most this time. */
     CONFIRM_MAX_US = 1000 * 1000,
 };
@@ -15,7 +16,9 @@ enum {
 struct script_wait {
     struct list link; /* server->script_waits */
     struct client *client;
-    struct script_change *change; /* NULL: the client waits for the scripts in its arguments */
+    /* If both are NULL, the client waits for the scripts in its arguments. */
+    struct script_change *change;
+    struct script_kill *kill;
     /* When this node has applied the change: the log index that all nodes must apply. */
     uint64_t applied_index;
     uint64_t deadline_us; /* in microseconds since boot */
@@ -52,6 +55,21 @@ void script_wait_for_scripts(struct call *c, script_reply_fn *finish)
     begin_wait(c, NULL, CONFIRM_MAX_US, finish);
 }
 
+void script_wait_reply_ok(struct server *server, const struct bytes *argv, int argc,
+                          struct reply *reply)
+{
+    (void)server;
+    (void)argv;
+    (void)argc;
+    reply_ok(reply);
+}
+
+void script_wait_for_kill(struct call *c, struct script_kill *kill)
+{
+    begin_wait(c, NULL, STORE_MAX_US, script_wait_reply_ok);
+    c->client->script_wait->kill = kill;
+}
+
 void script_wait_free(struct client *client)
 {
     struct script_wait *wait = client->script_wait;
@@ -59,6 +77,8 @@ void script_wait_free(struct client *client)
         return;
     if (wait->change != NULL)
         exec_free_script_change(wait->change);
+    if (wait->kill != NULL)
+        script_kill_free(wait->kill);
     list_remove(&wait->link);
     mem_free(wait);
     client->script_wait = NULL;
@@ -88,11 +108,23 @@ static bool is_confirmed_by_nodes(struct server *server, struct script_wait *wai
     return exchange_timely_nodes_have_applied(exchange, wait->applied_index);
 }
 
+static bool has_kill_ended(const struct server *server, struct script_wait *wait,
+                           const char **error)
+{
+    uint64_t now_us = server->now.boot_us;
+    if (script_kill_has_succeeded(wait->kill) && wait->deadline_us > now_us + CONFIRM_MAX_US)
+        wait->deadline_us = now_us + CONFIRM_MAX_US;
+    *error = script_kill_error(server, wait->kill);
+    return now_us >= wait->deadline_us || script_kill_is_answered(server, wait->kill);
+}
+
 /* Returns whether the wait has ended. *error: the reason why the command has failed, else NULL. */
 static bool has_ended(struct server *server, struct script_wait *wait, const char **error)
 {
     bool is_late = server->now.boot_us >= wait->deadline_us;
     *error = NULL;
+    if (wait->kill != NULL)
+        return has_kill_ended(server, wait, error);
     if (wait->change == NULL)
         return is_late || are_script_states_known(server, &wait->client->request);
     switch (exec_check_script_change(wait->change, error)) {

@@ -40,6 +40,7 @@ static void init_lists(struct server *server)
     list_init(&server->late_savers);
     list_init(&server->waits);
     list_init(&server->script_waits);
+    list_init(&server->script_kills.waiting);
     list_init(&server->orphans);
     list_init(&server->forwarding.held);
     list_init(&server->stale_users.waiting);

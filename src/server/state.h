@@ -17,6 +17,7 @@
 #include "server/admin.h"
 #include "server/replication.h"
 #include "server/saving.h"
+#include "server/script_kill.h"
 #include "server/slowlog.h"
 #include "server/stale_users.h"
 #include "server/stats.h"
@@ -97,6 +98,7 @@ struct server {
     uint64_t wait_deadline_us;
     struct list script_waits;    /* the active SCRIPT commands (struct script_wait) */
     uint64_t script_deadline_us; /* like wait_deadline_us, for `script_waits` */
+    struct script_kills script_kills;
     /* True if the loop must not sleep: the next turn starts a sync of the log for WAITAOF, or a
      * save. */
     bool needs_turn;

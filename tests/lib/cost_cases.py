@@ -575,6 +575,7 @@ EXEMPT = {
         function|delete function|dump function|flush function|kill function|list function|load
         function|restore function|stats""",
     "for tests": "debug pfdebug pfselftest",
-    "runs as EVAL does": "evalsha evalsha_ro fcall fcall_ro script|debug script|kill",
+    "runs as EVAL does": "evalsha evalsha_ro fcall fcall_ro script|debug script|kill "
+                         "script|show",
     "its time is the other server's": "migrate",
 }

@@ -622,6 +622,17 @@ enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
     return EXEC_KILL_NONE;
 }
 
+const char *exec_get_busy_error(const struct exec *exec)
+{
+    (void)exec;
+    return NULL;
+}
+
+const struct script *exec_find_script(struct exec *exec, struct bytes sha)
+{
+    return script_find(exec_script_engine(exec), sha);
+}
+
 bool exec_get_running_function(const struct exec *exec, struct exec_running_function *running)
 {
     (void)exec;

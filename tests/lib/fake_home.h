@@ -114,6 +114,11 @@ void home_forget_client(struct home *home, uint64_t client)
     home->forgotten = client;
 }
 
+void home_stop_repeating_scripts(struct home *home)
+{
+    (void)home;
+}
+
 void home_unblock(struct home *home, uint64_t client, bool with_error)
 {
     (void)with_error;

@@ -315,6 +315,14 @@ def evalsha_runs_cached_scripts(r):
     ask(r, ["SCRIPT", "FLUSH", "x"], E("ERR SCRIPT FLUSH only support SYNC|ASYNC option"))
 
 
+@test(only="quoin")
+def script_show_returns_the_text_of_a_script(r):
+    r("SCRIPT", "LOAD", "return 'shown'")
+    ask(r, ["SCRIPT", "SHOW", sha("return 'shown'").upper()], b"return 'shown'")
+    for unknown in (sha("return 'unknown'"), "short"):
+        ask(r, ["SCRIPT", "SHOW", unknown], E("NOSCRIPT No matching script. Please use EVAL."))
+
+
 @test
 def loaded_scripts_outlive_many_evaluated_ones(server, r):
     r("SCRIPT", "FLUSH")
@@ -434,21 +442,19 @@ def an_endless_script_is_reported_and_killed(_):
         waiting.send("GET", "a")
         same(waiting.read(), BUSY.encode())
         ask(other, ["SET", "a", 1], BUSY)
-        if not ON_REDIS:
-            ask(other, "PING", "PONG")  # commands without data still work
+        ask(other, "PING", BUSY)
         ask(other, "SCRIPT KILL", "OK")
         assert b"Script killed by user with SCRIPT KILL" in r.read()
         asks(other, ("GET a", None), ("SET a 1", "OK"))
 
 
 @test
-def a_script_that_has_written_is_not_killed(_):
+def a_script_that_has_not_ended_leaves_nothing_after_a_crash(_):
     if ON_REDIS:
         return
     with Server(busy_reply_threshold=100) as server, server.client() as r, server.client() as other:
         r.send("EVAL", "redis.call('set', 'a', 1) while true do end", 0)
         ask(other, ["GET", "a"], BUSY)
-        assert other("SCRIPT", "KILL").startswith(b"UNKILLABLE ")
         server.kill()
         server.start()
         with server.client() as later:

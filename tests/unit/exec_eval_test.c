@@ -166,7 +166,7 @@ static void begin_endless(struct fixture *f, const char *script)
     assert_false(f->a.is_done);
 }
 
-static void an_endless_script_can_be_killed_until_it_has_written(void **state)
+static void an_endless_script_can_be_killed_also_after_it_has_written(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
@@ -177,9 +177,9 @@ static void an_endless_script_can_be_killed_until_it_has_written(void **state)
     assert_non_null(strstr(box_reply(&f->a), "Script killed by user with SCRIPT KILL..."));
     assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_NONE);
     begin_endless(f, "EVAL while(redis.call('incr','n')<100000)do(pcall)(error)end 0");
-    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_REFUSED);
+    assert_int_equal(exec_kill_script(f->box.exec, false), EXEC_KILL_DONE);
     box_wait(&f->box, &f->a);
-    assert_string_equal(call(f, &f->a, "GET n"), "$6\r\n100000\r\n");
+    assert_string_equal(call(f, &f->a, "GET n"), "$-1\r\n");
     fixture_free(f);
 }
 
@@ -210,7 +210,7 @@ int main(void)
         cmocka_unit_test(commands_that_a_script_may_not_run_are_errors_inside_the_script),
         cmocka_unit_test(the_permissions_of_the_user_hold_inside_a_script),
         cmocka_unit_test(redis_log_writes_to_the_log_of_the_server),
-        cmocka_unit_test(an_endless_script_can_be_killed_until_it_has_written),
+        cmocka_unit_test(an_endless_script_can_be_killed_also_after_it_has_written),
         cmocka_unit_test(other_requests_get_busy_once_a_script_has_run_for_the_threshold),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

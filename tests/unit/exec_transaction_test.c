@@ -100,8 +100,8 @@ static void a_transaction_that_waits_is_one_entry(void **state)
     assert_string_equal(box_reply(&f->a), "*5\r\n:3\r\n+OK\r\n$1\r\nv\r\n+OK\r\n:4\r\n");
     assert_int_equal(f->a.request.gate_count, 1);
     assert_int_equal(f->a.gates[0].index, shard_last_index(f->box.shards[0]));
-    assert_true(f->a.gates[0].index <= index + 1);
-    assert_int_equal(f->b.gates[0].index, f->a.gates[0].index);
+    assert_int_equal(f->b.gates[0].index, index); /* The earlier change has not waited. */
+    assert_int_equal(f->a.gates[0].index, index + 1);
     fixture_free(f);
 }
 
@@ -419,14 +419,14 @@ static void a_pop_that_does_not_fit_into_the_entry_replies_only_an_error(void **
         struct buf lines = {0};
         buf_append_string(&lines, "SET big ");
         memset(buf_extend(&lines, VALUE_SIZE), 'x', VALUE_SIZE);
-        buf_printf(&lines, "\n%s", POPS[i]);
         buf_append_u8(&lines, 0);
         box_begin(&f->box);
-        box_exec(&f->box, &f->a, (const char *)lines.data);
+        box_send(&f->box, &f->b, (const char *)lines.data);
+        box_send(&f->box, &f->a, POPS[i]);
         box_end(&f->box);
-        box_wait(&f->box, &f->a);
-        assert_string_equal(box_reply(&f->a), "*2\r\n+OK\r\n-ERR the change does not fit into one "
-                                              "log entry (entry-max)\r\n");
+        box_wait(&f->box, &f->b);
+        assert_string_equal(box_reply(&f->a),
+                            "-ERR the change does not fit into one log entry (entry-max)\r\n");
         buf_free(&lines);
     }
     fixture_free(f);

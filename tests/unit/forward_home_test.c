@@ -260,6 +260,25 @@ static void a_request_that_changes_other_servers_is_not_sent_again(void **state)
     expect_answer(f, number, HOME_UNKNOWN);
 }
 
+static void after_script_kill_only_scripts_are_not_sent_again(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes argv = BYTES_LITERAL("eval");
+    struct forward_command command = {.argv = &argv, .argc = 1};
+    struct forward_request script = {
+        .protocol = 2, .runs_script = true, .commands = &command, .command_count = 1};
+    (void)enter(f, 1, 0);
+    uint64_t number = home_send(f->home, 0, CLIENT, &script);
+    (void)send_sized(f, 0, 1);
+    home_stop_repeating_scripts(f->home);
+    (void)home_send(f->home, 0, CLIENT, &script);
+    expect_no_answer(f); /* the leader still answers */
+    (void)enter(f, 2, 0);
+    expect_answer(f, number, HOME_NOT_REPEATED);
+    expect_no_answer(f);
+    assert_int_equal(home_open_count(f->home), 2);
+}
+
 static void writes_before_a_received_snapshot_have_an_unknown_result(void **state)
 {
     struct fixture *f = *state;
@@ -592,6 +611,8 @@ int main(void)
         TEST(a_blocked_request_is_sent_to_each_leader_with_its_first_state),
         TEST(a_late_report_of_a_blocked_request_is_ignored),
         TEST(a_request_that_changes_other_servers_is_not_sent_again),
+        TEST(writes_before_a_received_snapshot_have_an_unknown_result),
+        TEST(after_script_kill_only_scripts_are_not_sent_again),
         TEST(writes_before_a_received_snapshot_have_an_unknown_result),
         TEST(a_client_has_a_limited_number_of_open_requests),
         TEST(a_client_has_a_limited_size_of_open_requests),
