@@ -87,6 +87,20 @@ static bool has_lost_login(const struct client *client)
            (change->has_lost_password && client->is_login_unconfirmed && client->is_authenticated);
 }
 
+/* The client may wait for the reply to this very change, as after ACL DELUSER of its own user. It
+ * then receives this reply, but no more messages, and executes no further request. */
+static void end_connection(struct client *client)
+{
+    bool awaits_change =
+        client->request_state == REQUEST_WAITING &&
+        (client->confirmation != NULL ? (client->request.command->runs & RUN_LOCAL) == 0
+                                      : exec_request_changes_records(&client->request));
+    if (awaits_change)
+        client->is_closing = true;
+    else
+        client_close_soon(client);
+}
+
 void sessions_apply_user_changes(struct server *server)
 {
     struct list *at, *after;
@@ -95,7 +109,7 @@ void sessions_apply_user_changes(struct server *server)
         struct client *client = CONTAINER_OF(at, struct client, all_link);
         if (has_lost_login(client) || has_forbidden_monitor(client) ||
             has_lost_subscription(client))
-            client_close_soon(client);
+            end_connection(client);
     }
     for (size_t i = 0; i < server->users.count; i++)
         server->users.accounts[i]->change = (struct account_change){0};

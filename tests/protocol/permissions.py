@@ -193,8 +193,16 @@ def check_tracking(admin, connect):
         same(names(anna, None), [None])
 
 
+def check_own_changes(admin, connect):
+    with log_in(admin, connect()) as anna:
+        replies = anna.pipeline(["ACL", "SETUSER", "anna", "-set"], ["SET", "own", 1],
+                                ["ACL", "DELUSER", "anna"])
+        same([reply if reply == 1 else reply[:6] for reply in replies], [b"OK", b"NOPERM", 1])
+        expect_end(anna)
+
+
 CHECKS = (check_transactions, check_blocked_commands, check_stored_replies, check_subscriptions,
-          check_monitors, check_tracking)
+          check_monitors, check_tracking, check_own_changes)
 
 
 @test
@@ -243,6 +251,11 @@ def monitor_ends_with_its_permission(r, server):
 @test(only="quoin")
 def invalidations_name_only_keys_that_the_user_may_read(r, server):
     check_tracking(r, server.client)
+
+
+@test
+def a_client_that_changes_its_own_user_gets_the_reply_and_then_has_the_new_rights(r, server):
+    check_own_changes(r, server.client)
 
 
 @test
@@ -326,6 +339,7 @@ def all_of_this_holds_through_a_follower(_):
         with cluster.client(leader) as admin:
             for check in CHECKS:
                 check(admin, lambda **how: cluster.client(cluster.followers(leader)[0], **how))
+            check_own_changes(admin, lambda: cluster.client(leader))
 
 
 @test(only="quoin")
