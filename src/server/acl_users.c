@@ -374,6 +374,14 @@ static void replace_all_users(struct call *c, const struct file_users *found)
         if (account != users->standard && !is_user_in_file(found, buf_bytes(&account->name)))
             (void)delete_user(c, buf_bytes(&account->name));
     }
+    /* A user whose record is not applied yet has no account. */
+    const struct records *records = exec_records(c->client->server->exec);
+    const struct record *record = NULL;
+    while (!c->has_failed && (record = records_next(records, RECORD_USER, record)) != NULL) {
+        struct bytes name = buf_bytes(&record->name);
+        if (!bytes_equal(name, buf_bytes(&users->standard->name)) && !is_user_in_file(found, name))
+            (void)delete_user(c, name);
+    }
     for (size_t i = 0; i < found->count && !c->has_failed; i++)
         write_user_record(c, found->all[i].name, &found->all[i].user);
     if (c->has_failed || is_user_in_file(found, buf_bytes(&users->standard->name)))

@@ -329,6 +329,8 @@ def acl_load_revokes_like_acl_setuser_and_acl_save_keeps_who_may_read_the_file(_
             block(r, anna, "BLPOP l 0")
             asks(r, ("ACL LOAD", "OK"), ("RPUSH l e", 1), ("LLEN l", 1), ("ACL SAVE", "OK"))
             is_error(anna.read(), "NOPERM …")
+            queue(r, "ACL SETUSER bob on", "ACL LOAD")
+            asks(r, ("EXEC", ["OK", "OK"]), ("ACL USERS", [b"anna", b"default"]))
         same((os.stat(path).st_mode, os.stat(path).st_gid), (before.st_mode, before.st_gid))
 
 
