@@ -130,7 +130,7 @@ static const struct config_choice certificate_choices[] = {
 #define AOF_CHOICE   NO_AOF ". To store no data on disk, use memory-only yes"
 #define RAFT         "no effect: Quoin replicates by Raft"
 #define OWN_MEMORY   "no effect: Quoin manages memory in its own way"
-#define NOT_EVICTED  "no effect: Quoin never evicts clients"
+#define NOT_EVICTED  "no effect: only the limits of each client's buffers apply"
 #define ALWAYS_LAZY  "no effect: large values are always freed in the background"
 #define CLUSTER_ONLY "no effect: only Redis Cluster uses it"
 #define TLS_DIALLER  "no effect: a node uses tls-cert-file also for its own connections to nodes"
@@ -139,6 +139,7 @@ static const struct config_choice certificate_choices[] = {
 #define MODULES_ONLY "no effect: modules cannot be loaded"
 #define OWN_SHUTDOWN "no effect: every stop is orderly, and all data is already on disk"
 #define SYSTEM       "no effect: the operating system's setting applies"
+#define MAY_LEAD     "no effect: every voter may become the leader"
 #define NO_USE       "no effect: Quoin has no such feature"
 
 static const struct config_choice guarded_choices[] = {
@@ -458,7 +459,7 @@ static const struct config_directive table[] = {
     IGNORED_CHOICE("cluster-preferred-endpoint-type", MUTABLE, endpoint_choices, "ip",
                    CLUSTER_ONLY),
     IGNORED_BOOL("cluster-replica-no-failover", "cluster-slave-no-failover", MUTABLE, "no",
-                 CLUSTER_ONLY),
+                 MAY_LEAD),
     IGNORED_INT("cluster-replica-validity-factor", "cluster-slave-validity-factor", MUTABLE, 0,
                 INT_MAX, "10", CLUSTER_ONLY),
     IGNORED_BOOL("cluster-require-full-coverage", NULL, MUTABLE, "yes", CLUSTER_ONLY),
@@ -509,9 +510,10 @@ static const struct config_directive table[] = {
     IGNORED_BOOL("replica-ignore-disk-write-errors", NULL, MUTABLE, "no", RAFT),
     IGNORED_BOOL("replica-ignore-maxmemory", "slave-ignore-maxmemory", MUTABLE, "yes", RAFT),
     IGNORED_BOOL("replica-lazy-flush", "slave-lazy-flush", MUTABLE, "no", RAFT),
-    IGNORED_INT("replica-priority", "slave-priority", MUTABLE, 0, INT_MAX, "100", RAFT),
+    IGNORED_INT("replica-priority", "slave-priority", MUTABLE, 0, INT_MAX, "100", MAY_LEAD),
     IGNORED_BOOL("replica-read-only", "slave-read-only", MUTABLE, "yes", RAFT),
-    IGNORED_BOOL("replica-serve-stale-data", "slave-serve-stale-data", MUTABLE, "yes", RAFT),
+    IGNORED_BOOL("replica-serve-stale-data", "slave-serve-stale-data", MUTABLE, "yes",
+                 "no effect: use replica-read and replica-staleness-max"),
     IGNORED_CHOICE("sanitize-dump-payload", MUTABLE, sanitize_choices, "no", NO_RDB),
     IGNORED_LIST("save", MUTABLE, &save_format, "", NO_RDB),
     IGNORED_STRING("server-cpulist", "server_cpulist", FIXED, "", ONE_LOOP),
@@ -519,7 +521,8 @@ static const struct config_directive table[] = {
     IGNORED_LIST("shutdown-on-sigint", MUTABLE, &shutdown_format, "default", OWN_SHUTDOWN),
     IGNORED_LIST("shutdown-on-sigterm", MUTABLE, &shutdown_format, "default", OWN_SHUTDOWN),
     IGNORED_INT("shutdown-timeout", NULL, MUTABLE, 0, INT_MAX, "10", OWN_SHUTDOWN),
-    IGNORED_INT("socket-mark-id", NULL, FIXED, 0, UINT32_MAX, "0", SYSTEM),
+    IGNORED_INT("socket-mark-id", NULL, FIXED, 0, UINT32_MAX, "0",
+                "no effect: no socket is marked, so firewall rules for this mark do not apply"),
     IGNORED_BOOL("stop-writes-on-bgsave-error", NULL, MUTABLE, "yes", NO_RDB),
     IGNORED_STRING("tls-client-cert-file", NULL, MUTABLE, "", TLS_DIALLER),
     IGNORED_STRING("tls-client-key-file", NULL, MUTABLE, "", TLS_DIALLER),
