@@ -27,14 +27,14 @@ static bool append_clients_by_id(struct call *c, struct buf *out)
     return true;
 }
 
-/* Returns whether the command is CLIENT LIST ID id …, without other filters. As in Redis 7.2, it
- * accepts any number, and lists the clients in the order of the arguments. */
-static bool lists_only_ids(const struct call *c)
+/* Returns whether CLIENT LIST has this filter and no other one. Such a command has the replies of
+ * Redis 7.2: ID accepts any number, and lists the clients in the order of the arguments. */
+static bool has_only_filter(const struct call *c, const char *name)
 {
-    bool has_only_ids = c->argc > 3 && call_is_word(c, 2, "id");
-    for (int i = 4; i < c->argc && has_only_ids; i++)
-        has_only_ids = !client_filter_is_name(c->argv[i]);
-    return has_only_ids;
+    bool is_only = c->argc > 3 && call_is_word(c, 2, name);
+    for (int i = 4; i < c->argc && is_only; i++)
+        is_only = !client_filter_is_name(c->argv[i]);
+    return is_only;
 }
 
 static bool append_matching_clients(struct call *c, struct buf *out)
@@ -56,7 +56,10 @@ static bool append_matching_clients(struct call *c, struct buf *out)
 void client_admin_list(struct call *c)
 {
     struct buf out = {0};
-    if (lists_only_ids(c) ? append_clients_by_id(c, &out) : append_matching_clients(c, &out))
+    if (has_only_filter(c, "type") && c->argc > 4)
+        call_error_syntax(c);
+    else if (has_only_filter(c, "id") ? append_clients_by_id(c, &out)
+                                      : append_matching_clients(c, &out))
         reply_verbatim(&c->reply, "txt", buf_bytes(&out));
     buf_free(&out);
 }
