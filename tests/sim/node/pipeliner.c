@@ -18,7 +18,15 @@ enum {
     REPLIES_MAX = 4 * REQUESTS_MAX + 2,
     TAGS = 6,
     ROUNDS_PER_MILLION = 60000,
+    /* With a small long_work_min, a helper thread encodes an entry with a value of this size, and
+     * entries of other shards overtake it on the links. */
+    LARGE_VALUE_SIZE = 3000,
 };
+
+enum request_kind { SEND_MUTED, SEND_WRITE, SEND_LARGE, SEND_PUBLISH, SEND_SCRIPT, SEND_MULTI };
+
+/* Each round draws its requests from one of these mixtures. */
+enum mixture { MIX_ALL, MIX_WRITES, MIX_MUTED };
 
 enum effect_kind { EFFECT_WRITE, EFFECT_MUTED_WRITE, EFFECT_PUBLISH, EFFECT_INNER_MESSAGE };
 enum effect_reply { EFFECT_UNANSWERED, EFFECT_DONE, EFFECT_REFUSED, EFFECT_LACKED_LEADER };
@@ -61,7 +69,6 @@ struct pipeliner {
     struct due_reply due[REPLIES_MAX];
     uint32_t due_count, reply_count;
     bool awaits_close;
-    uint64_t crash_step;           /* 0: no crash is planned */
     uint64_t refusals, last_epoch; /* the counters of the node in the last step */
 };
 
@@ -210,25 +217,42 @@ static void add_transaction(struct pipeliners *pipeliners, struct pipeliner *pip
         expect_reply(pipeliner, message, message);
 }
 
-static void add_request(struct pipeliners *pipeliners, struct pipeliner *pipeliner, int tag,
-                        struct buf *out)
+static enum request_kind draw_request(struct prng *prng, enum mixture mixture)
+{
+    static const enum request_kind kinds[] = {SEND_MUTED,   SEND_LARGE,  SEND_WRITE,
+                                              SEND_WRITE,   SEND_MUTED,  SEND_PUBLISH,
+                                              SEND_PUBLISH, SEND_SCRIPT, SEND_MULTI};
+    static const size_t counts[] = {[MIX_ALL] = COUNT_OF(kinds), [MIX_WRITES] = 3, [MIX_MUTED] = 1};
+    return kinds[prng_below(prng, counts[mixture])];
+}
+
+static void add_request(struct pipeliners *pipeliners, struct pipeliner *pipeliner,
+                        enum request_kind kind, int tag, struct buf *out)
 {
     uint32_t first = pipeliners->effect_count;
-    uint64_t choice = prng_below(&pipeliners->prng, 9);
-    if (choice < 2) {
+    switch (kind) {
+    case SEND_MUTED:
         buf_printf(out, "CLIENT REPLY SKIP\r\nSET {%d}order:%u 1\r\n", tag,
                    add_effect(pipeliners, EFFECT_MUTED_WRITE));
         return;
-    }
-    if (choice < 5)
+    case SEND_WRITE:
         buf_printf(out, "SET {%d}order:%u 1\r\n", tag, add_effect(pipeliners, EFFECT_WRITE));
-    else if (choice < 7)
+        break;
+    case SEND_LARGE:
+        buf_printf(out, "SETRANGE {%d}order:%u %d x\r\n", tag, add_effect(pipeliners, EFFECT_WRITE),
+                   LARGE_VALUE_SIZE);
+        break;
+    case SEND_PUBLISH:
         buf_printf(out, "PUBLISH order:%u m\r\n", add_effect(pipeliners, EFFECT_PUBLISH));
-    else if (choice < 8)
+        break;
+    case SEND_SCRIPT:
         buf_printf(out, "EVAL \"return redis.call('PUBLISH', ARGV[1], 'm')\" 1 {%d} order:%u\r\n",
                    tag, add_effect(pipeliners, EFFECT_INNER_MESSAGE));
-    else
+        break;
+    case SEND_MULTI:
         add_transaction(pipeliners, pipeliner, tag, out);
+        break;
+    }
     expect_reply(pipeliner, first, pipeliners->effect_count);
 }
 
@@ -246,18 +270,16 @@ static bool add_end(struct pipeliners *pipeliners, struct pipeliner *pipeliner, 
     return true;
 }
 
-/* On a single node, another client keeps the open entry of a shard from closing, and the node
- * crashes soon afterwards. Random faults rarely cause this. */
-static void block_shard(struct cluster *cluster, struct pipeliner *pipeliner, int tag)
+/* Another client keeps the open entry of a shard from closing. */
+static void block_shard(struct pipeliner *pipeliner, int tag)
 {
-    struct prng *prng = &cluster->pipeliners.prng;
     struct buf line = {0};
     (void)server_client_read_output(pipeliner->blocker, &line);
     buf_clear(&line);
-    buf_printf(&line, "EVAL \"for i = 1, %d do end\" 1 {%d}\r\n", op_draw_loops(prng), tag);
-    if (server_client_add_input(pipeliner->blocker, buf_bytes(&line)) &&
-        prng_chance(prng, MILLION / 4))
-        pipeliner->crash_step = cluster->steps + prng_between(prng, 1, 6);
+    buf_printf(&line, "EVAL \"redis.call('SET', KEYS[1], ('x'):rep(%d))\" 1 {%d}blocker\r\n",
+               LARGE_VALUE_SIZE, tag);
+    bool is_sent = server_client_add_input(pipeliner->blocker, buf_bytes(&line));
+    (void)is_sent; /* The last script may still run. */
     buf_free(&line);
 }
 
@@ -279,10 +301,14 @@ static void begin_round(struct cluster *cluster, int at)
         server_client_disable_forwarding(pipeliner->client);
     struct buf input = {0};
     int tag = (int)prng_below(prng, TAGS);
-    bool has_one_tag = prng_chance(prng, MILLION / 4);
-    for (uint64_t i = 0, count = prng_between(prng, 1, REQUESTS_MAX); i < count; i++)
-        add_request(pipeliners, pipeliner,
+    static const enum mixture mixtures[] = {MIX_ALL, MIX_ALL, MIX_WRITES, MIX_MUTED};
+    enum mixture mixture = mixtures[prng_below(prng, COUNT_OF(mixtures))];
+    bool has_one_tag = mixture == MIX_MUTED || prng_chance(prng, MILLION / 5);
+    for (uint64_t i = 0, count = prng_between(prng, 1, REQUESTS_MAX); i < count; i++) {
+        enum request_kind kind = draw_request(prng, mixture);
+        add_request(pipeliners, pipeliner, kind,
                     i == 0 || has_one_tag ? tag : (int)prng_below(prng, TAGS), &input);
+    }
     round->end = pipeliners->effect_count;
     bool has_last_request = add_end(pipeliners, pipeliner, &input);
     bool is_sent = server_client_add_input(pipeliner->client, buf_bytes(&input));
@@ -293,8 +319,8 @@ static void begin_round(struct cluster *cluster, int at)
                   round->forwards ? "" : " without forwarding", (int)input.size,
                   (const char *)input.data);
     buf_free(&input);
-    if (cluster->node_count == 1 && prng_chance(prng, MILLION / 4))
-        block_shard(cluster, pipeliner, tag);
+    if (mixture == MIX_WRITES && prng_chance(prng, MILLION / 2))
+        block_shard(pipeliner, tag);
 }
 
 /* ---- replies ---- */
@@ -304,16 +330,18 @@ static bool is_write(const struct pipeline_effect *effect)
     return effect->kind == EFFECT_WRITE || effect->kind == EFFECT_MUTED_WRITE;
 }
 
-/* Checks the reply of WAIT if the round has written to one shard. Only in storms, no node loses
- * entries or leaves the cluster. */
+/* Checks the reply of WAIT, and its number if the round has written to one shard. Only in storms,
+ * no node loses entries or leaves the cluster. */
 static void judge_copies(struct cluster *cluster, const struct pipeline_round *round,
                          struct bytes reply)
 {
     const struct pipeline_effect *last = NULL;
     int64_t others;
     if (!cluster->storm.is_drawn || cluster->pipeliners.disturbed_step >= round->begin_step ||
-        !reply_starts(reply, ":") || !reply_take_count(&reply, &others))
+        !round->forwards)
         return;
+    if (!reply_starts(reply, ":") || !reply_take_count(&reply, &others))
+        cluster_violation(cluster, "WAIT gets %.*s", (int)reply.size - 2, (const char *)reply.data);
     for (uint32_t i = round->first; i < round->end; i++) {
         const struct pipeline_effect *effect = &cluster->pipeliners.effects[i];
         if (effect->kind == EFFECT_INNER_MESSAGE ||
@@ -444,6 +472,20 @@ void pipeliner_hang_up(struct cluster *cluster, int node)
     *pipeliner = (struct pipeliner){0};
 }
 
+/* Returns whether a write of the round is applied, and an earlier one is not. */
+static bool has_overtaken_write(const struct pipeliners *pipeliners,
+                                const struct pipeline_round *round)
+{
+    bool is_one_missing = false;
+    for (uint32_t i = round->first; i < round->end; i++) {
+        const struct pipeline_effect *effect = &pipeliners->effects[i];
+        if (is_one_missing && effect->committed_step != 0)
+            return true;
+        is_one_missing |= is_write(effect) && effect->committed_step == 0;
+    }
+    return false;
+}
+
 static void step_pipeliner(struct cluster *cluster, int node)
 {
     struct pipeliners *pipeliners = &cluster->pipeliners;
@@ -459,7 +501,9 @@ static void step_pipeliner(struct cluster *cluster, int node)
     else if (pipeliners->effect_count + 2 * REQUESTS_MAX <= EFFECTS_MAX &&
              prng_chance(&pipeliners->prng, ROUNDS_PER_MILLION))
         begin_round(cluster, node);
-    if (pipeliner->crash_step == cluster->steps)
+    /* A single node must have both writes after a crash. Random crashes rarely hit this moment. */
+    if (cluster->node_count == 1 && pipeliner->client != NULL &&
+        has_overtaken_write(pipeliners, pipeliner->round))
         cluster_crash(cluster, node, true);
 }
 
@@ -495,8 +539,10 @@ static bool may_have_failed(const struct cluster *cluster, const struct pipeline
 {
     if (write->reply != EFFECT_UNANSWERED)
         return write->reply != EFFECT_DONE;
-    bool may_be_refused = round->has_refusals ||
-                          (round->is_cut && cluster->pipeliners.refused_step >= round->begin_step);
+    /* The requests of a node that has crashed may reach their leader later. */
+    bool may_be_refused =
+        round->has_refusals || (round->is_cut && cluster->node_count > 1 &&
+                                cluster->pipeliners.refused_step >= round->begin_step);
     bool has_leaders = (cluster->storm.is_drawn && round->forwards) || cluster->node_count == 1;
     return (may_be_refused && write->committed_step == 0) ||
            (write->kind != EFFECT_MUTED_WRITE && !has_leaders);

@@ -13,7 +13,7 @@
  *   - Each subscriber receives the messages and events of a round in their order, if no leader and
  *     no link has changed meanwhile.
  *   - In a storm, all writes of a connection are committed before the server closes it.
- *   - WAIT reports no more copies than exist. */
+ *   - WAIT gets no error, and reports no more copies than exist. */
 #pragma once
 
 #include "base/prng.h"
