@@ -12,6 +12,7 @@
 
 #include "config/config.h"
 #include "fake_exec.h"
+#include "server/client.h"
 #include "server/frontend.h"
 
 struct box {
@@ -94,9 +95,13 @@ static inline const char *box_take(struct box *box, struct client *client)
 static inline const char *box_ask(struct box *box, struct client *client, const char *text)
 {
     box_feed(client, text);
-    box_turn(box);
-    fake_exec_commit(box->exec);
-    server_handle_applied_entries(box->server);
+    bool is_held;
+    do { /* A request may wait for the commit of earlier ones (server/order.h). */
+        box_turn(box);
+        is_held = client->is_held && output_is_gated(&client->output);
+        fake_exec_commit(box->exec);
+        server_handle_applied_entries(box->server);
+    } while (is_held);
     return box_take(box, client);
 }
 
