@@ -162,6 +162,29 @@ def nothing_overtakes_a_lost_write_even_if_nobody_waits_for_its_reply(_):
 
 
 @test(only="quoin")
+def effects_outside_of_the_log_are_neither_early_nor_repeated(_):
+    with Cluster(3, **{"forward-timeout": 60000}) as cluster, Server() as target:
+        leader = cluster.wait_for_leader()
+        with cluster.client(leader, timeout=PATIENCE) as migrator, target.client() as at_target, \
+                cluster.client(leader, timeout=PATIENCE) as operator:
+            same(migrator("SET", "moved", 1), b"OK")
+            cluster.links.isolate(leader)
+            send(migrator, ("SET", "first", 1),
+                 ("MIGRATE", "127.0.0.1", target.port, "moved", 0, 30000))
+            send(operator, ("MULTI",), ("CONFIG", "SET", "timeout", 777), ("SET", "a", 1),
+                 ("EXEC",))
+            new = cluster.wait_for_leader(other_than=leader)
+            same(at_target("GET", "moved"), None)
+            cluster.links.heal()
+            same([migrator.read(), migrator.read()], [b"OK", b"OK"])
+            same(at_target("GET", "moved"), b"1")
+            reply = [operator.read() for _ in range(4)][-1]
+            assert isinstance(reply, Error) and reply.startswith(b"INDETERMINATE "), reply
+        with cluster.client(new) as other:
+            same(other("CONFIG", "GET", "timeout"), [b"timeout", b"0"])
+
+
+@test(only="quoin")
 def a_lost_write_that_is_not_repeated_stops_messages_and_muted_connections(_):
     with Cluster(3, **{"cluster-enabled": "yes"}) as cluster:
         leader = cluster.wait_for_leader()
