@@ -3,9 +3,10 @@
  * become far too large. Leaders and followers do the same. Each shard reads one slice of rows at a
  * time.
  *
- * Until the filter is complete, each key that is not in memory is searched in LevelDB. A keyspace
- * with damaged K rows gets no filter until the rows are replaced, because any key may be in the
- * damaged rows.
+ * Until the filter is complete, each key that is not in memory is searched in LevelDB. If a slice
+ * is damaged, the scan approaches the damage with smaller slices, and then leaves a gap that
+ * doubles until rows can be read again. So only the keys near the damage are searched in LevelDB
+ * later.
  *
  * The same scan counts the size of all keys if an older version of the server has not recorded
  * it. */
@@ -18,6 +19,10 @@
 enum {
     FILTER_ROWS = 4096,
     FILTER_SLICE_SIZE = 2 << 20,
+    SHRINK_SHIFT = 6, /* a damaged slice is read again with 1/64 of its rows */
+    SHIFT_MAX = 12,   /* FILTER_ROWS >> SHIFT_MAX is one row */
+    GAP_SHIFT_MIN = 32,
+    GAP_SHIFT_MAX = 62,
 };
 
 struct filter_scan {
@@ -26,6 +31,8 @@ struct filter_scan {
     uint32_t ksid; /* id of the keyspace whose rows are being read */
     struct buf from, to;
     bool is_running;
+    int rows_shift; /* a slice has FILTER_ROWS >> rows_shift rows */
+    int gaps;       /* number of gaps since the last slice that could be read */
 };
 
 /* Returns the next keyspace whose keys must be read, or NULL if there is none. */
@@ -61,7 +68,7 @@ static void set_read_range(struct filter_scan *scan, struct keyspace *keyspace)
     scan->read = (struct store_read){
         .from = buf_bytes(&scan->from),
         .to = buf_bytes(&scan->to),
-        .rows_max = FILTER_ROWS,
+        .rows_max = (size_t)FILTER_ROWS >> scan->rows_shift,
         .bytes_max = FILTER_SLICE_SIZE,
         .heads_only = keyspace->counted_until == UINT64_MAX,
     };
@@ -92,6 +99,29 @@ static struct keyspace *find_scanned_keyspace(const struct filter_scan *scan)
     return keyspace != NULL && keyspace->filter.is_reading ? keyspace : NULL;
 }
 
+static void handle_damaged_slice(struct filter_scan *scan, struct keyspace *keyspace)
+{
+    if (keyspace->counted_until != UINT64_MAX) {
+        key_filter_disable(&keyspace->filter);
+    } else if (scan->rows_shift < SHIFT_MAX) {
+        int shift = scan->rows_shift + SHRINK_SHIFT;
+        scan->rows_shift = shift < SHIFT_MAX ? shift : SHIFT_MAX;
+        key_filter_cancel_scan_slice(&keyspace->filter);
+    } else {
+        hot_skip_filter_scan_slice(scan->es->hot, keyspace,
+                                   (uint64_t)1 << (GAP_SHIFT_MIN + scan->gaps));
+        scan->gaps += scan->gaps < GAP_SHIFT_MAX - GAP_SHIFT_MIN;
+    }
+}
+
+static void handle_slice(struct filter_scan *scan, struct keyspace *keyspace)
+{
+    scan->rows_shift -= scan->rows_shift > 0;
+    scan->gaps = 0;
+    hot_end_filter_scan_slice(scan->es->hot, keyspace, buf_bytes(&scan->read.rows),
+                              buf_bytes(&scan->read.next));
+}
+
 bool exec_handle_key_filter_job(struct exec *exec, struct job *job)
 {
     (void)exec;
@@ -104,10 +134,9 @@ bool exec_handle_key_filter_job(struct exec *exec, struct job *job)
     enum store_err err = shard_read_end(scan->es->shard, &scan->read);
     struct keyspace *keyspace = find_scanned_keyspace(scan);
     if (keyspace != NULL && err == STORE_OK)
-        hot_end_filter_scan_slice(scan->es->hot, keyspace, buf_bytes(&scan->read.rows),
-                                  buf_bytes(&scan->read.next));
+        handle_slice(scan, keyspace);
     else if (keyspace != NULL && err == STORE_DAMAGED)
-        key_filter_disable(&keyspace->filter);
+        handle_damaged_slice(scan, keyspace);
     else if (keyspace != NULL)
         key_filter_cancel_scan_slice(&keyspace->filter);
     store_read_fini(&scan->read);

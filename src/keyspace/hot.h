@@ -462,6 +462,9 @@ bool hot_needs_key_scan(const struct hot *hot, const struct keyspace *keyspace);
  * will free the old one. */
 void hot_end_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, struct bytes rows,
                                struct bytes next);
+/* Ends a slice whose first row cannot be read, and leaves a gap of `width` orders (key_filter.h).
+ * REQUIRES: the size of the keyspace is known, because the rows in the gap cannot be counted. */
+void hot_skip_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, uint64_t width);
 
 /* ---- memory ---- */
 

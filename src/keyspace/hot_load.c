@@ -272,6 +272,16 @@ static void count_sizes(struct keyspace *keyspace, uint64_t from, struct bytes r
 /* A helper thread frees a replaced filter, because freeing hundreds of megabytes takes too long for
  * one turn. The garbage for this thread consists of keyspaces, so the filter is put into an empty
  * one. */
+static void free_replaced_filter(struct hot *hot, struct filter *replaced)
+{
+    if (replaced == NULL)
+        return;
+    struct keyspace *carrier = mem_zero(sizeof(*carrier));
+    carrier->filter.complete = replaced;
+    carrier->next = hot->garbage;
+    hot->garbage = carrier;
+}
+
 void hot_end_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, struct bytes rows,
                                struct bytes next)
 {
@@ -282,10 +292,20 @@ void hot_end_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, struc
                                     : bytes_equal(buf_bytes(&keyspace->filter.position), next);
     if (has_ended && keyspace->counted_until != UINT64_MAX && !hot->is_replica)
         count_sizes(keyspace, from, rows, next);
-    if (replaced == NULL)
-        return;
-    struct keyspace *carrier = mem_zero(sizeof(*carrier));
-    carrier->filter.complete = replaced;
-    carrier->next = hot->garbage;
-    hot->garbage = carrier;
+    free_replaced_filter(hot, replaced);
+}
+
+void hot_skip_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, uint64_t width)
+{
+    ASSERT(keyspace->filter.is_reading && keyspace->counted_until == UINT64_MAX);
+    const uint64_t end = (uint64_t)ROW_KEY_SLOTS << 48;
+    ASSERT(width > 0 && width < 2 * end);
+    struct key_filter_gap gap = {.from = order_at(buf_bytes(&keyspace->filter.position))};
+    struct buf next = {0};
+    gap.to = gap.from + width;
+    if (gap.to < end)
+        row_key_append_slot_prefix(&next, keyspace->id, (uint16_t)(gap.to >> 48),
+                                   gap.to & ROW_KEY_HASH_MAX);
+    free_replaced_filter(hot, key_filter_skip_scan_slice(&keyspace->filter, gap, buf_bytes(&next)));
+    buf_free(&next);
 }

@@ -91,7 +91,7 @@ struct hot_filters hot_filter_statistics(const struct hot *hot)
     for (int i = 0; i < HOT_KEYSPACES; i++) {
         const struct key_filter *filter = &hot->databases[i]->filter;
         sum.memory += key_filter_memory(filter);
-        sum.incomplete += filter->complete == NULL;
+        sum.incomplete += filter->complete == NULL || filter->gaps.size > 0;
         sum.keys += filter->complete != NULL ? filter_count(filter->complete) : 0;
     }
     return sum;

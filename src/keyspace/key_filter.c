@@ -23,6 +23,7 @@ static void free_scan_state(struct key_filter *keys)
 void key_filter_fini(struct key_filter *keys)
 {
     free_scan_state(keys);
+    buf_free(&keys->gaps);
     filter_free(keys->complete);
     keys->complete = NULL;
 }
@@ -30,6 +31,7 @@ void key_filter_fini(struct key_filter *keys)
 void key_filter_reset(struct key_filter *keys)
 {
     ASSERT(keys->building == NULL);
+    buf_free(&keys->gaps);
     filter_free(keys->complete);
     keys->complete = NULL;
 }
@@ -44,10 +46,28 @@ uint64_t key_filter_memory(const struct key_filter *keys)
     return memory;
 }
 
+static struct key_filter_gap *gaps_of(const struct key_filter *keys, size_t *count)
+{
+    *count = keys->gaps.size / sizeof(struct key_filter_gap);
+    return (struct key_filter_gap *)(void *)keys->gaps.data;
+}
+
+static bool is_in_gap(const struct key_filter *keys, uint64_t order)
+{
+    size_t count;
+    const struct key_filter_gap *gaps = gaps_of(keys, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (order >= gaps[i].from && order < gaps[i].to)
+            return true;
+    }
+    return false;
+}
+
 /* Without a filter every key may exist, and the caller has to read LevelDB. */
 bool key_filter_may_have(const struct key_filter *keys, uint64_t order)
 {
-    return keys->complete == NULL || filter_may_have(keys->complete, order);
+    return keys->complete == NULL || filter_may_have(keys->complete, order) ||
+           is_in_gap(keys, order);
 }
 
 /* Adds the hash of a new key, or removes the hash of a deleted key. Returns false if the filter has
@@ -74,6 +94,9 @@ static void record_change(struct key_filter *keys, const struct row *row)
 void key_filter_apply_row(struct key_filter *keys, const struct row *row, uint64_t order)
 {
     ASSERT(row->key.size > 0 && row->key.data[0] == ROW_KIND_KEY && row->op != ROW_PUT);
+    /* The filter may lack the hash of a key in a gap. Its removal could remove another key's. */
+    if (is_in_gap(keys, order))
+        return;
     if (keys->complete != NULL && !update_filter(keys->complete, row->op, order)) {
         /* The filter has no room for the hash, so it is dropped. The next scan builds a new one. */
         filter_free(keys->complete);
@@ -171,6 +194,32 @@ struct filter *key_filter_end_scan_slice(struct key_filter *keys, struct bytes r
     keys->building = NULL;
     free_scan_state(keys);
     return replaced;
+}
+
+/* A gap may grow over keys whose hashes are in the filter. These hashes are then never removed,
+ * which is harmless. */
+static void add_gap(struct key_filter *keys, struct key_filter_gap gap)
+{
+    size_t count;
+    struct key_filter_gap *gaps = gaps_of(keys, &count);
+    for (size_t i = 0; i < count; i++) {
+        bool touches = gap.from <= gaps[i].to && gap.to >= gaps[i].from;
+        if (!touches && i + 1 < KEY_FILTER_GAPS_MAX)
+            continue;
+        gaps[i].from = gap.from < gaps[i].from ? gap.from : gaps[i].from;
+        gaps[i].to = gap.to > gaps[i].to ? gap.to : gaps[i].to;
+        return;
+    }
+    buf_append(&keys->gaps, bytes_of(&gap, sizeof(gap)));
+}
+
+struct filter *key_filter_skip_scan_slice(struct key_filter *keys, struct key_filter_gap gap,
+                                          struct bytes next)
+{
+    ASSERT(keys->is_reading && gap.from < gap.to);
+    add_gap(keys, gap);
+    buf_clear(&keys->notes); /* The changes are in the gap, or later slices will include them. */
+    return key_filter_end_scan_slice(keys, bytes_of(NULL, 0), next);
 }
 
 void key_filter_cancel_scan_slice(struct key_filter *keys)

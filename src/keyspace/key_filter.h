@@ -19,7 +19,10 @@
  * the slice are made and the others are dropped, because later slices will include them.
  *
  * The same scan replaces a filter that has become far too large after many deletions. The old
- * filter answers until then. */
+ * filter answers until then.
+ *
+ * Any key may be in a damaged block. So the scan leaves a *gap* where it cannot read the rows, and
+ * every key in a gap may exist. */
 #pragma once
 
 #include "base/buf.h"
@@ -29,13 +32,20 @@
 /* Maximum bytes of recorded changes. If there are more, the slice is read again. */
 enum { KEY_FILTER_NOTES_SIZE_MAX = 8 << 20 };
 
+enum { KEY_FILTER_GAPS_MAX = 16 }; /* Further damage makes the last gap larger. */
+
+struct key_filter_gap {
+    uint64_t from, to; /* the orders from `from` to `to` - 1 */
+};
+
 struct key_filter {
     struct filter *complete; /* NULL: every key may exist */
     struct filter *building; /* NULL: no scan is in progress */
     struct buf position;     /* a row key; `building` has the hashes of all K rows before it */
     struct buf notes;        /* changes that were recorded during a read, as rows without values */
+    struct buf gaps;         /* struct key_filter_gap */
     bool is_reading;         /* the caller is reading the K rows of a slice */
-    /* No scan can complete: rows are damaged, or too many hashes collide. */
+    /* No scan can complete: too many hashes collide, or the rows needed for a size are damaged. */
     bool is_given_up;
 };
 
@@ -71,5 +81,9 @@ struct filter *key_filter_end_scan_slice(struct key_filter *keys, struct bytes r
 
 /* Cancels a slice that could not be read. The next slice begins at the same key. */
 void key_filter_cancel_scan_slice(struct key_filter *keys);
-void key_filter_disable(
-    struct key_filter *keys); /* gives up the filter, because rows are damaged */
+/* Ends a slice that is damaged. Records the gap, which begins at the slice. The scan continues at
+ * `next`, the row key at the end of the gap; empty: the gap ends with the keyspace. Returns like
+ * key_filter_end_scan_slice. */
+struct filter *key_filter_skip_scan_slice(struct key_filter *keys, struct key_filter_gap gap,
+                                          struct bytes next);
+void key_filter_disable(struct key_filter *keys); /* gives up the filter for good */

@@ -122,7 +122,7 @@ static void a_damaged_expiry_row_does_not_stop_the_expiry_of_others(void **state
 }
 
 /* A filter without the damaged row could deny a key that exists. */
-static void a_database_with_a_damaged_block_has_no_filter(void **state)
+static void a_database_with_a_damaged_block_has_no_complete_filter(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
@@ -243,7 +243,7 @@ int main(void)
         cmocka_unit_test(a_key_whose_row_is_damaged_is_an_error_and_others_are_not),
         cmocka_unit_test(a_value_with_a_foreign_element_row_is_an_error),
         cmocka_unit_test(a_damaged_expiry_row_does_not_stop_the_expiry_of_others),
-        cmocka_unit_test(a_database_with_a_damaged_block_has_no_filter),
+        cmocka_unit_test(a_database_with_a_damaged_block_has_no_complete_filter),
         cmocka_unit_test(a_filter_is_complete_after_a_read_that_has_failed),
         cmocka_unit_test(a_start_that_cannot_read_the_databases_reports_why),
         cmocka_unit_test(a_member_of_a_cluster_starts_without_rows_that_it_cannot_read),
