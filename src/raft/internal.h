@@ -206,9 +206,10 @@ struct raft {
     raft_index matched; /* up to here, this log equals the leader's log; >= commit */
     raft_index acked;   /* the newest index acknowledged to this leader */
     bool ack_due;
-    uint64_t leader_round; /* the newest heartbeat round that was received from this leader */
-    bool entries_lost;     /* the field of the same name in the heartbeat of this round */
-    bool loss_report_due;  /* no raft_ready has reported yet that entries_lost was set */
+    bool sickness_report_due; /* a heartbeat has arrived; see raft_report_sickness */
+    uint64_t leader_round;    /* the newest heartbeat round that was received from this leader */
+    bool entries_lost;        /* the field of the same name in the heartbeat of this round */
+    bool loss_report_due;     /* no raft_ready has reported yet that entries_lost was set */
     raft_node offer_from;
     struct raft_install offer;
 
@@ -284,7 +285,8 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
 void raft_on_install(struct raft *raft, const struct raft_message *message);
 void raft_advance_commit(struct raft *raft); /* call only on a leader */
 void raft_send_append(struct raft *raft, struct raft_peer *peer);
-void raft_send_ack(struct raft *raft); /* call only on a follower */
+void raft_send_ack(struct raft *raft);        /* call only on a follower */
+void raft_report_sickness(struct raft *raft); /* call only on a follower */
 void raft_answer_stale_leader(struct raft *raft, const struct raft_message *message);
 
 /* functions of lease.c */

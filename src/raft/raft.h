@@ -219,7 +219,7 @@ struct raft_heartbeat {
 };
 
 struct raft_heartbeat_answer {
-    uint64_t round;
+    uint64_t round; /* 0: the answer only reports a sickness, and promises nothing */
     /* Up to this index, the log of the follower equals the log of the leader. The end of this part
      * may not be durable yet. */
     raft_index received;

@@ -510,6 +510,20 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
             },
     };
     raft_queue_answer(raft, &answer);
+    raft->sickness_report_due = true;
+}
+
+/* A node whose disk is full or stalled may be unable to store the term of its leader. Then all its
+ * answers wait, and the leader would not learn why. So the node sends an answer without a round. */
+void raft_report_sickness(struct raft *raft)
+{
+    ASSERT(raft->role == RAFT_FOLLOWER);
+    bool is_due = raft->sickness_report_due && raft->sickness != 0 && raft->leader != 0 &&
+                  raft->hard_stored != raft->hard_generation;
+    raft->sickness_report_due = false;
+    if (is_due)
+        raft_add_message(raft, RAFT_HEARTBEAT_ANSWER, raft->leader)->heartbeat_answer.sickness =
+            raft->sickness;
 }
 
 /* Detects lost messages. Messages can be lost although the link stays open. Then the peer makes no
@@ -551,6 +565,10 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
         return;
     if (answer->round > raft->round || answer->received > raft->log.last) {
         raft_count_refused_message(raft);
+        return;
+    }
+    if (answer->round == 0 && answer->sickness != 0) {
+        peer->sickness = answer->sickness; /* The peer cannot follow yet, so this is no contact. */
         return;
     }
     bool is_slow = peer->is_append_slow;

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A sick node steps aside and says why, and no client waits for it without end.
 
-With QUOIN_SOAK, every channel is cut in every direction. test-timeout: 600
+With QUOIN_SOAK, more cases run, and every channel is cut in every direction. test-timeout: 600
 """
 
 import os
@@ -21,6 +21,10 @@ from resp import Error  # noqa: E402
 IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
 CHANNEL_NAMES = {CONTROL: "control", APPEND: "append", FORWARD: "forward", BULK: "bulk"}
 PATIENCE = 30  # seconds; the waits that these tests are about had no end, or took a minute
+
+
+def soak_test(function):
+    return test(function) if IS_SOAK else function
 
 
 def ask(cluster, number, *words):
@@ -96,6 +100,26 @@ def if_all_nodes_are_sick_one_of_them_keeps_leading_and_errors_name_it(_):
         assert all("transferring" not in server.log() for server in cluster.nodes.values())
         cluster.kill9(leader)
         same(ask(cluster, cluster.wait_for_leader(), "GET", "k"), b"v")
+
+
+@test
+def a_node_that_cannot_write_its_log_says_so_and_without_a_majority_writes_are_refused(_):
+    with preloaded("broken_disk.so", "BROKEN_DISK", forward_timeout=1000) as (cluster, rules):
+        first = cluster.wait_for_leader()
+        rule(rules[first], "write /wal/ 28")
+        wait_for_write(cluster, first)
+        leader = cluster.wait_for_leader(other_than=first)
+        wait_for(lambda: fields(cluster, leader, "raft", f"shard0_peer{first}")["sick"]
+                 == "disk-full", PATIENCE, "the report")
+        is_error(ask(cluster, leader, "RAFT", "TRANSFER", first), b"ERR", "its disk is full")
+        second, = set(cluster.followers(leader)) - {first}
+        rule(rules[second], "write /wal/ 28")
+        wait_for(lambda: ask(cluster, first, "SET", "k", "v").startswith(b"MISCONF"), PATIENCE,
+                 "a refusal")
+        is_error(ask(cluster, leader, "SET", "k", "v"), b"MISCONF", f"Node {first}",
+                 f"Node {second}")
+        os.remove(rules[second])
+        wait_for_write(cluster, first)
 
 
 # --- Lost entries -------------------------------------------------------------------------------
@@ -197,6 +221,20 @@ def a_leader_whose_flushes_fail_is_replaced(_):
         wait_for_write(cluster, sick)
 
 
+@soak_test
+def writes_behind_flushes_that_do_not_end_get_an_error(_):
+    with preloaded("broken_disk.so", "BROKEN_DISK", flush_bytes="1mb", maxmemory="16mb",
+                   forward_timeout=1000) as (cluster, rules):
+        follower = cluster.followers(cluster.wait_for_leader())[0]
+        for path in rules.values():
+            rule(path, "sync /shard-0000/ 0")
+        replies = (ask(cluster, follower, "SET", number, b"x" * 100000) for number in range(1000))
+        is_error(next(reply for reply in replies if reply != b"OK"), b"CLUSTERDOWN", "flushes")
+        for path in rules.values():
+            os.remove(path)
+        wait_for_write(cluster, follower)
+
+
 @test
 def the_loss_and_the_return_of_the_majority_are_logged_once(_):
     with Cluster(3, forward_timeout=1000) as cluster:
@@ -267,6 +305,7 @@ def if_no_third_node_can_lead_clients_get_an_error_and_the_role_changes(_):
         same(ask(cluster, leader, "SET", "k", "v"), b"OK")
 
 
+@soak_test
 def a_leader_whose_entries_reach_nobody_steps_down(_):
     with Cluster(3) as cluster:
         leader = cluster.wait_for_leader()
@@ -279,13 +318,9 @@ def a_leader_whose_entries_reach_nobody_steps_down(_):
         wait_for_log(cluster, leader, "stepping down because this node is sick")
 
 
-if IS_SOAK:
-    test(a_leader_whose_entries_reach_nobody_steps_down)
-
-
 # --- Damaged files of a single node -------------------------------------------------------------
 
-KEYS = 6000
+KEYS = 2000
 
 
 def value_of(number, version, size=100):
@@ -299,9 +334,12 @@ def save(server, client):
 
 def write_all(server, prefix, version, size=100):
     with server.client(timeout=PATIENCE) as client:
-        same(set(client.pipeline(*[("SET", f"{prefix}{number}", value_of(number, version, size))
-                                   for number in range(KEYS)])), {b"OK"})
+        replies = client.pipeline(*[("SET", f"{prefix}{number}", value_of(number, version, size))
+                                    for number in range(KEYS)])
         save(server, client)
+    assert replies.count(b"OK") > KEYS * 0.99, set(replies)  # A damaged block may have any key.
+    return [value_of(number, version, size) if reply == b"OK" else reply
+            for number, reply in enumerate(replies)]
 
 
 def read_all(server, prefix):
@@ -323,24 +361,27 @@ def with_one_wrong_bit_flushes_continue_and_no_key_is_lost_or_old(_):
         while not any("/overlay/" in path for path in files(server, "CURRENT")):
             rounds += 1
             assert rounds < 30, "LevelDB has not tried to merge the table"
-            write_all(server, f"new{rounds}:", 1)
+            new = write_all(server, f"new{rounds}:", 1)
             server.restart()
         errors = [isinstance(reply, Error) for reply in read_all(server, "old")]
         deleted, changed = [number for number in range(KEYS) if not errors[number]][:2]
         with server.client() as client:
             same(client("DEL", f"old{deleted}"), 1)
             same(client("SET", f"old{changed}", "changed"), b"OK")
-        write_all(server, "later", 1)
+        wait_for(lambda: int(server.info()["filter_keys"]) > KEYS, PATIENCE, "a key filter")
+        loads = int(server.info()["cold_loads"])
+        later = write_all(server, "later", 1)
+        assert int(server.info()["cold_loads"]) - loads < KEYS / 4, "most writes read the disk"
         same(server.info("persistence")["flush_errors"], "0")
         server.restart(hard=True)
+        wait_for(lambda: int(server.info()["filter_keys"]) > KEYS, PATIENCE, "a key filter")
         assert 0 < sum(errors) < KEYS / 10, sum(errors)
         for number, reply in enumerate(read_all(server, "old")):
             if errors[number]:
                 is_error(reply, b"IOERR")
             else:
                 same(reply, {deleted: None, changed: b"changed"}.get(number, value_of(number, 2)))
-        for prefix in ("later", f"new{rounds}:"):
-            same(read_all(server, prefix), [value_of(number, 1) for number in range(KEYS)])
+        same((read_all(server, "later"), read_all(server, f"new{rounds}:")), (later, new))
         assert "Restore a backup" in server.log(), server.log()
         assert server.log().count("could not be read") < 30, "one line for each read"
         same(server.info("raft")["sick"], "damaged-rows")

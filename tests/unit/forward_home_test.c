@@ -164,6 +164,37 @@ static void time_with_a_leader_does_not_count(void **state)
     expect_no_answer(f);
 }
 
+/* The write may be in the entries that the new leader cannot commit. */
+static void a_log_that_makes_no_progress_is_not_awaited_longer_than_a_leader(void **state)
+{
+    struct fixture *f = *state;
+    (void)enter(f, 1, 0);
+    uint64_t write = send_sized(f, 0, 1);
+    (void)enter(f, 2, 5);
+    pass_time(f, TIMEOUT_US);
+    expect_no_answer(f);
+    home_set_trouble(f->home, 0, (struct home_trouble){.is_log_idle = true});
+    pass_time(f, TIMEOUT_US);
+    expect_answer(f, write, HOME_UNKNOWN);
+}
+
+static void a_silent_link_ends_the_requests_and_their_epoch(void **state)
+{
+    struct fixture *f = *state;
+    struct forward_message message;
+    (void)enter(f, 1, 0);
+    uint64_t write = send_sized(f, 0, 1);
+    while (next_message(f, &message))
+        continue;
+    home_set_trouble(f->home, 0, (struct home_trouble){.is_link_silent = true});
+    pass_time(f, TIMEOUT_US - 1);
+    expect_no_answer(f);
+    pass_time(f, 1);
+    expect_answer(f, write, HOME_UNKNOWN);
+    assert_true(next_message(f, &message));
+    assert_int_equal(message.kind, FORWARD_ENTER);
+}
+
 /* ---- a new leader ---- */
 
 static void append_effect(struct buf *rows, uint64_t number, uint64_t run)
@@ -607,6 +638,8 @@ int main(void)
         TEST(a_node_that_was_frozen_does_not_give_up_at_once),
         TEST(only_writes_that_were_sent_have_an_unknown_result),
         TEST(time_with_a_leader_does_not_count),
+        TEST(a_log_that_makes_no_progress_is_not_awaited_longer_than_a_leader),
+        TEST(a_silent_link_ends_the_requests_and_their_epoch),
         TEST(requests_that_are_not_in_the_log_are_sent_again_in_order),
         TEST(a_blocked_request_is_sent_to_each_leader_with_its_first_state),
         TEST(a_late_report_of_a_blocked_request_is_ignored),

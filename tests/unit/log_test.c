@@ -215,12 +215,33 @@ static void lines_of_several_threads_do_not_mix(void **state)
     drop_place(&place);
 }
 
+static void a_repeated_line_is_left_out_after_a_burst_and_counted(void **state)
+{
+    (void)state;
+    struct place place = make_place();
+    struct log log;
+    char text[4096];
+    assert_true(log_init(&log, LOG_LEVEL_DEBUG, place.path));
+    for (int i = 1; i <= LOG_BURST + 6; i++)
+        log_write_limited(&log, i <= LOG_BURST + 5 ? 1 : 1 + LOG_REPEAT_US, LOG_LEVEL_WARNING,
+                          "failure %d.", i);
+    log_write_limited(&log, 1 + LOG_REPEAT_US, LOG_LEVEL_WARNING, "another kind");
+    log_fini(&log);
+    (void)read_text(place.path, text, sizeof(text));
+    assert_non_null(strstr(text, "failure 10.\n"));
+    assert_null(strstr(text, "failure 11."));
+    assert_non_null(strstr(text, "failure 16. (5 similar lines were left out)\n"));
+    assert_non_null(strstr(text, "another kind\n"));
+    drop_place(&place);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_has_pid_role_time_level_and_message),
         cmocka_unit_test(lines_below_the_level_are_not_written),
         cmocka_unit_test(foreign_control_bytes_cannot_forge_a_line),
+        cmocka_unit_test(a_repeated_line_is_left_out_after_a_burst_and_counted),
         cmocka_unit_test(a_line_is_cut_at_its_limit),
         cmocka_unit_test(a_file_that_was_moved_is_made_anew),
         cmocka_unit_test(a_file_that_cannot_be_opened_is_reported_and_stderr_is_used),
