@@ -278,6 +278,8 @@ static struct admission refuse_during_stall(struct exec_shard *es, const struct 
 {
     if (request->wait.block.is_waiting)
         return admit_to_queue(es);
+    if (es->exec->refusal != NULL && exec_has_write_command(request))
+        return refuse_request(request, es->exec->refusal); /* A full disk is the cause. */
     return (struct admission){
         .verdict = ADMIT_REFUSE, .error = es->stall.reason, .error_prefix = "CLUSTERDOWN "};
 }

@@ -199,7 +199,7 @@ def writes_that_no_majority_stores_get_an_error_on_every_node_and_reads_continue
             same(far("MGET", "a", "b", "c"), [b"1", b"1", None])
 
 
-@test
+@soak_test
 def a_large_entry_on_a_slow_link_may_take_longer_than_the_timeout(_):
     with Cluster(3) as cluster:
         leader = cluster.wait_for_leader()
