@@ -91,6 +91,14 @@
     X(replica_reads_overtake_lost_writes)                                                          \
     /* A replica answers the reads between WATCH and EXEC, so updates are lost. */                 \
     X(watching_clients_read_replicas)                                                              \
+    /* CLIENT TRACKING: The entries of other leaders cause no invalidation. */                     \
+    X(followers_invalidate_nothing)                                                                \
+    /* CLIENT TRACKING: A received snapshot causes no invalidation. */                             \
+    X(snapshots_invalidate_nothing)                                                                \
+    /* CLIENT TRACKING: The keys of a forwarded read are not recorded. */                          \
+    X(forwarded_reads_are_not_tracked)                                                             \
+    /* CLIENT TRACKING: An invalidation is sent before the reply that it invalidates. */           \
+    X(invalidations_overtake_replies)                                                              \
     /* L8: The log entry with the effect of a forwarded request does not name the request. */      \
     X(effects_are_not_recorded)                                                                    \
     /* L8: A home that enters learns the commit index instead of the last index of the log. */     \

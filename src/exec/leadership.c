@@ -135,5 +135,6 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
         es->hot->released = index;
     else
         hot_replace_by_snapshot(es->hot, index, rows);
-    exec_report_all_keys_changed(es);
+    if (!NODE_MUTANT(snapshots_invalidate_nothing))
+        exec_report_all_keys_changed(es);
 }

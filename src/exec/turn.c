@@ -118,7 +118,8 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
         apply_entry_of_other_leader(es, entry, rows);
     if (es->exec->home != NULL)
         home_apply_entry(es->exec->home, es->id, entry->term, entry->index, rows);
-    if (es->exec->tracks_changes && has_rows)
+    if (es->exec->tracks_changes && has_rows &&
+        (is_own || !NODE_MUTANT(followers_invalidate_nothing)))
         exec_report_changes(es, entry->index, rows);
     if (es->events.size > 0)
         exec_publish_events(es, entry);

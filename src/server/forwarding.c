@@ -246,7 +246,7 @@ static void send_without_waiting(struct client *client, uint32_t shard)
 static void track_keys(struct client *client)
 {
     const struct request *request = &client->request;
-    if (client->tracking == NULL)
+    if (client->tracking == NULL || NODE_MUTANT(forwarded_reads_are_not_tracked))
         return;
     if (request->queue == NULL)
         tracking_record_command(client, request->command, request->argv, request->argc, NULL);

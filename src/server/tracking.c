@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/mutants.h"
 #include "server/client.h"
 #include "server/state.h"
 
@@ -113,7 +114,8 @@ struct client *tracking_find_receiver(const struct server *server, uint64_t id)
  * message is stored in tracking->held until the reply is complete. */
 static void send_or_delay_message(struct client *client, struct bytes message)
 {
-    if (client->tracking != NULL && client->tracking->has_read) {
+    if (client->tracking != NULL && client->tracking->has_read &&
+        !NODE_MUTANT(invalidations_overtake_replies)) {
         buf_append(&client->tracking->held, message);
         return;
     }

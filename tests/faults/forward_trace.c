@@ -404,6 +404,6 @@ int main(int argc, char **argv)
         return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    cluster_run(seed, false, false);
+    cluster_run(seed, false, false, MODE_NONE);
     return 0;
 }

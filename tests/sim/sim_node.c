@@ -64,12 +64,30 @@ static bool draws_storm(uint64_t seed)
     return prng_chance(&prng, STORM_PER_MILLION);
 }
 
+static enum mode draw_mode(uint64_t seed)
+{
+#ifdef NODE_MUTANTS
+    /* A planted bug gets the clients of a mode only if it needs them. */
+    if (node_mutant_planted >= NODE_MUTANT_linearizable_reads_do_not_wait &&
+        node_mutant_planted <= NODE_MUTANT_invalidations_overtake_replies)
+        return MODE_REPLICAS;
+    if (node_mutant_planted >= NODE_MUTANT_tokens_are_evicted &&
+        node_mutant_planted <= NODE_MUTANT_writes_do_not_wait_for_evictions)
+        return MODE_EVICTION;
+    if (node_mutant_planted != NODE_MUTANT_none)
+        return MODE_NONE;
+#endif
+    struct prng prng = prng_init(seed * 0x9e3779b97f4a7c15 + 5);
+    uint64_t eighth = prng_below(&prng, 8);
+    return eighth < 3 ? MODE_REPLICAS : eighth == 3 ? MODE_EVICTION : MODE_NONE;
+}
+
 static void run_seed(uint64_t seed, bool is_traced)
 {
     if (draws_one_node(seed))
         alone_run(seed, is_traced);
     else
-        cluster_run(seed, is_traced, draws_storm(seed));
+        cluster_run(seed, is_traced, draws_storm(seed), draw_mode(seed));
 }
 
 /* ---- the program ---- */

@@ -350,6 +350,7 @@ void cluster_crash(struct cluster *cluster, int at, bool loses)
     pipeliner_hang_up(cluster, at);
     watcher_hang_up(cluster, at);
     listener_hang_up(cluster, at);
+    modes_hang_up(cluster, at);
     wires_set(&cluster->wires, at, NULL);
     world_crash(&node->world, loses);
     node->is_running = false;
@@ -479,6 +480,7 @@ static void step(struct cluster *cluster)
         step_node(cluster, i);
     for (int i = 0; i < cluster->caller_count; i++)
         caller_step(&cluster->callers[i]);
+    modes_step(cluster);
     for (int i = 0; i < cluster->node_count; i++) {
         if (!cluster->nodes[i].is_running)
             continue;
@@ -649,6 +651,7 @@ static void end_well(struct cluster *cluster)
     calm(cluster);
     wait_for(cluster, pipeliners_are_idle, "the end of a pipeline");
     wait_for(cluster, callers_are_idle, "an answer");
+    wait_for(cluster, modes_are_idle, "an answer to a client with a mode");
     wait_for(cluster, cluster_has_converged, "to agree");
     if (cluster->storm.is_drawn)
         leave_blocked_requests(cluster);
@@ -675,6 +678,7 @@ static void fini(struct cluster *cluster)
     pipeliners_fini(cluster);
     watchers_fini(cluster);
     listeners_fini(cluster);
+    modes_fini(cluster);
     for (int i = 0; i < cluster->node_count; i++) {
         if (cluster->nodes[i].is_running)
             node_close(cluster->nodes[i].world.node);
@@ -685,10 +689,11 @@ static void fini(struct cluster *cluster)
     history_free(&cluster->history);
 }
 
-void cluster_run(uint64_t seed, bool is_traced, bool is_storm)
+void cluster_run(uint64_t seed, bool is_traced, bool is_storm, enum mode mode)
 {
     struct cluster *cluster = mem_zero(sizeof(*cluster));
     begin(cluster, seed, is_traced, is_storm);
+    modes_init(cluster, mode);
     uint64_t steps = prng_between(&cluster->prng, 500, 3000);
     while (cluster->steps < steps)
         step(cluster);

@@ -8,6 +8,7 @@
 #include "history.h"
 #include "listener.h"
 #include "pipeliner.h"
+#include "modes.h"
 #include "storm.h"
 #include "watcher.h"
 #include "wires.h"
@@ -78,6 +79,7 @@ struct cluster {
     struct watchers watchers;
     struct listeners listeners;
     struct pipeliners pipeliners;
+    struct modes modes;
     struct history history;
     size_t active[CLUSTER_THINGS_MAX]; /* the things in use (thing.h) */
     int active_count;
@@ -96,7 +98,7 @@ struct cluster {
 };
 
 /* Runs one seed, as a storm (storm.h) or with random faults. */
-void cluster_run(uint64_t seed, bool is_traced, bool is_storm);
+void cluster_run(uint64_t seed, bool is_traced, bool is_storm, enum mode mode);
 
 void cluster_violation(struct cluster *cluster, const char *format, ...)
     __attribute__((format(printf, 2, 3), noreturn));

@@ -251,7 +251,7 @@ size_t reply_size(struct bytes data)
 {
     size_t size = line_size(data);
     int64_t count;
-    if (size == 0 || (data.data[0] != '$' && data.data[0] != '*'))
+    if (size == 0 || memchr("$*>%", data.data[0], 4) == NULL)
         return size;
     bool is_count = count_of(bytes_of(data.data, size), &count);
     ASSERT(is_count);
@@ -259,6 +259,7 @@ size_t reply_size(struct bytes data)
         size += count < 0 ? 0 : (size_t)count + 2;
         return size <= data.size ? size : 0;
     }
+    count *= data.data[0] == '%' ? 2 : 1;
     for (int64_t i = 0; i < count; i++) {
         size_t element = reply_size(bytes_of(data.data + size, data.size - size));
         if (element == 0)

@@ -59,7 +59,8 @@ bool op_is_block(const struct op *op); /* several commands, of which all or none
 void op_append_as_lua(struct bytes reply, struct buf *out);
 void op_describe(const struct op *op, struct buf *out); /* appends a short text for messages */
 
-/* Returns the size of the first RESP2 reply in data, or 0 if the reply is incomplete. */
+/* Returns the size of the first reply in data, or 0 if the reply is incomplete. Of the aggregates
+ * of RESP3, only maps and push messages are known. */
 size_t reply_size(struct bytes data);
 
 /* Removes the next array element from *rest. Returns false if the element is not a bulk string. */

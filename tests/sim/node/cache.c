@@ -1,0 +1,119 @@
+#include "cache.h"
+
+#include "cluster.h"
+#include "op.h"
+#include "server/frontend.h"
+
+enum { LEAVE_CHANCE = 1000, SEND_CHANCE = 200000, INCREMENT_SHARE = 8 };
+
+void cache_hang_up(struct cache *cache)
+{
+    talk_hang_up(&cache->talk);
+    *cache = (struct cache){0};
+}
+
+static bool connect_cache(struct cache *cache, struct cluster *cluster)
+{
+    struct prng *prng = &cluster->modes.prng;
+    if (!talk_connect(&cache->talk, cluster, prng, 0))
+        return false;
+    cache->is_broadcast = prng_below(prng, 4) == 0;
+    buf_printf(&cache->talk.unsent, "HELLO 3\nCLIENT TRACKING ON%s\n%s\n",
+               cache->is_broadcast ? " BCAST PREFIX counter" : "",
+               prng_below(prng, 2) == 0 ? "READONLY" : "PING");
+    cache->replies = 3;
+    return true;
+}
+
+static void ask_something(struct cache *cache, struct cluster *cluster)
+{
+    struct prng *prng = &cluster->modes.prng;
+    cache->counter = (uint32_t)prng_below(prng, cluster->shards);
+    cache->is_reply_invalid = false;
+    struct counter *counter = &cluster->modes.counters[cache->counter];
+    if (prng_below(prng, INCREMENT_SHARE) == 0) {
+        buf_printf(&cache->talk.unsent, "INCR %s\n", counter->key);
+        counter->sent++;
+        cache->request = CACHE_INCREMENTS;
+        cache->replies = 1;
+    } else if (!cache->has_value[cache->counter]) {
+        bool is_transaction = prng_below(prng, 4) == 0;
+        buf_printf(&cache->talk.unsent, is_transaction ? "MULTI\nGET %s\nEXEC\n" : "GET %s\n",
+                   counter->key);
+        cache->request = CACHE_READS;
+        cache->replies = is_transaction ? 3 : 1;
+    }
+}
+
+/* The message has a list of keys, or null for all keys. */
+static void invalidate(struct cache *cache, const struct cluster *cluster, struct bytes message)
+{
+    struct bytes word, key = {0};
+    int64_t count;
+    bool is_valid = reply_take_count(&message, &count) && reply_take_bulk(&message, &word);
+    ASSERT(is_valid && reply_starts(word, "invalidate"));
+    bool is_for_all = !reply_take_count(&message, &count);
+    for (bool is_first = is_for_all; is_first || reply_take_bulk(&message, &key);
+         is_first = false) {
+        for (uint32_t id = 0; id < cluster->shards; id++) {
+            if (!is_for_all && !bytes_equal(key, bytes_of_string(cluster->modes.counters[id].key)))
+                continue;
+            cache->has_value[id] = false;
+            cache->is_reply_invalid |= cache->is_broadcast && id == cache->counter;
+        }
+    }
+}
+
+static void judge(struct cache *cache, struct cluster *cluster, struct bytes reply)
+{
+    struct counter *counter = &cluster->modes.counters[cache->counter];
+    uint64_t value;
+    if (cache->request == CACHE_GREETS || !talk_parse_number(reply, &value))
+        return;
+    if (cache->request == CACHE_INCREMENTS) {
+        counter_note_increment(counter, cluster, value);
+        return;
+    }
+    counter_note_read(counter, cluster, value);
+    cache->has_value[cache->counter] = !cache->is_reply_invalid;
+    cache->values[cache->counter] = value;
+}
+
+static void check_values(const struct cache *cache, struct cluster *cluster)
+{
+    for (uint32_t id = 0; id < cluster->shards; id++) {
+        const struct counter *counter = &cluster->modes.counters[id];
+        if (!cache->has_value[id])
+            continue;
+        uint64_t applied =
+            counter_value_up_to(counter, cluster->nodes[cache->talk.home].applied[id]);
+        if (cache->values[id] < applied)
+            cluster_violation(cluster, "a client of node %d still caches %llu for %s, not %llu",
+                              cache->talk.home + 1, (unsigned long long)cache->values[id],
+                              counter->key, (unsigned long long)applied);
+    }
+}
+
+void cache_step(struct cache *cache, struct cluster *cluster)
+{
+    struct prng *prng = &cluster->modes.prng;
+    struct bytes reply;
+    if (cache->talk.client == NULL && (cluster->is_quiet || !connect_cache(cache, cluster)))
+        return;
+    while (talk_next_reply(&cache->talk, &reply)) {
+        if (reply.data[0] == '>')
+            invalidate(cache, cluster, reply);
+        else if (--cache->replies == 0)
+            judge(cache, cluster, reply);
+    }
+    if (server_client_is_closed(cache->talk.client) ||
+        (!cluster->is_quiet && prng_chance(prng, LEAVE_CHANCE))) {
+        cache_hang_up(cache);
+        return;
+    }
+    if (cache->replies == 0)
+        check_values(cache, cluster);
+    if (cache->replies == 0 && !cluster->is_quiet && prng_chance(prng, SEND_CHANCE))
+        ask_something(cache, cluster);
+    talk_send(&cache->talk);
+}

@@ -1,0 +1,23 @@
+/* A client with CLIENT TRACKING that caches the counters, with or without BCAST and READONLY.
+ *
+ * Whenever the client waits for no reply, its cache contains no value that its node has replaced by
+ * an applied entry. So each change is invalidated in the end, and a client of the leader reads its
+ * own writes. A client of a follower may get the reply to its write before the invalidation. */
+#pragma once
+
+#include "reader.h"
+
+struct cache {
+    struct talk talk;
+    bool is_broadcast;
+    int replies;      /* number of replies that are missing */
+    uint32_t counter; /* of the request that waits */
+    enum { CACHE_GREETS, CACHE_READS, CACHE_INCREMENTS } request;
+    /* With BCAST, a message may overtake the reply that it invalidates. */
+    bool is_reply_invalid;
+    bool has_value[READER_COUNTERS_MAX];
+    uint64_t values[READER_COUNTERS_MAX];
+};
+
+void cache_step(struct cache *cache, struct cluster *cluster);
+void cache_hang_up(struct cache *cache);

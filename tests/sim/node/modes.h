@@ -1,0 +1,33 @@
+/* Clients that use a mode of their connection, in addition to the callers. Each run has at most one
+ * kind of them. Their headers list the checks. */
+#pragma once
+
+#include "cache.h"
+#include "counter.h"
+#include "reader.h"
+#include "repeater.h"
+
+enum mode {
+    MODE_NONE,
+    MODE_REPLICAS, /* READONLY, WATCH and CLIENT TRACKING: readers and caches */
+    MODE_EVICTION, /* ONCE while keys are evicted: a repeater */
+};
+
+enum { MODES_READERS = 6, MODES_CACHES = 2 };
+
+struct modes {
+    enum mode mode;
+    struct prng prng; /* separate, so that these clients do not change the other random choices */
+    struct counter counters[READER_COUNTERS_MAX]; /* one in each shard */
+    struct reader readers[MODES_READERS];
+    struct cache caches[MODES_CACHES];
+    struct repeater repeater;
+    uint64_t checked; /* number of replies that were compared with earlier ones */
+};
+
+/* Adapts the configuration and the faults to the mode. Call before the nodes start. */
+void modes_init(struct cluster *cluster, enum mode mode);
+void modes_fini(struct cluster *cluster);
+void modes_step(struct cluster *cluster);
+void modes_hang_up(struct cluster *cluster, int node); /* call before the node stops */
+bool modes_are_idle(const struct cluster *cluster);    /* all requests are answered */
