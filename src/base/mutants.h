@@ -97,6 +97,8 @@
     X(snapshots_invalidate_nothing)                                                                \
     /* CLIENT TRACKING: The keys of a forwarded read are not recorded. */                          \
     X(forwarded_reads_are_not_tracked)                                                             \
+    /* CLIENT TRACKING: The leader replies to a write in a large entry before it invalidates. */   \
+    X(large_entries_invalidate_late)                                                               \
     /* CLIENT TRACKING: An invalidation is sent before the reply that it invalidates. */           \
     X(invalidations_overtake_replies)                                                              \
     /* L8: The log entry with the effect of a forwarded request does not name the request. */      \

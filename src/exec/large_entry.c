@@ -1,5 +1,6 @@
 #include "exec/large_entry.h"
 
+#include "base/mutants.h"
 #include "exec/events.h"
 
 struct bytes exec_rows_for_memory(const struct entry *entry, struct buf *copy)
@@ -32,7 +33,11 @@ static bool process_key_rows(struct exec_shard *es, enum row_op op)
     struct bytes rest = bytes_of(entry->payload + large->at, entry->size - large->at);
     const uint8_t *from = rest.data;
     bool is_done = hot_update_filters(es->hot, op, &rest, es->exec->env.long_work_min);
-    if (op == ROW_DELETE && es->exec->tracks_changes)
+    /* The leader reports the keys before it applies the entry, so that no reply overtakes an
+     * invalidation. On a follower, a client could then read and cache the old value again. */
+    bool is_early =
+        shard_has_executed(es->shard, entry) && !NODE_MUTANT(large_entries_invalidate_late);
+    if (op == (is_early ? ROW_PUT_NEW : ROW_DELETE) && es->exec->tracks_changes)
         exec_report_changes(es, entry->index, bytes_of(from, (size_t)(rest.data - from)));
     large->at = is_done ? entry->keys_from : entry->size - rest.size;
     return is_done;

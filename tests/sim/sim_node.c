@@ -54,6 +54,8 @@ static bool draws_storm(uint64_t seed)
     if ((node_mutant_planted >= NODE_MUTANT_lost_gates_say_nothing_happened &&
          node_mutant_planted <= NODE_MUTANT_replicas_answer_at_once) ||
         node_mutant_planted == NODE_MUTANT_runs_delay_earlier_writes ||
+        (node_mutant_planted >= NODE_MUTANT_tokens_are_evicted &&
+         node_mutant_planted <= NODE_MUTANT_writes_do_not_wait_for_evictions) ||
         node_mutant_planted == NODE_MUTANT_newer_views_are_ignored ||
         node_mutant_planted == NODE_MUTANT_replaced_disks_count)
         return false;

@@ -1,6 +1,8 @@
 #include "cache.h"
 
 #include "cluster.h"
+#include "exec/internal.h"
+#include "node/internal.h"
 #include "op.h"
 #include "server/frontend.h"
 
@@ -79,11 +81,18 @@ static void judge(struct cache *cache, struct cluster *cluster, struct bytes rep
     cache->values[cache->counter] = value;
 }
 
+/* A follower reports the keys of a large entry in the turns after it has applied the entry. */
+static bool is_reporting_changes(const struct cluster_node *node, uint32_t id)
+{
+    const struct exec_shard *es = &node->world.node->exec->shards[id];
+    return es->large.entry != NULL && !shard_has_executed(es->shard, es->large.entry);
+}
+
 static void check_values(const struct cache *cache, struct cluster *cluster)
 {
     for (uint32_t id = 0; id < cluster->shards; id++) {
         const struct counter *counter = &cluster->modes.counters[id];
-        if (!cache->has_value[id])
+        if (!cache->has_value[id] || is_reporting_changes(&cluster->nodes[cache->talk.home], id))
             continue;
         uint64_t applied =
             counter_value_up_to(counter, cluster->nodes[cache->talk.home].applied[id]);

@@ -32,6 +32,10 @@ void repeater_limit_nodes(struct cluster *cluster)
             config->maxmemory = MEMORY_MAX;
     }
     cluster->history.has_evictions = true;
+    /* The keys of the callers have no expiry, and would leave no room for any write. */
+    bool evicts_all = policy == CONFIG_POLICY_ALLKEYS_LRU || policy == CONFIG_POLICY_ALLKEYS_RANDOM;
+    for (int i = 0; i < cluster->caller_count && maxdata != 0 && !evicts_all; i++)
+        cluster->callers[i].options.only_reads = true;
 }
 
 void repeater_hang_up(struct repeater *repeater)
