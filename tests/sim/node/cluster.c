@@ -250,7 +250,8 @@ static void differ_in_time(struct cluster *cluster)
     cluster->nodes[0].world.now.wall_us += 400000; /* less than clock-skew-max */
 }
 
-static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool is_storm)
+static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool is_storm,
+                  enum mode mode)
 {
     static const uint64_t counts[] = {1, 3, 3, 3, 3, 3, 3, 5};
     *cluster = (struct cluster){
@@ -280,6 +281,7 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
     if (NODE_MUTANT(replicas_answer_at_once))
         cluster->options.kill = 3000;
     pipeliners_init(cluster);
+    modes_init(cluster, mode);
     watchers_init(cluster);
     listeners_init(cluster);
     cluster_trace(cluster, "%d nodes and %d spares, %u shards, %d callers", cluster->founders,
@@ -692,8 +694,7 @@ static void fini(struct cluster *cluster)
 void cluster_run(uint64_t seed, bool is_traced, bool is_storm, enum mode mode)
 {
     struct cluster *cluster = mem_zero(sizeof(*cluster));
-    begin(cluster, seed, is_traced, is_storm);
-    modes_init(cluster, mode);
+    begin(cluster, seed, is_traced, is_storm, mode);
     uint64_t steps = prng_between(&cluster->prng, 500, 3000);
     while (cluster->steps < steps)
         step(cluster);

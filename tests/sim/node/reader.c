@@ -4,7 +4,12 @@
 #include "op.h"
 #include "server/frontend.h"
 
-enum { LEAVE_CHANCE = 1500, SEND_CHANCE = 200000, REDIRECTED_SHARE = 4 };
+enum {
+    LEAVE_CHANCE = 1500,
+    SEND_CHANCE = 200000,
+    FOLLOW_CHANCE = 20000, /* to send requests while replies are missing */
+    REDIRECTED_SHARE = 3,
+};
 
 enum role {
     ROLE_OTHER, /* the reply has no value */
@@ -56,7 +61,7 @@ static void ask(struct reader *reader, struct cluster *cluster, int form, uint32
     ASSERT(reader->due_count < COUNT_OF(reader->due));
     struct counter *counter = &cluster->modes.counters[id];
     struct reader_due *due = &reader->due[reader->due_count++];
-    *due = (struct reader_due){.form = form, .counter = id};
+    *due = (struct reader_due){.form = form, .counter = id, .sent_us = cluster->now_us};
     for (const char *at = forms[form].text; *at != 0; at++) {
         if (*at == '@')
             buf_append_string(&reader->talk.unsent, counter->key);
@@ -67,7 +72,6 @@ static void ask(struct reader *reader, struct cluster *cluster, int form, uint32
         due->replies += *at == '\n';
     }
     counter->sent += forms[form].role == ROLE_INCREMENT || forms[form].role == ROLE_SWAP;
-    reader->sent_us = cluster->now_us;
 }
 
 /* A third of the readers never write, so that only the limit of the age keeps their reads new. */
@@ -75,7 +79,8 @@ static void ask_more(struct reader *reader, struct cluster *cluster)
 {
     struct prng *prng = &cluster->modes.prng;
     bool only_reads = (reader - cluster->modes.readers) % 3 == 0;
-    for (uint64_t left = prng_between(prng, 1, READER_DEPTH_MAX); left > 0; left--) {
+    for (uint64_t left = prng_between(prng, 1, READER_DEPTH_MAX - reader->due_count); left > 0;
+         left--) {
         int form = (int)prng_between(prng, FORM_READONLY + 1, COUNT_OF(forms) - 1);
         if (only_reads && forms[form].role != ROLE_READ)
             continue;
@@ -83,6 +88,13 @@ static void ask_more(struct reader *reader, struct cluster *cluster)
         if (forms[form].role == ROLE_WATCH)
             return;
     }
+}
+
+static bool may_ask(const struct reader *reader)
+{
+    uint32_t count = reader->due_count;
+    return count == 0 ||
+           (count < READER_DEPTH_MAX && forms[reader->due[count - 1].form].role != ROLE_WATCH);
 }
 
 static bool connect_reader(struct reader *reader, struct cluster *cluster)
@@ -99,15 +111,16 @@ static bool connect_reader(struct reader *reader, struct cluster *cluster)
 /* ---- replies ---- */
 
 /* Returns the time before which every received value must be visible. */
-static uint64_t visible_before_us(const struct reader *reader, const struct cluster *cluster)
+static uint64_t visible_before_us(const struct reader *reader, const struct cluster *cluster,
+                                  uint64_t sent_us)
 {
     enum { DRIFT_SHARE = 500 }; /* The limit applies to the clock of the node. */
     const struct config *config = &cluster->nodes[reader->talk.home].world.config;
     if (config->replica_read == CONFIG_REPLICA_READ_LINEARIZABLE)
-        return reader->sent_us + 1;
+        return sent_us + 1;
     uint64_t age_us = (uint64_t)config->replica_staleness_max_ms * 1000;
     age_us += age_us / DRIFT_SHARE;
-    return reader->sent_us > age_us ? reader->sent_us - age_us : 0;
+    return sent_us > age_us ? sent_us - age_us : 0;
 }
 
 static void check_value(struct reader *reader, struct cluster *cluster,
@@ -115,7 +128,8 @@ static void check_value(struct reader *reader, struct cluster *cluster,
 {
     struct counter *counter = &cluster->modes.counters[due->counter];
     uint64_t *seen = &reader->seen[due->counter];
-    uint64_t visible = counter_value_before(counter, visible_before_us(reader, cluster));
+    uint64_t visible =
+        counter_value_before(counter, visible_before_us(reader, cluster, due->sent_us));
     if (value < *seen || value < visible)
         cluster_violation(cluster,
                           "a READONLY client of node %d gets %llu for %s, but has seen %llu, and "
@@ -176,7 +190,8 @@ void reader_step(struct reader *reader, struct cluster *cluster)
         reader_hang_up(reader);
         return;
     }
-    if (reader->due_count == 0 && !cluster->is_quiet && prng_chance(prng, SEND_CHANCE))
+    if (may_ask(reader) && !cluster->is_quiet &&
+        prng_chance(prng, reader->due_count == 0 ? SEND_CHANCE : FOLLOW_CHANCE))
         ask_more(reader, cluster);
     talk_send(&reader->talk);
 }

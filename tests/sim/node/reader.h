@@ -17,13 +17,13 @@ struct reader_due {
     uint32_t counter;
     int replies;    /* number of replies that are missing */
     bool had_error; /* in one of the replies so far */
+    uint64_t sent_us;
 };
 
 struct reader {
     struct talk talk;
     struct reader_due due[READER_DEPTH_MAX + 1];
     uint32_t due_count;
-    uint64_t sent_us;                   /* of all requests in `due` */
     uint64_t seen[READER_COUNTERS_MAX]; /* the highest values that the connection has received */
     uint64_t swapped;                   /* the value that EXEC writes */
 };
