@@ -87,8 +87,6 @@
     X(local_replies_count_as_newest)                                                               \
     /* A deposed leader answers READONLY clients without the writes that it executed for them. */  \
     X(deposed_leaders_trust_old_rounds)                                                            \
-    /* A replica answers a read although an earlier write of the client must be executed again. */ \
-    X(replica_reads_overtake_lost_writes)                                                          \
     /* A replica answers the reads between WATCH and EXEC, so updates are lost. */                 \
     X(watching_clients_read_replicas)                                                              \
     /* CLIENT TRACKING: The entries of other leaders cause no invalidation. */                     \

@@ -198,8 +198,7 @@ static bool may_read_replicas(const struct client *client)
 {
     if (client->watch != 0 && !NODE_MUTANT(watching_clients_read_replicas))
         return false;
-    if (client->home != NULL && output_is_gated(&client->output) &&
-        !NODE_MUTANT(replica_reads_overtake_lost_writes))
+    if (client->home != NULL && output_is_gated(&client->output))
         return false;
     return client->request.token == NULL && !client->server->stale_users.are_stale;
 }

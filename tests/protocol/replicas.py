@@ -168,6 +168,28 @@ def what_a_follower_shows_never_goes_back(_):
     nodes().ask_leader("RAFT", "TRANSFER", 0, leader)
 
 
+def move_the_lead_to(number):
+    same(nodes().ask_leader("RAFT", "TRANSFER", 0, number), b"OK")
+    wait_for(lambda: nodes().leader() == number, what="the new leader")
+    nodes().wait_for_leaders()
+
+
+@test(only="quoin")
+def a_watch_at_a_replica_allows_no_write_and_own_writes_outlast_the_lead(_):
+    old, new = nodes().leader(), followers()[0]
+    write = (("MULTI",), ("SET", "{a}watched", "lost"), ("EXEC",))
+    with reader(new) as client:
+        ask(client, "WATCH {a}watched", "OK")
+        is_error(client.pipeline(*write)[-1], "EXECABORT…")
+        ask(client, "WATCH {a}watched", "OK")
+        move_the_lead_to(new)
+        same(client.pipeline(*write)[-1], NULL_ARRAY)
+        ask(client, "SET {a}watched own", "OK")
+        move_the_lead_to(old)
+        wait_for(lambda: not isinstance(client("PFCOUNT", "{a}none"), Error), what="reads again")
+        ask(client, "GET {a}watched", b"own")
+
+
 # --- What tools see ---
 
 @test(only="quoin")

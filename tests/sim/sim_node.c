@@ -56,6 +56,9 @@ static bool draws_storm(uint64_t seed)
         node_mutant_planted == NODE_MUTANT_runs_delay_earlier_writes ||
         (node_mutant_planted >= NODE_MUTANT_tokens_are_evicted &&
          node_mutant_planted <= NODE_MUTANT_writes_do_not_wait_for_evictions) ||
+        node_mutant_planted == NODE_MUTANT_rounds_count_from_answer ||
+        node_mutant_planted == NODE_MUTANT_deposed_leaders_trust_old_rounds ||
+        node_mutant_planted == NODE_MUTANT_snapshots_invalidate_nothing ||
         node_mutant_planted == NODE_MUTANT_newer_views_are_ignored ||
         node_mutant_planted == NODE_MUTANT_replaced_disks_count)
         return false;

@@ -74,6 +74,20 @@ static void a_pipeline_is_sent_at_once_and_answered_in_order(void **state)
     expect_replies(r, "$-1\r\n");
 }
 
+/* The read may wait in exec until the leadership is lost, and the write with it. */
+static void no_replica_may_answer_a_read_while_an_earlier_write_may_be_lost(void **state)
+{
+    struct remote *r = *state;
+    r->box.exec->elsewhere = NULL;
+    r->client->is_readonly = true;
+    feed(r, "SET a 1\r\nGET a\r\n");
+    assert_false(r->client->request.accepts_stale);
+    fake_exec_commit(r->box.exec);
+    expect_replies(r, "+OK\r\n$1\r\n1\r\n");
+    feed(r, "GET a\r\n");
+    assert_true(r->client->request.accepts_stale);
+}
+
 static void a_command_of_this_node_waits_for_earlier_replies(void **state)
 {
     struct remote *r = *state;
@@ -524,6 +538,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         REMOTE_TEST(a_pipeline_is_sent_at_once_and_answered_in_order),
+        REMOTE_TEST(no_replica_may_answer_a_read_while_an_earlier_write_may_be_lost),
         REMOTE_TEST(a_command_of_this_node_waits_for_earlier_replies),
         REMOTE_TEST(input_that_is_no_request_is_reported_after_earlier_replies),
         REMOTE_TEST(a_client_that_ends_its_input_receives_all_replies),

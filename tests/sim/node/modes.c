@@ -1,17 +1,62 @@
 #include "modes.h"
 
+#include "base/mutants.h"
 #include "cluster.h"
 
 _Static_assert((int)READER_COUNTERS_MAX >= (int)CLUSTER_SHARDS_MAX, "one counter in each shard");
 
-/* Replica reads go wrong when nodes are frozen and leaders change, so half of the runs have more of
- * both. */
+/* Situations in which replicas may go wrong, and which random faults rarely cause. */
+enum trouble { TROUBLE_LATE_MESSAGES, TROUBLE_DEPOSED_LEADERS, TROUBLE_SNAPSHOTS, TROUBLE_ANY };
+
+static enum trouble draw_trouble(struct cluster *cluster)
+{
+    uint64_t drawn = prng_below(&cluster->modes.prng, 2 * TROUBLE_ANY);
+    if (cluster->storm.is_drawn)
+        return TROUBLE_ANY;
+    return NODE_MUTANT(rounds_count_from_answer)           ? TROUBLE_LATE_MESSAGES
+           : NODE_MUTANT(deposed_leaders_trust_old_rounds) ? TROUBLE_DEPOSED_LEADERS
+           : NODE_MUTANT(snapshots_invalidate_nothing)     ? TROUBLE_SNAPSHOTS
+           : drawn < TROUBLE_ANY                           ? (enum trouble)drawn
+                                                           : TROUBLE_ANY;
+}
+
+/* Adapts the faults. Returns the value of replica-staleness-max. */
+static int64_t prepare_trouble(struct cluster *cluster, enum trouble trouble)
+{
+    static const int64_t ages_ms[] = {10, 100, 500, 3000, 3600000};
+    struct wires_options *wires = &cluster->wires.options;
+    switch (trouble) {
+    case TROUBLE_LATE_MESSAGES:
+        *wires =
+            (struct wires_options){.delay_us_max = 40000, .redial_us_max = 20000, .cut_us_max = 1};
+        cluster->options.pause = 5000;
+        cluster->options.pause_us_max = 200000;
+        return ages_ms[prng_below(&cluster->modes.prng, 2)];
+    case TROUBLE_DEPOSED_LEADERS:
+        *wires = (struct wires_options){
+            .delay_us_max = 20000, .redial_us_max = 20000, .isolate = 4000, .cut_us_max = 3000000};
+        cluster->options.step_us_max = 20000;
+        cluster->options.transfer = 10000;
+        return 3600000;
+    case TROUBLE_SNAPSHOTS:
+        wires->isolate = 3000;
+        wires->cut_us_max = 8000000;
+        cluster->options.step_us_max = 20000;
+        for (int i = 0; i < cluster->node_count; i++) {
+            cluster->nodes[i].world.config.log_tail = 0;
+            cluster->nodes[i].world.config.flush_age_ms = 50;
+        }
+        break;
+    case TROUBLE_ANY:
+        break;
+    }
+    return ages_ms[prng_below(&cluster->modes.prng, COUNT_OF(ages_ms))];
+}
+
 static void prepare_replicas(struct cluster *cluster)
 {
-    static const int64_t ages_ms[] = {10, 100, 500, 3000, 3600000, 3600000};
-    struct prng *prng = &cluster->modes.prng;
-    int64_t age_ms = ages_ms[prng_below(prng, COUNT_OF(ages_ms))];
-    bool is_linearizable = prng_below(prng, 4) == 0;
+    int64_t age_ms = prepare_trouble(cluster, draw_trouble(cluster));
+    bool is_linearizable = prng_below(&cluster->modes.prng, 4) == 0;
     for (int i = 0; i < cluster->node_count; i++) {
         struct config *config = &cluster->nodes[i].world.config;
         config->replica_staleness_max_ms = age_ms;
@@ -21,10 +66,6 @@ static void prepare_replicas(struct cluster *cluster)
         config->maxdata = 0;
     }
     cluster->history.has_evictions = false;
-    if (!cluster->storm.is_drawn && prng_below(prng, 2) == 0) {
-        cluster->options.pause = 2000;
-        cluster->options.transfer = 10000;
-    }
     for (uint32_t id = 0; id < cluster->shards; id++)
         counter_init(&cluster->modes.counters[id], cluster, id);
 }
