@@ -1,5 +1,6 @@
 #include "server/stale_users.h"
 
+#include "base/mutants.h"
 #include "keyspace/records.h"
 #include "server/monitor.h"
 #include "server/sessions.h"
@@ -21,7 +22,7 @@ enum {
 void server_doubt_users(struct server *server, struct records *unapplied)
 {
     ASSERT(server->client_count == 0);
-    server->stale_users.are_stale = true;
+    server->stale_users.are_stale = !NODE_MUTANT(replicas_answer_at_once);
     users_apply_records(server);
     const struct record *record;
     while ((record = records_take_next_change(unapplied)) != NULL) {

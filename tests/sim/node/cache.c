@@ -109,13 +109,15 @@ void cache_step(struct cache *cache, struct cluster *cluster)
     struct bytes reply;
     if (cache->talk.client == NULL && (cluster->is_quiet || !connect_cache(cache, cluster)))
         return;
-    while (talk_next_reply(&cache->talk, &reply)) {
+    bool is_refused = false; /* CLIENT TRACKING fails on a node that has no leader for long. */
+    while (!is_refused && talk_next_reply(&cache->talk, &reply)) {
+        is_refused = cache->request == CACHE_GREETS && reply.data[0] == '-';
         if (reply.data[0] == '>')
             invalidate(cache, cluster, reply);
         else if (--cache->replies == 0)
             judge(cache, cluster, reply);
     }
-    if (server_client_is_closed(cache->talk.client) ||
+    if (is_refused || server_client_is_closed(cache->talk.client) ||
         (!cluster->is_quiet && prng_chance(prng, LEAVE_CHANCE))) {
         cache_hang_up(cache);
         return;

@@ -280,8 +280,8 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
         differ_in_time(cluster);
     if (NODE_MUTANT(replicas_answer_at_once))
         cluster->options.kill = 3000;
+    modes_init(cluster, mode); /* decides whether keys are evicted */
     pipeliners_init(cluster);
-    modes_init(cluster, mode);
     watchers_init(cluster);
     listeners_init(cluster);
     cluster_trace(cluster, "%d nodes and %d spares, %u shards, %d callers", cluster->founders,

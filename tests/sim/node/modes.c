@@ -25,23 +25,26 @@ static int64_t prepare_trouble(struct cluster *cluster, enum trouble trouble)
 {
     static const int64_t ages_ms[] = {10, 100, 500, 3000, 3600000};
     struct wires_options *wires = &cluster->wires.options;
+    if (trouble != TROUBLE_ANY) /* The connections must last. */
+        cluster->options = (struct cluster_options){.turn_chance = cluster->options.turn_chance,
+                                                    .step_us_max = 20000,
+                                                    .down_us_max = 50000};
     switch (trouble) {
     case TROUBLE_LATE_MESSAGES:
         *wires =
             (struct wires_options){.delay_us_max = 40000, .redial_us_max = 20000, .cut_us_max = 1};
+        cluster->options.step_us_max = 5000;
         cluster->options.pause = 5000;
         cluster->options.pause_us_max = 200000;
         return ages_ms[prng_below(&cluster->modes.prng, 2)];
     case TROUBLE_DEPOSED_LEADERS:
         *wires = (struct wires_options){
             .delay_us_max = 20000, .redial_us_max = 20000, .isolate = 4000, .cut_us_max = 3000000};
-        cluster->options.step_us_max = 20000;
         cluster->options.transfer = 10000;
         return 3600000;
     case TROUBLE_SNAPSHOTS:
         wires->isolate = 3000;
         wires->cut_us_max = 8000000;
-        cluster->options.step_us_max = 20000;
         for (int i = 0; i < cluster->node_count; i++) {
             cluster->nodes[i].world.config.log_tail = 0;
             cluster->nodes[i].world.config.flush_age_ms = 50;
