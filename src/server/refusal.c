@@ -125,7 +125,9 @@ static bool is_blocked_by_script(const struct refusal *refusal, const struct cli
     const struct command *command = refusal->command;
     if ((client->transaction == NULL && (command->runs & RUN_LOCAL) == 0) || client->proxy != NULL)
         return false;
-    if ((command->flags & CMD_ALLOW_BUSY) != 0 || exec_get_busy_error(client->server->exec) == NULL)
+    /* Of ONCE, only the inner command is refused: if that is EXEC, the transaction must end. */
+    if ((command->flags & CMD_ALLOW_BUSY) != 0 || (command->runs & RUN_WRAPS) != 0 ||
+        exec_get_busy_error(client->server->exec) == NULL)
         return false;
     bool is_for_operators = command->group == GROUP_SERVER || command->group == GROUP_CLUSTER ||
                             (command->group == GROUP_CONNECTION && refusal->container != NULL);

@@ -2,6 +2,7 @@
 """Scripts that are killed or refused halfway are undone, through whichever node they are killed."""
 
 import os
+import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
@@ -84,6 +85,7 @@ def while_a_script_blocks_the_only_shard_most_commands_get_busy(server, r, s):
         wait_until_busy(r, "k")
         asks(r, ("PING", E(BUSY)), ("PUBLISH ch m", E(BUSY)), ("MULTI", "OK"), ("SET k 1", E(BUSY)))
         ask(queued, "EXEC", E(DISCARDED + BUSY))
+        asks(queued, ("MULTI", "OK"), ("ONCE token EXEC", E(DISCARDED + BUSY)))
         assert b"connected_clients" in queued("INFO", "clients")
         ask(queued, "SCRIPT KILL", "OK")
     was_killed(s)
@@ -108,6 +110,7 @@ def a_script_that_needs_another_shard_changes_nothing(_):
             assert replies[1].startswith(error.encode()) and replies[2] == replies[1], replies
             assert replies[6].startswith((DISCARDED + error).encode()), replies
             same(replies[7:], [b"before", 1])
+        ask(r, ["EVAL_RO", "return redis.pcall('get', 'b').err", 1, "a"], CROSSSLOT.encode())
         ask(r, ["EVAL", "redis.call('publish', 'ch', 'last')", 0], None)
         same(listener.read()[2], b"last")
 
@@ -169,6 +172,25 @@ def any_node_kills_the_scripts_of_the_leader_and_of_replicas(_):
             asks(r, ("RESET", "RESET"), ("SCRIPT KILL", "OK"))
             was_killed(s)
         nodes.wait_until_alike()
+
+
+@test(only="quoin")
+def a_killed_script_is_not_repeated_when_its_leader_fails(_):
+    """No script is late here, so only the kill keeps the home from repeating the function."""
+    with Nodes(3, busy_reply_threshold=600000, **{"cluster-enabled": "no"}) as nodes:
+        home, other = followers(nodes)
+        leader = nodes[nodes.leader()]
+        with nodes[home].client(timeout=60) as s, nodes[other].client(timeout=60) as r, \
+                leader.client() as at_leader:
+            asks(r, (["FUNCTION", "LOAD", LIBRARY], b"l"), ("SET k before", "OK"))
+            ask(s, "PING", "PONG")
+            s.send("FCALL", "f", 1, "k")
+            wait_for(lambda: at_leader("FUNCTION", "STATS")[1], seconds=60, what="the function")
+            os.kill(leader.pid, signal.SIGSTOP)
+            is_repeated = r("FUNCTION", "KILL") == b"OK"  # only if the election was faster
+            leader.kill()
+            assert s.read().startswith(b"ERR Script killed" if is_repeated else b"ABORTED ")
+            ask(r, "GET k", b"before")
 
 
 @test(only="quoin")
