@@ -69,6 +69,21 @@ static void check_unreadable(struct fixture *f, const char *line)
     assert_int_equal(exec_counters(f->box.exec).load_errors, errors + 1);
 }
 
+static void a_script_or_transaction_that_meets_a_damaged_key_is_undone(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    call(f, &f->a, "MSET bad 1 good before");
+    damage_key_row(f, "bad", BYTES_LITERAL("?"));
+    assert_string_equal(call(f, &f->a, "EVAL redis.pcall('mset','good','half','bad','x') 0"),
+                        "-IOERR a value could not be read from disk; see the log\r\n");
+    assert_string_equal(box_transact(&f->box, &f->a, "DEL good\nEVAL redis.call('get','bad') 0"),
+                        "-" EXEC_DISCARDED
+                        "IOERR a value could not be read from disk; see the log\r\n");
+    assert_string_equal(call(f, &f->a, "GET good"), "$6\r\nbefore\r\n");
+    fixture_free(f);
+}
+
 static void a_key_whose_row_is_damaged_is_an_error_and_others_are_not(void **state)
 {
     (void)state;
@@ -240,6 +255,7 @@ static void a_size_that_no_row_has_is_counted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_script_or_transaction_that_meets_a_damaged_key_is_undone),
         cmocka_unit_test(a_key_whose_row_is_damaged_is_an_error_and_others_are_not),
         cmocka_unit_test(a_value_with_a_foreign_element_row_is_an_error),
         cmocka_unit_test(a_damaged_expiry_row_does_not_stop_the_expiry_of_others),

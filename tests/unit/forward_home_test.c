@@ -644,7 +644,6 @@ int main(void)
         TEST(a_blocked_request_is_sent_to_each_leader_with_its_first_state),
         TEST(a_late_report_of_a_blocked_request_is_ignored),
         TEST(a_request_that_changes_other_servers_is_not_sent_again),
-        TEST(writes_before_a_received_snapshot_have_an_unknown_result),
         TEST(after_script_kill_only_scripts_are_not_sent_again),
         TEST(writes_before_a_received_snapshot_have_an_unknown_result),
         TEST(a_client_has_a_limited_number_of_open_requests),
