@@ -48,6 +48,9 @@ _Thread_local const void *crash_subject;
 /* Exists only in a build with a sanitizer, which ends the process without a signal. */
 extern void __sanitizer_set_death_callback(void (*callback)(void)) __attribute__((weak));
 
+/* Exists only in a build with ThreadSanitizer, whose own handlers sigaction does not return. */
+extern void __tsan_init(void) __attribute__((weak));
+
 struct report {
     const char *reason;
     const siginfo_t *info;   /* NULL: a sanitizer has found an error */
@@ -225,8 +228,12 @@ void crash_install(struct log *log, const char *version)
     /* SA_NODEFER: the handler also receives the crash of one of its steps. */
     struct sigaction action = {.sa_sigaction = handle_signal,
                                .sa_flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER};
-    for (size_t i = 0; i < COUNT_OF(signals); i++)
-        result |= sigaction(signals[i].number, &action, &crash.earlier[i]);
+    for (size_t i = 0; i < COUNT_OF(signals); i++) {
+        int number = signals[i].number;
+        bool has_hidden_handler =
+            __tsan_init != NULL && (number == SIGSEGV || number == SIGBUS || number == SIGFPE);
+        result |= sigaction(number, has_hidden_handler ? NULL : &action, &crash.earlier[i]);
+    }
     ASSERT(result == 0);
     if (__sanitizer_set_death_callback != NULL)
         __sanitizer_set_death_callback(handle_sanitizer_error);
