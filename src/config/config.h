@@ -168,6 +168,7 @@ struct config {
     char *pidfile;
     char *logfile; /* "": standard error */
     int loglevel;  /* enum log_level */
+    bool hide_user_data_from_log;
     bool syslog_enabled;
     char *syslog_ident;
     int syslog_facility;      /* LOG_USER, LOG_LOCAL0 … of <syslog.h> */

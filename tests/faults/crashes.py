@@ -72,6 +72,15 @@ def the_report_shortens_a_transaction_and_hides_its_passwords(_):
 
 
 @test(only="quoin")
+def the_report_can_leave_out_all_arguments(_):
+    with logging_server(hide_user_data_from_log="yes") as server, server.client() as client:
+        client.pipeline(("MULTI",), ("SET", "private", "private"), ("DEBUG", "FAULT", "segv"))
+        client.send("EXEC")
+        report = report_of(server, signal.SIGSEGV)
+        assert '"SET" ... (3 arguments)' in report and "private" not in report, report
+
+
+@test(only="quoin")
 def a_signal_of_another_process_is_reported_as_such(_):
     with logging_server(io_threads=2) as server:
         os.kill(server.pid, signal.SIGABRT)
