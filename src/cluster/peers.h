@@ -309,9 +309,10 @@ bool peers_is_sending_entries(const struct peers *peers, uint64_t node, uint32_t
  * The function of peers_set_tick_function may call this function, too. */
 void peers_send_notice(struct peers *peers, uint64_t node, struct peers_notice notice);
 
-/* Sets a function that the pulse thread calls once per tick; NULL: none. The earlier function is
- * not running any more when this one returns. */
-void peers_set_tick_function(struct peers *peers, void (*function)(void *ctx), void *ctx);
+/* Sets a function that the pulse thread calls once per tick, with the start of the loop's current
+ * turn; NULL: none. The earlier function is not running any more when this one returns. */
+typedef void peers_tick_fn(void *ctx, uint64_t turn_us);
+void peers_set_tick_function(struct peers *peers, peers_tick_fn *function, void *ctx);
 
 /* Sets the term in which this node leads the group, for pulses. 0: it does not lead the group. */
 void peers_set_leadership(struct peers *peers, uint32_t group, raft_term term);

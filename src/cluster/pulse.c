@@ -139,7 +139,7 @@ void pulse_set_payload(struct pulse *pulse, struct bytes payload)
     unlock_mutex(&pulse->mutex);
 }
 
-void pulse_set_tick_function(struct pulse *pulse, void (*function)(void *ctx), void *ctx)
+void pulse_set_tick_function(struct pulse *pulse, peers_tick_fn *function, void *ctx)
 {
     lock_mutex(&pulse->mutex);
     pulse->on_tick = function;
@@ -181,7 +181,7 @@ void pulse_tick(struct pulse *pulse, uint64_t boot_us)
     bool is_due = age_us > pulse->tick_us + pulse->tick_us / 2 && age_us < pulse->busy_max_us;
     lock_mutex(&pulse->mutex);
     if (pulse->on_tick != NULL)
-        pulse->on_tick(pulse->on_tick_ctx);
+        pulse->on_tick(pulse->on_tick_ctx, turn_us);
     for (size_t i = 0; is_due && i < pulse->link_count; i++) {
         if (write_frame(pulse->links[i], FRAME_PULSE, buf_bytes(&pulse->payload)))
             atomic_fetch_add(&pulse->sent, 1);

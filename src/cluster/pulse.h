@@ -19,7 +19,7 @@ struct pulse {
     size_t link_count;
     /* Payload of a PULSE frame: the groups that this node led after the last turn. */
     struct buf payload;
-    void (*on_tick)(void *ctx); /* NULL: none */
+    peers_tick_fn *on_tick; /* NULL: none */
     void *on_tick_ctx;
 
     _Atomic uint64_t turn_us; /* start of the current turn, in microseconds since boot */
@@ -44,7 +44,7 @@ void pulse_add_link(struct pulse *pulse, struct link *link);
 void pulse_remove_link(struct pulse *pulse, struct link *link);
 
 void pulse_set_payload(struct pulse *pulse, struct bytes payload);
-void pulse_set_tick_function(struct pulse *pulse, void (*function)(void *ctx), void *ctx);
+void pulse_set_tick_function(struct pulse *pulse, peers_tick_fn *function, void *ctx);
 
 /* Writes a frame to the control link of the node at once, if there is one. For both threads. */
 void pulse_send_frame(struct pulse *pulse, uint64_t node, enum frame_kind kind,

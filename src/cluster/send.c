@@ -272,7 +272,7 @@ void peers_send_notice(struct peers *peers, uint64_t node, struct peers_notice n
     pulse_send_frame(&peers->pulse, node, FRAME_NOTICE, bytes_of(payload, sizeof(payload)));
 }
 
-void peers_set_tick_function(struct peers *peers, void (*function)(void *ctx), void *ctx)
+void peers_set_tick_function(struct peers *peers, peers_tick_fn *function, void *ctx)
 {
     pulse_set_tick_function(&peers->pulse, function, ctx);
 }

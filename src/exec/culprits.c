@@ -77,7 +77,10 @@ static bool is_computing(const struct run *run)
 void exec_end_step(struct culprits *culprits, struct request *outer)
 {
     struct request *request = culprits->running;
-    if (atomic_load_explicit(&culprits->overdue_step, memory_order_relaxed) == culprits->last_step)
+    uint64_t overdue = atomic_load_explicit(&culprits->overdue_step, memory_order_relaxed);
+    /* A run is named again at its end, because the first notice may have been lost with its link.
+     */
+    if (overdue == culprits->last_step || (request->is_culprit && request->wait.run == NULL))
         blame_request(culprits, request);
     if (request->origin != NULL && request->origin->is_suspect)
         report_suspect(culprits, request,
@@ -152,4 +155,13 @@ bool exec_delays_stop(const struct exec *exec, uint32_t shard)
     const struct run *run = exec->shards[shard].holder;
     return run != NULL && run->suspicion.delays_stop && !run->request->is_culprit &&
            is_computing(run);
+}
+
+bool exec_has_lent_culprit(const struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        if (exec_is_lent(&exec->shards[id]) && exec->shards[id].holder->request->is_culprit)
+            return true;
+    }
+    return false;
 }

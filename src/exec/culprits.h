@@ -73,3 +73,6 @@ void exec_blame_step(struct exec *exec, uint64_t id);
  */
 void exec_begin_stopping(struct exec *exec);
 bool exec_delays_stop(const struct exec *exec, uint32_t shard);
+
+/* Returns whether a helper thread executes a culprit, so that this thread may never end. */
+bool exec_has_lent_culprit(const struct exec *exec);

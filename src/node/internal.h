@@ -44,8 +44,10 @@ struct shard_published {
 /* The state of watchdog.c. */
 struct watchdog {
     /* Only the pulse thread uses these fields. */
-    uint64_t step, ticks; /* the event loop has been in this step for so many ticks */
-    uint64_t hang_ticks;  /* after so many ticks, the request of a step is a culprit */
+    uint64_t turn_us, turn_ticks; /* the event loop has been in this turn for so many ticks */
+    uint64_t step, step_ticks;    /* the same for its step (exec/culprits.h) */
+    uint64_t hang_ticks;          /* a turn is too long after so many ticks */
+    uint64_t logged_step;
     /* A thread that has crashed writes `crashed`, and then sets the flag for the pulse thread. */
     struct exec_origin crashed;
     atomic_bool must_send_crash;

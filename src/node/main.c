@@ -156,6 +156,19 @@ static void log_config_notes(struct log *log, struct bytes notes)
     }
 }
 
+static void close_stopped_node(struct node *node, const struct config *config, struct log *log)
+{
+    bool can_close = node_can_close(node);
+    report_stopping(config, log);
+    if (can_close)
+        node_close(node);
+    if (config->pidfile != NULL && config->pidfile[0] != 0)
+        (void)unlink(config->pidfile);
+    log_write(log, LOG_LEVEL_WARNING, "quoin is now ready to exit, bye bye...");
+    if (!can_close)
+        _exit(0); /* A helper thread still uses the configuration and the log. */
+}
+
 /* Opens the node and runs turns until it stops. Returns the exit status of the process. */
 static int run_server(struct config *config, struct log *log, struct bytes notes)
 {
@@ -220,11 +233,7 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
         _exit(1);
     }
     ASSERT(state == NODE_STOPPED);
-    report_stopping(config, log);
-    node_close(node);
-    if (config->pidfile != NULL && config->pidfile[0] != 0)
-        (void)unlink(config->pidfile);
-    log_write(log, LOG_LEVEL_WARNING, "quoin is now ready to exit, bye bye...");
+    close_stopped_node(node, config, log);
     return 0;
 }
 

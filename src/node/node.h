@@ -58,6 +58,10 @@ MUST_USE bool node_open(struct node **out, const struct node_options *options, s
  * log. NULL is legal. */
 void node_close(struct node *node);
 
+/* Returns false if node_close might wait for ever, because a command hangs on a helper thread. The
+ * process may then end without node_close. */
+bool node_can_close(const struct node *node);
+
 enum node_state {
     NODE_RUNNING,
     NODE_STOPPED, /* after SHUTDOWN or a signal: call node_close and exit with success */

@@ -14,7 +14,7 @@
 enum {
     QUEUED_SHOWN_MAX = 16,
     CRASH_WAIT_MS = 2000, /* a thread that has crashed waits this long for the pulse thread */
-    HANG_TICKS_MIN = 2,
+    SLOW_TICKS = 2,       /* a request that takes fewer ticks is never a culprit */
 };
 
 static void send_notice(struct node *node, uint64_t home, uint64_t run, uint64_t number,
@@ -28,6 +28,8 @@ static void send_notice(struct node *node, uint64_t home, uint64_t run, uint64_t
 static void log_command(struct node *node, const char *title, struct queued command)
 {
     char text[LOG_LINE_MAX];
+    if (node->config->hide_user_data_from_log)
+        command.command = NULL; /* Only the name is shown. */
     account_format_command(&command, text, sizeof(text));
     log_write(node->log, LOG_LEVEL_WARNING, "Crash: %s: %s", title, text);
 }
@@ -67,27 +69,34 @@ static void report_crash(void *ctx, const void *subject, bool is_own_fault)
 
 /* ---- on the pulse thread ---- */
 
-/* Counts ticks instead of reading a clock, so a request is not blamed for the time in which the
+/* Many slow requests in one turn would block the next leader, too. So when the turn has become too
+ * long, each further slow request of it is a culprit.
+ *
+ * Counts ticks instead of reading a clock, so a request is not blamed for the time in which the
  * process was frozen. The notice is repeated, because the link to the home may be replaced. */
-static void check_for_hang(struct node *node)
+static void check_for_hang(struct node *node, uint64_t turn_us)
 {
     struct watchdog *watchdog = &node->watchdog;
     struct exec_step step = exec_inspect_step(node->exec);
-    watchdog->ticks = step.id != 0 && step.id == watchdog->step ? watchdog->ticks + 1 : 0;
+    watchdog->turn_ticks = turn_us == watchdog->turn_us ? watchdog->turn_ticks + 1 : 0;
+    watchdog->step_ticks = step.id != 0 && step.id == watchdog->step ? watchdog->step_ticks + 1 : 0;
+    watchdog->turn_us = turn_us;
     watchdog->step = step.id;
-    if (watchdog->ticks < watchdog->hang_ticks)
+    if (watchdog->turn_ticks < watchdog->hang_ticks || watchdog->step_ticks < SLOW_TICKS)
         return;
     exec_blame_step(node->exec, step.id);
     if (step.home != 0)
         send_notice(node, step.home, step.run, step.number, FORWARD_NOTICE_CULPRIT);
-    if (watchdog->ticks == watchdog->hang_ticks)
-        log_write(node->log, LOG_LEVEL_WARNING,
-                  "A request (%s) has blocked the event loop for %llu ms. If this node fails or "
-                  "loses the leadership, no other node will repeat the request",
-                  step.command, (unsigned long long)watchdog->ticks * SHARD_HEARTBEAT_US / 1000);
+    if (watchdog->logged_step == step.id)
+        return;
+    watchdog->logged_step = step.id;
+    log_write(node->log, LOG_LEVEL_WARNING,
+              "A request (%s) has blocked the event loop for %llu ms. If this node fails or "
+              "loses the leadership, no other node will repeat the request",
+              step.command, (unsigned long long)watchdog->step_ticks * SHARD_HEARTBEAT_US / 1000);
 }
 
-static void handle_tick(void *ctx)
+static void handle_tick(void *ctx, uint64_t turn_us)
 {
     struct node *node = ctx;
     struct watchdog *watchdog = &node->watchdog;
@@ -96,7 +105,7 @@ static void handle_tick(void *ctx)
         send_notice(node, origin->home, origin->run, origin->number, FORWARD_NOTICE_CULPRIT);
         atomic_store(&watchdog->must_send_crash, false);
     }
-    check_for_hang(node);
+    check_for_hang(node, turn_us);
 }
 
 /* ---- on the event loop ---- */
@@ -131,8 +140,8 @@ void node_open_watchdog(struct node *node)
         return;
     /* The home must have the notice before the pulses end and another leader is elected. */
     uint64_t hang_us = (uint64_t)node->config->busy_max_ms * 1000 / 2;
-    uint64_t ticks = (hang_us < EXEC_CULPRIT_US ? hang_us : EXEC_CULPRIT_US) / SHARD_HEARTBEAT_US;
-    node->watchdog.hang_ticks = ticks > HANG_TICKS_MIN ? ticks : HANG_TICKS_MIN;
+    node->watchdog.hang_ticks =
+        (hang_us < EXEC_CULPRIT_US ? hang_us : EXEC_CULPRIT_US) / SHARD_HEARTBEAT_US;
     exec_set_notice_sender(node->exec, send_notice_of_exec, node);
     peers_set_tick_function(node->peers, handle_tick, node);
 }
@@ -143,4 +152,9 @@ void node_close_watchdog(struct node *node)
         crash_set_reporter(NULL, NULL);
     if (node->peers != NULL)
         peers_set_tick_function(node->peers, NULL, NULL);
+}
+
+bool node_can_close(const struct node *node)
+{
+    return !exec_has_lent_culprit(node->exec);
 }

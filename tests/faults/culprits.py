@@ -82,6 +82,31 @@ def a_request_that_hangs_the_leader_is_not_repeated(_):
 
 
 @test(only="quoin")
+def slow_requests_that_hang_the_leader_together_do_not_hang_the_next_one(_):
+    with plain_cluster(busy_max=2000) as cluster:
+        leader, home = roles(cluster)
+        with cluster.client(home, timeout=60) as client:
+            # Each request is shorter than half of busy-max. The last one lets the leader hang on.
+            replies = client.pipeline(*[("DEBUG", "SLEEP", 0.7)] * 2, ("DEBUG", "FAULT", "hang"))
+            expect_aborted(replies[1])
+            expect_aborted(replies[2])
+        expect_service(cluster, cluster.followers(leader))
+
+
+@test(only="quoin")
+def a_leader_stops_although_a_request_hangs_on_a_helper_thread(_):
+    with plain_cluster() as cluster:
+        leader, home = roles(cluster)
+        with cluster.client(home, timeout=60) as client:
+            client.send("DEBUG", "FAULT", "hang", "HELPER")
+            wait_for_line(cluster, leader, "(debug) has been running for")
+            cluster.nodes[leader].process.terminate()
+            expect_aborted(client.read())
+        same(cluster.nodes[leader].wait_until_ended(60), 0)
+        expect_service(cluster, cluster.followers(leader))
+
+
+@test(only="quoin")
 def a_request_that_kills_nodes_without_a_notice_costs_two_of_them(_):
     with plain_cluster(5) as cluster:
         for _attempt in range(20):
