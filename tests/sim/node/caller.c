@@ -204,7 +204,7 @@ static enum fate fate_of(struct caller *caller, const struct caller_due *due, st
     if (reply_starts(reply, "-INDETERMINATE "))
         return FATE_UNKNOWN;
     if (reply_starts(reply, "-CLUSTERDOWN ") || reply_starts(reply, "-EXECABORT ") ||
-        reply_is_busy(reply))
+        reply_starts(reply, "-ABORTED ") || reply_is_busy(reply))
         return FATE_NOTHING_HAPPENED;
     if (reply_starts(reply, "-MISCONF ") && cluster->had_full)
         return FATE_NOTHING_HAPPENED;

@@ -362,7 +362,7 @@ static void judge_copies(struct cluster *cluster, const struct pipeline_round *r
 static enum effect_reply classify_reply(struct bytes reply)
 {
     if (reply_starts(reply, "-CLUSTERDOWN ") || reply_starts(reply, "-INDETERMINATE ") ||
-        reply_starts(reply, "-TRYAGAIN "))
+        reply_starts(reply, "-ABORTED ") || reply_starts(reply, "-TRYAGAIN "))
         return EFFECT_LACKED_LEADER;
     return reply_starts(reply, "-") ? EFFECT_REFUSED : EFFECT_DONE;
 }
