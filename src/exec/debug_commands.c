@@ -33,6 +33,16 @@ static void debug_active_expiry(struct call *c)
     reply_ok(&c->reply);
 }
 
+/* With a low number, ordinary commands lend their shard, so that tests reach this state often. */
+static void debug_long_work(struct call *c)
+{
+    int64_t work;
+    if (!call_parse_int_range(c, 2, 1, INT_MAX, &work, NULL))
+        return;
+    run_of(c)->exec->env.long_work_min = (uint64_t)work;
+    reply_ok(&c->reply);
+}
+
 /* ---- PROTOCOL ---- */
 
 static void reply_example_map(struct reply *reply)
@@ -163,6 +173,8 @@ static const struct subcommand {
     {"help", 2, 2, debug_help, "", "Print this help."},
     {"loadaof", 2, INT_MAX, debug_reload, "", "The same as RELOAD."},
     {"log", 3, 3, debug_log, " <message>", "Write a message to the server log."},
+    {"long-work", 3, 3, debug_long_work, " <elements>",
+     "Execute commands on a helper thread if they use so many elements."},
     {"object", 3, 4, debug_object, " <key> [fast]",
      "Show low level info about the value of a key."},
     {"populate", 3, 5, debug_populate, " <count> [<prefix>] [<size>]",

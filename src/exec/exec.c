@@ -259,7 +259,8 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits)
     ASSERT(limits.entry_size_max > 0 && limits.string_size_max > 0);
     ASSERT(limits.databases > 0 && limits.databases <= HOT_DATABASES);
     exec->limits = limits;
-    exec->env.long_work_min = limits.long_work_min == 0 ? CALL_LONG_WORK : limits.long_work_min;
+    if (limits.long_work_min != 0 || exec->env.long_work_min == 0)
+        exec->env.long_work_min = limits.long_work_min == 0 ? CALL_LONG_WORK : limits.long_work_min;
     exec->env.string_size_max = limits.string_size_max;
     exec->env.hll_sparse_max = limits.hll_sparse_max;
     exec->env.databases = limits.databases;

@@ -22,8 +22,8 @@ struct exec_limits {
     /* Keys are evicted when the objects exceed memory_max. Otherwise objects are paged out. */
     bool evicts_from_memory;
     struct hot_policy policy;
-    /* Commands with at least this much work run on a helper thread (commands/call.h); 0:
-     * CALL_LONG_WORK. Simulators set a low number. */
+    /* Commands with at least this much work run on a helper thread (commands/call.h). 0:
+     * CALL_LONG_WORK, or the number of DEBUG LONG-WORK. Simulators set a low number. */
     uint64_t long_work_min;
     uint64_t backlog_max; /* When a shard has more unflushed bytes, its writes wait. */
     /* After a lost leadership, replies wait this long to find out whether their entry was committed

@@ -122,6 +122,21 @@ def a_large_populate_does_not_block_the_loop(server, r):
 
 
 @test(only="quoin")
+def long_work_decides_which_commands_move_to_a_helper_thread(_):
+    def moves(r):
+        before = parse_info(r("INFO", "stats"))["suspended_runs"]
+        same(len(r("SMEMBERS", "set")), 50)
+        return parse_info(r("INFO", "stats"))["suspended_runs"] != before
+
+    with Server() as server, server.client() as r:
+        r("SADD", "set", *range(50))
+        assert not moves(r)
+        asks(r, ("DEBUG LONG-WORK 0", E("ERR value is not an integer or out of range")),
+             ("DEBUG LONG-WORK 1", "OK"), ("CONFIG SET maxmemory 1gb", "OK"))
+        assert moves(r)
+
+
+@test(only="quoin")
 def populate_respects_entry_max_and_maxmemory(_):
     with Server(entry_max="1mb", maxmemory="20mb", flush_bytes="1mb") as server, \
             server.client() as r:

@@ -16,7 +16,7 @@ MUTING = "client|reply"
 # Commands that change how all later requests are executed, and the share of the connections that
 # begin with them.
 MODES = {"readonly": 0.25, "client|tracking": 0.4, "client|no-touch": 0.1, "client|capa": 0.08,
-         "client|setname": 0.2, "select": 0.2}
+         "client|setname": 0.2, "select": 0.2, "debug|long-work": 0.1}
 # A connection that gets one of these errors ends soon, because it would get little else.
 USELESS = (b"NOAUTH", b"ERR Can't execute")
 
@@ -69,7 +69,7 @@ class Session(Visitor):
         d.memories["client"].append(self.wire.id)
         self.steps_left = d.one([5, 20, 60])
         requests = [d.request(d.tables.commands[name]) for name, share in MODES.items()
-                    if d.chance(share)]
+                    if d.chance(share) and name in d.tables.commands]
         if d.chance(0.1):
             requests.append([b"auth", d.one(values.USERS).encode(), settings.PASSWORD.encode()])
         self.send(requests)

@@ -170,6 +170,7 @@ BY_NAMES = {
     "metric": pool(["key-count", "cpu-usec", "network-bytes-in"]),
     "node": node,
     "shard": pool([0, 0, 1, 2], EXTREME_INTEGERS),
+    "debug|long-work.elements": only(1, 1, 10, 4000),
     "script": lua.script,
     "sha1": remembered("sha1"),
     "function": lambda d: d.one(lua.FUNCTIONS),
