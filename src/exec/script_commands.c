@@ -187,7 +187,9 @@ static bool call_command_for_script(struct script_run *script, const struct byte
     const struct command *container;
     const struct command *command =
         command_table_resolve(evaluation->call->table, argv, argc, &container);
-    struct reply reply = {.out = &script->reply, .protocol = script->protocol};
+    /* A larger reply would not fit into the memory of the script. */
+    struct reply_bound bound = {.size_max = SCRIPT_MEMORY_MAX};
+    struct reply reply = {.out = &script->reply, .protocol = script->protocol, .bound = &bound};
     const char *refusal = get_forbidden_command_error(evaluation, command, container, argv, argc);
     if (refusal == NULL) {
         refusal = get_other_shard_error(evaluation->run, command, argv, argc);
@@ -199,6 +201,11 @@ static bool call_command_for_script(struct script_run *script, const struct byte
         report_refused_command(evaluation, command, container, refusal);
     } else if (script_may_continue(evaluation)) {
         run_command(evaluation, command, container, argv, argc, reply);
+    }
+    if (bound.is_exceeded) {
+        buf_free(reply.out);
+        reply.bound = NULL;
+        reply_error(&reply, "ERR The command was executed, but its reply is too big for a script");
     }
     /* A loop of slow commands executes few instructions, so the engine would check too rarely. */
     uint64_t busy_us = evaluation->run->request->busy_us;

@@ -14,7 +14,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import OPTIONS, Server, ask, asks, main, same, test, wait_for  # noqa: E402
+from quoin import OPTIONS, E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import ConnectionClosed, encode  # noqa: E402
 
 MIB = 1 << 20
@@ -160,6 +160,16 @@ def a_reply_that_outgrows_the_hard_output_limit_is_not_made_to_its_end(_):
             grown = most_bytes(server) - before
             assert grown < SLACK * 50 * MIB, f"{name}: grew by {grown // MIB} MiB"
         asks(r, ("GET l", b"1"), ("PING", "PONG"))
+
+
+@test(only="quoin")
+def a_reply_to_a_script_is_not_made_larger_than_its_memory(_):
+    script = "return {redis.pcall('mget', unpack(ARGV)), redis.call('strlen', 'k')}"
+    with Server() as server, server.client(timeout=120) as r:
+        ask(r, ("SET", "k", b"v" * MIB), "OK")
+        ask(r, ("EVAL", script, 0, *["k"] * 2000),
+            [E("ERR The command was executed, but its reply is too big for a script"), MIB])
+        assert most_bytes(server) < SLACK * 1000 * MIB, most_bytes(server)
 
 
 ENDLESS_REPLIES = [("SRANDMEMBER", "set", -(1 << 62)), ("ZRANDMEMBER", "zset", -(1 << 62)),
