@@ -308,12 +308,11 @@ asan-meet: ## only the test in which features meet, with the sanitizers of asan;
 	@$(BUILD_ALL) BUILD=$(BUILD)/asan SANITIZE="$(ASAN)" MALLOC= OPT=-O1 \
 	    QUOIN_SERVER=$(BUILD)/asan/quoin-server QUOIN_SANITIZED=1 met
 
-# LevelDB is not compiled with the sanitizer, which therefore cannot see its atomic operations.
 .PHONY: tsan
 tsan: ## the test in which features meet, with io-threads under ThreadSanitizer; MEET="options"
-	@TSAN_OPTIONS="ignore_noninstrumented_modules=1 $(TSAN_OPTIONS)" $(BUILD_ALL) BUILD=$(BUILD)/tsan \
-	    SANITIZE=-fsanitize=thread MALLOC= OPT=-O1 QUOIN_SERVER=$(BUILD)/tsan/quoin-server QUOIN_SANITIZED=1 \
-	    MEET="--set io-threads=3 $(MEET)" met
+	@TSAN_OPTIONS="suppressions='$(CURDIR)/tests/faults/meeting/tsan_suppressions.txt' $(TSAN_OPTIONS)" \
+	    $(BUILD_ALL) BUILD=$(BUILD)/tsan SANITIZE=-fsanitize=thread MALLOC= OPT=-O1 \
+	    QUOIN_SERVER=$(BUILD)/tsan/quoin-server QUOIN_SANITIZED=1 MEET="--set io-threads=3 $(MEET)" met
 
 .PHONY: met
 met: $(BUILD)/quoin-server $(BUILD)/tools/directives

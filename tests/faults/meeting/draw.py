@@ -33,12 +33,13 @@ def new_memories():
 class Draw:
     """The source of the requests of one client."""
 
-    def __init__(self, seed, tables, ports, memories, can_undo_scripts):
+    def __init__(self, seed, tables, ports, memories, can_undo_scripts, admin_weight=1):
         self.random = random.Random(seed)
         self.tables = tables
         self.ports = ports
         self.memories = memories
         self.can_undo_scripts = can_undo_scripts
+        self.admin_weight = admin_weight  # of the commands of operators
         self.command = None  # whose arguments are being drawn
         self.repeats = 1     # of each repeated argument of this command
         self.tag = values.TAGS[0]
@@ -51,8 +52,8 @@ class Draw:
         sizes = collections.Counter(command.group for command in commands)
         groups = {group: self.one([0.1, 1, 1, 10]) / sizes[group] ** 0.5 for group in sorted(sizes)}
         flag = self.one(sorted({flag for command in commands for flag in command.flags}))
-        weights = [groups[one.group] * weight(one.name) * (10 if flag in one.flags else 1)
-                   for one in commands]
+        weights = [groups[one.group] * weight(one.name) * (10 if flag in one.flags else 1) *
+                   (self.admin_weight if "admin" in one.flags else 1) for one in commands]
         self.weights = list(itertools.accumulate(weights))
         self.extreme_share = self.one([0.02, 0.1, 0.3])
 

@@ -70,10 +70,12 @@ class Round:
 
     def make_clients(self):
         memories, is_over = new_memories(), self.clients_end.is_set
+        # If settings and users change all the time, most writes are refused, and few keys grow.
+        admin_weight = self.random.choice([0.03, 0.2, 1])
 
         def draw(name):
             return Draw(f"{self.seed} {name}", self.tables, self.stage.ports, memories,
-                        can_undo_scripts=False)
+                        not self.stage.is_memory_only, admin_weight)
         self.sessions = [Session(self.stage, draw(number), is_over, rests=number >= SESSIONS)
                          for number in range(SESSIONS + RESTING_SESSIONS)]
         names = [f"auditor{number}" for number in range(self.options.auditors)]
