@@ -196,8 +196,11 @@ struct exec {
     struct exec_limits limits;
     uint64_t reserved_memory;        /* see exec_reserve_memory */
     struct exec_callbacks callbacks; /* functions of server/; all zero: nothing is reported */
-    struct home *home;   /* receives the applied entries; NULL: there are no other nodes */
-    bool tracks_changes; /* exec_callbacks.changed is called for each changed key */
+    struct home *home; /* receives the applied entries; NULL: there are no other nodes */
+    /* exec_callbacks.changed is called for each changed key. A helper thread that encodes an entry
+     * reads this field. If it changes meanwhile, both values are right: no client can have read a
+     * key of the lent shard since then. */
+    _Atomic bool tracks_changes;
     struct exec_counters counters;
     struct exec_delays delays;
     struct culprits culprits;
