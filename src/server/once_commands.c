@@ -3,7 +3,18 @@
 #include "commands/command_rows.h"
 #include "exec/once.h"
 #include "server/client.h"
+#include "server/state.h"
 #include "server/transaction.h"
+
+bool once_ends_transaction(const struct client *client)
+{
+    const struct request *request = &client->request;
+    if (client->transaction == NULL || request->argc != ONCE_ARGUMENTS + 1)
+        return false;
+    const struct command *inner =
+        command_table_find(client->server->table, request->argv[ONCE_ARGUMENTS]);
+    return inner != NULL && (inner->runs & RUN_QUEUE) != 0;
+}
 
 void once_unwrap_request(struct client *client)
 {

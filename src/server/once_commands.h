@@ -8,6 +8,10 @@ struct transaction;
 
 extern const struct command once_commands[];
 
+/* Returns whether the request is ONCE token EXEC inside MULTI. Such a request is checked only after
+ * once_unwrap_request, because a refused EXEC must discard the transaction. */
+bool once_ends_transaction(const struct client *client);
+
 /* Makes the command inside of ONCE the client's request, with the token. To be called when the
  * request itself is permitted. */
 void once_unwrap_request(struct client *client);

@@ -82,6 +82,8 @@ static bool is_denied_by_acl(struct refusal *refusal, const struct client *clien
 static enum refusal_reason find_once_refusal(const struct command *command,
                                              const struct client *client)
 {
+    if (client->request.token->size == 0)
+        return REFUSAL_EMPTY_TOKEN;
     if (client->request.token->size > ONCE_TOKEN_MAX)
         return REFUSAL_LONG_TOKEN;
     if (!once_accepts_command(command))
@@ -166,8 +168,6 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal, const st
         return REFUSAL_SUBSCRIBED;
     if (is_blocked_by_script(refusal, client))
         return REFUSAL_BUSY;
-    if ((command->runs & RUN_WRAPS) != 0 && client->request.argv[1].size == 0)
-        return REFUSAL_EMPTY_TOKEN;
     if (!list_is_empty(&client->monitor_link) && uses_keyspace(client, command))
         return REFUSAL_MONITOR;
     return client->request.token == NULL ? REFUSAL_NONE : find_once_refusal(command, client);

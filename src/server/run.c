@@ -352,7 +352,7 @@ static void execute_request(struct client *client)
     }
     struct refusal refusal = {.command = command, .container = container};
     if (command != NULL && (command->runs & RUN_WRAPS) != 0 &&
-        !refusal_is_needed(&refusal, client)) {
+        (once_ends_transaction(client) || !refusal_is_needed(&refusal, client))) {
         once_unwrap_request(client);
         parse_find_inner_command(client);
         execute_request(client); /* The inner command is never ONCE (once_accepts_command). */

@@ -157,6 +157,16 @@ def commands_that_use_no_keys_of_one_shard_are_refused(r):
 
 
 @test(only="quoin")
+def a_refused_exec_with_a_token_ends_the_transaction(r, s):
+    ask(r, "ACL SETUSER plain on nopass ~* +@all -once", "OK")
+    for login, token in ((("AUTH plain x", "OK"), "token"), (("RESET", "RESET"), "")):
+        asks(s, login, ("MULTI", "OK"), ("SET a 1", "QUEUED"),
+             (("ONCE", token, "EXEC"), E("EXECABORT Transaction discarded because of: …")),
+             ("EXISTS a", 0))
+    ask(r, "ACL DELUSER plain", 1)
+
+
+@test(only="quoin")
 def a_transaction_that_changes_the_connection_has_no_token(r):
     error = E("EXECABORT Transaction discarded because of: ONCE cannot execute a transaction with "
               "'setname'")
