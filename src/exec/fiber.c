@@ -23,6 +23,7 @@
 #ifdef FIBER_ASAN
 #include <sanitizer/asan_interface.h>
 #include <sanitizer/common_interface_defs.h>
+#include <sanitizer/lsan_interface.h>
 #endif
 #ifdef FIBER_TSAN
 #include <sanitizer/tsan_interface.h>
@@ -117,9 +118,9 @@ static size_t guard_size(void)
     return (size_t)size;
 }
 
-/* Tells the address sanitizer that the memory of the stack may be used again. The functions of an
- * abandoned fiber never return, so the sanitizer would otherwise report errors when a later mapping
- * uses the same addresses. */
+/* Tells the address sanitizer that the memory of the stack may be used again. run_fiber never
+ * returns, so the sanitizer would otherwise report errors when a later mapping uses the same
+ * addresses. */
 static void unpoison_stack(const struct fiber *fiber)
 {
 #ifdef FIBER_ASAN
@@ -233,7 +234,14 @@ void fiber_abandon(struct fiber *fiber)
     ASSERT(!fiber->has_returned && fiber->pool->count > fiber->pool->idle_count);
     fiber->pool->count--;
     end_sanitizer_thread(fiber);
+#ifdef FIBER_ASAN
+    /* The functions on this stack never free their memory. The stack is kept, so that the leak
+     * sanitizer finds their pointers and reports only other leaks. */
+    __lsan_register_root_region(stack_bottom(fiber), fiber->pool->stack_size);
+    mem_free(fiber);
+#else
     fiber_free(fiber);
+#endif
 }
 
 bool fiber_resume(struct fiber *fiber)
