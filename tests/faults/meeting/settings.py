@@ -50,11 +50,11 @@ def configuration(random, directives, given):
     drawn["maxmemory-policy"] = random.choice(
         ["noeviction", *random.choices(directives["maxmemory-policy"].choices, k=2)])
     drawn["nodes"] = random.choice([1, 1, 2, 3, 3, 3, 3])
+    is_memory_only = random.random() < 0.3
     further = [one for one in directives.values()
                if one.has_effect and one.name not in {*drawn, *NOT_AT_THE_START, "memory-only"}]
     for directive in random.sample(further, FURTHER_DIRECTIVES):
         drawn[directive.name] = value(random, directive)
-    is_memory_only = random.random() < 0.4
     drawn.update(given)
     nodes = int(drawn.pop("nodes"))
     if nodes == 1 and is_memory_only:
