@@ -43,7 +43,7 @@ void caller_hang_up(struct caller *caller)
             caller->cluster->history.unknown++;
     }
     caller->due_count = 0;
-    caller->holds_watch = false;
+    caller->holds_watch = caller->blocks = false;
     buf_clear(&caller->unsent);
     buf_clear(&caller->received);
 }
@@ -294,10 +294,14 @@ static void receive(struct caller *caller)
     size_t size;
     (void)server_client_read_output(caller->client, &caller->received);
     while ((size = reply_size(buf_bytes(&caller->received))) > 0) {
-        if (caller->due_count == 0)
+        struct bytes reply = bytes_of(caller->received.data, size);
+        if (caller->due_count > 0)
+            judge(caller, reply);
+        else if (caller->blocks && reply_is_busy(reply))
+            caller_block(caller);
+        else
             cluster_violation(caller->cluster, "caller %d: a reply without a request: %.*s",
-                              caller->number, (int)size, (const char *)caller->received.data);
-        judge(caller, bytes_of(caller->received.data, size));
+                              caller->number, (int)size, (const char *)reply.data);
         buf_consume(&caller->received, size);
     }
 }
@@ -366,6 +370,7 @@ void caller_block(struct caller *caller)
 {
     ASSERT(caller_is_idle(caller) && caller->unsent.size == 0);
     caller->moved_to = -1;
+    caller->blocks = true;
     buf_append_string(&caller->unsent, "BLPOP {blocked}a 0\r\n");
 }
 

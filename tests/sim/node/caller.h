@@ -52,6 +52,7 @@ struct caller {
     struct caller_due repeats[CALLER_DEPTH_MAX];
     uint32_t repeat_count;
 
+    bool blocks;      /* caller_block was called */
     bool holds_watch; /* WATCH and GET are answered, and the transaction follows */
     size_t watch_thing;
     struct act swap;
@@ -74,7 +75,7 @@ void caller_step(struct caller *caller);
 void caller_hang_up(struct caller *caller);
 
 bool caller_is_idle(const struct caller *caller);
-/* Sends a BLPOP that never ends. REQUIRES: caller_is_idle. */
+/* Sends a BLPOP that never ends, and repeats it after BUSY. REQUIRES: caller_is_idle. */
 void caller_block(struct caller *caller);
 /* Makes the client read its share of the things once more. It sends no other requests from now
  * on. */
