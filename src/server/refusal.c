@@ -120,8 +120,9 @@ static bool lacks_replicas(const struct client *client, const struct command *co
 }
 
 /* Returns whether the command gets BUSY because a script blocks the only shard. For proxies, and
- * outside of MULTI for commands that use the shard, exec decides this. Unlike in Redis, operators
- * can still use INFO, CONFIG, CLIENT, RAFT and similar commands. */
+ * outside of MULTI for commands that use the shard, exec decides this. Unlike in Redis, commands
+ * for operators still work, and so do those that change the connection: if SELECT were refused, the
+ * rest of its pipeline could write to the wrong database. */
 static bool is_blocked_by_script(const struct refusal *refusal, const struct client *client)
 {
     const struct command *command = refusal->command;
@@ -131,9 +132,9 @@ static bool is_blocked_by_script(const struct refusal *refusal, const struct cli
     if ((command->flags & CMD_ALLOW_BUSY) != 0 || (command->runs & RUN_WRAPS) != 0 ||
         exec_get_busy_error(client->server->exec) == NULL)
         return false;
-    bool is_for_operators = command->group == GROUP_SERVER || command->group == GROUP_CLUSTER ||
-                            (command->group == GROUP_CONNECTION && refusal->container != NULL);
-    return client->transaction != NULL || !is_for_operators;
+    return client->transaction != NULL || command->group == GROUP_SCRIPTING ||
+           command_publishes(command) || strcmp(command->name, "ping") == 0 ||
+           strcmp(command->name, "echo") == 0;
 }
 
 static enum refusal_reason find_refusal_reason(struct refusal *refusal, const struct client *client)

@@ -87,6 +87,7 @@ def while_a_script_blocks_the_only_shard_most_commands_get_busy(server, r, s):
         ask(queued, "EXEC", E(DISCARDED + BUSY))
         asks(queued, ("MULTI", "OK"), ("ONCE token EXEC", E(DISCARDED + BUSY)))
         assert b"connected_clients" in queued("INFO", "clients")
+        asks(queued, ("SELECT 1", "OK"), ("CONFIG GET shards", [b"shards", b"1"]))
         ask(queued, "SCRIPT KILL", "OK")
     was_killed(s)
     asks(r, ("EXEC", E("EXECABORT Transaction discarded because of previous errors.")),
@@ -158,6 +159,7 @@ def any_node_kills_the_scripts_of_the_leader_and_of_replicas(_):
             wait_until_busy(r, "k")
             same(r.pipeline(["MULTI"], ["GET", "k"], ["EXEC"])[2][:len(DISCARDED) + 4],
                  (DISCARDED + "BUSY").encode())
+            ask(r, "PING", "PONG")
             ask(r, "SCRIPT KILL", E(BUSY.replace("SCRIPT", "FUNCTION")))
             ask(r, "FUNCTION KILL", "OK")
             was_killed(s)
