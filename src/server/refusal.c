@@ -249,6 +249,12 @@ static void append_once_error(struct buf *out, const struct refusal *refusal,
     }
 }
 
+static const char NO_DEBUG[] =
+    "DEBUG command not allowed. If the enable-debug-command option is set "
+    "to \"local\", you can run it from a local connection, otherwise you "
+    "need to set this option in the configuration file, and then restart "
+    "the server.";
+
 static void append_error_with_code(struct buf *out, const char *error, const char **code)
 {
     *code = "";
@@ -273,11 +279,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         append_arity_error(out, refusal);
         break;
     case REFUSAL_DEBUG:
-        buf_append_string(out,
-                          "DEBUG command not allowed. If the enable-debug-command option is set "
-                          "to \"local\", you can run it from a local connection, otherwise you "
-                          "need to set this option in the configuration file, and then restart "
-                          "the server.");
+        buf_append_string(out, NO_DEBUG);
         break;
     case REFUSAL_STALE_USERS:
         append_error_with_code(out, STALE_USERS_ERROR, code);
