@@ -7,7 +7,8 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import E, ask, asks, main, parse_info, same, test  # noqa: E402
+from quoin import (E, Server, ask, asks, main, parse_info, same, test,  # noqa: E402
+                   wait_for)
 
 BIG = "x" * 5000
 
@@ -88,6 +89,17 @@ def commandlog_has_large_requests_and_replies(r):
               [b"commandlog-execution-slower-than", b"10000"]))
     finally:
         r("CONFIG", "SET", names[0], 1048576, names[1], 1048576)
+
+
+@test(only="quoin")
+def latency_shows_waits_for_values_on_disk(_):
+    with Server(latency_monitor_threshold=1) as server:
+        with server.client() as client:
+            client("SADD", "s", *[f"member {number}" for number in range(100000)])
+        server.restart()
+        with server.client() as client:
+            ask(client, ("SISMEMBER", "s", "member 7"), 1)
+            wait_for(lambda: client("LATENCY", "HISTORY", "disk-read"), 10, "the event")
 
 
 main()

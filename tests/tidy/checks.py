@@ -7,6 +7,7 @@ import subprocess
 from collections import Counter
 
 from c_source import CSource
+from promises import promises_name_their_tests
 from words import words_are_plain
 
 FILE_LINES_MAX = 1200
@@ -390,4 +391,5 @@ CHECKS = [
     tests_are_registered,
     tests_are_named_as_sentences,
     sources_are_formatted,
+    promises_name_their_tests,
 ]

@@ -176,6 +176,14 @@ SAMPLES = [
      {"src/base/a.c": "int a(void)\n{\n    return 1;\n}\n"},
      {"src/base/a.c": "int a(void)\n{\n  return 1;\n}\n"},
      [("src/base/a.c", 2)]),  # at the end of the line before
+    (checks.promises_name_their_tests,
+     {"README.md": "# A\n\nRun:\n\n```\nmake\n\nmore\n```\n\n* It is\n  fast.\n",
+      "tests/PROMISES.md": "| README | tests |\n|---|---|\n| is fast | `a/b.py` `it_is_fast` |\n",
+      "tests/a/b.py": "def it_is_fast(r):\n"},
+     {"README.md": "* It is fast.\n* It is safe.\n",
+      "tests/PROMISES.md": "| is fast | `a/b.py` `it_is_slow` |\n| is small | `a/b.py` |\n",
+      "tests/a/b.py": "def it_is_fast(r):\n"},
+     [("README.md", 2), ("tests/PROMISES.md", 1), ("tests/PROMISES.md", 2)]),
 ]
 
 
