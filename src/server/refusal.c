@@ -285,8 +285,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         append_error_with_code(out, STALE_USERS_ERROR, code);
         break;
     case REFUSAL_AUTH:
-        *code = "NOAUTH ";
-        buf_append_string(out, "Authentication required.");
+        append_error_with_code(out, "NOAUTH Authentication required.", code);
         break;
     case REFUSAL_ONCE:
     case REFUSAL_ONCE_QUEUE:
