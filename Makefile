@@ -294,7 +294,7 @@ soak: $(SERVER) $(COUNTING) $(INSPECT) $(TRAPS) $(BUILD)/faults/durable_trace $(
 ASAN := -fsanitize=address,undefined -fno-sanitize-recover=all
 asan: ## unit, fuzz, simulator and protocol tests, and the test in which features meet, with sanitizers
 	@$(MAKE) --no-print-directory BUILD=$(BUILD)/asan SANITIZE="$(ASAN)" MALLOC= OPT=-O1 \
-	    QUOIN_SERVER=$(BUILD)/asan/quoin-server QUOIN_SANITIZED=1 sanitized
+	    QUOIN_SERVER=$(BUILD)/asan/quoin-server QUOIN_TOOLS=$(BUILD)/asan/tools QUOIN_SANITIZED=1 sanitized
 
 .PHONY: sanitized
 sanitized: $(BUILD)/quoin-server $(COUNTING) $(UNIT) $(FUZZ) $(SIM) $(TOOLS)
@@ -306,13 +306,14 @@ MEET ?=
 .PHONY: asan-meet
 asan-meet: ## only the test in which features meet, with the sanitizers of asan; MEET="options"
 	@$(BUILD_ALL) BUILD=$(BUILD)/asan SANITIZE="$(ASAN)" MALLOC= OPT=-O1 \
-	    QUOIN_SERVER=$(BUILD)/asan/quoin-server QUOIN_SANITIZED=1 met
+	    QUOIN_SERVER=$(BUILD)/asan/quoin-server QUOIN_TOOLS=$(BUILD)/asan/tools QUOIN_SANITIZED=1 met
 
 .PHONY: tsan
 tsan: ## the test in which features meet, with io-threads under ThreadSanitizer; MEET="options"
 	@TSAN_OPTIONS="suppressions='$(CURDIR)/tests/faults/meeting/tsan_suppressions.txt' $(TSAN_OPTIONS)" \
 	    $(BUILD_ALL) BUILD=$(BUILD)/tsan SANITIZE=-fsanitize=thread MALLOC= OPT=-O1 \
-	    QUOIN_SERVER=$(BUILD)/tsan/quoin-server QUOIN_SANITIZED=1 MEET="--set io-threads=3 $(MEET)" met
+	    QUOIN_SERVER=$(BUILD)/tsan/quoin-server QUOIN_TOOLS=$(BUILD)/tsan/tools QUOIN_SANITIZED=1 \
+	    MEET="--set io-threads=3 $(MEET)" met
 
 .PHONY: met
 met: $(BUILD)/quoin-server $(BUILD)/tools/directives
