@@ -148,10 +148,15 @@ class Auditor(Visitor):
             if any(isinstance(reply, Error) for reply in replies):
                 return
             other.exchange(requests[1:cut])
-            if self.wire.ask(*change, self.draw.one(["-set", "resetkeys"])) == b"OK":
-                reply = other.exchange(requests[cut:])[-1]
-                self.registers[key].history.append((value[:10], "without permission", reply))
-                self.read(key)
+            if self.wire.ask(*change, self.draw.one(["-set", "resetkeys"])) != b"OK":
+                return
+            self.registers[key].unknown.add(value)
+            reply = other.exchange(requests[cut:])[-1]
+        # ACL LOAD of a session may have given the permission back.
+        if b"no permissions" in self.wire.ask("ACL", "DRYRUN", self.name, "SET", key, "v").lower():
+            self.registers[key].unknown.discard(value)
+        self.registers[key].history.append((value[:10], "without permission", reply))
+        self.read(key)
 
     # --- ONCE ---
 
