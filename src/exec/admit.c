@@ -147,6 +147,13 @@ static bool is_locked_by_slow_script(const struct exec_shard *es)
     return es->holder != NULL && es->holder->is_late;
 }
 
+/* Decides what happens to a request for several shards, if this one is not ready. */
+static struct admission wait_unless_busy(struct exec_shard *es, const struct request *request)
+{
+    return is_locked_by_slow_script(es) ? refuse_request(request, choose_busy_error(es->exec))
+                                        : admit_to_queue(es);
+}
+
 const char *exec_get_busy_error(const struct exec *exec)
 {
     const struct exec_shard *es = &exec->shards[0];
@@ -363,7 +370,7 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
                                      ? find_first_unready_shard(es->exec, request)
                                      : NULL;
     if (unready != NULL)
-        return admit_to_queue(unready);
+        return wait_unless_busy(unready, request);
     /* Entries that had to wait for an earlier run must be applied before another run on a fiber
      * starts. */
     if (exec_needs_fiber(request) && (es->has_deferred || would_deadlock(es->exec, request)))
@@ -389,7 +396,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
         return refuse_during_stall(es, request);
     struct exec_shard *unready = find_unready_shard(es, request);
     if (unready != NULL)
-        return admit_to_queue(unready);
+        return unready == es ? admit_to_queue(es) : wait_unless_busy(unready, request);
     if (exec->refusal != NULL && is_write_refused(exec, request))
         return refuse_write(es, request, exec->refusal);
     if (lacks_replicas(exec, request, es->id, es->id))
@@ -465,8 +472,7 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
     }
     struct exec_shard *unready = find_first_unready_shard(exec, request);
     if (unready != NULL)
-        return is_locked_by_slow_script(unready) ? refuse_request(request, choose_busy_error(exec))
-                                                 : admit_to_queue(unready);
+        return wait_unless_busy(unready, request);
     if (exec->refusal != NULL && is_write_refused(exec, request))
         return refuse_request(request, exec->refusal);
     if (lacks_replicas(exec, request, 0, exec->shard_count - 1))

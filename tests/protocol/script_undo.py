@@ -78,6 +78,17 @@ def a_transaction_with_a_killed_script_is_discarded(r, s):
 
 
 @test(only="quoin")
+def a_transaction_that_reads_all_shards_gets_busy_from_a_script_of_another_shard(_):
+    with Server(shards=2, busy_reply_threshold=20) as server, server.client() as r, \
+            server.client() as s:
+        s.send("EVAL", WRITES_FOR_EVER, 1, "a")
+        wait_until_busy(r, "a")
+        asks(r, ("MULTI", "OK"), ("SET b 1", "QUEUED"), ("DBSIZE", "QUEUED"),
+             ("EXEC", E(DISCARDED + BUSY)), ("GET b", None), ("SCRIPT KILL", "OK"))
+        was_killed(s)
+
+
+@test(only="quoin")
 def while_a_script_blocks_the_only_shard_most_commands_get_busy(server, r, s):
     with server.client() as queued:
         asks(queued, ("MULTI", "OK"), ("PING", "QUEUED"))
