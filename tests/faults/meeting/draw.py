@@ -117,7 +117,7 @@ class Draw:
         key = f"{self.tag}{kind}:large"
         name, elements = ELEMENTS[kind][0], large_elements(kind, self.one(LARGE_COUNTS))
         if kind == "stream":
-            return [[b"eval", FILL_STREAM, b"1", key.encode(), b"%d" % len(elements)]]
+            return [[b"eval", FILL_STREAM, b"1", key.encode(), first] for first in elements[::200]]
         return [[name, key.encode(), *elements]]
 
     def many_keys(self):
@@ -210,7 +210,10 @@ ELEMENTS = {
     "string": (b"append", lambda number: []),
     "stream": (b"xadd", lambda number: [number]),
 }
-FILL_STREAM = b"""for i = 1, ARGV[1] do redis.pcall('xadd', KEYS[1], i .. '-1', 'f', i) end
+# Only 200 entries at once, because each XADD may have to wait for a helper thread.
+FILL_STREAM = b"""for i = ARGV[1], ARGV[1] + 199 do
+                      redis.pcall('xadd', KEYS[1], i .. '-1', 'f', i)
+                  end
                   return redis.pcall('xgroup', 'create', KEYS[1], 'g', 0)"""
 
 
