@@ -32,8 +32,9 @@ void node_confirm_users(struct node *node)
 {
     const struct shard *shard = node->shards[0];
     uint64_t time_us = 0;
-    if (shard_may_execute(shard) && shard_has_lease(shard, node->now.boot_us))
-        time_us = node->now.boot_us;
+    /* The lease is no measure: on slow links a leader never has one, but still serves reads. */
+    if (shard_may_execute(shard))
+        time_us = shard_leadership_confirmed_us(shard, node->now.boot_us);
     else if (shard_is_readable(shard))
         time_us = exec_replica_time_us(node->exec, 0);
     server_confirm_users(node->server, time_us, shard_leader(shard) != 0);

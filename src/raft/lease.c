@@ -112,6 +112,16 @@ bool raft_has_lease(const struct raft *raft, uint64_t now_us)
     return now_us - sent_us < raft->lease_us;
 }
 
+uint64_t raft_leadership_confirmed_us(const struct raft *raft, uint64_t now_us)
+{
+    ASSERT(raft->role == RAFT_LEADER);
+    if (raft_is_lone_voter(raft))
+        return now_us;
+    uint64_t round = raft_find_quorum_value(raft, newest_answered_round, raft->round);
+    bool is_known = round > 0 && raft->round - round < RAFT_ROUND_TIMES;
+    return is_known ? raft->round_sent_us[round % RAFT_ROUND_TIMES] : 0;
+}
+
 /* Ends the lease for the rest of this term, because the voters elect the target of a transfer
  * although the lease is still valid. TIMEOUT_NOW can reach the target arbitrarily late. So no
  * heartbeat round of this term may renew the lease, neither an unanswered nor a later one (L9). */

@@ -454,6 +454,9 @@ struct raft_read {
 MUST_USE struct raft_read raft_read(struct raft *raft, uint64_t now_us, bool may_use_lease);
 /* True if this node is the leader and no other leader can exist at now_us (L9). */
 bool raft_has_lease(const struct raft *raft, uint64_t now_us);
+/* Returns the newest time at which no later leader existed: when the last heartbeat round was sent
+ * that a quorum has answered; 0: unknown. Needs no lease. REQUIRES: this node is the leader. */
+uint64_t raft_leadership_confirmed_us(const struct raft *raft, uint64_t now_us);
 /* True if this node is the leader and its no-op is applied. */
 bool raft_is_ready_leader(const struct raft *raft);
 

@@ -136,3 +136,8 @@ bool shard_has_lease(const struct shard *shard, uint64_t boot_us)
 {
     return raft_has_lease(shard->raft, boot_us);
 }
+
+uint64_t shard_leadership_confirmed_us(const struct shard *shard, uint64_t boot_us)
+{
+    return raft_leadership_confirmed_us(shard->raft, boot_us);
+}

@@ -7,6 +7,7 @@ test-timeout: 300
 
 import os
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
@@ -450,6 +451,20 @@ def a_node_that_was_cut_off_for_long_trusts_no_stored_user(_):
             cluster.links.heal()
             expect_end(anna)
             wait_for(lambda: bob("PUBLISH", "c", "m") == 0, 60, "confirmed users")
+
+
+@test(only="quoin")
+def a_leader_without_a_lease_trusts_its_users(_):
+    """On slow links, each lease has ended before the leader receives the answers for it."""
+    with Cluster(3) as cluster:
+        leader = cluster.wait_for_leader()
+        for step in range(1, 8):  # A sudden delay would end the leadership.
+            for follower in cluster.followers(leader):
+                cluster.links.slow(follower, leader, step * 0.05)
+            time.sleep(0.15)
+        time.sleep(5.5)  # Users that are not confirmed are stale now.
+        with cluster.client(leader) as client:
+            asks(client, ("ACL WHOAMI", b"default"), ("GET k", None))
 
 
 if __name__ == "__main__":
