@@ -82,6 +82,7 @@ void health_record_store_progress(struct health *health);
 enum sickness {
     SICKNESS_NONE,
     SICKNESS_CONNECTION, /* a connection to another member is dead */
+    SICKNESS_OLD_USERS,  /* the node lags in the first shard, which has the ACL users */
     SICKNESS_DAMAGE,     /* rows are damaged, or lost */
     SICKNESS_RESERVE,    /* less than disk-reserve is free */
     SICKNESS_FLUSH,      /* flushes fail or do not end */
@@ -94,6 +95,9 @@ enum sickness {
  * They accept any number, because it may come from another node. */
 const char *sickness_name(unsigned sickness);
 const char *sickness_text(unsigned sickness);
+
+/* Reports whether this node may have missed changes of ACL users. Call this once per turn. */
+void health_set_users_old(struct health *health, bool are_old);
 
 enum sickness health_shard_sickness(const struct health *health, uint32_t shard);
 enum sickness health_sickness(const struct health *health); /* the worst of all shards */

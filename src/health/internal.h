@@ -26,6 +26,7 @@ struct shard_sickness {
     enum sickness cause;    /* the worst problem that exists now */
     enum sickness reported; /* `cause`, or an earlier cause that may return soon */
     uint64_t began_us;      /* when `cause` last changed */
+    uint64_t users_fit_us;  /* when the users were last not old, or the shard had no leader */
     uint64_t retry_us;      /* no transfer of leadership begins before this time */
 };
 
@@ -71,6 +72,7 @@ struct health {
      * was frozen or busy has not seen the progress of its disk and of the other nodes yet. */
     uint64_t now_us;
     bool is_step_due;                    /* the next turn must take a step */
+    bool are_users_old;                  /* see health_set_users_old */
     enum sickness sickness;              /* the worst that is reported for a shard */
     uint64_t delivered;                  /* the last result of peers_count_delivered_entry_bytes */
     char flush_error[HEALTH_TEXT_SIZE];  /* health_stall.reason if this node does not flush */

@@ -18,6 +18,8 @@ enum {
     /* A dead connection makes the nodes at both ends sick. The leader waits this long for the
      * report of the other one, so that it does not choose this node as its successor. */
     REPORT_US = 250000,
+    /* After a start or an outage, the first shard may get its leader later than the others. */
+    OLD_USERS_US = 1500000,
     CONTACT_US = 500000, /* an answer of a voter that is older than this says nothing */
 };
 
@@ -27,6 +29,7 @@ static const struct {
 } SICKNESSES[] = {
     [SICKNESS_NONE] = {"none", "it is healthy", false},
     [SICKNESS_CONNECTION] = {"dead-connection", "a connection to another node is dead", true},
+    [SICKNESS_OLD_USERS] = {"old-users", "it lags in shard 0, which has the users", true},
     [SICKNESS_DAMAGE] = {"damaged-rows", "its rows are damaged or lost", false},
     [SICKNESS_RESERVE] = {"disk-reserve", "its disk has less than disk-reserve free", false},
     [SICKNESS_FLUSH] = {"failing-flushes", "its flushes to LevelDB fail or do not end", true},
@@ -64,10 +67,27 @@ static enum sickness worse_of(enum sickness a, enum sickness b)
     return a > b ? a : b;
 }
 
-static enum sickness find_cause(const struct health *health, uint32_t id)
+void health_set_users_old(struct health *health, bool are_old)
+{
+    health->are_users_old = are_old;
+}
+
+/* A leader with stale users executes no requests. Time without a leader does not count, because the
+ * users of all nodes become old while there is no majority. */
+static bool has_old_users(struct health *health, uint32_t id)
+{
+    struct shard_sickness *sickness = &health->shards[id].sickness;
+    if (id == 0 || !health->are_users_old || shard_leader(health->subjects.shards[id]) == 0)
+        sickness->users_fit_us = health->now_us;
+    return health->now_us - sickness->users_fit_us > OLD_USERS_US;
+}
+
+static enum sickness find_cause(struct health *health, uint32_t id)
 {
     const struct shard *shard = health->subjects.shards[id];
     enum sickness cause = worse_of(health->space_sickness, health->contact.sickness);
+    if (has_old_users(health, id))
+        cause = worse_of(cause, SICKNESS_OLD_USERS);
     if (shard_damage_text(shard) != NULL || shard_has_lost_rows(shard))
         cause = worse_of(cause, SICKNESS_DAMAGE);
     if (stall_blocks_flushes(health, id))

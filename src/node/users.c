@@ -38,4 +38,5 @@ void node_confirm_users(struct node *node)
     else if (shard_is_readable(shard))
         time_us = exec_replica_time_us(node->exec, 0);
     server_confirm_users(node->server, time_us, shard_leader(shard) != 0);
+    health_set_users_old(node->health, server_has_old_users(node->server));
 }

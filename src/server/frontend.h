@@ -76,6 +76,9 @@ MUST_USE bool server_load_users(struct server *server, struct buf *error);
 void server_doubt_users(struct server *server, struct records *unapplied);
 void server_confirm_users(struct server *server, uint64_t time_us, bool has_leader);
 
+/* Returns whether the users are stale, or will be in a few seconds unless they are confirmed. */
+bool server_has_old_users(const struct server *server);
+
 /* Loads the certificates for tls-port. If a file is invalid, returns false, and *error has its name
  * and the reason. Called once, before server_listen. */
 MUST_USE bool server_load_certificates(struct server *server, struct buf *error);

@@ -10,6 +10,8 @@
 enum {
     /* Users that were last confirmed this long ago are stale. An election takes much less time. */
     AGE_MAX_US = 5 * 1000 * 1000,
+    /* Users are old for this long before they are stale, so the node can give up its shards. */
+    WARNING_US = 3 * 1000 * 1000,
     /* A waiting request may become one for another node at any time, so it is checked this often.
      */
     RETRY_EVERY_US = 100 * 1000,
@@ -45,11 +47,17 @@ void server_confirm_users(struct server *server, uint64_t time_us, bool has_lead
 }
 
 /* An operator who accepts older data from replicas also accepts older users. */
-static bool is_confirmation_too_old(const struct server *server)
+static bool are_stale_at(const struct server *server, uint64_t time_us)
 {
+    const struct stale_users *stale = &server->stale_users;
     uint64_t replica_us = (uint64_t)server->config->replica_staleness_max_ms * 1000;
     uint64_t age_max_us = replica_us > AGE_MAX_US ? replica_us : AGE_MAX_US;
-    return server->now.boot_us > server->stale_users.confirmed_us + age_max_us;
+    return stale->confirmed_us == 0 ? stale->are_stale : time_us > stale->confirmed_us + age_max_us;
+}
+
+bool server_has_old_users(const struct server *server)
+{
+    return are_stale_at(server, server->now.boot_us + WARNING_US);
 }
 
 static bool has_timeout_passed(const struct server *server, uint64_t since_us)
@@ -99,10 +107,9 @@ static void continue_staleness(struct server *server)
 
 void stale_users_update(struct server *server)
 {
-    const struct stale_users *stale = &server->stale_users;
-    if (stale->confirmed_us == 0 ? stale->are_stale : is_confirmation_too_old(server))
+    if (are_stale_at(server, server->now.boot_us))
         continue_staleness(server);
-    else if (stale->are_stale)
+    else if (server->stale_users.are_stale)
         end_staleness(server);
 }
 
@@ -222,8 +229,10 @@ bool stale_users_prevent_request(const struct client *client, const struct comma
     ASSERT(client->server->stale_users.are_stale);
     if (executes_nothing(client, command))
         return false;
-    if (client->proxy != NULL) /* The home has checked the permissions and any password. */
-        return !client->is_authenticated && !is_harmless(command, client->last_container);
+    /* The users of the home may be stale, too, and it cannot check the commands of a script.
+     * Blocked requests need no check, because no write that could wake them is executed. */
+    if (client->proxy != NULL)
+        return !is_harmless(command, client->last_container);
     if (is_login(client, command))
         return may_wait(client);
     if (!client->is_authenticated && client->account->has_unapplied_record)

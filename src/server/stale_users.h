@@ -10,6 +10,8 @@
  *   - All other requests wait until the users are up to date, but at most for forward-timeout.
  *     Then they are refused, with two exceptions for users that only the configuration defines:
  *     AUTH is accepted, and so are administrative commands from this machine.
+ *     Requests that other nodes have forwarded wait, too. This is rare, because a node transfers
+ *     its shards before its users become stale (health/sickness.c).
  *
  * A login in this time is *unconfirmed* (sessions.h). If it needed no password, the leader of a
  * forwarded request checks whether this is still true. If it needed one, nothing is forwarded. */

@@ -467,5 +467,30 @@ def a_leader_without_a_lease_trusts_its_users(_):
             asks(client, ("ACL WHOAMI", b"default"), ("GET k", None))
 
 
+@test(only="quoin")
+def a_leader_that_lags_in_the_first_shard_does_not_use_old_permissions(_):
+    """The keys are in the second shard. Its leader is cut off from the leader of the first one."""
+    with Cluster(3, shards=2, forward_timeout=60000) as cluster:
+        first = cluster.wait_for_leader()
+        cluster.transfer(cluster.followers(first)[0], shard=1)
+        first, lagging = cluster.wait_for_leader(), cluster.wait_for_leader(shard=1)
+        third, = set(cluster.nodes) - {first, lagging}
+        script = ("EVAL", "return redis.call('GET', '{a}secret')", 1, "a")
+        with cluster.client(first) as admin, log_in(admin, cluster.client(third)) as anna, \
+                cluster.client(lagging) as local:
+            ask(admin, "SET {a}secret s", "OK")
+            ask(anna, script, b"s")
+            cluster.links.cut(first, lagging)
+            set_user(admin, "anna", "resetkeys", "~a")
+            wait_for(lambda: anna(*script) != b"s", 30, "the new permissions")
+            ask(anna, script, E("ERR ACL failure in script: …"))
+            with log_in(admin, cluster.client(third), "bob") as bob:
+                ask(bob, "GET {a}secret", b"s")
+            ask(local, "GET {a}secret", b"s")
+            same(cluster.info(lagging)["sick"], "old-users")
+            cluster.links.heal()
+            wait_for(lambda: cluster.info(lagging)["sick"] == "none", 60, "a healthy node")
+
+
 if __name__ == "__main__":
     main()
