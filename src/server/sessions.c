@@ -9,8 +9,8 @@ void sessions_begin(struct client *client)
 {
     struct server *server = client->server;
     users_set_client_account(client, server->users.standard);
-    client->is_login_unconfirmed = server->stale_users.are_stale;
-    client->is_authenticated = !client->is_login_unconfirmed && users_is_login_optional(server);
+    client->is_login_unconfirmed = stale_users_doubt_login(server);
+    client->is_authenticated = !server->stale_users.are_stale && users_is_login_optional(server);
 }
 
 static bool has_forbidden_monitor(const struct client *client)
@@ -49,7 +49,7 @@ void sessions_log_in(struct client *client, struct account *account)
     ASSERT(account->exists);
     users_set_client_account(client, account);
     client->is_authenticated = true;
-    client->is_login_unconfirmed = client->server->stale_users.are_stale;
+    client->is_login_unconfirmed = stale_users_doubt_login(client->server);
     if (has_forbidden_monitor(client))
         monitor_stop(client);
     end_forbidden_subscriptions(client);
@@ -83,8 +83,8 @@ static bool has_lost_subscription(const struct client *client)
 static bool has_lost_login(const struct client *client)
 {
     const struct account_change *change = &client->account->change;
-    return change->is_deleted ||
-           (change->has_lost_password && client->is_login_unconfirmed && client->is_authenticated);
+    return change->is_deleted || (change->has_lost_password && client->is_login_unconfirmed &&
+                                  client->is_authenticated && client->proxy == NULL);
 }
 
 /* The client may wait for the reply to this very change, as after ACL DELUSER of its own user. It

@@ -22,5 +22,5 @@ void sessions_apply_user_changes(struct server *server);
  * requests. Their logins become unconfirmed. */
 void sessions_doubt_new_logins(struct server *server);
 
-/* To be called when the users are no longer stale. Decides the unconfirmed logins. O(clients). */
+/* To be called when the users are confirmed again. Decides the unconfirmed logins. O(clients). */
 void sessions_confirm_logins(struct server *server);

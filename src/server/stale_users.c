@@ -12,6 +12,8 @@ enum {
     AGE_MAX_US = 5 * 1000 * 1000,
     /* Users are old for this long before they are stale, so the node can give up its shards. */
     WARNING_US = 3 * 1000 * 1000,
+    /* Users are confirmed every second. After this time, a confirmation is missing. */
+    OVERDUE_US = 1500 * 1000,
     /* A waiting request may become one for another node at any time, so it is checked this often.
      */
     RETRY_EVERY_US = 100 * 1000,
@@ -107,10 +109,26 @@ static void continue_staleness(struct server *server)
 
 void stale_users_update(struct server *server)
 {
-    if (are_stale_at(server, server->now.boot_us))
+    struct stale_users *stale = &server->stale_users;
+    if (are_stale_at(server, server->now.boot_us)) {
         continue_staleness(server);
-    else if (server->stale_users.are_stale)
+    } else if (stale->are_stale) {
         end_staleness(server);
+    } else if (stale->doubted_us != 0 && stale->confirmed_us >= stale->doubted_us) {
+        stale->doubted_us = 0;
+        sessions_confirm_logins(server);
+    }
+}
+
+bool stale_users_doubt_login(struct server *server)
+{
+    struct stale_users *stale = &server->stale_users;
+    if (stale->are_stale)
+        return true;
+    if (stale->confirmed_us == 0 || server->now.boot_us <= stale->confirmed_us + OVERDUE_US)
+        return false;
+    stale->doubted_us = server->now.boot_us;
+    return true;
 }
 
 /* ---- requests ---- */

@@ -31,13 +31,19 @@ struct stale_users {
     uint64_t confirmed_us;
     uint64_t since_us; /* when they became stale, in microseconds since boot; 0: at the start */
     uint64_t leader_since_us; /* since when the node has had both stale users and a leader */
-    uint64_t retry_us;        /* when the waiting requests are checked again */
-    struct list waiting;      /* clients whose request waits, by their run_link */
+    uint64_t doubted_us; /* the last unconfirmed login while the users were not stale; 0: none */
+    uint64_t retry_us;   /* when the waiting requests are checked again */
+    struct list waiting; /* clients whose request waits, by their run_link */
 };
 
 /* Decides whether the users are stale. To be called in each turn, after the records were applied
  * and before requests are executed. */
 void stale_users_update(struct server *server);
+
+/* Returns whether a login that is made now is unconfirmed. This is also the case before the users
+ * are stale, as soon as their confirmation is overdue. Otherwise a password that was removed in
+ * this time would give access for as long as the connection lasts. */
+bool stale_users_doubt_login(struct server *server);
 
 /* Returns whether the client's request must not be executed now. REQUIRES: are_stale. */
 bool stale_users_prevent_request(const struct client *client, const struct command *command);

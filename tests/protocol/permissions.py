@@ -492,5 +492,26 @@ def a_leader_that_lags_in_the_first_shard_does_not_use_old_permissions(_):
             wait_for(lambda: cluster.info(lagging)["sick"] == "none", 60, "a healthy node")
 
 
+@test(only="quoin")
+def a_login_with_an_old_password_ends_when_the_node_has_caught_up(_):
+    with Cluster(3, replica_staleness_max=600000) as cluster:
+        leader = cluster.wait_for_leader()
+        away = cluster.followers(leader)[0]
+        with cluster.client(leader) as admin, log_in(admin, cluster.client(away)) as earlier, \
+                log_in(admin, cluster.client(away), "bob") as bob, \
+                log_in(admin, cluster.client(away), "carl") as carl, cluster.client(away) as anna:
+            cluster.links.isolate(away)
+            set_user(admin, "anna", "resetpass", ">new")
+            set_user(admin, "bob", "off")
+            time.sleep(1.6)  # The confirmation of the users is overdue.
+            for client, name in ((anna, "anna"), (bob, "bob"), (carl, "carl")):
+                ask(client, f"AUTH {name} pw", "OK")
+            cluster.links.heal()
+            expect_end(anna)
+            expect_end(bob)
+            ask(earlier, "GET k", None)
+            ask(carl, "GET k", None)
+
+
 if __name__ == "__main__":
     main()
