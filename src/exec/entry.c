@@ -112,17 +112,6 @@ void exec_propose_entries(struct exec *exec)
     }
 }
 
-bool exec_close_entry_in_turn(struct exec *exec, struct exec_gate gate)
-{
-    ASSERT(gate.shard < exec->shard_count);
-    struct exec_shard *es = &exec->shards[gate.shard];
-    if (gate.term != es->lead_term || gate.index <= shard_last_index(es->shard) ||
-        NODE_MUTANT(runs_delay_earlier_writes))
-        return true;
-    es->urgent_index = gate.index;
-    return es->holder == NULL;
-}
-
 bool exec_has_open_entry(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);

@@ -291,10 +291,6 @@ bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate);
 void exec_queue_message(struct exec *exec, struct exec_gate gate,
                         const struct exec_message *message);
 
-/* Ensures that the entry at the gate is proposed in this turn at the latest, even if a run begins
- * on its shard and is suspended. Returns false if a suspended run already keeps the entry open. */
-bool exec_close_entry_in_turn(struct exec *exec, struct exec_gate gate);
-
 /* CLIENT PAUSE: while is_on is true, expired keys are not deleted. Reads treat them as missing. */
 void exec_keep_expired_keys(struct exec *exec, bool is_on);
 

@@ -150,9 +150,6 @@ struct exec_shard {
      */
     struct ahead_order *ahead_order;
 
-    /* A run must not share the open entry with this index (exec_close_entry_in_turn). */
-    uint64_t urgent_index;
-
     /* Rows of the open entry about the effects of forwarded requests (effects.h). */
     struct buf effects;
 

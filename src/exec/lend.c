@@ -1,6 +1,7 @@
 #include "exec/lend.h"
 
 #include "base/mem.h"
+#include "base/mutants.h"
 #include "exec/effects.h"
 #include "exec/entry.h"
 #include "exec/events.h"
@@ -355,8 +356,15 @@ void exec_close_entry_of_run(struct run *run)
     struct exec_shard *es = run->shard;
     /* An open entry of a run that does not hold its shard belongs to other requests. */
     bool has_entry = es != NULL && run->is_exclusive && !run->is_replica && !run->is_aborted;
-    if (!has_entry || !es->hot->is_open || !exec_run_has_changes(run) ||
-        es->hot->open_size / ENTRY_BYTES_PER_WORK < run->exec->env.long_work_min)
+    if (!has_entry)
+        return;
+    bool is_large = es->hot->is_open && exec_run_has_changes(run) &&
+                    es->hot->open_size / ENTRY_BYTES_PER_WORK >= run->exec->env.long_work_min;
+    /* The writes of earlier requests must be proposed in this turn (server/order.h). */
+    if (is_large && !NODE_MUTANT(runs_delay_earlier_writes))
+        exec_separate_earlier_changes(run);
+    hot_clear_savepoint(es->hot);
+    if (!is_large)
         return;
     exec_record_effect_of_run(run);
     struct lend *lend = lend_new(run);

@@ -26,7 +26,7 @@ bool exec_move_command_to_helper(struct call *c);
 void exec_return_command_to_loop(struct call *c);
 
 /* Closes and proposes the open entry of the run. If the entry is large, a helper thread encodes its
- * rows. Called on the fiber of the run, after its last change. */
+ * rows. Called on the fiber of the run, after its last change. Ends the savepoint of the run. */
 void exec_close_entry_of_run(struct run *run);
 
 /* Submits the job that continues the run on a helper thread. Called when the fiber of the run was

@@ -246,13 +246,15 @@ static void separate_changes_of_run(struct run *run)
 {
     ASSERT(!run->has_ended);
     if (run->shard != NULL) {
-        if (run->is_exclusive && run->shard->urgent_index == run->shard->hot->open_index)
+        const struct request *request = run->request;
+        bool can_undo = request->queue != NULL || (request->command->runs & RUN_SCRIPT) != 0;
+        /* Without a savepoint the entry cannot be divided if the run is suspended. Earlier writes
+         * would then reach the log after later writes to other shards (server/order.h). */
+        if (!can_undo && run->is_exclusive && run->exec->shard_count > 1)
             exec_close_entry(run->shard);
         exec_open_entry(run->shard);
         run->changes_from = run->shard->hot->tail;
-        const struct request *request = run->request;
-        if (!run->is_replica &&
-            (request->queue != NULL || (request->command->runs & RUN_SCRIPT) != 0))
+        if (can_undo && !run->is_replica)
             exec_set_savepoint(run);
         return;
     }

@@ -96,7 +96,6 @@ void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)
         run->has_published = false;
         replace_reply_by_error(run, reply_begin);
     } else if (run->undo.has_savepoint) {
-        hot_clear_savepoint(es->hot);
         watch_send_held_notifications(es->watches);
     }
     run->undo.has_savepoint = false;

@@ -66,16 +66,11 @@ static bool could_reorder_messages(const struct client *client)
             has_command(&client->request, may_publish));
 }
 
-/* Decides about a request that uses another shard than the earlier requests. */
-static bool holds_change_of_shard(const struct client *client)
+/* Without forwarding nothing is executed again: the client gets an error for a lost write. */
+static bool could_repeat_requests(const struct client *client)
 {
-    struct exec *exec = client->server->exec;
-    if (could_reorder_messages(client))
-        return true;
-    if (exec_is_single_node(exec))
-        return !exec_close_entry_in_turn(exec, client->order.newest);
-    /* Without forwarding nothing is executed again: the client gets an error for a lost write. */
-    return client->home != NULL && !NODE_MUTANT(shards_reorder_writes);
+    return client->home != NULL && !exec_is_single_node(client->server->exec) &&
+           !NODE_MUTANT(shards_reorder_writes);
 }
 
 bool order_holds_request(const struct client *client)
@@ -88,10 +83,10 @@ bool order_holds_request(const struct client *client)
         return false;
     if (has_command(&client->request, acts_at_once))
         return true;
-    bool is_same_shard = !order->has_other_shards &&
-                         exec_find_shard(exec, &client->request, &shard) &&
-                         shard == order->newest.shard;
-    return !is_same_shard && holds_change_of_shard(client);
+    if (!could_repeat_requests(client) && !could_reorder_messages(client))
+        return false;
+    return order->has_other_shards || !exec_find_shard(exec, &client->request, &shard) ||
+           shard != order->newest.shard;
 }
 
 bool order_awaits_messages(struct client *client)
@@ -140,9 +135,6 @@ void order_note_gates(struct client *client, const struct exec_gate *gates, int 
         if (gate->shard != newest->shard || gate->term != newest->term ||
             gate->index > newest->index)
             order->newest = *gate;
-        /* holds_change_of_shard will examine only the last gate. */
-        if (gate_count > 1)
-            (void)exec_close_entry_in_turn(client->server->exec, *gate);
     }
     if (client->server->pubsub.exchange.link_count > 0 && publishes_events(client->server))
         note_sent_messages(order);

@@ -12,9 +12,10 @@
  *     with the leadership, and would then be executed again after the later one.
  *   - A request for another shard, if one of the two requests may cause messages or events and any
  *     client has subscribed. The entries of different shards are applied in any order.
- *   - On a single node, a request for another shard if the entry of the earlier request cannot
- *     close in this turn. Otherwise both entries are in one batch of the log, or the earlier one is
- *     in an earlier batch. So a crash cannot lose only the earlier one.
+ *
+ * A single node need not hold writes. exec proposes the changes of a request in the turn in which
+ * it ends, even if a later run on its shard is suspended, and the entries of a turn are in one
+ * batch of the log. So a crash cannot lose a write and keep a later one.
  *
  * Messages of two nodes reach a third node over different links. So a request is also held before
  * it is forwarded, until the messages that the connection has caused on this node have arrived.

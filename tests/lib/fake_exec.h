@@ -498,12 +498,6 @@ void exec_queue_message(struct exec *exec, struct exec_gate gate,
     UNREACHABLE();
 }
 
-bool exec_close_entry_in_turn(struct exec *exec, struct exec_gate gate)
-{
-    (void)exec, (void)gate;
-    return true;
-}
-
 void exec_track_changes(struct exec *exec, bool is_on)
 {
     (void)exec;
