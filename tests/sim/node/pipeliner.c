@@ -69,6 +69,7 @@ struct pipeliner {
     struct due_reply due[REPLIES_MAX];
     uint32_t due_count, reply_count;
     bool awaits_close;
+    bool is_subscribed;            /* Without any subscriber, the server does not order events. */
     uint64_t refusals, last_epoch; /* the counters of the node in the last step */
 };
 
@@ -338,7 +339,7 @@ static void judge_copies(struct cluster *cluster, const struct pipeline_round *r
     const struct pipeline_effect *last = NULL;
     int64_t others;
     if (!cluster->storm.is_drawn || cluster->pipeliners.disturbed_step >= round->begin_step ||
-        !round->forwards)
+        !round->forwards || reply_is_busy(reply))
         return;
     if (!reply_starts(reply, ":") || !reply_take_count(&reply, &others))
         cluster_violation(cluster, "WAIT gets %.*s", (int)reply.size - 2, (const char *)reply.data);
@@ -449,6 +450,7 @@ static void step_subscriber(struct cluster *cluster, int node)
     }
     (void)server_client_read_output(pipeliner->subscriber, &pipeliner->messages);
     while ((size = reply_size(buf_bytes(&pipeliner->messages))) > 0) {
+        pipeliner->is_subscribed |= pipeliner->messages.data[0] == '*';
         judge_message(cluster, node, bytes_of(pipeliner->messages.data, size));
         buf_consume(&pipeliner->messages, size);
     }
@@ -498,7 +500,8 @@ static void step_pipeliner(struct cluster *cluster, int node)
     step_subscriber(cluster, node);
     if (pipeliner->client != NULL)
         read_replies(cluster, pipeliner);
-    else if (pipeliners->effect_count + 2 * REQUESTS_MAX <= EFFECTS_MAX &&
+    else if (pipeliner->is_subscribed &&
+             pipeliners->effect_count + 2 * REQUESTS_MAX <= EFFECTS_MAX &&
              prng_chance(&pipeliners->prng, ROUNDS_PER_MILLION))
         begin_round(cluster, node);
     /* A single node must have both writes after a crash. Random crashes rarely hit this moment. */
