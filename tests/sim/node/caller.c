@@ -199,7 +199,11 @@ static enum fate fate_of(struct caller *caller, const struct caller_due *due, st
         return FATE_NOTHING_HAPPENED;
     if (reply.data[0] != '-')
         return FATE_ANSWERED;
-    if (cluster->storm.is_drawn && !reply_is_busy(reply))
+    /* A script that has run for longer than busy-reply-threshold is not repeated. In some runs, the
+     * scripts of the callers exceed this threshold. */
+    bool was_slow = reply_starts(reply, "-ABORTED ") &&
+                    cluster->nodes[0].world.config.busy_reply_threshold_ms < 1000;
+    if (cluster->storm.is_drawn && !reply_is_busy(reply) && !was_slow)
         wrong(caller, due, reply); /* No surviving node returns an error. */
     if (reply_starts(reply, "-INDETERMINATE "))
         return FATE_UNKNOWN;
