@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "cluster.h"
 #include "codec/rows.h"
+#include "exec/internal.h"
 #include "forward/home_internal.h"
 #include "node/internal.h"
 #include "op.h"
@@ -140,6 +141,7 @@ static void note_refusals(struct cluster *cluster, int node)
     if (count > pipeliners->all[node].refusals)
         pipeliners->refused_step = cluster->steps;
     pipeliners->all[node].refusals = count;
+    pipeliners->had_refused_writes |= cluster->nodes[node].world.node->exec->refusal != NULL;
 }
 
 static void note_disturbances(struct cluster *cluster, int at)
@@ -322,6 +324,9 @@ static void begin_round(struct cluster *cluster, int at)
     buf_free(&input);
     if (mixture == MIX_WRITES && prng_chance(prng, MILLION / 2))
         block_shard(pipeliner, tag);
+    /* This bug needs a link that is slower than a commit at another node. */
+    if (NODE_MUTANT(forwarded_requests_overtake_messages) && prng_chance(prng, MILLION / 4))
+        cluster->wires.cut_until_us[at][(at + 1) % cluster->node_count] = cluster->now_us + 100000;
 }
 
 /* ---- replies ---- */
@@ -425,7 +430,8 @@ static void judge_message(struct cluster *cluster, int node, struct bytes messag
     struct pipeline_round *round = &pipeliners->rounds[effect->round];
     uint32_t number = (uint32_t)(effect - pipeliners->effects);
     /* While writes are refused, no log entry records that a script has published. */
-    if ((effect->receivers >> node & 1) != 0 && !cluster->nodes[0].world.options.disk_full)
+    bool may_repeat = effect->kind == EFFECT_INNER_MESSAGE && pipeliners->had_refused_writes;
+    if ((effect->receivers >> node & 1) != 0 && !may_repeat)
         cluster_violation(cluster, "node %d receives effect %u twice", node + 1, number);
     if (number + 1 < round->received[node] && pipeliners->disturbed_step < round->begin_step)
         cluster_violation(cluster, "node %d receives effect %u after effect %u", node + 1, number,

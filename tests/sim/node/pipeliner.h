@@ -27,7 +27,8 @@ struct pipeliners {
     struct pipeline_effect *effects; /* the writes and messages of all rounds, by number */
     struct pipeline_round *rounds;
     uint32_t effect_count, round_count;
-    uint64_t breaks; /* wires.breaks in the last step */
+    bool had_refused_writes; /* some node has refused all writes, as on a full disk */
+    uint64_t breaks;         /* wires.breaks in the last step */
     /* The last steps in which a leader or a link changed, and in which a node refused a request. */
     uint64_t disturbed_step, refused_step;
 };
