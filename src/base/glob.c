@@ -1,5 +1,7 @@
 #include "base/glob.h"
 
+#include <string.h>
+
 static uint8_t lower_if(uint8_t c, bool ignore_case)
 {
     return ignore_case && c >= 'A' && c <= 'Z' ? (uint8_t)(c + ('a' - 'A')) : c;
@@ -55,6 +57,35 @@ static bool match_element(struct bytes pattern, size_t *at, uint8_t c, bool igno
     return lower_if(p[0], ignore_case) == c;
 }
 
+/* Returns the part of the pattern from `at` to the next '*' or to the end, if this part has only
+ * ordinary bytes. Otherwise returns an empty text. */
+static struct bytes find_plain_part(struct bytes pattern, size_t at)
+{
+    size_t end = at;
+    for (; end < pattern.size && pattern.data[end] != '*'; end++) {
+        if (pattern.data[end] == '?' || pattern.data[end] == '[' || pattern.data[end] == '\\')
+            return bytes_of(NULL, 0);
+    }
+    return bytes_of(pattern.data + at, end - at);
+}
+
+/* Matches a plain part of the pattern that begins at *at, behind a '*', in linear time. Advances in
+ * the pattern and in the text. Returns false if the whole pattern cannot match. */
+static bool skip_plain_part(struct bytes pattern, size_t *at, struct bytes text, size_t *pos)
+{
+    struct bytes part = find_plain_part(pattern, *at);
+    if (part.size == 0)
+        return true;
+    if (part.size > text.size - *pos)
+        return false;
+    *at += part.size;
+    size_t from = *at == pattern.size ? text.size - part.size : *pos;
+    const uint8_t *found = memmem(text.data + from, text.size - from, part.data, part.size);
+    if (found != NULL)
+        *pos = (size_t)(found - text.data) + part.size;
+    return found != NULL;
+}
+
 /* Returns whether the pattern matches the whole text. Every pattern element except '*' matches
  * exactly one byte. After a mismatch it is enough to let the last '*' match one byte more.
  * Extending an earlier '*' could not find a match that the last one misses. */
@@ -68,13 +99,17 @@ bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case)
     size_t pos = 0;
     size_t after_star = SIZE_MAX; /* pattern position after the last star; SIZE_MAX: no star yet */
     size_t star_end = 0;          /* end of the text that the last star matches */
+    size_t work = 0;              /* bytes of the pattern that were read in failed attempts */
     while (pos < text.size) {
         if (at < pattern.size && pattern.data[at] == '*') {
             after_star = ++at;
             star_end = pos;
+            if (!ignore_case && !skip_plain_part(pattern, &at, text, &pos))
+                return false;
         } else if (at < pattern.size && match_element(pattern, &at, text.data[pos], ignore_case)) {
             pos++;
-        } else if (after_star != SIZE_MAX) {
+        } else if (after_star != SIZE_MAX && work <= GLOB_WORK + GLOB_WORK_PER_BYTE * text.size) {
+            work += at - after_star;
             at = after_star;
             pos = ++star_end;
         } else {

@@ -9,9 +9,15 @@
 
 #include "base/bytes.h"
 
-/* The largest size of a pattern; longer patterns match nothing. The cost of a match is at most the
- * size of the pattern times the size of the text. */
-enum { GLOB_PATTERN_MAX = 65536 };
+enum {
+    GLOB_PATTERN_MAX = 65536, /* Longer patterns match nothing. */
+    /* Behind a '*', a part of the pattern with '?', '[' or '\' (with ignore_case: any part) is
+     * tried at each position of the text. The match fails when these attempts have read GLOB_WORK
+     * bytes of the pattern, and GLOB_WORK_PER_BYTE more for each byte of the text. Otherwise one
+     * PUBLISH could occupy every node that has a subscriber for hours. */
+    GLOB_WORK = 1 << 24,
+    GLOB_WORK_PER_BYTE = 32,
+};
 
 /* Returns whether the pattern matches the whole text. An empty text matches only the empty pattern,
  * not "*", as in Redis. With ignore_case, upper-case and lower-case ASCII letters are equal. The

@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/buf.h"
 #include "base/glob.h"
 #include "base/mem.h"
 #include "base/prng.h"
@@ -176,6 +177,37 @@ static void a_pattern_beyond_its_limit_matches_nothing(void **state)
     mem_free(text);
 }
 
+/* Matches `prefix`, `run` times 'a', and `suffix` against `size` times 'a' and one 'b'. */
+static bool match_runs(const char *prefix, size_t run, const char *suffix, size_t size)
+{
+    struct buf pattern = {0}, text = {0};
+    buf_append_string(&pattern, prefix);
+    memset(buf_extend(&pattern, run), 'a', run);
+    buf_append_string(&pattern, suffix);
+    memset(buf_extend(&text, size), 'a', size);
+    buf_append_u8(&text, 'b');
+    bool is_match = glob_match(buf_bytes(&pattern), buf_bytes(&text), false);
+    buf_free(&pattern);
+    buf_free(&text);
+    return is_match;
+}
+
+/* With quadratic time, each match would take hours. */
+static void plain_parts_are_found_in_texts_of_any_size(void **state)
+{
+    (void)state;
+    assert_true(match_runs("*", 60000, "b", 20000000) && match_runs("*", 60000, "b*", 20000000));
+    assert_false(match_runs("*", 60000, "", 20000000) || match_runs("*", 60000, "c*", 20000000));
+}
+
+static void a_match_that_needs_too_much_work_fails(void **state)
+{
+    (void)state;
+    assert_true(match_runs("*?", GLOB_WORK_PER_BYTE - 2, "b", 2000000));
+    assert_true(match_runs("*?", 254, "b", 65535));
+    assert_false(match_runs("*?", 60000, "b", 100000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +221,8 @@ int main(void)
         cmocka_unit_test(random_patterns_agree_with_the_plain_model),
         cmocka_unit_test(many_stars_do_not_take_exponential_time),
         cmocka_unit_test(a_pattern_beyond_its_limit_matches_nothing),
+        cmocka_unit_test(plain_parts_are_found_in_texts_of_any_size),
+        cmocka_unit_test(a_match_that_needs_too_much_work_fails),
     };
     return cmocka_run_group_tests_name("glob", tests, NULL, NULL);
 }
