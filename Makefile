@@ -8,8 +8,10 @@ OPT     ?= -O2
 WARN    := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Wswitch-enum -Werror
 CFLAGS_ALL := -std=c11 -D_GNU_SOURCE -Isrc -Itests/lib -g $(OPT) $(WARN) -fno-omit-frame-pointer -pthread $(SANITIZE) $(CFLAGS)
 MALLOC  ?= -ljemalloc
-# Lua is linked statically, so that src/script/lua_wrappers.c can replace three of its functions.
-LUA     := -l:liblua5.1.a -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_next
+# Lua is linked statically, so that lua_wrappers.c and table_growth.c can replace some of its functions.
+LUA     := -l:liblua5.1.a -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_next \
+           -Wl,--wrap=luaL_checknumber,--wrap=luaL_checkinteger \
+           -Wl,--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaH_resizearray
 LIBS    := -lleveldb -lxxhash -lssl -lcrypto $(LUA) $(MALLOC) -lm -pthread
 
 SRC     := $(filter-out src/node/main.c,$(wildcard src/*/*.c))

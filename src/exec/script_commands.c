@@ -19,7 +19,10 @@
 #include "keyspace/records.h"
 #include "router/router.h"
 
-enum { SLICE_US = 5000 }; /* After this time a script is suspended for one turn. */
+enum {
+    SLICE_US = 5000,             /* After this time a script is suspended for one turn. */
+    UNPUBLISHED_MAX = 256 << 20, /* bytes of events and messages that wait for the end of a run */
+};
 
 #define KILLED "Script killed by user with SCRIPT KILL..."
 
@@ -71,6 +74,15 @@ static const char *get_other_shard_error(const struct run *run, const struct com
     bool may_run = run->undo.has_savepoint ||
                    router_find_shard_of_command(shard_count, command, argv, argc, &shard);
     return may_run ? NULL : CALL_CROSS_SLOT;
+}
+
+/* Returns the error if the run has collected too many events and messages, or NULL. They are not
+ * part of the log entry, so entry-max does not limit them. */
+static const char *get_unpublished_error(const struct run *run)
+{
+    return run->request->unpublished.size > UNPUBLISHED_MAX
+               ? "ERR The script has caused too many messages and keyspace events"
+               : NULL;
 }
 
 /* Returns the error if the script may not run the command, or NULL if it may. */
@@ -193,6 +205,8 @@ static bool call_command_for_script(struct script_run *script, const struct byte
     const char *refusal = get_forbidden_command_error(evaluation, command, container, argv, argc);
     if (refusal == NULL) {
         refusal = get_other_shard_error(evaluation->run, command, argv, argc);
+        if (refusal == NULL)
+            refusal = get_unpublished_error(evaluation->run);
         if (refusal != NULL && exec_request_may_write(evaluation->run->request))
             exec_fail_run(evaluation->run, bytes_of_string(refusal));
     }

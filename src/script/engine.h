@@ -30,6 +30,7 @@ enum {
     SCRIPT_IDLE_MEMORY_MAX = 256 << 20, /* of all interpreters that have no run */
     SCRIPT_COMPILE_US_MAX = 1000000,    /* processor time of script_find_or_compile */
     SCRIPT_REPLY_MAX = 256 << 20,       /* maximum size of a script's reply */
+    SCRIPT_ARGUMENTS_MAX = 1 << 30,     /* total size of the arguments of one redis.call */
     SCRIPT_CACHED_MAX = 5000,           /* maximum number of scripts in the cache */
     SCRIPT_CACHED_SIZE_MAX = 16 << 20,  /* maximum total size of their texts */
 };

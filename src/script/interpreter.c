@@ -29,7 +29,12 @@ static bool has_room(const struct interpreter *interpreter, size_t more)
 static bool may_grow(struct interpreter *interpreter, size_t old_size, size_t size)
 {
     bool may_continue = script_count_allocation(interpreter, size);
-    return (may_continue || size <= ENDED_BLOCK_MAX) && has_room(interpreter, size - old_size);
+    const struct lua_table *table = interpreter->growing_table;
+    if ((may_continue || size <= ENDED_BLOCK_MAX) && has_room(interpreter, size - old_size) &&
+        (table == NULL || table_growth_is_affordable(table, size)))
+        return true;
+    interpreter->growing_table = NULL; /* The error ends the growth. */
+    return false;
 }
 
 void *interpreter_allocate(void *context, void *pointer, size_t old_size, size_t size)

@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "script/engine.h"
 #include "script/json.h"
+#include "script/table_growth.h"
 
 /* All interpreters of an engine. */
 struct interpreters {
@@ -33,6 +34,8 @@ struct interpreter {
      * are caught. */
     bool is_limited;
     uint64_t large_blocks; /* number of large allocations since the start */
+    /* The table into which Lua is inserting a key, if it is large; otherwise NULL. */
+    const struct lua_table *growing_table;
 
     struct script_run *run; /* NULL: the host gets no ticks, and the run cannot be suspended. */
     size_t work;            /* since the last tick; see script_count_work */

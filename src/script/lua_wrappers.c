@@ -1,8 +1,9 @@
-/* Replaces three functions of the Lua library. The Makefile links Lua statically with the option
+/* Replaces some functions of the Lua library. The Makefile links Lua statically with the option
  * --wrap, so all calls of these functions come here, even the calls inside of Lua.
  *
  * lua_rawgeti and lua_next count work. Every loop of Lua's table library calls one of them, so
- * table.sort, table.insert and the others can be suspended and ended.
+ * table.sort, table.insert and the others can be suspended and ended. So do luaL_checknumber and
+ * luaL_checkinteger, because one call of math.max can convert thousands of long strings.
  *
  * luaS_newlstr finds or creates a string. Lua 5.1 hashes at most 32 bytes of a string, so texts
  * that differ only in a few places, like jobs in JSON, fall into one chain, and creating them takes
@@ -53,6 +54,8 @@ void luaS_resize(lua_State *lua, int chain_count);
 struct lua_string *__real_luaS_newlstr(lua_State *lua, const char *text, size_t size);
 void __real_lua_rawgeti(lua_State *lua, int table, int index);
 int __real_lua_next(lua_State *lua, int table);
+lua_Number __real_luaL_checknumber(lua_State *lua, int argument);
+lua_Integer __real_luaL_checkinteger(lua_State *lua, int argument);
 
 void __wrap_lua_rawgeti(lua_State *lua, int table, int index)
 {
@@ -64,6 +67,24 @@ int __wrap_lua_next(lua_State *lua, int table)
 {
     script_count_step(lua);
     return __real_lua_next(lua, table);
+}
+
+static void count_conversion(lua_State *lua, int argument)
+{
+    if (lua_type(lua, argument) == LUA_TSTRING)
+        script_count_work(lua, lua_objlen(lua, argument));
+}
+
+lua_Number __wrap_luaL_checknumber(lua_State *lua, int argument)
+{
+    count_conversion(lua, argument);
+    return __real_luaL_checknumber(lua, argument);
+}
+
+lua_Integer __wrap_luaL_checkinteger(lua_State *lua, int argument)
+{
+    count_conversion(lua, argument);
+    return __real_luaL_checkinteger(lua, argument);
 }
 
 static unsigned hash_string(struct bytes text)

@@ -6,6 +6,8 @@
 #include "script/internal.h"
 #include "script/ticks.h"
 
+#define LARGE_ARGUMENTS "ERR The arguments of the command are too big for a script"
+
 /* ---- errors ---- */
 
 static int push_error_table(lua_State *lua, const char *text)
@@ -62,12 +64,16 @@ static struct bytes *read_arguments(lua_State *lua, int count)
     return argv;
 }
 
-static size_t argument_size(const struct bytes *argv, int count)
+/* Counts the arguments as work, and returns false if they are too large. A script can pass the same
+ * long string thousands of times, and a command cannot be interrupted. Throws an error if the run
+ * has ended. */
+static bool accept_arguments(lua_State *lua, const struct bytes *argv, int count)
 {
     size_t size = 0;
     for (int i = 0; i < count; i++)
         size += argv[i].size;
-    return size;
+    script_count_work(lua, size);
+    return size <= SCRIPT_ARGUMENTS_MAX;
 }
 
 static int execute_command(lua_State *lua, bool throws)
@@ -82,7 +88,8 @@ static int execute_command(lua_State *lua, bool throws)
         return return_or_throw_error(
             lua, throws, "ERR Lua redis lib command arguments must be strings or integers");
     buf_clear(&run->reply);
-    script_count_work(lua, argument_size(argv, count)); /* throws an error if the run has ended */
+    if (!accept_arguments(lua, argv, count))
+        return return_or_throw_error(lua, throws, LARGE_ARGUMENTS);
     if (!run->host->call(run, argv, count))
         return script_end_run(lua);
     /* Removes the arguments from the Lua stack to make room for the reply. There can be 8,000
@@ -223,6 +230,8 @@ static int redis_acl_check_cmd(lua_State *lua)
     if (argv == NULL)
         return script_throw_error(
             lua, "ERR redis.acl_check_cmd() arguments must be strings or integers");
+    if (!accept_arguments(lua, argv, count))
+        return script_throw_error(lua, LARGE_ARGUMENTS);
     int verdict = run->host->may_run(run, argv, count);
     if (verdict < 0)
         return script_throw_error(lua, "ERR Invalid command passed to redis.acl_check_cmd()");

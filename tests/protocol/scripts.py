@@ -481,6 +481,55 @@ def a_script_is_killed_inside_of_library_functions_and_error_handlers(_):
         server.restart()  # with SIGTERM
 
 
+@test(only="quoin")
+def a_script_is_killed_while_one_call_converts_many_long_strings(r, s):
+    ask(r, "CONFIG SET busy-reply-threshold 20", "OK")
+    for call in ("math.max(unpack(t))", "string.char(unpack(t))"):
+        r.send("EVAL", "local t = {} for i = 1, 7000 do t[i] = ARGV[1] end "
+               f"while true do {call} end", 0, " " * 20000000 + "1")
+        wait_for(lambda: isinstance(s("GET", "a"), Error), what="BUSY")
+        ask(s, "SCRIPT KILL", "OK")
+        assert b"Script killed by user with SCRIPT KILL" in r.read(), call
+    ask(r, "CONFIG SET busy-reply-threshold 5000", "OK")
+
+
+@test(only="quoin")
+def a_table_whose_numeric_keys_would_collide_is_not_enlarged(r):
+    """Lua adds the halves of a number, and divides by the size of the table minus 1. So these keys
+    have short chains until the table grows to 2^19 nodes, where they have only one."""
+    fill = ("local t = {} for i = 0, 2^18 - 1 do local j = math.floor(i / 4096) "
+            "t[2^52 + j * 2^32 + 64 - j + i % 4096 * (2^19 - 1)] = 1 end ")
+    for growth in ("t[0.5] = 1", "t.name = 1", "table.insert(t, 1)"):
+        script = fill + (f"local grew, text = pcall(function() for i = 1, 9 do {growth} "
+                         "t[-i] = 1 end end) return {text, t[2^52 + 64]}")
+        ask(r, ["EVAL", script, 0], [b"not enough memory", 1])
+    for key in ("i + 0.5", "300001 - i", "i * 1000", "1.7e12 + i", "i * 2^32", "-i"):
+        ask(r, ["EVAL", f"local t = {{}} for i = 1, 3e5 do t[{key}] = i end return 1", 0], 1)
+
+
+@test(only="quoin")
+def the_arguments_of_a_command_in_a_script_have_a_limit(r):
+    for call in ("call", "acl_check_cmd"):
+        reply = r("EVAL", "local s, t = ('x'):rep(1e6), {} for i = 1, 1100 do t[i] = s end "
+                  f"return redis.{call}('pfadd', 'k', unpack(t))", 0)
+        assert isinstance(reply, Error) and b"arguments of the command are too big" in reply, reply
+    ask(r, "EXISTS k", 0)
+
+
+@test(only="quoin")
+def the_messages_and_events_of_a_script_have_a_limit(_):
+    too_many = "ERR The script has caused too many messages and keyspace events"
+    loop = "local s = ('x'):rep(60000) for i = 1, 5000 do %s end"
+    with Server(notify_keyspace_events="Km") as server, server.client() as r, \
+            server.client() as listener:
+        listener("SUBSCRIBE", "ch")
+        for command, call in (("EVAL", "redis.pcall('publish', 'ch', s)"),
+                              ("EVAL_RO", "redis.call('get', s)")):
+            ask(r, [command, loop % call, 0], E(too_many + "…"))
+        ask(r, "PUBLISH ch after", 1)
+        same(listener.read()[2], b"after")
+
+
 @test
 def other_shards_continue_during_a_long_script(_):
     if ON_REDIS:
