@@ -243,7 +243,8 @@ static void tell_end(const struct home *home, const struct home_request *request
 REPLACED(void, home_end_request, struct home *home, struct home_request *request,
          const struct home_answer *answer)
 {
-    tell_end(home, request, answer->index == 0 ? "no effect" : "done");
+    if (!request->is_logged) /* see tell_logged_results */
+        tell_end(home, request, answer->index == 0 ? "no effect" : "done");
     __real_home_end_request(home, request, answer);
 }
 
@@ -252,6 +253,18 @@ REPLACED(void, home_give_up_request, struct home *home, struct home_request *req
 {
     tell_end(home, request, result == HOME_UNKNOWN ? "unknown" : "no effect");
     __real_home_give_up_request(home, request, result);
+}
+
+/* The reply of a request with messages waits for the leader's answer, although the log has decided
+ * its result. The model has no messages, so there the request ends now. */
+static void tell_logged_results(const struct home *home, struct bytes rows)
+{
+    struct effect effect;
+    while (effect_next_row(&rows, &effect)) {
+        const struct home_request *request = home_find_request(home, effect.number);
+        if (effect.run == home->options.run && request != NULL && request->is_logged)
+            tell_end(home, request, request->answer.index == 0 ? "no effect" : "done");
+    }
 }
 
 REPLACED(void, home_apply_entry, struct home *home, uint32_t shard, uint64_t term, uint64_t index,
@@ -268,6 +281,7 @@ REPLACED(void, home_apply_entry, struct home *home, uint32_t shard, uint64_t ter
     tell("]}\n");
     trace.cause = "log";
     __real_home_apply_entry(home, shard, term, index, rows);
+    tell_logged_results(home, rows);
     trace.cause = "home";
 }
 
