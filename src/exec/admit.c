@@ -251,7 +251,7 @@ static bool lacks_replicas(const struct exec *exec, const struct request *reques
  * but a log entry must not contain only half of a script's writes. */
 const char *exec_get_script_write_error(struct run *run)
 {
-    ASSERT(exec_request_runs_scripts(run->request) && !run->is_aborted);
+    ASSERT(run->has_scripts && !run->is_aborted);
     const char *refusal = run->exec->refusal;
     if (!run->write_check_done && refusal == NULL && exec_lacks_replicas(run->shard))
         refusal = EXEC_NO_REPLICAS;

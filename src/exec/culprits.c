@@ -1,7 +1,6 @@
 #include "exec/culprits.h"
 
 #include "exec/lend.h"
-#include "exec/route.h"
 
 /* A longer time between two turns counts only this much, because the process may have been frozen.
  */
@@ -71,7 +70,7 @@ static bool is_computing(const struct run *run)
 {
     if (run->lend != NULL && exec_is_lent(run->shard))
         return true;
-    return exec_request_runs_scripts(run->request) && run->request->wait.loads_left == 0;
+    return run->has_scripts && run->request->wait.loads_left == 0;
 }
 
 void exec_end_step(struct culprits *culprits, struct request *outer)
@@ -111,7 +110,7 @@ static uint64_t time_limit_us(const struct run *run)
 {
     const struct exec *exec = run->exec;
     uint64_t threshold_us = exec->limits.busy_threshold_us;
-    if (!exec_request_runs_scripts(run->request) || threshold_us == 0 ||
+    if (!run->has_scripts || threshold_us == 0 ||
         (exec->culprits.is_stopping && threshold_us > EXEC_CULPRIT_US))
         return EXEC_CULPRIT_US;
     return threshold_us;

@@ -271,6 +271,7 @@ struct run {
     struct fiber *fiber;
     struct call call;
     struct run_suspicion suspicion;
+    bool has_scripts; /* exec_request_runs_scripts, which is O(queued commands) */
 
     /* If this node loses the leadership of one of these shards, the run is aborted. */
     struct shard_set shards;

@@ -295,8 +295,8 @@ enum exec_result exec_begin_run(struct exec *exec, struct request *request, enum
         exec->spanning = run;
     list_init(&run->link);
     list_push_back(&exec->runs, &run->link);
-    run->fiber = fiber_new(exec_request_runs_scripts(request) ? exec->script_fibers : exec->fibers,
-                           execute_run, run);
+    run->has_scripts = exec_request_runs_scripts(request);
+    run->fiber = fiber_new(run->has_scripts ? exec->script_fibers : exec->fibers, execute_run, run);
     request->wait.run = run;
     return exec_resume_run(run);
 }
