@@ -228,9 +228,9 @@ def hsetex_for_a_time_that_is_over_leaves_nothing(r):
 def hsetex_refuses_bad_arguments(r):
     ask(r, "SET k v", "OK")
     fill(r)
-    unknown = E("ERR unknown argument: nx")
+    unknown = E("ERR unknown argument: gt")
     asks(r, ("HSETEX h FIELDS 1 a", arity("HSETEX")), ("HSETEX h FIELDS 2 a 1 b", arity("HSETEX")),
-         ("HSETEX h FIELDS 1 a 1 b", arity("HSETEX")), ("HSETEX h nx FIELDS 1 a 1", unknown),
+         ("HSETEX h FIELDS 1 a 1 b", arity("HSETEX")), ("HSETEX h gt FIELDS 1 a 1", unknown),
          ("HSETEX h FIELDS 0 a 1", E("ERR invalid number of fields")),
          ("HSETEX h FNX FXX FIELDS 1 a 1", ONE_CONDITION),
          ("HSETEX h FNX FNX FIELDS 1 a 1", ONE_CONDITION),
