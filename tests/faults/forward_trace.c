@@ -362,7 +362,7 @@ REPLACED(void, exec_record_effect, struct exec_shard *es, struct request *reques
     bool has_changed = has_effect(es, request, index);
     size_t before = es->effects.size;
     __real_exec_record_effect(es, request, index);
-    if (has_changed)
+    if (has_changed || es->effects.size > before) /* Published messages are an effect, too. */
         tell_effect(es, request, before);
 }
 
@@ -372,7 +372,7 @@ REPLACED(void, exec_record_effect_of_run, struct run *run)
     bool has_changed = has_effect(es, run->request, es->hot->open_index);
     size_t before = es->effects.size;
     __real_exec_record_effect_of_run(run);
-    if (has_changed)
+    if (has_changed || es->effects.size > before)
         tell_effect(es, run->request, before);
 }
 
