@@ -227,10 +227,10 @@ def lmovem_gets_one_error_in_a_full_transaction(_):
             r.pipeline(["FLUSHALL"], ["RPUSH", "a", "1"], ["MULTI"], ["SET", "s", "x" * 1029000],
                        *[["SET", f"k{i}", "x"] for i in range(others)],
                        ["LMOVEM", "a", "b", "LEFT", "LEFT", "COUNT", "1", "BULK"])
-            reply = r("EXEC")[-1]
+            reply = r("EXEC")
             ask(r, "PING", "PONG")
-            ask(r, "LLEN b", 0 if isinstance(reply, Error) else 1)
-        assert reply.startswith(b"ERR the change does not fit into one log entry"), reply
+            ask(r, "EXISTS b s", 0 if isinstance(reply, Error) else 2)
+        assert reply.startswith(b"EXECABORT") and b"does not fit into one log entry" in reply, reply
 
 
 @test(only="quoin")
