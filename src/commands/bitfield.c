@@ -110,7 +110,8 @@ static bool check_size_of_writes(struct call *c, const struct field_steps *steps
 {
     uint64_t new_size = steps->size > old_size ? steps->size : old_size;
     uint64_t written = (uint64_t)steps->writes * 2 * STRING_CHUNK_SIZE;
-    return string_check_part_size(c, new_size, (size_t)(written < new_size ? written : new_size));
+    return string_check_part_size(c, old_size, new_size,
+                                  (size_t)(written < new_size ? written : new_size));
 }
 
 /* Extends the string to its final size before the first write. As in Redis, the string stays

@@ -83,7 +83,7 @@ void bitmap_setbit(struct call *c)
         return;
     struct bytes value = string_bytes_or_empty(object, scratch);
     uint64_t needed = offset / 8 + 1, new_size = needed > value.size ? needed : value.size;
-    if (!string_check_part_size(c, new_size, 1))
+    if (!string_check_part_size(c, value.size, new_size, 1))
         return;
     int old = bit_at(value, offset);
     /* An unchanged string does not count as a change for WATCH. */

@@ -100,7 +100,8 @@ struct call {
     /* The command has failed for a reason that Redis does not have: a key of another shard,
      * entry-max, or unreadable rows. A transaction or script must not continue without it. */
     bool fails_run;
-    uint64_t changes; /* number of keys changed so far */
+    uint64_t changes;  /* number of keys changed so far */
+    uint64_t gap_size; /* bytes of zeros that the run has added to strings without logging them */
 
     /* The next fields are for a request that was blocked by call_block and now runs again. */
     bool was_blocked;

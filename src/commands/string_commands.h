@@ -54,6 +54,6 @@ void string_reply_value(struct call *c, const struct object *object);
 size_t string_size(const struct object *object);
 
 /* Checks that a change of a part of the string at key argv[1] fits into the log entry. The change
- * writes `written` bytes, and the string has new_size bytes after it. If the change does not fit,
- * replies an error and returns false. */
-bool string_check_part_size(struct call *c, uint64_t new_size, size_t written);
+ * writes `written` bytes, and the string grows from old_size to new_size. If the change does not
+ * fit, replies an error and returns false. */
+bool string_check_part_size(struct call *c, uint64_t old_size, uint64_t new_size, size_t written);

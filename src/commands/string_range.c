@@ -58,18 +58,33 @@ void string_getrange(struct call *c)
     reply_bulk(&c->reply, part);
 }
 
+/* The gaps in strings need memory but no room in the log entry, so entry-max does not limit them.
+ */
+static bool check_gap_size(struct call *c, uint64_t size)
+{
+    enum { GAPS_SIZE_MAX = 1 << 30 };
+    if (c->gap_size + size <= GAPS_SIZE_MAX) {
+        c->gap_size += size;
+        return true;
+    }
+    c->fails_run = true;
+    call_error(c, "ERR a script or transaction may fill at most 1 GB of strings with zeros");
+    return false;
+}
+
 /* Checks the size that the change needs in the log entry. For a long string, the log entry contains
  * the written bytes, the rest of the first and the last chunk that they touch, and the chunk in
  * which the old value ended. Chunks of zeros in a gap are not logged. For a short string, the entry
  * contains the whole value. */
-bool string_check_part_size(struct call *c, uint64_t new_size, size_t written)
+bool string_check_part_size(struct call *c, uint64_t old_size, uint64_t new_size, size_t written)
 {
     ASSERT(written <= new_size);
     enum { ENDS_SIZE = 3 * STRING_CHUNK_SIZE };
     if (!call_check_string_size(c, new_size))
         return false;
     size_t ends = new_size < ENDS_SIZE ? (size_t)new_size : ENDS_SIZE;
-    return call_check_entry_size(c, c->argv[1].size + written + ends);
+    uint64_t gap = new_size > old_size + written ? new_size - old_size - written : 0;
+    return call_check_entry_size(c, c->argv[1].size + written + ends) && check_gap_size(c, gap);
 }
 
 void string_append(struct call *c)
@@ -80,7 +95,7 @@ void string_append(struct call *c)
         return;
     bool exists = object != NULL;
     uint64_t old_size = string_size(object), new_size = old_size + more.size;
-    if (!string_check_part_size(c, new_size, more.size))
+    if (!string_check_part_size(c, old_size, new_size, more.size))
         return;
     if (exists)
         call_write_string(c, key, (size_t)old_size, more);
@@ -110,7 +125,7 @@ void string_setrange(struct call *c)
         return;
     }
     bool exists = object != NULL;
-    if (!string_check_part_size(c, new_size, part.size))
+    if (!string_check_part_size(c, old_size, new_size, part.size))
         return;
     if (!exists)
         call_set_string(c, key, bytes_of(NULL, 0), CALL_NO_EXPIRE);

@@ -138,6 +138,18 @@ def a_script_or_transaction_that_exceeds_entry_max_changes_nothing(_):
 
 
 @test(only="quoin")
+def the_zeros_that_a_script_adds_to_strings_have_a_limit(r):
+    """The key is deleted each time only so that the test needs little memory."""
+    error = E("ERR a script or transaction may fill at most 1 GB of strings with zeros")
+    loop = "for i = 1, ARGV[1] do redis.call('del', 'k') redis.call(%s) end"
+    for command in ("'setbit', 'k', 8e5, 1", "'setrange', 'k', 1e5, 'x'",
+                    "'bitfield', 'k', 'set', 'u8', 8e5, 1"):
+        ask(r, ["EVAL", loop % command, 0, 20000], error)
+        ask(r, "EXISTS k", 0)
+    ask(r, ["EVAL", loop % "'setbit', 'k', 8e5, 1", 0, 10000], None)
+
+
+@test(only="quoin")
 def the_memory_only_mode_undoes_nothing(_):
     with Server(memory_only="yes", shards=16, busy_reply_threshold=20) as server, \
             server.client() as r, server.client() as s:
