@@ -71,6 +71,7 @@ struct peer_watch {
     uint64_t input_us; /* when bytes were last received on any link */
     /* When bytes were last received that the peer's loop has sent. Pulses do not count. */
     uint64_t turn_us;
+    uint64_t keepalive_period; /* the time of the last keepalives, divided by their interval */
     struct channel_watch channels[PEERS_CHANNELS];
 };
 
@@ -208,7 +209,6 @@ struct peers {
     struct entry_view large;
     uint64_t links_made; /* number of links so far; new links and dials get their numbers from it */
     uint64_t heartbeat_at_us;       /* time of the next heartbeat frames */
-    uint64_t tick_count;            /* number of ticks with heartbeat frames so far */
     uint64_t delivered_entry_bytes; /* see peers_count_delivered_entry_bytes */
 
     /* For each group, the term in which this node leads it; 0: it does not lead the group. */

@@ -467,7 +467,6 @@ static bool heartbeat_is_due(struct peers *peers)
     /* This heartbeat is sent at a multiple of the tick. Raft's heartbeats are sent at the same
      * times, so one frame to each peer can contain all of them. */
     peers->heartbeat_at_us = now_us - now_us % tick_us + tick_us;
-    peers->tick_count++;
     return true;
 }
 

@@ -16,6 +16,9 @@
 enum {
     KEEPALIVE_TICKS = 4,
     LATE_TICKS = KEEPALIVE_TICKS + 3, /* after this silence, a keepalive is late */
+    /* A peer may send on another link just before its keepalives are due, and then execute a long
+     * command. It counts as running for LATE_TICKS more, so only a longer silence is suspicious. */
+    SUSPECT_TICKS = 2 * LATE_TICKS,
     SILENT_TICKS_MIN = 20,
     REPLACE_TICKS = 20, /* a failed link must be replaced within this time */
     /* The first links to a peer may come up one handshake timeout after each other. */
@@ -54,7 +57,8 @@ void watch_note_closed_link(const struct peers *peers, struct peer *peer, enum p
     peer->watch = (struct peer_watch){0};
 }
 
-/* A link with unsent bytes needs no keepalive. */
+/* A link with unsent bytes needs no keepalive. The frame is written at once, because the rest of
+ * the turn may take long. */
 static void send_keepalive(struct peers *peers, struct link *link)
 {
     if (link->channel == PEERS_CONTROL || link_unsent_bytes(link) > 0)
@@ -62,11 +66,12 @@ static void send_keepalive(struct peers *peers, struct link *link)
     put_u8(link_begin_frame(link), 0);
     link_end_frame(link, FRAME_KEEPALIVE);
     peers->counters.frames_out++;
+    link_write(link);
 }
 
 /* peer_runs: the loop of the peer has sent something recently, so the link should not be silent. */
 static void watch_link(struct peers *peers, const struct peer *peer, struct link *link,
-                       bool peer_runs)
+                       bool peer_runs, bool is_keepalive_due)
 {
     const struct peers_options *options = &peers->options;
     uint64_t silent_max = options->silent_us / options->tick_us * 2 / 3;
@@ -75,7 +80,7 @@ static void watch_link(struct peers *peers, const struct peer *peer, struct link
         link_fail(link, LINK_SILENT, NULL);
     else if (link->silent_ticks >= silent_max && link->silent_ticks >= SILENT_TICKS_MIN)
         link_fail(link, LINK_DEAD, NULL);
-    else if (peers->tick_count % KEEPALIVE_TICKS == 0)
+    else if (is_keepalive_due)
         send_keepalive(peers, link);
 }
 
@@ -94,6 +99,15 @@ static void judge_channel(const struct peers *peers, struct channel_watch *watch
         watch->dead_us = now_us;
 }
 
+/* Keepalives follow the clock, not the number of ticks: a node with long turns has few ticks. */
+static bool take_due_keepalive(const struct peers *peers, struct peer *peer)
+{
+    uint64_t period = peers->now.boot_us / (KEEPALIVE_TICKS * peers->options.tick_us);
+    bool is_due = period != peer->watch.keepalive_period;
+    peer->watch.keepalive_period = period;
+    return is_due;
+}
+
 /* Simulators have no sockets, and close links themselves. */
 void watch_peer(struct peers *peers, struct peer *peer)
 {
@@ -102,10 +116,11 @@ void watch_peer(struct peers *peers, struct peer *peer)
     uint64_t turn_us = peer->watch.turn_us;
     bool peer_runs =
         turn_us != 0 && peers->now.boot_us - turn_us < LATE_TICKS * peers->options.tick_us;
+    bool is_keepalive_due = take_due_keepalive(peers, peer);
     for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
         struct link *link = peer_active_link(peer, (enum peers_channel)channel);
         if (link != NULL)
-            watch_link(peers, peer, link, peer_runs);
+            watch_link(peers, peer, link, peer_runs, is_keepalive_due);
         judge_channel(peers, &peer->watch.channels[channel], link != NULL, peer_runs);
     }
 }
@@ -120,7 +135,7 @@ bool peers_is_silent(const struct peers *peers, uint64_t node, enum peers_channe
 {
     const struct peer *peer = peers_find(peers, node);
     const struct link *link = peer == NULL ? NULL : peer_active_link(peer, channel);
-    return link != NULL && link->silent_ticks > LATE_TICKS;
+    return link != NULL && link->silent_ticks > SUSPECT_TICKS;
 }
 
 /* ---- progress of large entries ---- */
@@ -129,7 +144,7 @@ bool peers_is_receiving_large_entry(const struct peers *peers, uint64_t node)
 {
     const struct peer *peer = peers_find(peers, node);
     const struct link *link = peer == NULL ? NULL : peer_active_link(peer, PEERS_APPEND);
-    return link != NULL && link->parts_in.payload != NULL && link->silent_ticks <= LATE_TICKS;
+    return link != NULL && link->parts_in.payload != NULL && link->silent_ticks <= SUSPECT_TICKS;
 }
 
 uint64_t peers_count_delivered_entry_bytes(struct peers *peers)

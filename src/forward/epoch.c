@@ -507,10 +507,25 @@ void home_set_timeout(struct home *home, uint64_t timeout_us)
     home->options.timeout_us = timeout_us;
 }
 
-void home_set_trouble(struct home *home, uint32_t shard, struct home_trouble trouble)
+/* A BLPOP may outlast any number of short silences of its link, so they must not add up. */
+static void restart_timeouts_of_blocked_requests(struct home_shard *shard)
 {
-    ASSERT(shard < home->options.shard_count);
-    home->shards[shard].trouble = trouble;
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &shard->requests)
+    {
+        struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
+        if (request->suspicion.may_block && is_sent(request))
+            request->leaderless_us = shard->leaderless_us;
+    }
+}
+
+void home_set_trouble(struct home *home, uint32_t shard_id, struct home_trouble trouble)
+{
+    ASSERT(shard_id < home->options.shard_count);
+    struct home_shard *shard = &home->shards[shard_id];
+    if (shard->trouble.is_link_silent && !trouble.is_link_silent && shard->has_caught_up)
+        restart_timeouts_of_blocked_requests(shard);
+    shard->trouble = trouble;
 }
 
 /* Returns whether the leader is known, and this node is receiving the log up to the present. */

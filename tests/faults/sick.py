@@ -272,6 +272,25 @@ def each_dead_connection_is_logged_and_replaced(_):
 
 
 @test
+def the_connections_of_a_leader_with_slow_commands_do_not_count_as_silent(_):
+    """Between its commands, the leader sends entries, but nothing on the forward connection."""
+    with Cluster(3) as cluster:
+        leader = cluster.wait_for_leader()
+        follower = cluster.followers(leader)[0]
+        wait_for_write(cluster, follower)
+        same(ask(cluster, follower, "CONFIG", "SET", "forward-timeout", 1000), b"OK")
+        with cluster.client(leader, timeout=PATIENCE) as near, \
+                cluster.client(follower, timeout=PATIENCE) as far:
+            far.send("BLPOP", "jobs", 0)
+            wait_for(lambda: cluster.info(leader)["blocked_clients"] == "1", PATIENCE, "BLPOP")
+            for seconds in [0.3] * 6 + [1.5]:
+                assert near("INCR", "n") > 0
+                same(near("DEBUG", "SLEEP", seconds), b"OK")
+            same(near("RPUSH", "jobs", "job"), 1)
+            same(far.read(), [b"jobs", b"job"])
+
+
+@test
 def if_a_channel_stays_dead_a_third_node_leads(_):
     cases = [(channel, is_from_leader) for channel in CHANNEL_NAMES for is_from_leader in (0, 1)]
     for channel, is_from_leader in cases if IS_SOAK else [(FORWARD, 0)]:

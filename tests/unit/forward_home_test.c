@@ -195,6 +195,29 @@ static void a_silent_link_ends_the_requests_and_their_epoch(void **state)
     assert_int_equal(message.kind, FORWARD_ENTER);
 }
 
+static void short_silences_of_a_link_do_not_add_up_for_a_blocked_request(void **state)
+{
+    struct fixture *f = *state;
+    struct forward_message message;
+    struct bytes argv = BYTES_LITERAL("blpop");
+    struct forward_command command = {.argv = &argv, .argc = 1};
+    struct forward_request request = {
+        .protocol = 2, .commands = &command, .command_count = 1, .may_block = true};
+    (void)enter(f, 1, 0);
+    uint64_t number = home_send(f->home, 0, CLIENT, &request);
+    while (next_message(f, &message))
+        continue;
+    for (int i = 0; i < 3; i++) {
+        home_set_trouble(f->home, 0, (struct home_trouble){.is_link_silent = true});
+        pass_time(f, TIMEOUT_US / 2);
+        home_set_trouble(f->home, 0, (struct home_trouble){0});
+        expect_no_answer(f);
+    }
+    home_set_trouble(f->home, 0, (struct home_trouble){.is_link_silent = true});
+    pass_time(f, TIMEOUT_US);
+    expect_answer(f, number, HOME_UNKNOWN);
+}
+
 /* ---- a new leader ---- */
 
 static void append_effect(struct buf *rows, uint64_t number, uint64_t run)
@@ -640,6 +663,7 @@ int main(void)
         TEST(time_with_a_leader_does_not_count),
         TEST(a_log_that_makes_no_progress_is_not_awaited_longer_than_a_leader),
         TEST(a_silent_link_ends_the_requests_and_their_epoch),
+        TEST(short_silences_of_a_link_do_not_add_up_for_a_blocked_request),
         TEST(requests_that_are_not_in_the_log_are_sent_again_in_order),
         TEST(a_blocked_request_is_sent_to_each_leader_with_its_first_state),
         TEST(a_late_report_of_a_blocked_request_is_ignored),
