@@ -5,7 +5,8 @@
  *
  * The time is measured for the shard, not for each write: it begins when entries wait, and begins
  * again whenever one of them is committed. A large entry gets more time in two ways. The clock
- * stands still while the entry flows to the followers, and they get time to write it. */
+ * stands still while the entry flows to the followers, and they get time to write it. All shards
+ * share the links and the log, so the entries of other shards get this time, too. */
 #include <stdio.h>
 
 #include "health/internal.h"
@@ -35,14 +36,34 @@ static bool append_sick_voters(const struct shard *shard, unsigned min, unsigned
     return others > voters / 2;
 }
 
-static void begin_waiting(const struct health *health, const struct shard *shard,
+/* The entries that are not committed, in all shards that this node leads. */
+struct uncommitted {
+    uint64_t first_size;  /* the largest of the entries that each shard must commit next */
+    uint64_t copies_size; /* the bytes of all entries, once for each follower */
+};
+
+static struct uncommitted measure_uncommitted(const struct health *health)
+{
+    struct uncommitted sum = {0};
+    for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
+        const struct shard *shard = health->subjects.shards[id];
+        uint64_t commit = shard_commit_index(shard);
+        if (shard_lead_term(shard) == 0 || commit >= shard_last_index(shard))
+            continue;
+        uint64_t size = shard_log_bytes_above(shard, commit);
+        uint64_t first_size = size - shard_log_bytes_above(shard, commit + 1);
+        sum.first_size = first_size > sum.first_size ? first_size : sum.first_size;
+        sum.copies_size += size * (shard_members(shard)->count - 1);
+    }
+    return sum;
+}
+
+static void begin_waiting(const struct health *health, struct uncommitted uncommitted,
                           struct commit_watch *watch)
 {
-    ASSERT(watch->commit < shard_last_index(shard));
     watch->since_us = health->now_us;
-    watch->size = shard_log_bytes_above(shard, watch->commit) -
-                  shard_log_bytes_above(shard, watch->commit + 1);
-    watch->unsent = watch->size * (shard_members(shard)->count - 1);
+    watch->size = uncommitted.first_size;
+    watch->unsent = uncommitted.copies_size;
 }
 
 /* The bytes that count are limited, because followers may receive entries for ever, and drop them
@@ -76,7 +97,8 @@ static void set_overdue(struct health *health, const struct shard *shard, bool i
 }
 
 /* The wait continues after a lost leadership, because the replies to the writes still wait. */
-static void watch_shard(struct health *health, const struct shard *shard, uint64_t delivered)
+static void watch_shard(struct health *health, const struct shard *shard, uint64_t delivered,
+                        struct uncommitted uncommitted)
 {
     struct commit_watch *watch = &health->shards[shard_id(shard)].commits;
     uint64_t term = shard_lead_term(shard), commit = shard_commit_index(shard);
@@ -87,7 +109,7 @@ static void watch_shard(struct health *health, const struct shard *shard, uint64
     if (watch->since_us != 0)
         count_delivered_bytes(health, watch, delivered);
     else if (term != 0 && commit < shard_last_index(shard) && shard_has_other_voters(shard))
-        begin_waiting(health, shard, watch);
+        begin_waiting(health, uncommitted, watch);
     uint64_t wait_max_us = health->limits.wait_max_us + watch->size / 1024 * WRITE_US_PER_KB;
     set_overdue(health, shard,
                 watch->since_us != 0 && health->limits.wait_max_us != 0 &&
@@ -133,8 +155,9 @@ static void check_space_of_voters(struct health *health)
 void commits_step(struct health *health)
 {
     uint64_t delivered = measure_delivered_bytes(health);
+    struct uncommitted uncommitted = measure_uncommitted(health);
     for (uint32_t id = 0; id < health->subjects.shard_count; id++)
-        watch_shard(health, health->subjects.shards[id], delivered);
+        watch_shard(health, health->subjects.shards[id], delivered, uncommitted);
     check_space_of_voters(health);
     if (health->flush_error[0] == 0)
         (void)snprintf(health->flush_error, sizeof(health->flush_error),

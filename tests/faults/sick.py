@@ -4,6 +4,7 @@
 With QUOIN_SOAK, more cases run, and every channel is cut in every direction. test-timeout: 600
 """
 
+import binascii
 import os
 import shutil
 import sys
@@ -208,6 +209,32 @@ def a_large_entry_on_a_slow_link_may_take_longer_than_the_timeout(_):
         for number in cluster.followers(leader):
             cluster.links.slow(leader, number, 0, bytes_per_s=4 << 20)
         same(ask(cluster, leader, "SET", "large", os.urandom(10 << 20)), b"OK")
+
+
+@test
+def a_write_may_wait_for_longer_than_the_timeout_behind_a_large_entry_of_another_shard(_):
+    def key_in(shard):
+        return next(key for key in (b"%d" % number for number in range(100))
+                    if binascii.crc_hqx(key, 0) % 16384 // 4096 == shard)
+
+    def spread_leaders():
+        leaders = cluster.leaders(4)
+        return leaders if len(set(leaders or [])) == 3 else None
+
+    with Cluster(3, shards=4) as cluster:
+        leaders = wait_for(spread_leaders, PATIENCE, "each node to lead")
+        leader = max(leaders, key=leaders.count)
+        large, small = [key_in(shard) for shard in range(4) if leaders[shard] == leader]
+        with cluster.client(leader, timeout=PATIENCE) as one, \
+                cluster.client(leader, timeout=PATIENCE) as other:
+            same(one.pipeline(("SET", large, 0), ("SET", small, 0)), [b"OK", b"OK"])
+            same(one("CONFIG", "SET", "forward-timeout", 1500), b"OK")
+            for number in cluster.followers(leader):
+                cluster.links.slow(leader, number, 0, bytes_per_s=2 << 20)
+            one.send("SET", large, os.urandom(7 << 20))
+            while not one.has_input(0.01):
+                same(other("SET", small, 1), b"OK")
+            same(one.read(), b"OK")
 
 
 @test
