@@ -47,7 +47,11 @@ static void begin_wait(struct call *c, struct script_change *change, uint64_t ma
 void script_wait_for_change(struct call *c, struct script_change *change, script_reply_fn *finish)
 {
     ASSERT(change != NULL);
-    begin_wait(c, change, STORE_MAX_US, finish);
+    const struct server *server = ((const struct client *)c->client)->server;
+    uint64_t max_us = (uint64_t)server->config->forward_timeout_ms * 1000;
+    if (exec_is_single_node(server->exec) || max_us > STORE_MAX_US)
+        max_us = STORE_MAX_US;
+    begin_wait(c, change, max_us, finish);
 }
 
 void script_wait_for_scripts(struct call *c, script_reply_fn *finish)
