@@ -117,7 +117,7 @@ void link_append_reason(const struct link *link, struct buf *out)
         [LINK_UNREACHABLE] = "cannot connect",
         [LINK_TIMED_OUT] = "the handshake timed out",
         [LINK_SILENT] = "timeout: nothing was received",
-        [LINK_DEAD] = "timeout: nothing was received, although other connections to the node work",
+        [LINK_DEAD] = "timeout: nothing was received while other connections to the node worked",
         [LINK_SUPERSEDED] = "replaced by a newer link",
         [LINK_DROPPED] = "closed by this node",
         [LINK_BAD_FRAME] = "received a damaged frame",
