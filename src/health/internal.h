@@ -35,7 +35,7 @@ struct commit_watch {
     uint64_t term;     /* the newest term in which this node has led the shard */
     uint64_t commit;   /* the commit index at the last check */
     uint64_t since_us; /* since when entries wait for the commit index to rise; 0: none waits */
-    uint64_t size;     /* bytes of the oldest of these entries */
+    uint64_t size;     /* bytes of the largest entry that any shard had to commit next */
     uint64_t unsent;   /* so many more bytes on the links count as progress */
     bool is_overdue;
     char reason[HEALTH_TEXT_SIZE];

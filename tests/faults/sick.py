@@ -428,6 +428,8 @@ def with_one_wrong_bit_flushes_continue_and_no_key_is_lost_or_old(_):
             else:
                 same(reply, {deleted: None, changed: b"changed"}.get(number, value_of(number, 2)))
         same((read_all(server, "later"), read_all(server, f"new{rounds}:")), (later, new))
+        with server.client(timeout=PATIENCE) as client:
+            is_error(client("KEYS", "*"), b"IOERR")
         assert "Restore a backup" in server.log(), server.log()
         assert server.log().count("could not be read") < 30, "one line for each read"
         same(server.info("raft")["sick"], "damaged-rows")
@@ -448,6 +450,17 @@ def a_table_that_is_cut_short_is_damage_and_the_log_names_it(_):
         victim.start()
         wait_for(lambda: victim.info("raft")["snapshots_received"] == "1", PATIENCE, "new rows")
         assert os.path.basename(table) in victim.log(), victim.log()
+
+
+@test
+def a_single_node_does_not_start_with_a_table_that_is_cut_short(_):
+    with Server() as server:
+        write_all(server, "k", 1)
+        server.restart()  # The start writes a table.
+        server.stop()
+        table = max(files(server, ".ldb"), key=os.path.getsize)
+        os.truncate(table, os.path.getsize(table) // 2)
+        is_refused(server, os.path.basename(table))
 
 
 @test
