@@ -461,6 +461,11 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
     bool reads_replicas = request->accepts_stale && exec_leads_no_shard(exec);
     if (foreign != NULL && !reads_replicas)
         return redirect_to_all_leaders(foreign, request);
+    /* The leader of all shards also forwards the request for each shard, to itself. Otherwise the
+     * request could not be repeated when only some of these leaderships are lost. */
+    if (foreign == NULL && exec->has_forwarding && request->only_shard == 0 &&
+        exec->shard_count > 1 && !exec_is_single_node(exec))
+        return redirect_to_all_leaders(&exec->shards[0], request);
     if (exec_leads_no_shard(exec))
         return admit_replica_reads(exec, request);
     request->wait.reads_replica = false;

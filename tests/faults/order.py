@@ -243,5 +243,24 @@ def a_request_for_another_shard_waits_until_the_earlier_write_is_committed(_):
             same([writer.read(), writer.read()], [b"OK", b"OK"])
 
 
+@test
+def a_lost_command_for_all_shards_is_never_redirected_or_done_by_half(_):
+    """After the isolation, the two shards have different leaders."""
+    with Cluster(3, **TWO_SHARDS) as cluster:
+        wait_for(lambda: (cluster.transfer(1, shard=0), cluster.transfer(1, shard=1),
+                          cluster.leaders(2))[-1] == [1, 1], 60, "one leader of both shards")
+        writer, counter, flusher = (cluster.client(1, timeout=PATIENCE) for _ in range(3))
+        same(writer.pipeline(("SET", FIRST, 0), ("SET", SECOND, 0)), [b"OK", b"OK"])
+        same(flusher.pipeline(("SELECT", 1), ("SET", FIRST, 0), ("SET", SECOND, 0)), [b"OK"] * 3)
+        cluster.links.isolate(1)
+        send(writer, ("SET", FIRST, 1))
+        send(counter, ("DBSIZE",))
+        send(flusher, ("FLUSHDB",), ("DBSIZE",))
+        wait_for(lambda: len({cluster.wait_for_leader(shard=shard, other_than=1)
+                              for shard in (0, 1)}) == 2, 60, "two leaders")
+        cluster.links.heal()
+        same([writer.read(), counter.read(), flusher.read(), flusher.read()], [b"OK", 2, b"OK", 0])
+
+
 if __name__ == "__main__":
     main()
