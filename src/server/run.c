@@ -351,11 +351,11 @@ static void execute_request(struct client *client)
         return;
     }
     struct refusal refusal = {.command = command, .container = container};
-    if (command != NULL && (command->runs & RUN_WRAPS) != 0 &&
+    if (command != NULL && (command->runs & RUN_WRAPS) != 0 && client->request.token == NULL &&
         (once_ends_transaction(client) || !refusal_is_needed(&refusal, client))) {
         once_unwrap_request(client);
         parse_find_inner_command(client);
-        execute_request(client); /* The inner command is never ONCE (once_accepts_command). */
+        execute_request(client); /* An inner ONCE is refused (once_accepts_command). */
         return;
     }
     if (client->home != NULL && forwarding_must_hold(client, command)) {

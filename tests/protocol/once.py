@@ -3,8 +3,6 @@
 both protocols, after a restart, from LevelDB, behind another leader and from a received snapshot.
 
 FLUSHALL keeps tokens, so each test on the shared server has tokens of its own.
-
-test-timeout: 180
 """
 
 import os
@@ -164,6 +162,12 @@ def a_refused_exec_with_a_token_ends_the_transaction(r, s):
              (("ONCE", token, "EXEC"), E("EXECABORT Transaction discarded because of: …")),
              ("EXISTS a", 0))
     ask(r, "ACL DELUSER plain", 1)
+
+
+@test(only="quoin")
+def once_inside_of_once_is_refused_also_for_exec(r):
+    asks(r, ("MULTI", "OK"), ("SET k v", "QUEUED"), ("ONCE a ONCE b EXEC", E("ERR…")),
+         ("EXEC", E("EXECABORT…")), ("GET k", None))
 
 
 @test(only="quoin")
