@@ -457,19 +457,19 @@ bool home_receive(struct home *home, uint64_t node, const struct forward_message
     return true;
 }
 
-void home_unblock(struct home *home, uint64_t client_id, bool with_error)
+bool home_unblock(struct home *home, uint64_t client_id, bool with_error)
 {
     struct home_client *client = home_find_client(home, client_id);
     if (client == NULL || list_is_empty(&client->requests))
-        return;
+        return false;
     struct home_request *request =
         CONTAINER_OF(client->requests.next, struct home_request, by_client);
     enum unblock unblock = with_error ? UNBLOCK_ERROR : UNBLOCK_TIMEOUT;
-    if (request->unblock == unblock)
-        return;
+    bool is_new = request->unblock != unblock;
     request->unblock = (uint8_t)unblock;
-    if (is_sent(request))
+    if (is_new && is_sent(request))
         send_unblock(home, request);
+    return request->suspicion.may_block;
 }
 
 /* ---- time ---- */
@@ -493,10 +493,12 @@ static void end_overdue_requests(struct home *home, struct home_shard *shard)
         bool is_served = shard->is_entered && is_sent(request);
         bool is_read = (request->flags & FORWARD_IS_READ) != 0 ||
                        FORWARD_MUTANT(late_writes_count_as_not_executed);
+        /* CLUSTERDOWN would invite the client to send a culprit again. */
+        enum home_result result =
+            request->suspicion.is_culprit ? HOME_NOT_REPEATED : HOME_NOT_EXECUTED;
         if (!is_served)
             home_give_up_request(home, request,
-                                 request->may_be_logged && !is_read ? HOME_UNKNOWN
-                                                                    : HOME_NOT_EXECUTED);
+                                 request->may_be_logged && !is_read ? HOME_UNKNOWN : result);
     }
     home_send_pending_requests(home);
 }

@@ -95,8 +95,9 @@ bool home_has_answers(const struct home *home);
 void home_forget_client(struct home *home, uint64_t client);
 
 /* CLIENT UNBLOCK: ends the wait of the client's oldest request at the leader, as
- * exec_unblock_request does. The request is then answered like any other. */
-void home_unblock(struct home *home, uint64_t client, bool with_error);
+ * exec_unblock_request does. The request is then answered like any other. Returns whether
+ * there is such a request, and it may block. */
+bool home_unblock(struct home *home, uint64_t client, bool with_error);
 
 /* SCRIPT KILL: the open requests with a script that were sent already are not sent again. If their
  * leader fails before they have taken effect, their result is HOME_NOT_REPEATED. O(open requests).

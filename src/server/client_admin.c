@@ -138,6 +138,9 @@ void client_admin_unpause(struct call *c)
 static bool unblock_client(struct server *server, int64_t id, const char *error)
 {
     struct client *client = client_find(server, (uint64_t)id);
+    /* A blocking command whose element was lost with the leadership waits at the next leader. */
+    if (client != NULL && output_awaits_repeated_replies(&client->output))
+        return home_unblock(client->home, client->id, error != NULL);
     if (client == NULL || client->request_state != REQUEST_WAITING)
         return false;
     if (client->awaited_number != 0) {

@@ -4,8 +4,6 @@
 The leader is isolated, and a client that is connected to it changes a key. The other nodes elect a
 leader, whose log does not contain this change. When the network works again, the old leader sends
 the request to the new one.
-
-test-timeout: 120
 """
 
 import os
@@ -25,6 +23,24 @@ def lose_leadership(cluster, leader):
     """Isolates the leader until another node leads."""
     cluster.wait_for_leader(other_than=leader)
     cluster.links.heal()
+
+
+@test(only="quoin")
+def a_blocking_request_whose_element_was_lost_can_be_unblocked(_):
+    with Cluster(3) as cluster:
+        leader = cluster.wait_for_leader()
+        with cluster.client(leader, timeout=PATIENCE) as blocked, \
+                cluster.client(leader) as pusher, cluster.client(leader) as admin:
+            numbers = blocked("CLIENT", "ID"), pusher("CLIENT", "ID")
+            blocked.send("BLPOP", "list", 0)
+            wait_for(lambda: cluster.info(leader)["blocked_clients"] == "1", what="the client")
+            cluster.links.isolate(leader)
+            pusher.send("RPUSH", "list", "lost")
+            wait_for(lambda: cluster.info(leader)["blocked_clients"] == "0", what="the element")
+            same(admin("CLIENT", "KILL", "ID", numbers[1]), 1)  # RPUSH is not sent again
+            lose_leadership(cluster, leader)
+            wait_for(lambda: admin("CLIENT", "UNBLOCK", numbers[0]) == 1, PATIENCE, "the repeat")
+            same(blocked.read(), NULL_ARRAY)
 
 
 @test(only="quoin")

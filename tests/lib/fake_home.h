@@ -119,8 +119,9 @@ void home_stop_repeating_scripts(struct home *home)
     (void)home;
 }
 
-void home_unblock(struct home *home, uint64_t client, bool with_error)
+bool home_unblock(struct home *home, uint64_t client, bool with_error)
 {
     (void)with_error;
     home->unblocked = client;
+    return true;
 }

@@ -610,6 +610,17 @@ static void only_a_valid_notice_makes_a_request_a_culprit(void **state)
     expect_no_answer(f);
 }
 
+static void a_read_that_is_a_culprit_is_also_aborted_if_no_leader_is_elected(void **state)
+{
+    struct fixture *f = *state;
+    (void)enter(f, 1, 0);
+    uint64_t culprit = send_sized(f, FORWARD_IS_READ, 1);
+    assert_true(notify(f, culprit, FORWARD_NOTICE_CULPRIT));
+    home_set_leader(f->home, 0, 0, 2);
+    pass_time(f, TIMEOUT_US);
+    expect_answer(f, culprit, HOME_NOT_REPEATED);
+}
+
 static void a_suspect_is_a_culprit_if_a_node_is_lost_while_it_executes_it(void **state)
 {
     struct fixture *f = *state;
@@ -680,6 +691,7 @@ int main(void)
         cmocka_unit_test(batches_wait_until_earlier_ones_are_answered),
         cmocka_unit_test(rows_about_requests_are_not_written_to_the_store),
         TEST(only_a_valid_notice_makes_a_request_a_culprit),
+        TEST(a_read_that_is_a_culprit_is_also_aborted_if_no_leader_is_elected),
         TEST(a_suspect_is_a_culprit_if_a_node_is_lost_while_it_executes_it),
         TEST(a_request_outlasts_only_a_limited_number_of_lost_nodes),
         TEST(a_blocking_request_outlasts_any_number_of_lost_nodes),
