@@ -196,7 +196,7 @@ deps-bench: ## install the packages `make bench` needs; it does without those th
 # --- Tests: one word per kind; each may be run alone ----------------------------------------
 
 JOBS    ?= $(CPUS)
-RUN     := tests/run -j $(JOBS) --timeout 300
+RUN     := tests/run -j $(JOBS) --timeout 900
 # Behind a command that failed: maybe for want of a package, which is named then.
 OR_NAME := || { deps/install --dry-run clients; exit 1; }
 SEEDS   ?= 1:300

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """BullMQ executes jobs that are stored in the server; the jobs are in programs/bullmq.mjs.
-
-test-timeout: 240
 """
 
 import os

@@ -2,8 +2,6 @@
 """Celery with the server as message broker and as store of the results.
 
 The worker and its clients run under Debian's own Python, for which python3-celery is installed.
-
-test-timeout: 240
 """
 
 import os

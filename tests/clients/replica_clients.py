@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """ioredis with scaleReads and node-redis with useReplicas read from followers, after restarts and
 behind a new leader.
-
-test-timeout: 240
 """
 
 import os

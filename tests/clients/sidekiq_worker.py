@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Sidekiq executes jobs that are stored in the server.
-
-test-timeout: 240
 """
 
 import os

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Servers of socket.io exchange their messages through the server; see programs/socket_io.mjs.
-
-test-timeout: 240
 """
 
 import os

@@ -3,8 +3,6 @@
 
 The figures are the steps of the longest turn (work.py), so the speed of the machine does not
 matter. What this finds is work that came back onto the loop.
-
-test-timeout: 600
 """
 
 import os

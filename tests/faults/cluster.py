@@ -3,7 +3,6 @@
 
 Each test runs recorded clients (tests/lib/cluster.py) and ends with every key's history checked
 for linearizability and every acknowledged write looked for. QUOIN_SOAK multiplies the rounds.
-test-timeout: 900
 """
 
 import os

@@ -3,8 +3,6 @@
 
 The event loop reads such values itself, from positions that it remembers. Here they are replaced,
 deleted and read while servers restart, fail, lead, follow and receive snapshots.
-
-test-timeout: 400
 """
 
 import os

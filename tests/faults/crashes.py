@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """The report of a crash in the log.
-
-test-timeout: 180
 """
 
 import os

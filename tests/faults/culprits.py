@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """A request costs at most one node: no leader repeats the request during which its predecessor has
 crashed or hung. All other requests are repeated without an error.
-
-test-timeout: 300
 """
 
 import contextlib

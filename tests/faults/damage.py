@@ -2,7 +2,6 @@
 """Damaged, foreign, missing and locked data: cut where that is safe, refused where it is not.
 
 A refusal exits with an error and names the file (and the offset, inside the log).
-test-timeout: 300
 """
 
 import ctypes

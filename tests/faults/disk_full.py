@@ -3,7 +3,7 @@
 server goes back to work by itself when there is room again.
 
 Runs on a small ext4 of its own (a tmpfs where loop devices are not to be had), in a mount
-namespace that ends with this process. test-timeout: 600
+namespace that ends with this process.
 """
 
 import os

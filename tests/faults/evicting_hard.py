@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Eviction under difficult conditions: many clients write at once, the limit falls far below the
 data, values and transactions are larger than the limit, and databases are flushed meanwhile.
-
-test-timeout: 300
 """
 
 import os

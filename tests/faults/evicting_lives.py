@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """A cache that evicts keys: each key that was evicted stays deleted on all nodes, after a restart,
 a kill -9, behind another leader, and on a node that received a snapshot.
-
-test-timeout: 300
 """
 
 import os

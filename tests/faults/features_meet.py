@@ -19,7 +19,7 @@ once. At the end all nodes have the same data, and stop cleanly. The parts are i
 
 MEET_PATIENCE in the environment sets the seconds after which a request counts as hanging.
 
-test-timeout: 900 soak-timeout: 14400
+soak-timeout: 14400
 """
 
 import argparse

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Data beyond memory: written, paged out, read back whole, deleted and expired while cold.
-
-test-timeout: 400
 """
 
 import hashlib

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """quoin-inspect over directories of stopped, killed and damaged servers: what it says is what the
 next start does, and it changes nothing.
-
-test-timeout: 300
 """
 
 import hashlib

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Members that were away: those whom the others' logs still reach get entries, the others all rows,
 and whoever leads meanwhile goes on serving.
-
-test-timeout: 400
 """
 
 import os

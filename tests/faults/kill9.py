@@ -4,7 +4,7 @@
 Fifty rounds over servers of 1, 4 and 64 shards in turn, appendfsync always. In each, four writers
 work until the server is killed; it is started anew (now and then killed once more on its way up)
 and every key must stand between the acknowledged and the last sent step, MULTI blocks whole. What
-earlier rounds left must not change. test-timeout: 600
+earlier rounds left must not change.
 """
 
 import os

@@ -3,7 +3,6 @@
 
 Histories by hand, small ones of every kind against the definition tried in all orders, and long
 ones from an atomic register with delays, as they are and with one reply changed.
-test-timeout: 300
 """
 
 import os

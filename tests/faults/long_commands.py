@@ -4,8 +4,6 @@
 Each row of the table is one command. While it runs, no turn of the event loop may take more than
 TURN_STEPS (work.py). The results are compared with those of a restarted server. QUOIN_BIG=1000000
 runs the commands with a million elements.
-
-test-timeout: 900
 """
 
 import glob

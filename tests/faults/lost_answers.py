@@ -3,8 +3,6 @@
 
 The node of the client sends such a request again. A blocked XREAD must then continue where it was
 blocked first, and a script that has published a message must not publish it again.
-
-test-timeout: 120
 """
 
 import os

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Rows that are gone or rotten while the promises are whole: found by a start, or by whoever reads
 them while the node runs. A member gets them anew from the others, and says why.
-
-test-timeout: 600
 """
 
 import os

@@ -2,8 +2,6 @@
 """What happens to the machines of a cluster: disks that do not answer, rows and logs that are gone,
 clocks that are an hour off, values larger than what goes over a link at once, members that change
 while others die.
-
-test-timeout: 600
 """
 
 import contextlib

@@ -3,7 +3,6 @@
 
 With QUOIN_SOAK, each test writes much more, and prints the curve of the resident memory.
 
-test-timeout: 400
 soak-timeout: 7200
 """
 

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Whatever a connection causes takes effect in the order in which it was sent: writes with and
 without replies, messages, keyspace events, and commands that affect other clients.
-
-test-timeout: 300
 """
 
 import os

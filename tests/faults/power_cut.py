@@ -2,7 +2,7 @@
 """Power cuts on a real file system, after a life that began with another process's page cache.
 
 A process that is killed in the middle of a flush leaves the flush in the page cache: the next
-process finds it in LevelDB and goes on from there, but the disk may never get it. test-timeout: 300
+process finds it in LevelDB and goes on from there, but the disk may never get it.
 """
 
 import contextlib

@@ -19,7 +19,7 @@ shows in an old directory is printed with a line that replays all cases before i
 
 QUOIN_SOAK multiplies the cases.
 
-test-timeout: 400 soak-timeout: 14400
+soak-timeout: 14400
 """
 
 import argparse

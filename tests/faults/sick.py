@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A sick node steps aside and says why, and no client waits for it without end.
 
-With QUOIN_SOAK, more cases run, and every channel is cut in every direction. test-timeout: 600
+With QUOIN_SOAK, more cases run, and every channel is cut in every direction.
 """
 
 import binascii

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Stopping: under load, with a slow last flush, and with a directory that has gone.
-
-test-timeout: 120
 """
 
 import contextlib

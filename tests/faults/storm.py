@@ -13,7 +13,7 @@ makes ten thousand of them. The figures are printed.
 
 The environment can set STORM_FAILOVERS, STORM_SHARDS and STORM_SEED.
 
-test-timeout: 240 soak-timeout: 43200
+soak-timeout: 43200
 """
 
 import os

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """A disk that fails under the write-ahead log: the process stops with file and offset as its last
 word, answers nothing that is not durable, and has everything acknowledged after the next start.
-
-test-timeout: 120
 """
 
 import errno

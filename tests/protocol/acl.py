@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """ACL users: rules, permissions, logins; alone, after restarts, and on three nodes.
-
-test-timeout: 240
 """
 
 import os

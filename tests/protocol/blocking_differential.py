@@ -12,8 +12,6 @@ replays it.
 
 What differs on purpose is listed in KNOWN, with a case that proves it exists. Where redis-server
 7.0 is the reference that is also what 7.2 changed.
-
-test-timeout: 120
 """
 
 import argparse

@@ -4,7 +4,7 @@ what INFO shows of memory stays within bounds that follow from the number of key
 
 QUOIN_SOAK multiplies the changes.
 
-test-timeout: 180 soak-timeout: 7200
+soak-timeout: 7200
 """
 
 import os

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Three nodes as clients and operators meet them: MOVED, CLUSTER, RAFT, INFO, handing over.
-
-test-timeout: 180
 """
 
 import os

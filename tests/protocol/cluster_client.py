@@ -5,7 +5,6 @@ Debian's redis-py 4.3 has two defects that end a fail-over of any server with on
 too. Both are made good here, for what is tested is the server.
 
 Runs under Debian's own Python, for which python3-redis is installed.
-test-timeout: 180
 """
 
 import logging

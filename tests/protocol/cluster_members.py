@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Growing and shrinking a cluster while it is written to, and who is not let in.
-
-test-timeout: 240
 """
 
 import os

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Members that are replaced, and nodes that do not know of it because they were away or are new.
-
-test-timeout: 240
 """
 
 import os

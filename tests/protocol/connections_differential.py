@@ -14,7 +14,6 @@ Each step is complete before the next one begins. A difference is shrunk to the 
 and a line is printed that replays its case. Differences on purpose are listed in sessions/known.py,
 each with a narrow condition and with a case that proves it exists.
 
-test-timeout: 240
 soak-timeout: 7200
 """
 

@@ -17,8 +17,6 @@ The reference is valkey-server, which answers as Redis 7.2 but for what families
 Without it redis-server takes its place; where Debian's is 7.0, what 7.2 changed is allowed for.
 Differences on purpose are listed in KNOWN, each with a golden case that proves it exists; a
 difference that no longer exists fails too.
-
-test-timeout: 600
 """
 
 import argparse

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Keyspace events: the channels, the classes, and the same events as the reference server for
 random commands.
-
-test-timeout: 240
 """
 
 import os

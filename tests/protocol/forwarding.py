@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Plain mode with three nodes: a client of any node is served as by a single server, and does not
 notice who leads.
-
-test-timeout: 300
 """
 
 import os

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """FUNCTION and FCALL: libraries of Lua functions, which belong to the whole cluster.
-
-test-timeout: 240
 """
 
 import os

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """io-threads: other threads read, parse and write the connections; every reply is the same.
-
-test-timeout: 240
 """
 
 import os

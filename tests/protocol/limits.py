@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Many connections, long pipelines, slow readers: all served, in bounded memory.
-
-test-timeout: 240
 """
 
 import os

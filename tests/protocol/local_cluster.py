@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """utils/local-cluster: real nodes, and stand-ins (tests/lib/fake_node.py) to see what they get.
-
-test-timeout: 180
 """
 
 import os

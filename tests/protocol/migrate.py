@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """MIGRATE: to Redis and back, to another Quoin, and to targets that fail in every way.
-
-test-timeout: 240
 """
 
 import contextlib

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """min-replicas-to-write and min-replicas-max-lag: a leader with too few followers refuses writes.
-
-test-timeout: 240
 """
 
 import os

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """MONITOR, MEMORY USAGE and MODULE LIST.
-
-test-timeout: 60
 """
 
 import os

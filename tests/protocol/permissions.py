@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Permissions hold when a command runs, and whatever a connection has ends with its permission: on
 a single node, through a follower, and on a node that does not know the present users.
-
-test-timeout: 300
 """
 
 import os

@@ -2,8 +2,6 @@
 """Plain mode with three nodes: each of them describes itself as the one Redis that clients expect.
 
 forwarding.py tests that each node also executes all requests.
-
-test-timeout: 120
 """
 
 import os

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Channels, patterns and shard channels: SUBSCRIBE, PUBLISH, PUBSUB, alone and on three nodes.
-
-test-timeout: 180
 """
 
 import os

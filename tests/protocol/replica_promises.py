@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """What a READONLY connection may rely on: its own writes, states that never go back, WATCH, and
 the age of stale reads. The simulator checks the same with failures (tests/sim/node/reader.h).
-
-test-timeout: 240
 """
 
 import os

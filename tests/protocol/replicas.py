@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """Followers as replicas: READONLY connections, ROLE and INFO, and what is said of dead nodes.
-
-test-timeout: 180
 """
 
 import os

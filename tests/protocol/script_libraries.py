@@ -5,8 +5,6 @@ Quoin: the results, or the texts of the errors, must be equal.
     script_libraries.py [--calls N] [--seed S] [--batch B]
 
 Each call is a line of Lua. A difference is printed with its line, which can be run by EVAL.
-
-test-timeout: 300
 """
 
 import argparse

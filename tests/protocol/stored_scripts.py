@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Scripts of SCRIPT LOAD and EVAL are stored: EVALSHA finds them on every node, after a change of
 leader and after a restart.
-
-test-timeout: 240
 """
 
 import hashlib

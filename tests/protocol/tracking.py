@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """CLIENT TRACKING: clients that keep what they have read are told when it changes.
-
-test-timeout: 240
 """
 
 import os
