@@ -14,9 +14,18 @@ void exec_open_entry(struct exec_shard *es)
     hot_open_entry(es->hot, shard_next_index(es->shard));
 }
 
-bool exec_entry_has_content(const struct exec_shard *es, const struct hot *hot)
+static bool has_changes_or_effects(const struct exec_shard *es, const struct hot *hot)
 {
     return hot_has_changes(hot) || es->effects.size > 0;
+}
+
+/* An event may belong to no change: SET with a time in the past creates no key. The entry is
+ * proposed nevertheless, because the event and all later ones wait for it. */
+bool exec_entry_has_content(const struct exec_shard *es, const struct hot *hot)
+{
+    return has_changes_or_effects(es, hot) ||
+           (hot->is_open && es->newest_event_index == hot->open_index &&
+            es->newest_event_term == es->lead_term);
 }
 
 /* Appends what an entry contains before the rows of its changes, which have about this size. */
@@ -41,7 +50,7 @@ void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *paylo
 {
     ASSERT(hot->is_open && payload->size == 0);
     bool has_content = exec_entry_has_content(es, hot);
-    bool has_rows = has_content && !hot->is_only_copy;
+    bool has_rows = has_changes_or_effects(es, hot) && !hot->is_only_copy;
     begin_payload(es, has_rows ? hot->open_size : 0, payload);
     hot->names_changed_keys = es->exec->tracks_changes;
     hot_clear_savepoint(hot);

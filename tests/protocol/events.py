@@ -38,6 +38,19 @@ class Listener:
         self.publisher.close()
 
 
+@test(only="quoin")
+def an_event_without_a_change_is_published_and_delays_nothing(_):
+    with Server(notify_keyspace_events="EAm") as server, server.client() as r, \
+            server.client() as listener:
+        listener("PSUBSCRIBE", "*")
+        same(r("SET", "never", "v", "PXAT", 1), b"OK")
+        same(listener.read()[2:], [b"__keyevent@0__:set", b"never"])
+        same(r.pipeline(["SET", "never", "v", "PXAT", 1], ["MULTI"], ["GET", "none"],
+                        ["PUBLISH", "end", ""], ["EXEC"])[-1], [None, 1])
+        while listener.read()[2] != b"end":
+            pass
+
+
 @test
 def events_have_two_channels(r, server):
     same(r("CONFIG", "SET", "notify-keyspace-events", "KEA"), b"OK")
