@@ -138,7 +138,8 @@ bool stream_options_check(struct call *c, bool is_xadd, struct stream_options *o
         return false;
     }
     if (options->has_trim && options->trim.is_approximate && !options->has_limit) {
-        int64_t limit = NODES * c->types->stream_node_max_entries;
+        int64_t entries = c->types->stream_node_max_entries;
+        int64_t limit = entries > LIMIT_MAX ? LIMIT_MAX : NODES * entries;
         limit = limit <= 0 ? LIMIT_UNBOUNDED : limit > LIMIT_MAX ? LIMIT_MAX : limit;
         options->trim.limit = (uint64_t)limit;
     }
