@@ -21,7 +21,7 @@ COUNT = int(os.environ.get("QUOIN_BIG", 200000))
 BATCH = 10000
 # A script takes 1.25 million steps before it is suspended, and a turn may change the key filter for
 # 8000 keys. The arguments of a request are examined in one turn.
-TURN_OF_CLUSTER_STEPS = 3 * TURN_STEPS
+TURN_OF_CLUSTER_STEPS = 4 * TURN_STEPS
 ARGUMENT_STEPS = 8
 
 ADD = {

@@ -175,15 +175,16 @@ def objects_move_together_when_most_of_their_neighbours_are_deleted(_):
                                 *[("HSET", f"h{number}", "a", text(number, 30), "b", 1)
                                   for number in range(begin, begin + 500, 5)])
             delete_most(client, curve, count, "k%d")
-            before = memory_between_objects(server)
-            wait_for(lambda: memory_between_objects(server) < before / 2, 30,
+            # The pass may have begun already, so the bound comes from the deleted bytes.
+            deleted = count * 9 // 10 * 100
+            wait_for(lambda: memory_between_objects(server) < deleted, 120,
                      "the defragmentation")
             left = [number for number in range(count) if number % 97 == 0]
             values = client.pipeline(*[("GET", f"k{number}") for number in left])
             assert all(value in (None, text(number, 100)) for number, value in zip(left, values))
             same(client("HGET", "h5", "a"), text(5, 30))
-        print(f"# note: {before // MIB} MiB between objects became "
-              f"{memory_between_objects(server) // MIB}")
+        print(f"# note: {deleted // 1024} KiB were deleted, and "
+              f"{memory_between_objects(server) // 1024} are between objects")
 
 
 def most_steps_per_ms(server, seconds):
