@@ -488,8 +488,12 @@ static void end_overdue_requests(struct home *home, struct home_shard *shard)
             shard->oldest_us = request->leaderless_us;
         if (shard->leaderless_us - request->leaderless_us < home->options.timeout_us)
             continue;
-        if (shard->trouble.is_link_silent && shard->is_entered)
+        if (shard->trouble.is_link_silent && shard->is_entered) {
+            /* This ends requests whose results are in the log, so the list is read anew. */
             begin_epoch(home, shard);
+            end_overdue_requests(home, shard);
+            return;
+        }
         bool is_served = shard->is_entered && is_sent(request);
         bool is_read = (request->flags & FORWARD_IS_READ) != 0 ||
                        FORWARD_MUTANT(late_writes_count_as_not_executed);

@@ -227,6 +227,28 @@ static void append_effect(struct buf *rows, uint64_t number, uint64_t run)
     effect_append_row(rows, &effect);
 }
 
+/* The reply of a request with messages waits for the answer, even if the log has its result. */
+static void a_silent_link_ends_a_request_with_the_result_from_the_log(void **state)
+{
+    struct fixture *f = *state;
+    struct buf rows = {0};
+    (void)enter(f, 1, 0);
+    uint64_t logged = send_sized(f, 0, 1), other = send_sized(f, 0, 1);
+    struct effect effect = {.home = SELF,
+                            .run = 5,
+                            .number = logged,
+                            .flags = EFFECT_HAS_MESSAGES,
+                            .reply = BYTES_LITERAL("+OK\r\n")};
+    effect_append_row(&rows, &effect);
+    home_apply_entry(f->home, 0, 1, 1, buf_bytes(&rows));
+    buf_free(&rows);
+    expect_no_answer(f);
+    home_set_trouble(f->home, 0, (struct home_trouble){.is_link_silent = true});
+    pass_time(f, TIMEOUT_US);
+    expect_answer(f, logged, HOME_ANSWERED);
+    expect_answer(f, other, HOME_UNKNOWN);
+}
+
 static void requests_that_are_not_in_the_log_are_sent_again_in_order(void **state)
 {
     struct fixture *f = *state;
@@ -674,6 +696,7 @@ int main(void)
         TEST(time_with_a_leader_does_not_count),
         TEST(a_log_that_makes_no_progress_is_not_awaited_longer_than_a_leader),
         TEST(a_silent_link_ends_the_requests_and_their_epoch),
+        TEST(a_silent_link_ends_a_request_with_the_result_from_the_log),
         TEST(short_silences_of_a_link_do_not_add_up_for_a_blocked_request),
         TEST(requests_that_are_not_in_the_log_are_sent_again_in_order),
         TEST(a_blocked_request_is_sent_to_each_leader_with_its_first_state),
