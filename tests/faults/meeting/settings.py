@@ -1,5 +1,6 @@
 """Draws the configuration of a round, and values for CONFIG SET."""
 
+import os
 from collections import namedtuple
 
 KB, MB = 1 << 10, 1 << 20
@@ -55,6 +56,9 @@ def configuration(random, directives, given):
                if one.has_effect and one.name not in {*drawn, *NOT_AT_THE_START, "memory-only"}]
     for directive in random.sample(further, FURTHER_DIRECTIVES):
         drawn[directive.name] = value(random, directive)
+    if drawn["nodes"] > 1 and os.environ.get("QUOIN_SANITIZED"):
+        # At the end one node must lead all shards, and the balancer is faster than such a server.
+        drawn["shards"] = min(drawn["shards"], 4)
     drawn.update(given)
     nodes = int(drawn.pop("nodes"))
     if nodes == 1 and is_memory_only:
