@@ -348,8 +348,8 @@ static void an_aborted_transaction_does_not_read_a_lent_shard(void **state)
     fixture_free(f);
 }
 
-/* After the thread has encoded the entry, the run still has to propose it. Another client of the
- * same entry may call WAIT in between. */
+/* After the thread has encoded the entry, the run still has to propose it. Another client may
+ * call WAIT in between. */
 static void an_encoded_entry_counts_as_executed(void **state)
 {
     (void)state;
@@ -369,10 +369,10 @@ static void an_encoded_entry_counts_as_executed(void **state)
     box_end(&f->box);
     assert_true(exec_is_lent(f->es));
     assert_true(exec_newest_executed_index(exec, f->es->id, 0, &index));
-    assert_int_equal(index, last + 1);
+    assert_int_equal(index, last + 2); /* The earlier SET has an entry of its own. */
     exec_take_shard_back(f->es);
     assert_true(exec_newest_executed_index(exec, f->es->id, 0, &index));
-    assert_int_equal(index, last + 1);
+    assert_int_equal(index, last + 2);
     finish(f);
     buf_free(&lines);
     fixture_free(f);

@@ -333,14 +333,17 @@ static void a_walk_over_several_shards_is_forwarded_to_all_of_them(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(2);
-    exec_enable_forwarding(f->box.exec);
     f->box.holds_readers = true;
     send(f, &f->a, "KEYS *");
     assert_false(f->a.is_done);
+    /* Like a single node that has become a cluster. Later walks are forwarded from the start. */
+    exec_enable_forwarding(f->box.exec);
+    send(f, &f->b, "DBSIZE");
     lose(f, 1);
     f->box.holds_readers = false;
     box_turns(&f->box, 3);
-    assert_true(f->a.is_done);
+    assert_true(f->a.is_done && f->b.is_done);
+    assert_int_equal(f->b.request.redirect.shard, (uint32_t)EXEC_ALL_SHARDS);
     assert_int_equal(f->a.request.redirect.reason, EXEC_REDIRECT_LEADER);
     assert_int_equal(f->a.request.redirect.shard, (uint32_t)EXEC_ALL_SHARDS);
     fixture_free(f);
