@@ -291,7 +291,7 @@ def read_digests(wire):
         selected, keys = wire.exchange([["SELECT", database], ["KEYS", "*"]])
         if isinstance(selected, Error) or isinstance(keys, Error):
             return None
-        wire.exchange([["HLEN", key] for key in keys])  # deletes expired fields
+        wire.exchange([["HEXISTS", key, ""] for key in keys])  # deletes expired fields
         digests = wire.ask("DEBUG", "DIGEST-VALUE", *keys) if keys else []
         if isinstance(digests, Error):
             return None
