@@ -364,7 +364,8 @@ void client_push_message(struct client *client, struct bytes message, const stru
 static bool accepts_input(const struct client *client)
 {
     return client_may_execute_request(client) && !client->is_input_ended &&
-           client->request_state == REQUEST_NONE && list_is_empty(&client->run_link);
+           !client->has_bad_input && client->request_state == REQUEST_NONE &&
+           list_is_empty(&client->run_link);
 }
 
 static bool is_in_blocking_command(const struct client *client)

@@ -6,6 +6,7 @@ leader, whose log does not contain this change. When the network works again, th
 the request to the new one.
 """
 
+import contextlib
 import os
 import sys
 import time
@@ -23,6 +24,23 @@ def lose_leadership(cluster, leader):
     """Isolates the leader until another node leads."""
     cluster.wait_for_leader(other_than=leader)
     cluster.links.heal()
+
+
+@test(only="quoin")
+def input_after_a_protocol_error_is_not_read_while_earlier_replies_are_missing(_):
+    """After CONFIG SET, the refused request could be parsed."""
+    with Cluster(3, io_threads=2, proto_max_bulk_len="1mb", busy_reply_threshold=0) as cluster:
+        follower = cluster.followers(cluster.wait_for_leader())[0]
+        client, admin = (cluster.client(follower, timeout=PATIENCE) for _ in range(2))
+        large = encode("SET", "large", "x" * ((1 << 20) + 1))
+        client.send_raw(encode("EVAL", "while true do end", 1, "k") + large[:100])
+        wait_for(lambda: b"cmd=eval" in admin("CLIENT", "LIST"), what="the script")
+        same(admin("CONFIG", "SET", "proto-max-bulk-len", "2mb"), b"OK")
+        client.socket.settimeout(1)
+        with contextlib.suppress(TimeoutError):
+            client.send_raw(large[100:])
+        wait_for(lambda: admin("SCRIPT", "KILL") == b"OK", PATIENCE, "the end of the script")
+        same(admin("EXISTS", "large"), 0)
 
 
 @test(only="quoin")
