@@ -251,8 +251,9 @@ static void a_long_command_loads_cold_keys(void **state)
     (void)state;
     struct fixture *f = fixture_new();
     (void)box_call(&f->box, &f->a, "MSET {1}w-member-1 2 {1}w-member-2 1");
+    uint32_t id = f->es->id;
     box_restart(&f->box);
-    f->es = &f->box.exec->shards[f->es->id];
+    f->es = &f->box.exec->shards[id];
     /* The keys of the pattern BY are not known before the command runs. Patterns need one shard, so
      * the test allows them. */
     f->box.exec->env.has_many_shards = false;

@@ -197,7 +197,7 @@ static void lines_of_several_threads_do_not_mix(void **state)
     for (size_t i = 0; i < COUNT_OF(threads); i++)
         assert_int_equal(pthread_create(&threads[i], NULL, write_lines, &log), 0);
     enum { FILES = 20 };
-    char moved[FILES][sizeof(place.path) + 8];
+    char moved[FILES][sizeof(place.path) + 16];
     for (int i = 0; i < FILES; i++) {
         (void)snprintf(moved[i], sizeof(moved[i]), "%s.%d", place.path, i);
         assert_int_equal(rename(place.path, moved[i]), 0);
