@@ -14,7 +14,7 @@ LUA     := -l:liblua5.1.a -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_
            -Wl,--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaH_resizearray
 LIBS    := -lleveldb -lxxhash -lssl -lcrypto $(LUA) $(MALLOC) -lm -pthread
 
-SRC     := $(filter-out src/node/main.c,$(wildcard src/*/*.c))
+SRC     := $(filter-out src/node/main.c,$(wildcard src/*/*.c src/*/*/*.c))
 OBJ     := $(SRC:%.c=$(BUILD)/%.o)
 LIB     := $(BUILD)/libquoin.a
 SERVER  := src/quoin-server
@@ -171,6 +171,13 @@ $(BUILD)/preload/%.so: tests/preload/%.c Makefile
 -include $(OBJ:.o=.d) $(INSPECT_OBJ:.o=.d) $(TESTLIB_OBJ:.o=.d) $(SIM_PARTS:.o=.d) $(STEPS_PARTS:.o=.d) $(STEPS_OBJ:.o=.d) $(BUILD)/src/node/main.d $(BUILD)/tests/fuzz/driver.d
 -include $(COUNTING_OBJ:.o=.d) $(BUILD)/tests/counting/steps.d
 -include $(addsuffix .d,$(UNIT) $(TRAPS) $(FORWARD_TRACE) $(SIM) $(FUZZ) $(TOOLS) $(BENCH))
+
+# Compiles everything, and links nothing: the quickest check after a change of a header.
+TEST_SRC := $(wildcard tests/*/*.c tests/sim/*/*.c utils/*/*.c)
+ALL_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(filter-out tests/faults/% tests/preload/%,$(TEST_SRC)))
+.PHONY: objects
+objects: $(OBJ) $(ALL_OBJ) $(filter $(BUILD)/steps/%,$(STEPS_PARTS))
+-include $(ALL_OBJ:.o=.d)
 
 # --- Running ---------------------------------------------------------------------------------
 
@@ -370,7 +377,7 @@ bench: deps-bench $(SERVER) $(BENCH) ## throughput, latency and memory, compared
 
 .PHONY: format
 format: ## lay the sources out with clang-format
-	@clang-format -i $(wildcard src/*/*.[ch] tests/*/*.[ch] tests/*/*/*.[ch] utils/*/*.[ch]) $(OR_NAME)
+	@clang-format -i $(wildcard src/*/*.[ch] src/*/*/*.[ch] tests/*/*.[ch] tests/*/*/*.[ch] utils/*/*.[ch]) $(OR_NAME)
 
 .PHONY: clean
 clean: ## remove what was built

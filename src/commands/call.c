@@ -774,7 +774,7 @@ void call_run(struct call *c)
 {
     ASSERT(c->command->function != NULL && !c->is_aborted);
     /* The offset at which the reply begins. It stays valid while the command is suspended; see
-     * server/output.h. */
+     * server/session/output.h. */
     size_t begin = c->reply.out->size;
     call_fetch_keys(c);
     c->command->function(c);

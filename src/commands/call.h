@@ -17,7 +17,7 @@
 #include "codec/resp_reply.h"
 #include "commands/command.h"
 #include "types/object.h"
-#include "types/string.h"
+#include "types/string/string.h"
 #include "types/value.h"
 
 struct hot;

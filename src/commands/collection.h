@@ -3,9 +3,9 @@
 #pragma once
 
 #include "commands/call.h"
-#include "types/hash.h"
-#include "types/set.h"
-#include "types/zset.h"
+#include "types/hash/hash.h"
+#include "types/set/set.h"
+#include "types/zset/zset.h"
 
 /* Parses the cursor of a *SCAN command like Redis: decimal digits up to a zero byte. A sign is
  * allowed, because some clients store cursors in signed integers. "" means 0. Returns false if the

@@ -148,7 +148,8 @@ static void add_note_if_ignored(const struct source *source,
     buf_free(&note);
 }
 
-/* Each `user` line adds a user. server/users.c parses the rules, which need the command table. */
+/* Each `user` line adds a user. server/session/users.c parses the rules, which need the command
+ * table. */
 static enum config_err add_user(const struct source *source, const struct bytes *words,
                                 size_t word_count)
 {

@@ -1,6 +1,6 @@
 /* Counters of exec/, which INFO shows. */
-#include "exec/lend.h"
-#include "exec/memory.h"
+#include "exec/run/lend.h"
+#include "exec/background/memory.h"
 
 enum {
     /* INFO shows the average TTL of at most this many keys per database and shard. */

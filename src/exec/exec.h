@@ -41,7 +41,7 @@ struct watch_set {
     bool is_dirty; /* A watched key has changed, so EXEC will fail. */
 };
 
-/* State of a request that waits until a key changes (exec/block.h). */
+/* State of a request that waits until a key changes (exec/request/block.h). */
 struct request_block {
     struct waiter waiter;
     uint64_t timeout_us;  /* end of the wait, in microseconds since boot; UINT64_MAX: never */
@@ -144,8 +144,8 @@ struct request {
     /* For a command that uses all shards: it uses only the shard with this id plus 1; 0: all. */
     uint32_t only_shard;
     struct exec_hashed_key hashed; /* the result of exec_prefetch_table for a key in argv */
-    /* ONCE: the token, an argument of the client (exec/once.h). command and argv are those of the
-     * inner command. NULL: the request has no token. */
+    /* ONCE: the token, an argument of the client (exec/request/once.h). command and argv are those
+     * of the inner command. NULL: the request has no token. */
     const struct bytes *token;
     /* What a blocked command has stored for its next run (call_block): for XREAD, the id that `$`
      * meant. exec sets the state when the request is blocked. If the leadership is lost, the
@@ -165,14 +165,15 @@ struct request {
      * the error. */
     bool is_error_counted;
     bool has_published; /* The transaction or script has published messages. */
-    /* The events and messages of a run, until it ends (exec/events.h). If some remain when the
-     * request is complete, they wait for no log entry: the caller calls exec_publish_messages. */
+    /* The events and messages of a run, until it ends (exec/state/events.h). If some remain when
+     * the request is complete, they wait for no log entry: the caller calls exec_publish_messages.
+     */
     struct buf unpublished;
     /* The request has occupied this node for too long, so no other node may execute it. Also valid
      * while the request waits. The caller resets this field after the request. */
     bool is_culprit;
-    /* The transaction or script was ended and has had no effect (exec/undo.h). The caller must not
-     * execute it again. */
+    /* The transaction or script was ended and has had no effect (exec/run/undo.h). The caller must
+     * not execute it again. */
     bool is_undone;
     uint64_t changes; /* number of changed keys */
     uint64_t busy_us; /* time that the loop spent on the request, without its waits */
@@ -381,10 +382,10 @@ static inline bool exec_gate_is_open(const struct exec *exec, struct exec_gate g
 struct exec_redirect exec_find_redirect(struct exec *exec, const struct command *command,
                                         const struct bytes *argv, int argc, bool accepts_stale);
 
-/* To be called once if the server forwards requests to other nodes (server/forwarding.h). From then
- * on, exec returns each request for a shard that this node does not lead at once, with the reason
- * EXEC_REDIRECT_LEADER, even if no leader is known. Otherwise such a request waits for the
- * election. */
+/* To be called once if the server forwards requests to other nodes (server/request/forwarding.h).
+ * From then on, exec returns each request for a shard that this node does not lead at once, with
+ * the reason EXEC_REDIRECT_LEADER, even if no leader is known. Otherwise such a request waits for
+ * the election. */
 void exec_enable_forwarding(struct exec *exec);
 
 /* Returns the shard in which SCAN continues with this cursor. Returns 0 if the cursor is

@@ -78,7 +78,7 @@ void exec_free(struct exec *exec); /* No job and no run may be active. NULL is l
 /* Frees all suspended runs when the process ends. Their requests get no reply. */
 void exec_abandon_runs(struct exec *exec);
 
-/* Requests the helper threads of offloads (exec/offload.h) to stop early. To be called when the
+/* Requests the helper threads of offloads (exec/run/offload.h) to stop early. To be called when the
  * process is about to end. */
 void exec_cancel_offloads(struct exec *exec);
 

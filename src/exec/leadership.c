@@ -4,15 +4,15 @@
  * Runs that still use objects are aborted first. None of their changes was proposed, so their
  * requests are redirected as if they had never run. */
 #include "base/mutants.h"
-#include "exec/dispatch.h"
-#include "exec/events.h"
-#include "exec/large_entry.h"
-#include "exec/lend.h"
-#include "exec/load.h"
-#include "exec/queue.h"
-#include "exec/replica.h"
-#include "exec/stored_scripts.h"
-#include "exec/suspend.h"
+#include "exec/request/dispatch.h"
+#include "exec/state/events.h"
+#include "exec/state/large_entry.h"
+#include "exec/run/lend.h"
+#include "exec/state/load.h"
+#include "exec/state/queue.h"
+#include "exec/request/replica.h"
+#include "exec/records/stored_scripts.h"
+#include "exec/run/suspend.h"
 #include "keyspace/watch.h"
 
 /* Aborts the runs that use the shard, except for a transaction of another shard that only reads

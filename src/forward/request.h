@@ -54,7 +54,7 @@ struct forward_request {
     /* The state of a blocked command that this node has executed as the leader
      * (request.block_state of exec/exec.h). Empty: none. */
     struct bytes block_state;
-    /* ONCE: the token of the command, or of EXEC (exec/once.h). Empty: none. */
+    /* ONCE: the token of the command, or of EXEC (exec/request/once.h). Empty: none. */
     struct bytes token;
     const struct forward_command *commands;
     int command_count; /* 1 unless FORWARD_IS_TRANSACTION is set */

@@ -1,6 +1,6 @@
 /* The leader's side of forwarded requests; home.h explains the protocol. This module accepts the
  * epochs of the homes, keeps the order of each client's requests, and sends the answers. An
- * executor (server/proxy.h) executes the requests.
+ * executor (server/proxy/proxy.h) executes the requests.
  *
  * A result without a log entry, such as that of a read or of a SETNX that found the key, exists
  * only in the answer. If the answer is lost, the home sends the request again. That would be wrong

@@ -1,5 +1,5 @@
 /* Queues messages for other nodes, and divides them into batches. Each batch is one request on the
- * forward channel (cluster/peers.h), which the other node answers without a payload.
+ * forward channel (peers/peers.h), which the other node answers without a payload.
  *
  * A large message must not delay the messages of other clients, although they share one connection.
  * So it is divided into parts, and each batch contains small messages as well as parts. Only

@@ -1,7 +1,7 @@
 /* Watches the connections to the other members of shard 0.
  *
  * A member that is down makes this node no worse a leader. But if only some channels to a member
- * are dead (cluster/watch.c), that member still follows this node, and its clients or its log are
+ * are dead (peers/watch.c), that member still follows this node, and its clients or its log are
  * cut off. Neither of the two nodes can know which one is the cause. So both are sick, and a third
  * node leads. */
 #include "health/internal.h"

@@ -15,7 +15,7 @@
 #pragma once
 
 #include "base/log.h"
-#include "cluster/peers.h"
+#include "peers/peers.h"
 #include "os/disk.h"
 #include "os/worker.h"
 #include "shard/shard.h"

@@ -5,7 +5,7 @@
 
 #include "base/endian.h"
 #include "store/row_key.h"
-#include "types/string.h"
+#include "types/string/string.h"
 #include "types/value.h"
 
 enum {

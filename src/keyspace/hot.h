@@ -30,13 +30,13 @@
 #include "keyspace/table.h"
 #include "keyspace/use.h"
 #include "types/object.h"
-#include "types/string.h"
+#include "types/string/string.h"
 #include "types/value.h"
 
 enum {
     HOT_DATABASES = 16, /* databases that clients can select */
-    /* The keyspace with the tokens of ONCE (exec/once.h) is stored like a database, but no client
-     * can select, flush or swap it. HOT_TOKENS is its position in hot->databases. */
+    /* The keyspace with the tokens of ONCE (exec/request/once.h) is stored like a database, but no
+     * client can select, flush or swap it. HOT_TOKENS is its position in hot->databases. */
     HOT_TOKENS = HOT_DATABASES,
     HOT_KEYSPACES,
     HOT_TOKENS_ID = 0, /* the keyspace id, which no database ever gets */

@@ -18,7 +18,7 @@
 enum record_kind {
     RECORD_USER = 'u',    /* an ACL user */
     RECORD_LIBRARY = 'f', /* a function library */
-    RECORD_SCRIPT = 's',  /* a script for EVALSHA (exec/stored_scripts.h) */
+    RECORD_SCRIPT = 's',  /* a script for EVALSHA (exec/records/stored_scripts.h) */
     /* The number of SCRIPT FLUSH commands. There is one such record, with an empty name. */
     RECORD_SCRIPT_FLUSHES = 'n',
 };

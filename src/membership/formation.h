@@ -13,7 +13,7 @@
 #pragma once
 
 #include "base/log.h"
-#include "cluster/peers.h"
+#include "peers/peers.h"
 #include "membership/identity.h"
 
 struct formation {

@@ -1,5 +1,5 @@
 /* This node is linked to all members of all shards and to nodes that are joining. If other nodes
- * have newer member lists, cluster/views.c adds links to the members in those lists. */
+ * have newer member lists, peers/views.c adds links to the members in those lists. */
 #include "membership/links.h"
 
 #include <stdio.h>

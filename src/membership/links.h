@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/log.h"
-#include "cluster/peers.h"
+#include "peers/peers.h"
 
 /* Connects to the member, or updates the address of an existing link. A member without an address
  * is ignored. Logs a warning if the limit of links is reached. REQUIRES: member is another node. */

@@ -16,7 +16,7 @@
 #pragma once
 
 #include "base/log.h"
-#include "cluster/peers.h"
+#include "peers/peers.h"
 #include "membership/identity.h"
 #include "shard/shard.h"
 #include "wal/wal.h"

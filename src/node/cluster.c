@@ -3,12 +3,12 @@
 #include <stdio.h>
 
 #include "base/mutants.h"
-#include "exec/culprits.h"
-#include "exec/script_changes.h"
+#include "exec/run/culprits.h"
+#include "exec/records/script_changes.h"
 #include "forward/home.h"
 #include "membership/links.h"
 #include "node/internal.h"
-#include "server/tls_settings.h"
+#include "server/resp/tls_settings.h"
 
 enum {
     SILENT_US = 3000000, /* a link without messages for this long is closed and established again */

@@ -12,7 +12,7 @@
 #include "commands/call.h"
 #include "keyspace/slot.h"
 #include "node/internal.h"
-#include "router/router.h"
+#include "placement/router.h"
 
 typedef unsigned long long ull;
 

@@ -1,4 +1,4 @@
-/* Replicas ask their leader for its commit index (exec/freshness.h). The leader
+/* Replicas ask their leader for its commit index (exec/state/freshness.h). The leader
  * answers only after it has confirmed its leadership (L9), by its lease or by a heartbeat round.
  * Otherwise a former leader could report an old index.
  *

@@ -11,7 +11,7 @@ enum {
     PER_CLUSTER = 256, /* files for four links to each of 32 nodes, and for handshakes */
     TABLES_MAX = NODE_OPEN_FILES_SUM,
     TABLES_SHARE = 5,       /* LevelDB keeps at most a fifth of the limit open for reading tables */
-    VALUE_FILES_MAX = 2048, /* for all shards together (store/kv_values.h) */
+    VALUE_FILES_MAX = 2048, /* for all shards together (store/kv/kv_values.h) */
     VALUE_FILES_SHARE = 8,
 };
 

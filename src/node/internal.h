@@ -1,7 +1,7 @@
 /* Declarations that only the files of node/ share. */
 #pragma once
 
-#include "cluster/peers.h"
+#include "peers/peers.h"
 #include "commands/command.h"
 #include "exec/executor.h"
 #include "health/health.h"
@@ -45,7 +45,7 @@ struct shard_published {
 struct watchdog {
     /* Only the pulse thread uses these fields. */
     uint64_t turn_us, turn_ticks; /* the event loop has been in this turn for so many ticks */
-    uint64_t step, step_ticks;    /* the same for its step (exec/culprits.h) */
+    uint64_t step, step_ticks;    /* the same for its step (exec/run/culprits.h) */
     uint64_t hang_ticks;          /* a turn is too long after so many ticks */
     uint64_t logged_step;
     /* A thread that has crashed writes `crashed`, and then sets the flag for the pulse thread. */
@@ -178,7 +178,7 @@ uint64_t node_backlog_max(const struct node *node);
 /* Returns unused memory to the kernel if the process is much larger than maxmemory. Called once per
  * turn. */
 void node_limit_resident_memory(struct node *node);
-/* Returns the memory for the positions of large values (store/value_positions.h). */
+/* Returns the memory for the positions of large values (store/kv/value_positions.h). */
 uint64_t node_positions_memory(const struct node *node);
 /* Returns false if the job is of another kind. */
 bool node_handle_purge_job(struct node *node, const struct job *job);

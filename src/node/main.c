@@ -16,7 +16,7 @@
 #include "os/crash.h"
 #include "os/memory.h"
 #include "os/service.h"
-#include "server/connection_commands.h"
+#include "server/commands/connection_commands.h"
 
 /* Options that jemalloc reads at its start. The batch of a flush is one buffer of many megabytes.
  * By default jemalloc returns such a buffer to the kernel immediately, and the next flush has to

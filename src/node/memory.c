@@ -7,10 +7,10 @@
  *   - Unused pages. The allocator returns them to the kernel after about ten seconds. If the
  *     process is too large, this file returns them at once.
  *   - Places between objects, which can only be used for objects of the same size. If there are
- *     many, objects are moved together (exec/defragment.h). */
+ *     many, objects are moved together (exec/background/defragment.h). */
 #include "node/internal.h"
 #include "os/memory.h"
-#include "store/kv_values.h"
+#include "store/kv/kv_values.h"
 
 enum {
     /* If maxmemory is 0, objects may use this percentage of the machine's memory. */

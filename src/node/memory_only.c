@@ -1,10 +1,10 @@
 /* The memory-only mode, for caches that need no durability. The node runs as usual, but its log is
  * written to a disk that stores nothing (os/disk_null.h), and its few rows are in memory
- * (store/kv_temporary.h). The objects are the only copy of the data (hot.is_only_copy). */
+ * (store/kv/kv_temporary.h). The objects are the only copy of the data (hot.is_only_copy). */
 #include "membership/identity.h"
 #include "node/internal.h"
 #include "os/disk_null.h"
-#include "store/kv_temporary.h"
+#include "store/kv/kv_temporary.h"
 
 bool node_check_memory_only(const struct config *config, struct buf *error)
 {

@@ -8,7 +8,7 @@
 #include "net/loop.h"
 #include "os/disk.h"
 #include "server/frontend.h"
-#include "store/kv.h"
+#include "store/kv/kv.h"
 
 struct node;
 

@@ -6,10 +6,10 @@
 #include "base/mem.h"
 #include "keyspace/head_row.h"
 #include "node/internal.h"
-#include "server/tls_settings.h"
-#include "store/kv_leveldb.h"
-#include "store/kv_values.h"
-#include "types/pack.h"
+#include "server/resp/tls_settings.h"
+#include "store/kv/kv_leveldb.h"
+#include "store/kv/kv_values.h"
+#include "types/containers/pack.h"
 
 enum {
     EVENTS_MAX = 1024,

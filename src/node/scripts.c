@@ -1,6 +1,7 @@
 /* Sends the scripts that this node wants to store to the leader of the first shard, and receives
- * those of other nodes (exec/script_changes.h). Also exchanges SCRIPT KILL and FUNCTION KILL. */
-#include "exec/script_changes.h"
+ * those of other nodes (exec/records/script_changes.h). Also exchanges SCRIPT KILL and FUNCTION
+ * KILL. */
+#include "exec/records/script_changes.h"
 #include "node/internal.h"
 
 /* If the request cannot be sent now, exec/ repeats the message later. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "exec/culprits.h"
+#include "exec/run/culprits.h"
 #include "node/internal.h"
 
 enum {

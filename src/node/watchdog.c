@@ -5,11 +5,11 @@
  * must not use the links itself, because its thread may hold their lock or one of the allocator. */
 #include <time.h>
 
-#include "exec/culprits.h"
+#include "exec/run/culprits.h"
 #include "forward/home.h"
 #include "node/internal.h"
 #include "os/crash.h"
-#include "server/account.h"
+#include "server/request/command_stats.h"
 
 enum {
     QUEUED_SHOWN_MAX = 16,

@@ -6,8 +6,8 @@
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "codec/redis_version.h"
-#include "server/connection_commands.h"
-#include "server/monitor.h"
+#include "server/commands/connection_commands.h"
+#include "server/push/monitor.h"
 #include "server/state.h"
 
 static void admin_info(struct call *c)

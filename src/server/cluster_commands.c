@@ -7,7 +7,7 @@
 #include "commands/help.h"
 #include "exec/exec.h"
 #include "keyspace/slot.h"
-#include "server/redirect.h"
+#include "server/request/redirect.h"
 #include "server/state.h"
 
 /* ---- subcommands that the node executes ---- */
@@ -154,8 +154,8 @@ static void cluster_help(struct call *c)
 }
 
 /* READONLY and READWRITE: sets whether a node that does not lead a shard may answer reads of this
- * client. exec/replica.c executes these reads. READONLY works in every cluster. On a single node
- * without cluster-enabled, it returns the error of Redis. */
+ * client. exec/request/replica.c executes these reads. READONLY works in every cluster. On a single
+ * node without cluster-enabled, it returns the error of Redis. */
 static void set_readonly(struct call *c, bool is_readonly)
 {
     const struct server *server = c->client->server;

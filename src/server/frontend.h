@@ -22,7 +22,7 @@
 #include "config/config.h"
 #include "exec/exec.h"
 #include "net/loop.h"
-#include "server/latency_monitor.h"
+#include "server/stats/latency_monitor.h"
 
 struct server;
 struct client;
@@ -66,9 +66,9 @@ void server_register_commands(struct command_table *table);
  * and *error has the line and the reason. Called once, before clients connect. */
 MUST_USE bool server_load_users(struct server *server, struct buf *error);
 
-/* server_doubt_users applies the stored users, and makes them stale (server/stale_users.h). It is
- * called once, after server_load_users. `unapplied` has the records that entries of the log change
- * which are not applied yet; the function takes its list of changes.
+/* server_doubt_users applies the stored users, and makes them stale (server/session/stale_users.h).
+ * It is called once, after server_load_users. `unapplied` has the records that entries of the log
+ * change which are not applied yet; the function takes its list of changes.
  *
  * server_confirm_users reports that the applied records contain all changes that were committed at
  * time_us, in microseconds since boot; 0: unknown. has_leader: the first shard has a leader. It is
@@ -149,8 +149,8 @@ void server_pubsub_handle_link(struct server *server, uint64_t node, bool is_up)
 MUST_USE bool server_pubsub_receive(struct server *server, uint64_t node, struct bytes batch);
 void server_pubsub_handle_answer(struct server *server, uint64_t node);
 
-/* Exchanges SCRIPT KILL and FUNCTION KILL with other nodes (server/script_kill.h). The registered
- * function sends a message to a node, or returns false. That node passes the message to
+/* Exchanges SCRIPT KILL and FUNCTION KILL with other nodes (server/request/script_kill.h). The
+ * registered function sends a message to a node, or returns false. That node passes the message to
  * server_receive_kill, which appends the answer for server_receive_kill_answer. */
 typedef bool server_send_fn(void *ctx, uint64_t node, struct bytes message);
 void server_register_kill_sender(struct server *server, server_send_fn *send, void *ctx);

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "exec/script_changes.h"
+#include "exec/records/script_changes.h"
 #include "script/engine.h"
-#include "server/function_commands.h"
+#include "server/commands/function_commands.h"
 #include "server/info_clients.h"
 #include "server/state.h"
 

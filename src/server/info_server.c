@@ -11,11 +11,11 @@
 #include "os/service.h"
 #include "script/engine.h"
 #include "codec/redis_version.h"
-#include "server/connection_commands.h"
+#include "server/commands/connection_commands.h"
 #include "server/info_clients.h"
 #include "server/info_memory.h"
-#include "server/refusal.h"
-#include "server/function_commands.h"
+#include "server/request/refusal.h"
+#include "server/commands/function_commands.h"
 #include "server/state.h"
 
 typedef unsigned long long ull; /* the type for %llu in printf */

@@ -5,7 +5,7 @@
 
 #include "commands/call.h"
 #include "commands/command_rows.h"
-#include "commands/generic_commands.h"
+#include "commands/generic/generic_commands.h"
 #include "commands/help.h"
 #include "keyspace/hot.h"
 #include "script/engine.h"

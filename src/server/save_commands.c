@@ -3,7 +3,7 @@
 
 #include "commands/call.h"
 #include "commands/command_rows.h"
-#include "server/run.h"
+#include "server/request/run.h"
 #include "server/state.h"
 
 void server_register_saving_functions(struct server *server, struct saving saving)

@@ -6,23 +6,23 @@
 #include "codec/resp_parser.h"
 #include "net/listener.h"
 #include "net/tls.h"
-#include "server/client.h"
+#include "server/session/session.h"
 #include "server/durability.h"
-#include "server/forwarding.h"
+#include "server/request/forwarding.h"
 #include "server/frontend.h"
-#include "server/handshakes.h"
+#include "server/resp/handshakes.h"
 #include "server/info.h"
-#include "server/proxy.h"
-#include "server/pubsub.h"
+#include "server/proxy/proxy.h"
+#include "server/push/pubsub.h"
 #include "server/admin.h"
 #include "server/replication.h"
 #include "server/saving.h"
-#include "server/script_kill.h"
-#include "server/slowlog.h"
-#include "server/stale_users.h"
-#include "server/stats.h"
-#include "server/tracking.h"
-#include "server/users.h"
+#include "server/request/script_kill.h"
+#include "server/stats/slowlog.h"
+#include "server/session/stale_users.h"
+#include "server/stats/stats.h"
+#include "server/push/tracking.h"
+#include "server/session/users.h"
 
 enum server_source_kind {
     SOURCE_LISTENER = 1,
@@ -39,7 +39,7 @@ enum {
     SWEEP_CLIENTS_MAX = 500,         /* maximum clients per list that are handled every 100 ms */
 };
 
-/* The state of CLIENT PAUSE (server/pause.h). */
+/* The state of CLIENT PAUSE (server/request/pause.h). */
 struct pause {
     uint64_t until_us; /* end of the pause in microseconds since boot; 0: not paused */
     bool is_all;       /* true: all requests wait; false: only writes */

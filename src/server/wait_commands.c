@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
-#include "server/run.h"
+#include "server/request/run.h"
 #include "server/state.h"
 
 struct wait {

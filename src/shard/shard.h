@@ -14,7 +14,7 @@
 
 #include "codec/entry.h"
 #include "codec/members.h"
-#include "fsm/fsm.h"
+#include "shard/fsm.h"
 #include "raft/raft.h"
 #include "wal/wal.h"
 

@@ -28,7 +28,7 @@
 #include "codec/entry.h"
 #include "os/disk.h"
 #include "os/worker.h"
-#include "store/kv.h"
+#include "store/kv/kv.h"
 
 struct store;
 

@@ -7,7 +7,7 @@
  *   log_retention.c      the leader keeps log entries that lagging members still need, so that a
  *                        short pause costs no snapshot
  *
- * A snapshot is sent as one stream on the bulk channel (cluster/peers.h). The first message of the
+ * A snapshot is sent as one stream on the bulk channel (peers/peers.h). The first message of the
  * stream is
  *
  *   version:u8=1 index:le64 term:le64 stamp_us:le64 members
@@ -20,7 +20,7 @@
 #pragma once
 
 #include "base/log.h"
-#include "cluster/peers.h"
+#include "peers/peers.h"
 #include "os/worker.h"
 #include "shard/shard.h"
 

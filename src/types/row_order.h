@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "types/pack.h"
+#include "types/containers/pack.h"
 
 enum { ROW_ORDER_MAX = 256 };
 

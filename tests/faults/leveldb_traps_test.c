@@ -24,7 +24,7 @@
 
 #include "base/endian.h"
 #include "codec/rows.h"
-#include "store/kv_leveldb.h"
+#include "store/kv/kv_leveldb.h"
 #include "store/store.h"
 
 enum { FILES_MAX = 256, FDS_MAX = 1024, PATH_SIZE = 256 };

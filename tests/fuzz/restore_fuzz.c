@@ -3,8 +3,8 @@
  *
  *   input := 0 type:u8 body                     any bytes
  *          | sample:u8 (at:u8 how:u8 byte:u8)*  a sample with replaced, added or removed bytes */
-#include "codec/rdb.h"
-#include "commands/dump.h"
+#include "rdb/rdb.h"
+#include "commands/generic/dump.h"
 #include "rdb_samples.h"
 #include "types/value.h"
 

@@ -7,7 +7,7 @@
  *            | 2 count:u8 (damage:u8 name_size:u8 name score:le64)*     element rows
  *   damage  := below 240: none; otherwise it is added to the first byte of the element */
 #include "base/assert.h"
-#include "types/zset.h"
+#include "types/zset/zset.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -13,15 +13,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "commands/generic_commands.h"
-#include "commands/string_commands.h"
+#include "commands/generic/generic_commands.h"
+#include "commands/string/string_commands.h"
 #include "exec/executor.h"
 #include "exec/internal.h"
 #include "collect.h"
 #include "keyspace/head_row.h"
 #include "kv_memory.h"
 #include "puppet.h"
-#include "server/redirect.h"
+#include "server/request/redirect.h"
 #include "shard/internal.h"
 #include "sim_disk.h"
 

@@ -12,7 +12,7 @@
 #include "base/number.h"
 #include "commands/call.h"
 #include "exec/exec.h"
-#include "exec/script_changes.h"
+#include "exec/records/script_changes.h"
 #include "script/engine.h"
 
 enum { FAKE_SHARDS = 4, FAKE_KEYS_MAX = 256, FAKE_WAITING_MAX = 64, FAKE_SLOT = 7 };

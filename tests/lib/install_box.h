@@ -18,8 +18,8 @@
 #include "sim_disk.h"
 #include "store/export.h"
 #include "store/import.h"
-#include "store/kv_leveldb.h"
-#include "store/kv_values.h"
+#include "store/kv/kv_leveldb.h"
+#include "store/kv/kv_values.h"
 #include "store/store.h"
 
 struct install_side {

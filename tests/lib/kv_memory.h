@@ -1,4 +1,4 @@
-/* Implements store/kv.h in memory, for simulators and tests. Only durable batches survive a
+/* Implements store/kv/kv.h in memory, for simulators and tests. Only durable batches survive a
  * simulated crash, and writes fail in the same ways as in LevelDB.
  *
  * After a failed write, a handle still returns OK, but its later batches are lost when the database
@@ -10,7 +10,7 @@
 #pragma once
 
 #include "os/disk.h"
-#include "store/kv.h"
+#include "store/kv/kv.h"
 
 struct kv_env *kv_memory_new(void);
 

@@ -17,7 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "cluster/peers.h"
+#include "peers/peers.h"
 #include "os/clock.h"
 
 enum {

@@ -1,9 +1,9 @@
 /* One small value in each serialized form that RESTORE accepts, without type and footer
- * (codec/rdb.h). Fuzzers and tests of damaged input start from these samples. The encoder in
+ * (rdb/rdb.h). Fuzzers and tests of damaged input start from these samples. The encoder in
  * tests/protocol/dump.py generated them, and that test compares their meaning with redis-server. */
 #pragma once
 
-#include "codec/rdb.h"
+#include "rdb/rdb.h"
 
 struct rdb_sample {
     uint8_t type; /* enum rdb_type */

@@ -12,7 +12,7 @@
 
 #include "config/config.h"
 #include "fake_exec.h"
-#include "server/client.h"
+#include "server/session/session.h"
 #include "server/frontend.h"
 
 struct box {
@@ -96,7 +96,7 @@ static inline const char *box_ask(struct box *box, struct client *client, const 
 {
     box_feed(client, text);
     bool is_held;
-    do { /* A request may wait for the commit of earlier ones (server/order.h). */
+    do { /* A request may wait for the commit of earlier ones (server/session/order.h). */
         box_turn(box);
         is_held = client->is_held && output_is_gated(&client->output);
         fake_exec_commit(box->exec);

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "types/bits.h"
+#include "types/string/bits.h"
 
 enum { SIZE = 700, ROUNDS = 4000 };
 

@@ -2,8 +2,8 @@
  * context.c and the tests with CONTEXT_PORTABLE set. */
 #define CONTEXT_PORTABLE 1
 
-#include "../../src/exec/context.c"
+#include "../../src/exec/run/context.c"
 
-#include "../../src/exec/fiber.c"
+#include "../../src/exec/run/fiber.c"
 
 #include "fiber_test.c"

@@ -14,7 +14,7 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "collisions.h"
-#include "types/elements.h"
+#include "types/containers/elements.h"
 
 enum { NUMBERS = 30000, SAMPLES = 60000 };
 

@@ -3,7 +3,7 @@
 
 #include "base/endian.h"
 #include "keyspace/slot.h"
-#include "store/kv.h"
+#include "store/kv/kv.h"
 #include "store/row_key.h"
 #include "store/store_state.h"
 

@@ -1,9 +1,9 @@
-/* Tests for exec/effects.c: the log entry with the effect of a forwarded request also has its
+/* Tests for exec/state/effects.c: the log entry with the effect of a forwarded request also has its
  * reply, and the home finds it there. */
 #include "exec_box.h"
 
 #include "base/mem.h"
-#include "exec/lend.h"
+#include "exec/run/lend.h"
 #include "forward/effect.h"
 #include "forward/home.h"
 

@@ -1,7 +1,7 @@
 /* Tests for the eviction of keys, and for the limit of all data. */
 #include "exec_rival.h"
 
-#include "exec/evict.h"
+#include "exec/background/evict.h"
 
 enum { LIMIT = 100000, VALUE = 500 };
 

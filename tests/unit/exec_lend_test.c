@@ -3,9 +3,9 @@
 #include "exec_box.h"
 
 #include "base/mem.h"
-#include "exec/lend.h"
+#include "exec/run/lend.h"
 #include "keyspace/slot.h"
-#include "router/router.h"
+#include "placement/router.h"
 
 enum { MEMBERS = 2 * CALL_LONG_WORK, PER_CALL = 100 };
 

@@ -1,5 +1,5 @@
 /* Transactions and scripts that are killed, or that cannot run to their end, have no effect, and
- * the changes of other requests in the same open entry are kept (exec/undo.h). */
+ * the changes of other requests in the same open entry are kept (exec/run/undo.h). */
 #include "exec_rival.h"
 
 #include "base/prng.h"

@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "exec/fiber.h"
+#include "exec/run/fiber.h"
 
 struct task {
     struct fiber_pool *pool;

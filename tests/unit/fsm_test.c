@@ -8,7 +8,7 @@
 
 #include "base/endian.h"
 #include "codec/rows.h"
-#include "fsm/fsm.h"
+#include "shard/fsm.h"
 #include "kv_memory.h"
 #include "sim_disk.h"
 

@@ -17,7 +17,7 @@
 #include "keyspace/waiters.h"
 #include "keyspace/watch.h"
 #include "store/row_key.h"
-#include "types/set.h"
+#include "types/set/set.h"
 
 #define KEY BYTES_LITERAL("key")
 

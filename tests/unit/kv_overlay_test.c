@@ -7,7 +7,7 @@
 
 #include "base/prng.h"
 #include "kv_memory.h"
-#include "store/kv_overlay.h"
+#include "store/kv/kv_overlay.h"
 
 enum { KEYS = 24, ABSENT = -1 };
 

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
-#include "store/kv_temporary.h"
+#include "store/kv/kv_temporary.h"
 
 enum { NAMES = 60 };
 

@@ -1,6 +1,6 @@
 /* Tests of value files. The database below them is in memory, and the files are on a simulated
  * disk. A second database in memory, without value files, has the expected rows. */
-#include "store/kv_values.h"
+#include "store/kv/kv_values.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

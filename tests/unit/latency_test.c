@@ -6,8 +6,8 @@
 #include <cmocka.h>
 
 #include "base/buf.h"
-#include "server/latency.h"
-#include "server/latency_monitor.h"
+#include "server/stats/latency.h"
+#include "server/stats/latency_monitor.h"
 
 static void nothing_was_measured_yet(void **state)
 {

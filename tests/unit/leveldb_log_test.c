@@ -11,8 +11,8 @@
 
 #include "base/prng.h"
 #include "sim_disk.h"
-#include "store/kv_leveldb.h"
-#include "store/leveldb_log.h"
+#include "store/kv/kv_leveldb.h"
+#include "store/kv/leveldb_log.h"
 
 enum { BATCHES_MAX = 8, PATH_SIZE = 128 };
 

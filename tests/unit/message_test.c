@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
-#include "cluster/message.h"
+#include "peers/message.h"
 
 static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_message *out)
 {

@@ -11,7 +11,7 @@
 #include "base/buf.h"
 #include "base/number.h"
 #include "base/prng.h"
-#include "types/pack.h"
+#include "types/containers/pack.h"
 
 enum { ENTRIES_MAX = 60, STEPS = 30000, TEXT_MAX = 5000 };
 

@@ -1,7 +1,7 @@
-/* Tests for cluster/call.c: requests with their answers, and streams with credit. */
+/* Tests for peers/call.c: requests with their answers, and streams with credit. */
 #include "peers_wire.h"
 
-#include "cluster/link.h"
+#include "peers/link.h"
 #include "base/mem.h"
 #include "codec/fields.h"
 

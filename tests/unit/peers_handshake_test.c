@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <poll.h>
 
-#include "cluster/hello.h"
-#include "cluster/link.h"
+#include "peers/hello.h"
+#include "peers/link.h"
 
 static struct box box;
 

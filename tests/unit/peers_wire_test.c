@@ -2,8 +2,8 @@
 #include "base/prng.h"
 #include "peers_wire.h"
 
-#include "cluster/link.h"
-#include "cluster/message.h"
+#include "peers/link.h"
+#include "peers/message.h"
 #include "base/mem.h"
 #include "codec/fields.h"
 #include "codec/rows.h"

@@ -11,7 +11,7 @@
 
 #include "base/assert.h"
 #include "base/prng.h"
-#include "types/ranked.h"
+#include "types/containers/ranked.h"
 
 enum { MOST = 6000 };
 

@@ -11,8 +11,8 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
-#include "codec/packed.h"
-#include "commands/dump.h"
+#include "rdb/packed.h"
+#include "commands/generic/dump.h"
 #include "rdb_samples.h"
 
 static bool is_taken(uint8_t type, struct bytes body)

@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "exec/fiber.h"
+#include "exec/run/fiber.h"
 #include "script/engine.h"
 #include "script/library.h"
 

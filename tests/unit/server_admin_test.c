@@ -2,7 +2,7 @@
 #include "server_box.h"
 
 #include "server/saving.h"
-#include "server/stats.h"
+#include "server/stats/stats.h"
 
 static const char *info(struct fixture *f, const char *arguments)
 {

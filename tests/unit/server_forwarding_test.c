@@ -1,9 +1,9 @@
-/* Tests for server/forwarding.c: requests that another node executes, with a fake home. */
+/* Tests for server/request/forwarding.c: requests that another node executes, with a fake home. */
 #include "fake_home.h"
 #include "server_box.h"
 
-#include "server/client.h"
-#include "server/pubsub.h"
+#include "server/session/session.h"
+#include "server/push/pubsub.h"
 
 struct remote {
     struct box box;

@@ -1,8 +1,8 @@
-/* Tests for requests that are parsed ahead (server/input.h). */
+/* Tests for requests that are parsed ahead (server/resp/input.h). */
 #include "server_box.h"
 
 #include "base/prng.h"
-#include "server/input.h"
+#include "server/resp/input.h"
 
 /* ---- the input alone ---- */
 

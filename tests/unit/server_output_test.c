@@ -1,4 +1,4 @@
-/* Tests for server/output.c: order, gates and lost leadership, compared with a model. */
+/* Tests for server/session/output.c: order, gates and lost leadership, compared with a model. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 
 #include "base/prng.h"
 #include "fake_exec.h"
-#include "server/output.h"
+#include "server/session/output.h"
 
 static void append(struct output *output, const char *text)
 {

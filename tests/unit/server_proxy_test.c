@@ -1,4 +1,4 @@
-/* Tests for server/proxy.c: this node executes requests of clients of another node. */
+/* Tests for server/proxy/proxy.c: this node executes requests of clients of another node. */
 #include "server_box.h"
 
 #include "forward/home.h"

@@ -1,7 +1,7 @@
 /* MULTI, EXEC, DISCARD, WATCH. */
 #include "server_box.h"
 
-#include "server/transaction.h"
+#include "server/session/transaction.h"
 
 static void queued_commands_run_at_exec_and_not_before(void **state)
 {

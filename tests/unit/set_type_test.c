@@ -11,7 +11,7 @@
 
 #include "base/prng.h"
 #include "type_box.h"
-#include "types/set.h"
+#include "types/set/set.h"
 
 enum { NAMES = 400, NAME_MAX = 1100 };
 

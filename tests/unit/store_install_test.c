@@ -4,7 +4,7 @@
 #include "install_box.h"
 
 #include "base/mem.h"
-#include "fsm/fsm.h"
+#include "shard/fsm.h"
 #include "store/row_key.h"
 
 static int setup(void **state)

@@ -19,7 +19,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "codec/rows.h"
-#include "store/kv_leveldb.h"
+#include "store/kv/kv_leveldb.h"
 #include "store/row_key.h"
 #include "store/store.h"
 

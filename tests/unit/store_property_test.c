@@ -16,8 +16,8 @@
 #include "codec/rows.h"
 #include "kv_memory.h"
 #include "sim_disk.h"
-#include "store/kv_leveldb.h"
-#include "store/kv_values.h"
+#include "store/kv/kv_leveldb.h"
+#include "store/kv/kv_values.h"
 #include "store/store.h"
 
 enum { KEYS = 60, ENTRIES_MAX = 2000, READS = 3, ROWS_PER_ENTRY_MAX = 6 };

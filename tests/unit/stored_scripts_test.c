@@ -2,8 +2,8 @@
 #include "exec_rival.h"
 
 #include "codec/fields.h"
-#include "exec/script_changes.h"
-#include "exec/stored_scripts.h"
+#include "exec/records/script_changes.h"
+#include "exec/records/stored_scripts.h"
 #include "keyspace/records.h"
 
 #define TEXT BYTES_LITERAL("return{7}")

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "row_map.h"
-#include "types/string.h"
+#include "types/string/string.h"
 
 enum { ID = 77, SIZE_MAX_DRAWN = 60000 };
 

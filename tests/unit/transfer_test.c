@@ -4,7 +4,7 @@
 #include "trio.h"
 
 #include "base/log.h"
-#include "cluster/peers.h"
+#include "peers/peers.h"
 #include "codec/fields.h"
 #include "store/row_key.h"
 #include "transfer/transfer.h"

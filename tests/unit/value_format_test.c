@@ -10,11 +10,11 @@
 #include <cmocka.h>
 
 #include "type_box.h"
-#include "types/hash.h"
-#include "types/list.h"
-#include "types/set.h"
-#include "types/stream.h"
-#include "types/zset.h"
+#include "types/hash/hash.h"
+#include "types/list/list.h"
+#include "types/set/set.h"
+#include "types/stream/stream.h"
+#include "types/zset/zset.h"
 
 /* Parses hexadecimal digits with spaces between bytes. */
 static void expect_bytes(struct bytes bytes, const char *expected)

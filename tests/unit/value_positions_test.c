@@ -12,8 +12,8 @@
 #include "base/prng.h"
 #include "kv_memory.h"
 #include "sim_disk.h"
-#include "store/kv_values.h"
-#include "store/value_positions.h"
+#include "store/kv/kv_values.h"
+#include "store/kv/value_positions.h"
 
 enum {
     KEYS = 20000,

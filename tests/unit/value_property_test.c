@@ -16,13 +16,13 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "commands/call.h"
-#include "commands/generic_commands.h"
-#include "commands/string_commands.h"
+#include "commands/generic/generic_commands.h"
+#include "commands/string/string_commands.h"
 #include "hot_box.h"
 #include "keyspace/slot.h"
 #include "random_commands.h"
-#include "types/hash.h"
-#include "types/set.h"
+#include "types/hash/hash.h"
+#include "types/set/set.h"
 
 enum { QUEUE_MAX = 5, STEPS = 20000, SEEDS = 10 };
 

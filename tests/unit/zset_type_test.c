@@ -13,7 +13,7 @@
 #include "base/endian.h"
 #include "base/prng.h"
 #include "row_map.h"
-#include "types/zset.h"
+#include "types/zset/zset.h"
 
 enum { ID = 77, NAMES = 700, NAME_MAX = 1100, ROW_PREFIX = 9 };
 

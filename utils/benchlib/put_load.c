@@ -32,7 +32,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "number_options.h"
-#include "router/router.h"
+#include "placement/router.h"
 
 enum {
     PORTS_MAX = 16,

@@ -7,7 +7,7 @@
 #include "membership/identity.h"
 #include "shard/shard.h"
 #include "store/generation.h"
-#include "store/kv.h"
+#include "store/kv/kv.h"
 #include "wal/format.h"
 
 enum { RECORD_KINDS = 8, ROW_KINDS = 8 }; /* the last row kind means "unknown" */

@@ -15,8 +15,8 @@
 #include "base/mem.h"
 #include "os/disk.h"
 #include "read_only_disk.h"
-#include "store/kv_leveldb.h"
-#include "store/kv_values.h"
+#include "store/kv/kv_leveldb.h"
+#include "store/kv/kv_values.h"
 
 enum { CACHE_SIZE = 8 << 20, ROOT_SIZE = 512, COPY_SIZE = 1 << 20 };
 
@@ -106,7 +106,7 @@ static bool copy_database(const char *from, const char *to, struct buf *error)
     for (size_t at = 0; is_filled && at < names.size;) {
         const char *name = (const char *)names.data + at;
         at += strlen(name) + 1;
-        if (strcmp(name, "overlay") == 0) /* see store/kv_overlay.h */
+        if (strcmp(name, "overlay") == 0) /* see store/kv/kv_overlay.h */
             is_filled = copy_database(join_path(&source, from, "/", name),
                                       join_path(&target, to, "/", name), error);
         else if (strcmp(name, "LOCK") != 0)

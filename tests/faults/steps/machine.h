@@ -12,7 +12,7 @@
 #include "config/config.h"
 #include "node/internal.h"
 #include "sim_disk.h"
-#include "store/kv_values.h"
+#include "store/kv/kv_values.h"
 
 enum strike {
     STRIKE_BEFORE, /* the machine stops before the call */

@@ -4,7 +4,7 @@
 
 #include "cluster.h"
 #include "keyspace/slot.h"
-#include "router/router.h"
+#include "placement/router.h"
 
 /* The value was committed at this time or before, by this log entry or an earlier one. */
 struct sighting {

@@ -7,7 +7,7 @@
 #include "forward/home_internal.h"
 #include "node/internal.h"
 #include "op.h"
-#include "server/client.h"
+#include "server/session/session.h"
 
 enum { MILLION = 1000000 };
 

@@ -9,7 +9,7 @@
 #include "node/internal.h"
 #include "sim_disk.h"
 #include "shard/internal.h"
-#include "store/kv_values.h"
+#include "store/kv/kv_values.h"
 #include "store/store_state.h"
 
 enum {

@@ -39,7 +39,7 @@ static bool choose_request(struct world *world, struct client *client, struct re
         return true;
     }
     uint32_t draw = relay_below(world, 100);
-    /* A blocking command is sent alone (server/forwarding.h). */
+    /* A blocking command is sent alone (server/request/forwarding.h). */
     client->is_blocked = client->open == 0 && relay_below(world, 20) == 0;
     request->op = client->is_blocked ? OP_AWAIT
                   : draw < 4         ? OP_GET_BIG

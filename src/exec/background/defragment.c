@@ -1,0 +1,55 @@
+#include "exec/background/defragment.h"
+
+enum {
+    /* Examining an object takes about half a microsecond, so a pass uses a tenth of the processor
+     * time. */
+    OBJECTS_PER_MS = 200,
+    URGENT_PER_MS = 800,
+    OBJECTS_PER_TURN_MAX = 4000,
+};
+
+void exec_begin_defragmentation(struct exec *exec, bool is_urgent)
+{
+    if (exec->defragmentation.is_active)
+        return;
+    exec->defragmentation =
+        (struct defragmentation){.is_active = true,
+                                 .continued_us = exec->now.boot_us,
+                                 .objects_per_ms = is_urgent ? URGENT_PER_MS : OBJECTS_PER_MS};
+}
+
+bool exec_is_defragmenting(const struct exec *exec)
+{
+    return exec->defragmentation.is_active;
+}
+
+/* Moves on to the next database, and after the last one to the next shard. */
+static void end_database(struct exec *exec)
+{
+    struct defragmentation *pass = &exec->defragmentation;
+    pass->cursor = 0;
+    pass->database = (pass->database + 1) % HOT_KEYSPACES;
+    pass->shard += pass->database == 0;
+    pass->is_active = pass->shard < exec->shard_count;
+}
+
+void exec_continue_defragmentation(struct exec *exec)
+{
+    struct defragmentation *pass = &exec->defragmentation;
+    uint64_t left = (exec->now.boot_us - pass->continued_us) / 1000 * pass->objects_per_ms;
+    if (!pass->is_active || left == 0)
+        return;
+    pass->continued_us = exec->now.boot_us;
+    left = left < OBJECTS_PER_TURN_MAX ? left : OBJECTS_PER_TURN_MAX;
+    while (pass->is_active && left > 0) {
+        struct exec_shard *es = &exec->shards[pass->shard];
+        /* A suspended run or a helper thread may have pointers to objects or values. */
+        if (es->holder != NULL || es->offload_count > 0)
+            return;
+        struct keyspace *keyspace = es->hot->databases[pass->database];
+        uint64_t count = left < keyspace->table.count ? left : keyspace->table.count;
+        if (count == 0 || !hot_defragment(es->hot, keyspace, &pass->cursor, count))
+            end_database(exec);
+        left -= count;
+    }
+}

@@ -1,0 +1,391 @@
+#include "exec/background/evict.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "exec/request/admit.h"
+#include "exec/state/entry.h"
+#include "exec/state/events.h"
+#include "exec/run/lend.h"
+#include "exec/background/victim_search.h"
+
+enum {
+    EVICTIONS_PER_TURN = 4000, /* of all shards together; about 10 ms */
+    /* After an eviction, this part of the limit is free, so that not each request has to evict. */
+    RESERVE_SHARE = 1024,
+    RESERVE_MAX = 256 << 10,
+    /* Keys that are not in memory are evicted earlier, because this takes longer. */
+    COLD_RESERVE_SHARE = 64,
+    COLD_RESERVE_MAX = 64 << 20,
+    /* If less than this share of the keys is not in memory, keys in memory are evicted instead. */
+    COLD_SHARE_MIN = 8,
+    /* If less than this share of the keys has an expiry, and only such keys may be evicted, they
+     * are searched in LevelDB: comparing random objects in memory would take too long. */
+    EXPIRING_SHARE_MIN = 32,
+    /* The part of the memory for tokens, if they can be paged out and if they cannot. */
+    TOKEN_SHARE = 16,
+    TOKEN_SHARE_WITHOUT_ROWS = 4,
+};
+
+/* Evicted objects stay in memory as tombstones until their log entry is applied. Their bytes are
+ * counted here, because otherwise the same bytes would be evicted again. */
+struct evicted {
+    uint64_t index; /* all bytes belong to entries up to this one */
+    uint64_t bytes;
+};
+
+struct eviction {
+    struct evicted older, newer;
+    /* Recorded size of the keys that the open entry evicts: keyspace.size does not include it yet.
+     */
+    struct evicted open;
+    /* No check is necessary while the open entry `checked_index` has fewer bytes than this. */
+    uint64_t checked_index;
+    size_t checked_until;
+    uint64_t lead_term; /* Everything above is void in another leadership. */
+    uint32_t left;      /* evictions that are still possible in this turn */
+    uint64_t turn_us;
+};
+
+static struct eviction *get_eviction(struct exec_shard *es)
+{
+    if (es->eviction == NULL)
+        es->eviction = mem_zero(sizeof(*es->eviction));
+    if (es->eviction->lead_term != es->lead_term)
+        *es->eviction = (struct eviction){.lead_term = es->lead_term};
+    if (es->eviction->turn_us != es->exec->now.boot_us) {
+        es->eviction->turn_us = es->exec->now.boot_us;
+        es->eviction->left = EVICTIONS_PER_TURN / es->exec->shard_count + 1;
+    }
+    return es->eviction;
+}
+
+/* ---- measuring ---- */
+
+/* Returns the memory of the tombstones that evictions have left. */
+static uint64_t tombstone_memory(const struct exec_shard *es)
+{
+    const struct eviction *eviction = es->eviction;
+    uint64_t applied = es->hot->released;
+    if (eviction == NULL || eviction->lead_term != es->lead_term)
+        return 0;
+    return (eviction->older.index > applied ? eviction->older.bytes : 0) +
+           (eviction->newer.index > applied ? eviction->newer.bytes : 0);
+}
+
+static uint64_t difference(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+uint64_t exec_token_memory_max(const struct exec_shard *es)
+{
+    if (NODE_MUTANT(tokens_take_all_memory))
+        return UINT64_MAX;
+    uint64_t share = es->hot->is_only_copy ? TOKEN_SHARE_WITHOUT_ROWS : TOKEN_SHARE;
+    return es->exec->limits.memory_max / share / es->exec->shard_count;
+}
+
+uint64_t exec_memory_of_shard_after_evictions(const struct exec_shard *es)
+{
+    if (exec_is_lent(es))
+        return exec_lent_figures(es)->memory_after_evictions;
+    uint64_t surplus = difference(hot_token_memory(es->hot), exec_token_memory_max(es));
+    return difference(hot_memory(es->hot) - surplus, tombstone_memory(es));
+}
+
+static uint64_t data_of_shard(const struct exec_shard *es)
+{
+    if (exec_is_lent(es))
+        return exec_lent_figures(es)->data;
+    const struct eviction *eviction = es->eviction;
+    bool has_open = eviction != NULL && eviction->lead_term == es->lead_term && es->hot->is_open &&
+                    eviction->open.index == es->hot->open_index;
+    return difference(hot_data_size(es->hot), has_open ? eviction->open.bytes : 0);
+}
+
+uint64_t exec_memory_after_evictions(const struct exec *exec)
+{
+    return exec_sum_of_shards(exec, exec_memory_of_shard_after_evictions);
+}
+
+/* The bytes of all shards together. They are measured once for several shards: otherwise the time
+ * of a turn would grow with the square of the number of shards. */
+struct usage {
+    uint64_t data;
+    uint64_t memory; /* 0 unless memory_max limits it */
+};
+
+static struct usage measure_usage(const struct exec *exec)
+{
+    return (struct usage){
+        .data = exec_sum_of_shards(exec, data_of_shard),
+        .memory = exec->limits.evicts_from_memory ? exec_memory_after_evictions(exec) : 0,
+    };
+}
+
+/* Returns whether the shards together have more bytes than the limits without the reserve. */
+static bool exceeds_limits(const struct exec *exec, const struct usage *usage, uint64_t reserve)
+{
+    const struct exec_limits *limits = &exec->limits;
+    return usage->data > difference(limits->data_max, reserve) ||
+           (limits->evicts_from_memory && usage->memory > difference(limits->memory_max, reserve));
+}
+
+/* Returns how many of its `own` bytes a shard should free, so that the sum of all shards is at most
+ * `max`. Each shard frees a part in proportion to its size. */
+static uint64_t find_share(uint64_t own, uint64_t sum, uint64_t max)
+{
+    if (sum <= max || own == 0)
+        return 0;
+    ASSERT(own <= sum);
+    return (uint64_t)((double)(sum - max) * ((double)own / (double)sum)) + 1;
+}
+
+/* What the shard must free. Both 0: nothing. */
+struct excess {
+    uint64_t data;
+    uint64_t memory; /* only keys in memory help */
+};
+
+static bool is_over(struct excess excess)
+{
+    return excess.data > 0 || excess.memory > 0;
+}
+
+/* REQUIRES: the shard has not changed since `usage` was measured. */
+static struct excess find_excess(const struct exec_shard *es, const struct usage *usage,
+                                 uint64_t reserve)
+{
+    const struct exec_limits *limits = &es->exec->limits;
+    struct excess excess = {0};
+    if (!exceeds_limits(es->exec, usage, reserve))
+        return excess;
+    excess.data = find_share(data_of_shard(es), usage->data, difference(limits->data_max, reserve));
+    if (limits->evicts_from_memory)
+        excess.memory = find_share(exec_memory_of_shard_after_evictions(es), usage->memory,
+                                   difference(limits->memory_max, reserve));
+    return excess;
+}
+
+static uint64_t part_of_limit(const struct exec *exec, uint64_t share, uint64_t max)
+{
+    uint64_t part = exec->limits.data_max / share;
+    return part < max ? part : max;
+}
+
+/* ---- keys in memory ---- */
+
+/* Adds the evicted bytes to the newest group. When the older group is applied, the newer one takes
+ * its place. */
+static void count_tombstone(struct exec_shard *es, uint64_t bytes)
+{
+    struct eviction *eviction = get_eviction(es);
+    if (eviction->older.index <= es->hot->released) {
+        eviction->older = eviction->newer;
+        eviction->newer = (struct evicted){0};
+    }
+    eviction->newer.index = es->hot->open_index;
+    eviction->newer.bytes += bytes;
+}
+
+void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object)
+{
+    ASSERT(exec_leads(es) && object_is_present(object));
+    ASSERT(keyspace->database != HOT_TOKENS || NODE_MUTANT(tokens_are_evicted)); /* L8 */
+    es->exec->counters.evicted_keys++;
+    exec_open_entry(es);
+    struct eviction *eviction = get_eviction(es);
+    if (eviction->open.index != es->hot->open_index)
+        eviction->open = (struct evicted){.index = es->hot->open_index};
+    eviction->open.bytes += hot_recorded_size(object);
+    exec_record_event(es, keyspace->database, 'e', "evicted", object_key(object));
+    count_tombstone(es, sizeof(*object) + object->key_size);
+    if (NODE_MUTANT(evictions_are_not_logged))
+        object->is_logged = 0; /* The entry then has no delete of the K row. */
+    hot_delete_key(es->hot, keyspace, object);
+    exec_close_full_entry(es);
+}
+
+/* Returns how many keys in memory have about this many bytes, but at least 1 and at most
+ * HOT_VICTIMS_MAX. */
+static uint32_t keys_with_size(const struct exec_shard *es, uint64_t bytes)
+{
+    uint64_t count = (uint64_t)hot_count_keys(es->hot).in_memory + 1;
+    uint64_t keys = bytes / (hot_memory(es->hot) / count + 1) + 1;
+    return keys < HOT_VICTIMS_MAX ? (uint32_t)keys : HOT_VICTIMS_MAX;
+}
+
+/* Returns how many bytes the eviction frees, with the tombstone. */
+static uint64_t evict_and_measure(struct exec_shard *es, const struct hot_victim *victim)
+{
+    struct keyspace *keyspace = victim->keyspace;
+    uint64_t before = keyspace->memory;
+    size_t tombstone = sizeof(*victim->object) + victim->object->key_size;
+    exec_evict_object(es, keyspace, victim->object);
+    return difference(before, keyspace->memory) + tombstone;
+}
+
+/* Evicts keys in memory with about this many bytes. Returns false if it found no key. */
+static bool evict_from_memory(struct exec_shard *es, uint64_t bytes)
+{
+    struct eviction *eviction = get_eviction(es);
+    uint64_t freed = 0;
+    while (freed < bytes && eviction->left > 0) {
+        struct hot_victim victims[HOT_VICTIMS_MAX];
+        uint32_t count = hot_choose_victims(es->hot, prng_next(&es->exec->prng),
+                                            keys_with_size(es, bytes - freed), victims);
+        if (count == 0)
+            return false;
+        for (uint32_t i = 0; i < count && freed < bytes && eviction->left > 0; i++) {
+            freed += evict_and_measure(es, &victims[i]);
+            eviction->left--;
+        }
+    }
+    return true;
+}
+
+/* ---- deciding ---- */
+
+/* Returns whether the next victim should be searched in LevelDB and not in memory. */
+static bool should_search_rows(const struct exec_shard *es, const struct hot_key_counts *counts)
+{
+    if (es->hot->is_only_copy)
+        return false; /* There are no rows. */
+    if (es->hot->policy.only_expiring && counts->expiring < counts->all / EXPIRING_SHARE_MIN)
+        return true;
+    int64_t cold = counts->all - counts->in_memory;
+    return cold > 0 && cold * COLD_SHARE_MIN >= counts->all;
+}
+
+/* Evicts some keys, or starts to search for them. Returns false if no key can be evicted. */
+static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t reserve)
+{
+    ASSERT(is_over(excess));
+    const struct hot_policy *policy = &es->hot->policy;
+    struct hot_key_counts counts = hot_count_keys(es->hot);
+    if (!policy->is_evicting || (policy->only_expiring ? counts.expiring : counts.all) == 0)
+        return false;
+    if (excess.memory > 0 && counts.in_memory == 0)
+        return false;
+    bool searches =
+        should_search_rows(es, &counts) && (excess.memory == 0 || policy->only_expiring);
+    uint64_t wanted = (excess.memory > excess.data ? excess.memory : excess.data) + reserve;
+    if (!searches && evict_from_memory(es, wanted))
+        return true;
+    if (es->hot->is_only_copy)
+        return !policy->only_expiring;
+    /* A sample of objects may contain no victim although there are some: the others may be pinned
+     * or already deleted, or only few keys may have an expiry. */
+    return exec_search_victims(es, wanted) || (searches && evict_from_memory(es, wanted)) ||
+           !policy->only_expiring;
+}
+
+/* Returns whether a check in this entry has found enough room for what was added since. */
+static bool has_checked_room(const struct exec_shard *es, const struct eviction *eviction)
+{
+    return es->hot->is_open && eviction->checked_index == es->hot->open_index &&
+           es->hot->open_size < eviction->checked_until;
+}
+
+/* Returns whether evictions can be written to the log now, and clients are not paused. */
+static bool may_evict_now(const struct exec_shard *es)
+{
+    const struct exec *exec = es->exec;
+    return exec_may_change_shard(es) && exec->refusal == NULL && !exec->env.keeps_expired &&
+           shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
+}
+
+/* The limits apply to all shards together. So a shard that has no key to evict gets room from the
+ * others. Returns whether any other shard can evict keys. */
+static bool evict_from_other_shards(const struct exec_shard *es, const struct usage *usage,
+                                    uint64_t reserve)
+{
+    bool has_victims = false;
+    for (uint32_t id = 0; id < es->exec->shard_count; id++) {
+        struct exec_shard *other = &es->exec->shards[id];
+        if (other == es || !may_evict_now(other))
+            continue;
+        struct excess excess = find_excess(other, usage, 0);
+        has_victims |= is_over(excess) && evict_some(other, excess, reserve);
+    }
+    return has_victims;
+}
+
+enum exec_room exec_make_room(struct exec_shard *es)
+{
+    ASSERT(exec_may_change_shard(es) || NODE_MUTANT(holder_is_ignored));
+    if (es->exec->limits.data_max == 0)
+        return ROOM_FREE;
+    struct eviction *eviction = get_eviction(es);
+    if (has_checked_room(es, eviction) || !may_evict_now(es))
+        return ROOM_FREE;
+    uint64_t reserve = part_of_limit(es->exec, RESERVE_SHARE, RESERVE_MAX);
+    struct usage usage = measure_usage(es->exec);
+    struct excess excess = find_excess(es, &usage, 0);
+    es->is_full = is_over(excess) && !evict_some(es, excess, reserve) &&
+                  !evict_from_other_shards(es, &usage, reserve);
+    if (es->is_full)
+        return ROOM_NONE;
+    if (is_over(excess)) {
+        usage = measure_usage(es->exec);
+        if (is_over(find_excess(es, &usage, 0))) {
+            es->exec->wake_now |= eviction->left == 0;
+            return ROOM_AWAITED;
+        }
+    }
+    exec_open_entry(es);
+    eviction->checked_index = es->hot->open_index;
+    eviction->checked_until = es->hot->open_size + (size_t)reserve / 2;
+    return ROOM_FREE;
+}
+
+/* Evicts keys of one shard before a request needs their room. */
+static void keep_room(struct exec_shard *es, const struct usage *usage)
+{
+    struct exec *exec = es->exec;
+    struct hot_key_counts counts = hot_count_keys(es->hot);
+    bool searches = es->hot->policy.is_evicting && should_search_rows(es, &counts);
+    uint64_t reserve = searches ? part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX) : 0;
+    struct excess excess = find_excess(es, usage, reserve);
+    bool has_reached_limit = is_over(find_excess(es, usage, 0));
+    es->is_full = is_over(excess) && !evict_some(es, excess, 0) && has_reached_limit;
+    exec->wake_now |= is_over(excess) && get_eviction(es)->left == 0;
+}
+
+void exec_evict_in_background(struct exec *exec)
+{
+    bool has_limit = exec->limits.data_max > 0;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        es->is_full &= has_limit;
+        if (has_limit && may_evict_now(es))
+            exec_evict_found_victims(es);
+    }
+    if (!has_limit)
+        return;
+    struct usage usage = measure_usage(exec);
+    uint64_t reserve_max = part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX);
+    bool is_near_limit = exceeds_limits(exec, &usage, reserve_max);
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        es->is_full &= is_near_limit;
+        if (is_near_limit && may_evict_now(es))
+            keep_room(es, &usage);
+    }
+}
+
+bool exec_is_full(const struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        if (exec->shards[id].is_full && exec_leads(&exec->shards[id]))
+            return true;
+    }
+    return false;
+}
+
+void exec_free_eviction(struct exec_shard *es)
+{
+    exec_free_victim_search(es);
+    mem_free(es->eviction);
+    es->eviction = NULL;
+}

@@ -1,0 +1,298 @@
+/* Active expiry deletes keys whose TTL has passed, even if no client reads them.
+ *
+ * For each TTL there is a T row. It contains the time of expiry and the name of the key that
+ * expires, or that has an expiring element. The leader reads the T rows whose time has passed, in
+ * the order of their time, and proposes the deletes. If the key has another TTL now, the leader
+ * deletes only the T row. Followers never delete a key because of its TTL (L10). */
+#include "exec/background/background.h"
+
+#include "base/mem.h"
+#include "exec/state/events.h"
+#include "exec/request/admit.h"
+#include "exec/state/entry.h"
+#include "exec/state/load.h"
+#include "exec/state/read.h"
+#include "store/row_key.h"
+
+enum {
+    EXPIRY_PERIOD_US = 100000,
+    EXPIRY_ROWS_MAX = 1000, /* maximum number of T rows per read */
+    EXPIRY_SLICE_SIZE = 1 << 20,
+    EXPIRY_MARGIN_MS = 10000,     /* Two successive passes overlap by this much time. */
+    EXPIRY_FULL_PERIOD = 256,     /* Of 256 passes, the first two start at the oldest T row. */
+    EXPIRY_DAMAGED_US = 10000000, /* pause after a read that found damaged rows */
+    /* The memory-only mode examines this many objects per millisecond, which takes about 2 % of the
+     * processor time. If more than a quarter of them have expired, each turn examines
+     * EXAMINED_DENSE objects. */
+    EXAMINED_PER_MS = 200,
+    EXAMINED_MAX = 20000,
+    EXAMINED_DENSE = 4000,
+    EXAMINED_SLICE = 256,
+};
+
+struct expiry_scan {
+    struct store_read read;
+    struct exec_shard *es;
+    struct buf from, to;
+    bool is_running;
+    uint64_t due_us;    /* time of the next read, in microseconds since boot */
+    uint64_t passed_ms; /* Finished passes have read every T row with a time before this one. */
+    uint64_t passes;
+    bool is_in_pass; /* A pass is active, and `from` is where its next read starts. */
+    bool is_dense;   /* Many of the objects that were examined last had expired. */
+};
+
+/* Returns the state of the shard's expiry reads. Allocates it at the first call, because there may
+ * be many shards that this node never leads. */
+static struct expiry_scan *get_expiry_scan(struct exec_shard *es)
+{
+    ASSERT(exec_leads(es));
+    if (es->expiry == NULL) {
+        es->expiry = mem_zero(sizeof(*es->expiry));
+        es->expiry->es = es;
+    }
+    return es->expiry;
+}
+
+/* Starts a new pass: sets the range of T rows that it reads. T rows are sorted by time, so all rows
+ * before the current time are due. Rows that earlier passes have deleted remain in LevelDB as
+ * tombstones until a compaction, and reading them costs time. Therefore a pass usually starts
+ * shortly before the end of the previous one, not at the oldest row. This overlap covers T rows
+ * that were applied late, and cold keys, which one pass loads and the next one deletes. Keys that
+ * expired long ago, while no node ran, are loaded by the first full pass and deleted by the second
+ * one. */
+static void begin_expiry_pass(struct expiry_scan *scan)
+{
+    ASSERT(!scan->is_in_pass);
+    bool is_full = scan->passes++ % EXPIRY_FULL_PERIOD < 2 || scan->passed_ms < EXPIRY_MARGIN_MS;
+    uint64_t from_ms = is_full ? 0 : scan->passed_ms - EXPIRY_MARGIN_MS;
+    buf_clear(&scan->from);
+    buf_clear(&scan->to);
+    row_key_append_expiry(&scan->from, from_ms, 0, 0, bytes_of(NULL, 0));
+    row_key_append_expiry(&scan->to, scan->es->now_us / 1000 + 1, 0, 0, bytes_of(NULL, 0));
+    scan->is_in_pass = true;
+}
+
+static void set_read_range(struct expiry_scan *scan)
+{
+    ASSERT(!scan->is_running);
+    if (!scan->is_in_pass)
+        begin_expiry_pass(scan);
+    scan->read = (struct store_read){
+        .from = buf_bytes(&scan->from),
+        .to = buf_bytes(&scan->to),
+        .rows_max = EXPIRY_ROWS_MAX,
+        .bytes_max = EXPIRY_SLICE_SIZE,
+    };
+}
+
+/* Deletes a key that has expired, or the expired elements of its value. `name` is a copy of the
+ * key, because the object may be freed. */
+static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspace,
+                                  struct object *object, struct bytes name)
+{
+    int64_t now_ms = (int64_t)(es->now_us / 1000);
+    ASSERT(object_is_present(object) && hot_earliest_expiry_ms(object) <= now_ms);
+    exec_open_entry(es);
+    if (object_expire_ms(object) == hot_earliest_expiry_ms(object)) {
+        es->exec->env.expired_keys += keyspace->database != HOT_TOKENS;
+        exec_record_event(es, keyspace->database, 'x', "expired", name);
+        hot_delete_expired_key(es->hot, keyspace, object);
+        return;
+    }
+    uint64_t order = object->order;
+    exec_record_event(es, keyspace->database, 'h', "hexpired", name);
+    es->exec->env.expired_subkeys += hot_expire_elements(es->hot, keyspace, object, now_ms);
+    if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
+        exec_record_event(es, keyspace->database, 'g', "del", name);
+}
+
+/* ---- the memory-only mode ----
+ *
+ * There are no T rows. Each keyspace knows when its next key may expire. From this time on, its
+ * objects are examined in passes over the table (keyspace.expiry). */
+
+/* Examines the next objects of a pass. Returns how many of them had expired. */
+static size_t examine_slice(struct exec_shard *es, struct keyspace *keyspace, size_t *examined)
+{
+    struct buf objects = {0}, name = {0};
+    size_t expired = 0;
+    bool has_more =
+        table_read_slice(&keyspace->table, &keyspace->expiry.cursor, EXAMINED_SLICE, &objects);
+    for (size_t at = 0; at < objects.size; at += sizeof(struct object *)) {
+        struct object *object;
+        memcpy(&object, objects.data + at, sizeof(struct object *));
+        int64_t due_ms = object_is_present(object) ? hot_earliest_expiry_ms(object) : 0;
+        if (due_ms != 0 && due_ms <= (int64_t)(es->now_us / 1000)) {
+            buf_clear(&name);
+            buf_append(&name, object_key(object));
+            delete_expired_object(es, keyspace, object, buf_bytes(&name));
+            expired++;
+        } else {
+            keyspace_note_due_time(keyspace, due_ms);
+        }
+    }
+    *examined += objects.size / sizeof(struct object *);
+    buf_free(&objects);
+    buf_free(&name);
+    if (!has_more)
+        keyspace_end_expiry_pass(keyspace);
+    return expired;
+}
+
+static void expire_objects(struct expiry_scan *scan)
+{
+    struct exec_shard *es = scan->es;
+    struct exec *exec = es->exec;
+    int64_t now_ms = (int64_t)(es->now_us / 1000);
+    uint64_t elapsed_ms = (exec->now.boot_us - scan->due_us) / 1000;
+    size_t max = scan->is_dense ? EXAMINED_DENSE : elapsed_ms * EXAMINED_PER_MS;
+    size_t examined = 0, expired = 0;
+    max = max < EXAMINED_MAX ? max : EXAMINED_MAX;
+    if (max == 0)
+        return;
+    scan->due_us = exec->now.boot_us;
+    for (int i = 0; i < HOT_KEYSPACES; i++) {
+        struct keyspace *keyspace = es->hot->databases[i];
+        while (examined < max && keyspace_may_have_expired(keyspace, now_ms))
+            expired += examine_slice(es, keyspace, &examined);
+    }
+    scan->is_dense = expired > examined / 4;
+    exec->wake_now |= scan->is_dense;
+}
+
+/* ---- reading T rows ---- */
+
+/* Starts the next read of T rows if it is due. No key is deleted while clients are paused (CLIENT
+ * PAUSE) or writes are refused. */
+void exec_start_reading_expired_keys(struct exec_shard *es)
+{
+    ASSERT(es->holder == NULL);
+    struct exec *exec = es->exec;
+    struct expiry_scan *scan = get_expiry_scan(es);
+    if (scan->is_running || !exec->expires_actively || exec->env.keeps_expired ||
+        exec->refusal != NULL || exec->now.boot_us < scan->due_us)
+        return;
+    if (es->hot->is_only_copy) {
+        expire_objects(scan);
+        return;
+    }
+    scan->due_us = exec->now.boot_us + EXPIRY_PERIOD_US;
+    set_read_range(scan);
+    scan->is_running = exec_begin_read(es, &scan->read, EXEC_JOB_EXPIRY);
+}
+
+/* Deletes a T row whose key no longer has this TTL. */
+static void delete_expiry_row(struct exec_shard *es, struct bytes row_key)
+{
+    ASSERT(exec_leads(es) && row_key.size > 0);
+    exec_open_entry(es);
+    ASSERT(es->hot->is_open);
+    rows_append(&es->hot->open_rows, ROW_DELETE, row_key, bytes_of(NULL, 0));
+    es->hot->open_size += ROWS_HEADER_SIZE + row_key.size;
+}
+
+/* Deletes the key of a due T row, or the expired elements of that key, if the TTL in the row is
+ * still valid. */
+static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
+                           const struct row_key *due, struct bytes row_key)
+{
+    ASSERT(due->kind == ROW_KIND_EXPIRY && due->ksid == keyspace->id);
+    uint64_t order = hot_key_order(es->hot, due->slot, due->name);
+    struct object *object;
+    enum hot_found found = hot_find(es->hot, keyspace, order, due->name, HOT_HEAD, &object);
+    if (found == HOT_COLD) {
+        /* The next pass deletes the loaded key. */
+        (void)exec_load_key(es, keyspace, order, due->name, object, false);
+        return;
+    }
+    int64_t due_ms = found == HOT_PRESENT ? hot_earliest_expiry_ms(object) : 0;
+    if (due_ms == 0 || due_ms != (int64_t)due->expire_ms) {
+        /* If the key has a change that is not applied yet, the log entry of that change also
+         * deletes the T row. */
+        if (object == NULL || hot_object_change_index(es->hot, keyspace, object) == 0)
+            delete_expiry_row(es, row_key);
+        return;
+    }
+    if (due_ms > (int64_t)(es->now_us / 1000))
+        return;
+    ASSERT(found == HOT_PRESENT); /* No other key has a TTL. */
+    if (object_expire_ms(object) == due_ms ||
+        hot_find(es->hot, keyspace, order, due->name, HOT_VALUE, &object) == HOT_PRESENT)
+        delete_expired_object(es, keyspace, object, due->name);
+    else
+        (void)exec_load_key(es, keyspace, order, due->name, object, true);
+}
+
+static void delete_due_keys(struct exec_shard *es, struct bytes rows)
+{
+    ASSERT(exec_leads(es) && es->holder == NULL);
+    struct row row;
+    while (rows_next(&rows, &row) == ROWS_OK) {
+        struct row_key due;
+        if (!row_key_decode(row.key, &due) || due.kind != ROW_KIND_EXPIRY)
+            continue;
+        struct keyspace *keyspace = hot_find_keyspace(es->hot, due.ksid);
+        if (keyspace == NULL)
+            delete_expiry_row(es, row.key);
+        else
+            delete_due_key(es, keyspace, &due, row.key);
+        exec_close_full_entry(es);
+    }
+}
+
+/* Deletes the keys of the T rows that were read. If the read stopped at its limit, the next one
+ * starts at once where this one ended. */
+static void process_due_rows(struct expiry_scan *scan)
+{
+    ASSERT(scan->is_in_pass && !scan->is_running);
+    struct exec_shard *es = scan->es;
+    delete_due_keys(es, buf_bytes(&scan->read.rows));
+    if (!scan->read.complete) {
+        es->exec->counters.expiry_cuts++;
+        buf_clear(&scan->from);
+        buf_append(&scan->from, buf_bytes(&scan->read.next));
+        scan->due_us = es->exec->now.boot_us;
+        return;
+    }
+    struct row_key end;
+    bool is_key = row_key_decode(buf_bytes(&scan->to), &end);
+    ASSERT(is_key);
+    scan->passed_ms = end.expire_ms;
+    scan->is_in_pass = false;
+}
+
+bool exec_handle_expiry_job(struct exec *exec, struct job *job)
+{
+    if (exec_kind_of_job(job) != EXEC_JOB_EXPIRY)
+        return false;
+    struct expiry_scan *scan = CONTAINER_OF(job, struct expiry_scan, read.job);
+    struct exec_shard *es = scan->es;
+    ASSERT(scan->is_running);
+    ASSERT(es->expiry == scan);
+    scan->is_running = false;
+    enum store_err err = shard_read_end(es->shard, &scan->read);
+    /* The result is only used if this node can still change the shard. Otherwise the same range is
+     * read again later. */
+    uint64_t begin_us = exec->measure_us == NULL ? 0 : exec->measure_us();
+    if (err == STORE_OK && exec_may_change_shard(es) && !exec->env.keeps_expired)
+        process_due_rows(scan);
+    uint64_t took_us = exec->measure_us == NULL ? 0 : exec->measure_us() - begin_us;
+    exec->counters.expiry_us += took_us;
+    exec->delays.expiry_us += took_us;
+    if (err == STORE_DAMAGED)
+        scan->due_us = exec->now.boot_us + EXPIRY_DAMAGED_US;
+    store_read_fini(&scan->read);
+    return true;
+}
+
+void exec_free_expiry_scan(struct exec_shard *es)
+{
+    if (es->expiry == NULL)
+        return;
+    ASSERT(!es->expiry->is_running);
+    buf_free(&es->expiry->from);
+    buf_free(&es->expiry->to);
+    mem_free(es->expiry);
+    es->expiry = NULL;
+}

@@ -1,0 +1,568 @@
+/* Finds keys for eviction that are not in memory.
+ *
+ * A search reads the rows of all keys in slices, in their order in LevelDB, and begins again after
+ * the last key. If all keys may be evicted, it reads their K rows. Their order is random with
+ * respect to the use of the keys, because the rows are sorted by a hash. If only keys with an
+ * expiry may be evicted, it reads their T rows, so its cost does not depend on the number of other
+ * keys.
+ *
+ * Of each slice, the eighth that the policy needs least is chosen. So one sequential read of eight
+ * keys finds one victim, and the victims are as old as those of a sample of more than eight keys.
+ * The keys are compared by the byte that struct cold_uses has for each of them. Large values are
+ * not read.
+ *
+ * The chosen keys are evicted in the next second, as many in each turn as necessary. The K row of a
+ * key contains what its deletion needs: its expiry, its size, and where its other rows are. If the
+ * slice has only the T row of a victim, the victim is first loaded like a key that a client needs.
+ * A later turn evicts it. */
+#include "exec/background/victim_search.h"
+
+#include <stdlib.h>
+
+#include "base/endian.h"
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "exec/request/admit.h"
+#include "exec/background/evict.h"
+#include "exec/state/load.h"
+#include "exec/state/read.h"
+#include "keyspace/head_row.h"
+#include "store/kv/kv.h"
+#include "store/row_key.h"
+
+enum {
+    SLICE_ROWS_MIN = 512, /* Starting a read costs as much as reading about a hundred rows. */
+    SLICE_ROWS_MAX = 4096,
+    SLICE_SIZE = 1 << 20,
+    VICTIM_SHARE = 8,
+    WIDENING_MAX = 1 << 16,
+    RANK_IN_MEMORY = 1000, /* higher than the rank of each cold key */
+    PAUSE_US = 1000000,    /* after a pass that evicted no key, or a failed read */
+    /* Keys that were chosen earlier are not evicted, because they may have been used since. */
+    CHOSEN_US = 1000000,
+    /* With HOT_ORDER_EXPIRY, a pass that takes longer begins again: newer keys may expire earlier
+     * than those that are left. */
+    EXPIRY_PASS_US = 10000000,
+};
+
+struct victim_search {
+    struct store_read read;
+    struct exec_shard *es;
+    int database;  /* the database whose K rows are being read */
+    uint32_t ksid; /* its keyspace when the read began */
+    struct buf from, to;
+    bool is_running;
+    bool reads_expiries;  /* The read returns T rows of all databases. */
+    bool is_limited;      /* The read ends before the last key of the database. */
+    bool has_only_tokens; /* The last slice of T rows had no key, so the next one is large. */
+    uint32_t widening;    /* factor for the range of the next slice */
+    bool has_evicted;     /* this pass has evicted a key */
+    bool is_pass_over;    /* the next read begins a new pass */
+    bool is_exhausted;    /* the last pass has evicted no key */
+    /* Log index at which the last pass ended without an eviction. New entries may have added keys
+     * that may be evicted, so the pause then ends early. 0: the pause has another reason. */
+    uint64_t exhausted_index;
+    uint64_t due_us;    /* no read begins before this time */
+    uint64_t pass_us;   /* when the pass began */
+    uint64_t chosen_us; /* when the keys in `chosen` were chosen */
+    uint64_t applied;   /* applied log index when the read of the slice began */
+    struct buf slice;   /* the rows of the slice */
+    /* The next victims of the slice. The first ones, up to next_chosen, are evicted already. */
+    struct candidate *chosen;
+    size_t chosen_count, next_chosen;
+    struct buf loading; /* the K rows of the victims that are being loaded, without values */
+};
+
+/* A key of the slice. */
+struct candidate {
+    int64_t score;                   /* the key with the highest score is evicted first */
+    const struct keyspace *keyspace; /* only valid while the keys are compared */
+    int64_t expire_ms;               /* of its T row */
+    uint64_t order;                  /* its position in the order of K rows */
+    uint32_t ksid;
+    uint32_t value_size; /* bytes of the complete value of its K row */
+    struct bytes name;
+    struct bytes value; /* of its K row, or the head of this value; empty: the slice has T rows */
+};
+
+static struct victim_search *get_search(struct exec_shard *es)
+{
+    if (es->victim_search == NULL) {
+        es->victim_search = mem_zero(sizeof(*es->victim_search));
+        es->victim_search->es = es;
+        es->victim_search->widening = 1;
+    }
+    return es->victim_search;
+}
+
+/* ---- reading slices ---- */
+
+/* Moves to the next database. After the last one, a new pass begins. */
+static void advance_database(struct victim_search *search)
+{
+    buf_clear(&search->from);
+    bool is_last = search->reads_expiries || search->database + 1 == HOT_DATABASES;
+    search->database = is_last ? 0 : search->database + 1;
+    search->is_pass_over |= is_last;
+}
+
+/* Begins a new pass if the last one has ended. Returns false if it must wait, because the last pass
+ * has evicted no key. */
+static bool begin_pass_if_due(struct victim_search *search)
+{
+    uint64_t now_us = search->es->exec->now.boot_us;
+    const struct hot_policy *policy = &search->es->hot->policy;
+    /* Millions of tokens may precede the first key, so the time counts from the first victim. */
+    if (!search->has_evicted)
+        search->pass_us = now_us;
+    if (search->reads_expiries != policy->only_expiring ||
+        (policy->order == HOT_ORDER_EXPIRY && now_us >= search->pass_us + EXPIRY_PASS_US)) {
+        buf_clear(&search->from);
+        search->reads_expiries = policy->only_expiring;
+        search->database = 0;
+        search->has_evicted = true; /* Nothing is known about this pass. */
+        search->is_pass_over = true;
+    }
+    if (!search->is_pass_over) {
+        search->is_exhausted = false;
+        return true;
+    }
+    search->is_pass_over = false;
+    search->is_exhausted = !search->has_evicted;
+    search->has_evicted = false;
+    search->pass_us = now_us;
+    search->due_us = search->is_exhausted ? now_us + PAUSE_US : now_us;
+    search->exhausted_index = search->es->hot->released;
+    return !search->is_exhausted;
+}
+
+/* Sets the range of the next read of K rows. A keyspace that was flushed meanwhile is read from its
+ * start. */
+static void set_range_of_keys(struct victim_search *search)
+{
+    const struct hot *hot = search->es->hot;
+    while (hot->databases[search->database]->keys == 0 && search->database + 1 < HOT_DATABASES)
+        advance_database(search);
+    uint32_t ksid = hot->databases[search->database]->id;
+    if (search->from.size == 0 || search->ksid != ksid) {
+        buf_clear(&search->from);
+        row_key_append_key_prefix(&search->from, ksid);
+    }
+    search->ksid = ksid;
+    row_key_append_key_prefix(&search->to, ksid);
+}
+
+/* Ends the range where about `rows` keys are expected: keys are sorted by their slots and hashes.
+ * Without this limit, the loop would search too many buffered rows when the read begins. If most
+ * keys are in the same cluster slot, a slice may have hardly any rows, and the next one is wider.
+ */
+static void limit_range_of_keys(struct victim_search *search, uint64_t rows)
+{
+    const struct hot *hot = search->es->hot;
+    uint64_t keys = (uint64_t)hot->databases[search->database]->keys + 1;
+    uint64_t begin = (uint64_t)hot->first_slot << 48;
+    uint64_t end = ((uint64_t)hot->last_slot + 1) << 48;
+    uint64_t per_key = (end - begin) / keys;
+    if (search->from.size >= ROW_KEY_K_SIZE)
+        begin = get_be64(search->from.data + ROW_KEY_K_SIZE - sizeof(uint64_t));
+    rows *= search->widening;
+    search->is_limited = rows < keys && begin < end && per_key * rows < end - begin;
+    if (!search->is_limited)
+        return;
+    buf_clear(&search->to);
+    row_key_append_key_prefix(&search->to, search->ksid);
+    put_be64(buf_extend(&search->to, sizeof(uint64_t)), begin + per_key * rows);
+}
+
+static void set_range_of_expiries(struct victim_search *search)
+{
+    const uint8_t prefix[] = {ROW_KIND_EXPIRY};
+    if (search->from.size == 0)
+        buf_append(&search->from, bytes_of(prefix, sizeof(prefix)));
+    buf_append(&search->to, bytes_of(prefix, sizeof(prefix)));
+}
+
+/* keys: number of victims that are needed now. */
+static void set_read_range(struct victim_search *search, uint64_t keys)
+{
+    uint64_t rows = search->has_only_tokens ? SLICE_ROWS_MAX : keys * VICTIM_SHARE;
+    rows = rows < SLICE_ROWS_MAX ? rows : SLICE_ROWS_MAX;
+    rows = rows > SLICE_ROWS_MIN ? rows : SLICE_ROWS_MIN;
+    buf_clear(&search->to);
+    if (search->reads_expiries)
+        set_range_of_expiries(search);
+    else
+        set_range_of_keys(search);
+    row_key_advance_past_prefix(&search->to);
+    search->is_limited = false;
+    if (!search->reads_expiries)
+        limit_range_of_keys(search, rows);
+    search->read = (struct store_read){
+        .from = buf_bytes(&search->from),
+        .to = buf_bytes(&search->to),
+        .rows_max = rows + rows / 2,
+        .bytes_max = SLICE_SIZE,
+        .heads_only = true,
+    };
+}
+
+static void start_read(struct victim_search *search, uint64_t keys)
+{
+    struct exec_shard *es = search->es;
+    ASSERT(!search->is_running && search->chosen == NULL);
+    set_read_range(search, keys);
+    search->applied = shard_applied_index(es->shard);
+    search->is_running = exec_begin_read(es, &search->read, EXEC_JOB_VICTIMS);
+}
+
+/* ---- choosing ---- */
+
+/* Returns the size of a key and its value with all element rows, approximately. */
+static uint64_t find_full_size(const struct candidate *candidate)
+{
+    struct head head;
+    uint64_t size = candidate->value_size;
+    bool is_cut = candidate->value.size < size;
+    if (!is_cut && head_row_decode(candidate->value, &head) && head.size > size)
+        size = head.size;
+    return candidate->name.size + size;
+}
+
+/* Returns the score of a key. A higher score means that the key is evicted earlier. */
+static int64_t score_of(const struct victim_search *search, const struct candidate *candidate,
+                        bool is_in_memory)
+{
+    const struct hot *hot = search->es->hot;
+    int rank = is_in_memory ? RANK_IN_MEMORY : cold_uses_rank(hot->cold_uses, candidate->order);
+    switch (hot->policy.order) {
+    case HOT_ORDER_EXPIRY:
+        return INT64_MAX - candidate->expire_ms;
+    case HOT_ORDER_RANDOM:
+        return (int64_t)(prng_next(&search->es->exec->prng) >> 1);
+    case HOT_ORDER_DENSITY:
+        return (int64_t)find_full_size(candidate) * (RANK_IN_MEMORY + 1 - rank);
+    case HOT_ORDER_RECENCY:
+    case HOT_ORDER_FREQUENCY:
+        return -rank;
+    }
+    UNREACHABLE();
+}
+
+/* Decodes a K row or T row of the slice. Returns false if its key is no candidate. Rows that cannot
+ * be decoded are no candidates (L11), nor are the tokens of ONCE, which have T rows, too. */
+static bool decode_candidate(const struct victim_search *search, const struct row *row,
+                             uint32_t value_size, struct candidate *candidate)
+{
+    const struct hot *hot = search->es->hot;
+    struct row_key key;
+    if (!row_key_decode(row->key, &key) ||
+        key.kind != (search->reads_expiries ? ROW_KIND_EXPIRY : ROW_KIND_KEY))
+        return false;
+    const struct keyspace *keyspace = hot_find_keyspace(hot, key.ksid);
+    if (keyspace == NULL || (key.ksid == HOT_TOKENS_ID && !NODE_MUTANT(tokens_are_evicted)))
+        return false;
+    *candidate = (struct candidate){
+        .keyspace = keyspace,
+        .expire_ms = (int64_t)key.expire_ms,
+        .order =
+            search->reads_expiries ? hot_key_order(hot, key.slot, key.name) : row_key_order(&key),
+        .ksid = key.ksid,
+        .value_size = value_size,
+        .name = key.name,
+        .value = row->value,
+    };
+    table_prefetch(&keyspace->table, candidate->order);
+    return true;
+}
+
+static size_t decode_slice(const struct victim_search *search, struct candidate *candidates)
+{
+    struct bytes rest = buf_bytes(&search->slice);
+    const uint8_t *sizes = search->read.value_sizes.data;
+    ASSERT(search->read.value_sizes.size == search->read.row_count * sizeof(uint32_t));
+    size_t count = 0;
+    struct row row;
+    for (; rows_next(&rest, &row) == ROWS_OK; sizes += sizeof(uint32_t)) {
+        uint32_t value_size;
+        memcpy(&value_size, sizes, sizeof(value_size));
+        count += decode_candidate(search, &row, value_size, &candidates[count]);
+    }
+    return count;
+}
+
+/* Sets the score of a key. Returns false if the key should not be evicted. */
+static bool rate_candidate(const struct victim_search *search, struct candidate *candidate)
+{
+    bool is_in_memory =
+        table_find(&candidate->keyspace->table, candidate->order, candidate->name) != NULL;
+    /* Keys in memory are used more recently than cold keys. If only keys with an expiry may be
+     * evicted, there may be no others. */
+    if (is_in_memory && !search->reads_expiries)
+        return false;
+    candidate->score = score_of(search, candidate, is_in_memory);
+    return true;
+}
+
+/* Returns the number of candidates. Each look-up in the table is a cache miss, so all rows are
+ * decoded first, and the places of their keys are prefetched. */
+static size_t collect_candidates(const struct victim_search *search, struct candidate *candidates)
+{
+    size_t decoded = decode_slice(search, candidates);
+    size_t count = 0;
+    for (size_t i = 0; i < decoded; i++) {
+        candidates[count] = candidates[i];
+        count += rate_candidate(search, &candidates[count]);
+    }
+    return count;
+}
+
+static int compare_candidates(const void *a, const void *b)
+{
+    int64_t first = ((const struct candidate *)a)->score;
+    int64_t second = ((const struct candidate *)b)->score;
+    return (first < second) - (first > second);
+}
+
+static void forget_chosen_keys(struct victim_search *search)
+{
+    mem_free(search->chosen);
+    search->chosen = NULL;
+    search->chosen_count = search->next_chosen = 0;
+    buf_free(&search->slice);
+}
+
+/* Chooses the next victims. T rows are sorted by time, so with HOT_ORDER_EXPIRY all keys of the
+ * slice expire before the others. */
+static void choose_victims(struct victim_search *search)
+{
+    ASSERT(search->chosen == NULL);
+    search->slice = search->read.rows;
+    search->read.rows = (struct buf){0};
+    search->chosen = mem_alloc((search->read.row_count + 1) * sizeof(*search->chosen));
+    size_t count = collect_candidates(search, search->chosen);
+    search->has_only_tokens = search->reads_expiries && count == 0;
+    qsort(search->chosen, count, sizeof(*search->chosen), compare_candidates);
+    bool takes_all = search->es->hot->policy.order == HOT_ORDER_EXPIRY;
+    search->chosen_count = takes_all ? count : (count + VICTIM_SHARE - 1) / VICTIM_SHARE;
+    search->chosen_us = search->es->exec->now.boot_us;
+    if (search->chosen_count == 0)
+        forget_chosen_keys(search);
+}
+
+/* Sets where the next slice begins, and how wide it is. */
+static void continue_after_slice(struct victim_search *search)
+{
+    const struct store_read *read = &search->read;
+    bool is_sparse = search->is_limited && read->row_count < SLICE_ROWS_MIN / 4;
+    search->widening = is_sparse && search->widening < WIDENING_MAX ? 2 * search->widening : 1;
+    buf_clear(&search->from);
+    if (read->complete && !search->is_limited)
+        advance_database(search);
+    else
+        buf_append(&search->from, buf_bytes(read->complete ? &search->to : &read->next));
+}
+
+bool exec_handle_victim_job(struct exec *exec, struct job *job)
+{
+    if (exec_kind_of_job(job) != EXEC_JOB_VICTIMS)
+        return false;
+    struct victim_search *search = CONTAINER_OF(job, struct victim_search, read.job);
+    struct exec_shard *es = search->es;
+    ASSERT(search->is_running && es->victim_search == search);
+    search->is_running = false;
+    enum store_err err = shard_read_end(es->shard, &search->read);
+    bool is_valid = exec_may_change_shard(es) && es->hot->policy.is_evicting &&
+                    es->hot->policy.only_expiring == search->reads_expiries;
+    if (err != STORE_OK) {
+        /* The next pass may find the same damaged rows. Meanwhile, keys in memory are evicted. */
+        buf_clear(&search->from);
+        search->is_exhausted = true;
+        search->exhausted_index = 0;
+        search->due_us = exec->now.boot_us + PAUSE_US;
+    } else if (is_valid) {
+        choose_victims(search);
+        continue_after_slice(search);
+    }
+    store_read_fini(&search->read);
+    return true;
+}
+
+/* ---- loading and evicting ---- */
+
+static void evict_object(struct victim_search *search, struct keyspace *keyspace,
+                         struct object *object)
+{
+    if (!hot_may_evict_object(search->es->hot, object))
+        return;
+    exec_evict_object(search->es, keyspace, object);
+    search->has_evicted = true;
+}
+
+/* Evicts a key that was loaded for this purpose. Returns false if it is still being loaded. A key
+ * that a request waits for is not evicted. */
+static bool evict_loaded_key(struct victim_search *search, struct keyspace *keyspace,
+                             uint64_t order, struct bytes name)
+{
+    struct object *object;
+    enum hot_found found = hot_find(search->es->hot, keyspace, order, name, HOT_HEAD, &object);
+    search->has_evicted |= found == HOT_MISSING; /* it was evicted or deleted meanwhile */
+    if (found == HOT_PRESENT)
+        evict_object(search, keyspace, object);
+    return found != HOT_COLD || object == NULL; /* NULL: the load has failed */
+}
+
+void exec_evict_found_victims(struct exec_shard *es)
+{
+    struct victim_search *search = es->victim_search;
+    if (search == NULL || search->loading.size == 0)
+        return;
+    struct buf left = {0};
+    struct bytes rest = buf_bytes(&search->loading);
+    struct row row;
+    while (rows_next(&rest, &row) == ROWS_OK) {
+        struct row_key key;
+        bool is_key = row_key_decode(row.key, &key);
+        ASSERT(is_key && key.kind == ROW_KIND_KEY);
+        struct keyspace *keyspace = hot_find_keyspace(es->hot, key.ksid);
+        if (keyspace != NULL && !evict_loaded_key(search, keyspace, row_key_order(&key), key.name))
+            rows_append(&left, ROW_DELETE, row.key, bytes_of(NULL, 0));
+    }
+    buf_free(&search->loading);
+    search->loading = left;
+}
+
+static void append_row_key(const struct candidate *victim, struct buf *out)
+{
+    row_key_append_key(out, victim->ksid, (uint16_t)(victim->order >> 48),
+                       victim->order & ROW_KEY_HASH_MAX, victim->name);
+}
+
+/* Returns whether rows were flushed that were applied after the slice was read. */
+static bool is_slice_outdated(const struct victim_search *search)
+{
+    return shard_flushed_index(search->es->shard) > search->applied;
+}
+
+/* Returns whether the K row of a cold key still has the value that the search has read. If the key
+ * has changed since and the slice is not outdated, the row buffer has its new row. */
+static bool is_row_valid(const struct victim_search *search, const struct candidate *victim)
+{
+    struct buf key = {0};
+    struct bytes newer;
+    if (search->reads_expiries || is_slice_outdated(search))
+        return false;
+    append_row_key(victim, &key);
+    bool is_valid =
+        shard_find_buffered_row(search->es->shard, buf_bytes(&key), &newer) == STORE_UNKNOWN;
+    buf_free(&key);
+    return is_valid;
+}
+
+static void load_and_evict(struct victim_search *search, struct keyspace *keyspace,
+                           const struct candidate *victim)
+{
+    struct buf key = {0};
+    (void)exec_load_key(search->es, keyspace, victim->order, victim->name, NULL, false);
+    if (evict_loaded_key(search, keyspace, victim->order, victim->name))
+        return;
+    append_row_key(victim, &key);
+    rows_append(&search->loading, ROW_DELETE, buf_bytes(&key), bytes_of(NULL, 0));
+    buf_free(&key);
+}
+
+static void evict_cold_key(struct victim_search *search, struct keyspace *keyspace,
+                           const struct candidate *victim)
+{
+    struct object *object = NULL;
+    if (is_row_valid(search, victim))
+        object = hot_load_victim(search->es->hot, keyspace, victim->order, victim->name,
+                                 victim->value, victim->value_size);
+    if (object != NULL)
+        evict_object(search, keyspace, object);
+    else
+        load_and_evict(search, keyspace, victim);
+}
+
+/* Evicts a chosen key, or begins to load it. A key that was used since it was chosen is not
+ * evicted, unless there may be few others. */
+static void process_victim(struct victim_search *search, const struct candidate *victim)
+{
+    struct object *object;
+    struct hot *hot = search->es->hot;
+    struct keyspace *keyspace = hot_find_keyspace(hot, victim->ksid);
+    if (keyspace == NULL)
+        return;
+    enum hot_found found = hot_find(hot, keyspace, victim->order, victim->name, HOT_HEAD, &object);
+    /* A missing key was evicted or deleted meanwhile. A key that is being loaded may be evicted
+     * later. */
+    search->has_evicted |= found == HOT_MISSING || (found == HOT_COLD && object != NULL);
+    if (found == HOT_COLD && object == NULL)
+        evict_cold_key(search, keyspace, victim);
+    else if (found == HOT_PRESENT && search->reads_expiries)
+        evict_object(search, keyspace, object);
+}
+
+/* Returns about how many keys have so many bytes. */
+static uint64_t count_keys_with_size(const struct hot *hot, uint64_t size)
+{
+    uint64_t keys = (uint64_t)hot_count_keys(hot).all + 1;
+    return size / (hot_data_size(hot) / keys + 1) + 1;
+}
+
+static void process_chosen_keys(struct victim_search *search, uint64_t keys)
+{
+    for (; keys > 0 && search->next_chosen < search->chosen_count; keys--)
+        process_victim(search, &search->chosen[search->next_chosen++]);
+    if (search->next_chosen == search->chosen_count)
+        forget_chosen_keys(search);
+}
+
+/* Forgets the chosen keys if they are old. The first ones are always evicted, even if an outdated
+ * slice makes this expensive: otherwise frequent flushes could prevent all evictions. */
+static void forget_old_keys(struct victim_search *search)
+{
+    const struct exec_shard *es = search->es;
+    if (search->chosen == NULL)
+        return;
+    if (es->exec->now.boot_us < search->chosen_us + CHOSEN_US &&
+        search->reads_expiries == es->hot->policy.only_expiring &&
+        (search->reads_expiries || search->next_chosen == 0 || !is_slice_outdated(search)))
+        return;
+    search->has_evicted = true; /* These keys could have been evicted. */
+    forget_chosen_keys(search);
+}
+
+bool exec_search_victims(struct exec_shard *es, uint64_t wanted)
+{
+    struct victim_search *search = get_search(es);
+    uint64_t now_us = es->exec->now.boot_us;
+    uint64_t keys = count_keys_with_size(es->hot, wanted);
+    if (search->is_running || search->loading.size > 0)
+        return true;
+    forget_old_keys(search);
+    if (search->chosen != NULL) {
+        process_chosen_keys(search, keys);
+        return true;
+    }
+    bool is_outdated = search->exhausted_index != 0 && search->exhausted_index != es->hot->released;
+    if (now_us < search->due_us && !is_outdated)
+        return !search->is_exhausted;
+    if (!begin_pass_if_due(search))
+        return false;
+    start_read(search, keys);
+    return true;
+}
+
+void exec_free_victim_search(struct exec_shard *es)
+{
+    struct victim_search *search = es->victim_search;
+    if (search == NULL)
+        return;
+    ASSERT(!search->is_running);
+    buf_free(&search->from);
+    buf_free(&search->to);
+    buf_free(&search->loading);
+    forget_chosen_keys(search);
+    mem_free(search);
+    es->victim_search = NULL;
+}

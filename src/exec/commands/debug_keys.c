@@ -1,0 +1,410 @@
+/* The subcommands of DEBUG that use keys: OBJECT, RELOAD, DIGEST, DIGEST-VALUE and POPULATE. They
+ * lock all shards, so no other request changes a key meanwhile. */
+#include <stdio.h>
+
+#include "exec/commands/debug.h"
+#include "exec/commands/debug_digest.h"
+#include "exec/state/entry.h"
+#include "exec/state/gate.h"
+#include "exec/run/key_walk.h"
+#include "exec/run/lend.h"
+#include "exec/state/load.h"
+#include "exec/request/prepare.h"
+#include "exec/run/suspend.h"
+#include "exec/internal.h"
+#include "keyspace/slot.h"
+#include "placement/router.h"
+
+enum {
+    RELOAD_SLICE = 1024,
+    POPULATE_SLICE = 8192,
+    IDLE_UNIT_MS = 65, /* object.access has units of 2^16 microseconds */
+};
+
+/* ---- OBJECT ---- */
+
+static const char *encoding_name(const struct object *object)
+{
+    ASSERT(object_is_present(object));
+    enum { EMBSTR_SIZE_MAX = 44 }; /* longer strings have the encoding "raw" in Redis */
+    if (object->type != TYPE_STRING)
+        return type_of(object->type)->encoding(object_tail_pointer(object));
+    if (object->encoding == ENCODING_INT)
+        return "int";
+    return object->encoding == ENCODING_EMBEDDED && object->value_size <= EMBSTR_SIZE_MAX ? "embstr"
+                                                                                          : "raw";
+}
+
+/* Returns the size of the value's rows. Redis reports a slightly different size, but clients only
+ * compare these sizes with each other. */
+static size_t serialized_size(const struct object *object)
+{
+    ASSERT(object_is_present(object));
+    char scratch[STRING_INT_TEXT_MAX];
+    if (object->type == TYPE_STRING)
+        return string_value(object, scratch).size;
+    return value_rows_size(object_tail_pointer(object));
+}
+
+/* The run may not have locked this shard, if another node leads it. */
+static struct exec_shard *shard_of_key(const struct exec *exec, struct bytes key)
+{
+    struct exec_shard *es =
+        &exec->shards[router_shard_of_slot(exec->shard_count, slot_of_key(key))];
+    exec_take_shard_back(es);
+    return es;
+}
+
+static void close_entries(const struct run *run)
+{
+    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
+        if (run->exec->shards[id].holder == run)
+            exec_close_entry(&run->exec->shards[id]);
+    }
+}
+
+/* Returns the object of a key with its value, or NULL if the key does not exist. Loads a cold key.
+ * The reply waits for the last change of the key, which may be its deletion (L1). */
+static struct object *find_or_load_object(struct run *run, struct exec_shard *es, int database,
+                                          struct bytes key)
+{
+    ASSERT(!run->is_aborted);
+    uint64_t order = hot_key_order(es->hot, slot_of_key(key), key);
+    enum run_wake wake = RUN_WOKEN;
+    while (wake == RUN_WOKEN) {
+        struct keyspace *keyspace = es->hot->databases[database];
+        struct object *object;
+        enum hot_found found = hot_find(es->hot, keyspace, order, key, HOT_VALUE, &object);
+        if (found != HOT_COLD) {
+            exec_add_gate(run, es, hot_object_change_index(es->hot, keyspace, object));
+            return found == HOT_PRESENT ? object : NULL;
+        }
+        wake = exec_load_key_and_wait(run, es, keyspace, order, key, object, true);
+    }
+    run->call.is_aborted = true; /* call_run replies with IOERR. */
+    return NULL;
+}
+
+void debug_object(struct call *c)
+{
+    ASSERT(run_of(c) != NULL && c->argc >= 3);
+    struct run *run = run_of(c);
+    struct exec_shard *es = shard_of_key(run->exec, c->argv[2]);
+    struct object *object = find_or_load_object(run, es, c->database, c->argv[2]);
+    if (object == NULL) {
+        call_error(c, "ERR no such key");
+        return;
+    }
+    struct buf text = {0};
+    uint64_t idle_ms =
+        (uint64_t)use_idle(&es->hot->policy, es->hot->clock, object->access) * IDLE_UNIT_MS;
+    buf_printf(&text, "Value at:%p refcount:1 encoding:%s", (void *)object, encoding_name(object));
+    if (!call_is_word(c, 3, "fast"))
+        buf_printf(&text, " serializedlength:%zu", serialized_size(object));
+    buf_printf(&text, " lru:%u lru_seconds_idle:%llu", object->access,
+               (unsigned long long)(idle_ms / 1000));
+    buf_append_u8(&text, 0);
+    reply_simple(&c->reply, (const char *)text.data);
+    buf_free(&text);
+}
+
+/* ---- RELOAD ---- */
+
+/* Returns whether all entries of the run's shards are applied, have left the ahead ring, and all
+ * their rows are flushed to LevelDB. */
+static bool is_everything_flushed(const struct run *run)
+{
+    ASSERT(run->is_exclusive); /* Otherwise other requests could add changes all the time. */
+    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
+        struct exec_shard *es = &run->exec->shards[id];
+        if (es->holder != run)
+            continue;
+        if ((exec_leads(es) && shard_applied_index(es->shard) != shard_last_index(es->shard)) ||
+            es->hot->head != es->hot->tail || !shard_is_flushed(es->shard))
+            return false;
+    }
+    return true;
+}
+
+/* Loads all keys of the slice. Returns false if the run was aborted. Keys that could not be read
+ * are counted in exec->counters.load_errors. */
+static bool load_keys_of_slice(struct run *run, struct exec_shard *es, int database,
+                               const struct key_slice *slice)
+{
+    ASSERT(!run->is_aborted);
+    for (size_t i = 0; i < slice->count; i++) {
+        struct keyspace *keyspace = es->hot->databases[database];
+        struct object *object;
+        const struct walked_key *key = &slice->keys[i];
+        if (hot_find(es->hot, keyspace, key->order, key->key, HOT_VALUE, &object) != HOT_COLD)
+            continue;
+        struct load *load = exec_load_key(es, keyspace, key->order, key->key, object, true);
+        if (load != NULL)
+            exec_join_load(load, run->request);
+    }
+    return exec_wait_for_loads(run, RUN_KEEPS_NOTHING) != RUN_ABORTED;
+}
+
+static bool load_database(struct run *run, struct exec_shard *es, int database)
+{
+    ASSERT(es->holder == run && !run->is_aborted);
+    uint64_t from = 0;
+    for (bool is_complete = false; !is_complete;) {
+        struct key_slice slice;
+        if (!key_slice_read(run, es, database, from, RELOAD_SLICE, &slice))
+            return false;
+        is_complete = !load_keys_of_slice(run, es, database, &slice) || slice.is_complete;
+        from = slice.next;
+        key_slice_free(&slice);
+    }
+    return true;
+}
+
+/* Returns whether DEBUG RELOAD may run; replies with an error if not. The options of Redis are
+ * accepted but have no effect: DEBUG RELOAD always writes all data to disk and loads it back. */
+static bool check_reload_options(struct call *c)
+{
+    static const char *const OPTIONS[] = {"merge", "noflush", "nosave"};
+    ASSERT(c->argc >= 2);
+    for (int at = 2; at < c->argc; at++) {
+        size_t i = 0;
+        while (i < COUNT_OF(OPTIONS) && !call_is_word(c, at, OPTIONS[i]))
+            i++;
+        if (i == COUNT_OF(OPTIONS)) {
+            call_error(c, "ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.");
+            return false;
+        }
+    }
+    if (c->in_transaction) /* The changes of the transaction cannot be on disk before it ends. */
+        call_error(c, "ERR DEBUG RELOAD is not possible inside a transaction");
+    return !c->in_transaction;
+}
+
+/* Waits until all rows are in LevelDB, removes all objects from memory, and loads every key again.
+ * The run has locked its shards, so no key changes meanwhile. */
+void debug_reload(struct call *c)
+{
+    ASSERT(run_of(c) != NULL && run_of(c)->is_exclusive);
+    if (!check_reload_options(c))
+        return;
+    struct run *run = run_of(c);
+    struct exec *exec = run->exec;
+    close_entries(run);
+    exec->wants_flush = true;
+    while (!is_everything_flushed(run) &&
+           exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
+        continue;
+    exec->wants_flush = false;
+    uint64_t errors = exec->counters.load_errors;
+    bool is_ok = true;
+    for (uint32_t id = 0; id < exec->shard_count && is_ok && !run->is_aborted; id++) {
+        /* If this node has won a shard during the run, other runs may use objects of that shard. */
+        if (exec->shards[id].holder != run)
+            continue;
+        /* Objects with changes that are not applied would stay in memory. */
+        ASSERT(exec->shards[id].hot->head == exec->shards[id].hot->tail);
+        hot_page_out_all(exec->shards[id].hot);
+        for (int database = 0; database < HOT_DATABASES && is_ok && !run->is_aborted; database++)
+            is_ok = exec->shards[id].hot->databases[database]->keys == 0 ||
+                    load_database(run, &exec->shards[id], database);
+    }
+    if (is_ok && exec->counters.load_errors == errors)
+        reply_ok(&c->reply);
+    else
+        call_error(c, "IOERR keys could not be read from disk; see the log");
+}
+
+/* ---- DIGEST ---- */
+
+/* Adds the keys of the slice to the digest. Returns false if the run was aborted or a key could not
+ * be read. */
+static bool add_keys_to_digest(struct run *run, struct exec_shard *es, int database,
+                               const struct key_slice *slice, struct digest *sum)
+{
+    ASSERT(es->holder == run); /* No other request changes the objects. */
+    for (size_t i = 0; i < slice->count; i++) {
+        const struct walked_key *key = &slice->keys[i];
+        if (!walked_key_is_alive(key, run->call.now_ms))
+            continue;
+        const struct object *object = find_or_load_object(run, es, database, key->key);
+        if (object == NULL)
+            return false;
+        digest_add_key(sum, database, key->key, object);
+    }
+    return true;
+}
+
+static bool add_database_to_digest(struct run *run, struct exec_shard *es, int database,
+                                   struct digest *sum)
+{
+    ASSERT(es->holder == run && !run->is_aborted);
+    uint64_t from = 0;
+    for (bool is_complete = false; !is_complete;) {
+        struct key_slice slice;
+        if (!key_slice_read(run, es, database, from, RELOAD_SLICE, &slice))
+            return false;
+        /* All keys of the slice are loaded at the same time, which is faster than one by one. */
+        bool is_ok = load_keys_of_slice(run, es, database, &slice) &&
+                     add_keys_to_digest(run, es, database, &slice, sum);
+        is_complete = slice.is_complete;
+        from = slice.next;
+        key_slice_free(&slice);
+        if (!is_ok)
+            return false;
+    }
+    return true;
+}
+
+static void reply_digest(struct reply *reply, const struct digest *digest)
+{
+    char text[DIGEST_TEXT_SIZE];
+    digest_format(digest, text);
+    reply_simple(reply, text);
+}
+
+/* Replies a digest of all databases. It does not depend on the order of the keys. */
+void debug_digest(struct call *c)
+{
+    struct run *run = run_of(c);
+    ASSERT(run->is_exclusive); /* Otherwise the digest would show several moments. */
+    struct digest sum = {0};
+    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
+        struct exec_shard *es = &run->exec->shards[id];
+        for (int database = 0; database < HOT_DATABASES && es->holder == run; database++) {
+            if (es->hot->databases[database]->keys == 0 ||
+                add_database_to_digest(run, es, database, &sum))
+                continue;
+            call_error(c, "IOERR keys could not be read from disk; see the log");
+            return;
+        }
+    }
+    reply_digest(&c->reply, &sum);
+}
+
+/* Replies a digest of the value of each key; zeros if there is no such key. */
+void debug_digest_value(struct call *c)
+{
+    struct run *run = run_of(c);
+    ASSERT(run->is_exclusive && c->argc >= 2);
+    reply_array(&c->reply, (size_t)(c->argc - 2));
+    for (int i = 2; i < c->argc; i++) {
+        struct digest digest = {0};
+        struct exec_shard *es = shard_of_key(run->exec, c->argv[i]);
+        struct object *object = find_or_load_object(run, es, c->database, c->argv[i]);
+        if (c->is_aborted)
+            return;
+        if (object != NULL)
+            digest = digest_of_value(object);
+        reply_digest(&c->reply, &digest);
+    }
+}
+
+/* ---- POPULATE ---- */
+
+/* Returns whether new entries must wait: a shard has too many unflushed rows, or its leadership is
+ * being transferred, and the next leader would not have them. */
+static bool must_pause(const struct exec *exec)
+{
+    bool must_pause = false;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        const struct shard *shard = exec->shards[id].shard;
+        must_pause |=
+            shard_backlog_bytes(shard) >= exec->limits.backlog_max || shard_is_transferring(shard);
+    }
+    return must_pause;
+}
+
+/* Proposes the changes so far, and lets the loop do other work. */
+static void propose_created_keys(struct run *run)
+{
+    struct exec *exec = run->exec;
+    ASSERT(!run->is_aborted);
+    close_entries(run);
+    enum run_wake wake = RUN_WOKEN;
+    do {
+        wake = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+    } while (wake == RUN_WOKEN && exec->refusal == NULL && must_pause(exec));
+}
+
+/* Creates a key, unless it exists. */
+static void create_key(struct run *run, struct bytes key, struct bytes value)
+{
+    struct exec_shard *es = shard_of_key(run->exec, key);
+    if (!run->is_aborted && es->hot->is_open &&
+        es->hot->open_size + value.size >= EXEC_ENTRY_CLOSE_SIZE)
+        propose_created_keys(run);
+    if (run->is_aborted || run->exec->refusal != NULL)
+        return;
+    ASSERT(es->holder == run);
+    if (find_or_load_object(run, es, run->call.database, key) != NULL || run->call.is_aborted)
+        return;
+    struct call inner;
+    exec_prepare_call(es, &inner, run->request);
+    exec_open_entry(es);
+    ASSERT(es->hot->is_open);
+    call_set_string(&inner, key, value, CALL_NO_EXPIRE);
+    run->call.changes += inner.changes;
+    exec_add_gate(run, es, es->hot->open_index);
+}
+
+/* Returns the error if DEBUG POPULATE is not possible, or NULL. In a transaction, all keys would
+ * have to fit into one log entry. */
+static const char *find_populate_error(const struct run *run)
+{
+    if (run->call.in_transaction)
+        return "ERR DEBUG POPULATE is not possible inside a transaction";
+    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
+        const struct exec_shard *es = &run->exec->shards[id];
+        if (es->holder != run || !exec_leads(es)) /* A READONLY client holds the replicas. */
+            return "ERR DEBUG POPULATE needs a node that leads all shards";
+    }
+    return run->exec->refusal;
+}
+
+/* DEBUG POPULATE count [prefix] [size] creates the strings prefix:0, prefix:1 and so on. If the
+ * leadership is lost meanwhile, the request is redirected, although some keys were created. Sending
+ * it again is harmless, because it leaves existing keys as they are. */
+void debug_populate(struct call *c)
+{
+    struct run *run = run_of(c);
+    struct bytes prefix = c->argc > 3 ? c->argv[3] : BYTES_LITERAL("key");
+    const char *range_error = "ERR value is out of range, must be positive";
+    int64_t count, size = 0;
+    if (!call_parse_int_range(c, 2, 0, INT64_MAX, &count, range_error) ||
+        (c->argc > 4 && !call_parse_int_range(c, 4, 0, OBJECT_STRING_MAX, &size, range_error)))
+        return;
+    const char *refusal = find_populate_error(run);
+    if (prefix.size > OBJECT_KEY_MAX - 32)
+        refusal = "ERR the prefix is too long";
+    if (refusal != NULL) {
+        call_error(c, "%s", refusal);
+        return;
+    }
+    /* Each key must fit into an entry. With several shards, the call has none of its own. */
+    struct call first;
+    exec_prepare_call(&run->exec->shards[0], &first, run->request);
+    if (!call_check_entry_size(&first, prefix.size + (size_t)size)) {
+        c->has_failed = true;
+        return;
+    }
+    struct buf key = {0}, value = {0};
+    for (int64_t i = 0; i < count && !c->is_aborted && run->exec->refusal == NULL; i++) {
+        if (i % POPULATE_SLICE == POPULATE_SLICE - 1) /* also if all keys exist already */
+            propose_created_keys(run);
+        buf_clear(&key);
+        buf_clear(&value);
+        buf_append(&key, prefix);
+        buf_printf(&key, ":%lld", (long long)i);
+        buf_printf(&value, "value:%lld", (long long)i);
+        if (size > (int64_t)value.size)
+            memset(buf_extend(&value, (size_t)size - value.size), 0, (size_t)size - value.size);
+        create_key(run, buf_bytes(&key),
+                   bytes_of(value.data, size > 0 ? (size_t)size : value.size));
+    }
+    buf_free(&key);
+    buf_free(&value);
+    if (run->exec->refusal != NULL) /* The disk has become full meanwhile. */
+        call_error(c, "%s", run->exec->refusal);
+    else
+        reply_ok(&c->reply);
+}

@@ -1,0 +1,542 @@
+/* EVAL, EVALSHA and their read-only variants. Like EXEC, a script runs on a fiber and locks its
+ * shard, and all its changes are in one log entry. Every few milliseconds the script is suspended
+ * for one turn, so that requests for other shards can run. Requests for its own shard wait. When
+ * the script has run for longer than busy-reply-threshold, they get the error BUSY. */
+#include "base/mutants.h"
+#include "base/number.h"
+#include "exec/request/admit.h"
+#include "exec/state/entry.h"
+#include "exec/records/functions.h"
+#include "exec/state/gate.h"
+#include "exec/state/leader.h"
+#include "exec/state/queue.h"
+#include "exec/request/route.h"
+#include "exec/records/script_changes.h"
+#include "exec/run/suspend.h"
+#include "exec/commands/tables.h"
+#include "exec/request/transaction.h"
+#include "exec/run/undo.h"
+#include "keyspace/records.h"
+#include "placement/router.h"
+
+enum {
+    SLICE_US = 5000,             /* After this time a script is suspended for one turn. */
+    UNPUBLISHED_MAX = 256 << 20, /* bytes of events and messages that wait for the end of a run */
+};
+
+#define KILLED "Script killed by user with SCRIPT KILL..."
+
+/* A running script. The struct is on the stack of its fiber. */
+struct evaluation {
+    struct list link; /* list exec->evaluations, the oldest first */
+    struct script_run script;
+    struct call *call;
+    struct run *run;
+    /* When the script started, and when it was last resumed (clock measure_us). */
+    uint64_t began_us, slice_us;
+    uint64_t checked_busy_us; /* request.busy_us when a command last caused a look at the clock */
+    const struct bytes *argv; /* of EVAL or FCALL */
+    int argc;
+    bool is_function; /* true for FCALL; false for EVAL and EVALSHA */
+    bool is_readonly;
+    /* The data have reached their limit, so the first command that adds data is refused. */
+    bool lacks_room;
+    bool has_written;
+    bool is_killed;
+};
+
+/* ---- callbacks of the script engine ---- */
+
+/* Returns false if the script was killed, or if its run was aborted or has failed. The engine then
+ * ends the script at once, even inside of pcall. */
+static bool script_may_continue(struct evaluation *evaluation)
+{
+    ASSERT(!evaluation->run->has_ended);
+    if (evaluation->run->is_aborted)
+        evaluation->script.end_error = "this node does not lead the shard any more";
+    else if (evaluation->is_killed)
+        evaluation->script.end_error = KILLED;
+    else if (exec_run_has_failed(evaluation->run))
+        evaluation->script.end_error = "a command has failed"; /* Its error becomes the reply. */
+    return evaluation->script.end_error == NULL;
+}
+
+/* Returns the error if the command needs other shards, or NULL. The keys are checked here only if
+ * the command cannot be undone; otherwise the lookup of each key does this at no cost. */
+static const char *get_other_shard_error(const struct run *run, const struct command *command,
+                                         const struct bytes *argv, int argc)
+{
+    uint32_t shard_count = run->exec->shard_count, shard = run->shard->id;
+    if (shard_count == 1 || (command->runs & RUN_LOCAL) != 0)
+        return NULL;
+    if ((command->runs & RUN_ALL_SHARDS) != 0)
+        return "ERR This command uses all shards, which is not possible in a script";
+    bool may_run = run->undo.has_savepoint ||
+                   router_find_shard_of_command(shard_count, command, argv, argc, &shard);
+    return may_run ? NULL : CALL_CROSS_SLOT;
+}
+
+/* Returns the error if the run has collected too many events and messages, or NULL. They are not
+ * part of the log entry, so entry-max does not limit them. */
+static const char *get_unpublished_error(const struct run *run)
+{
+    return run->request->unpublished.size > UNPUBLISHED_MAX
+               ? "ERR The script has caused too many messages and keyspace events"
+               : NULL;
+}
+
+/* Returns the error if the script may not run the command, or NULL if it may. */
+static const char *get_forbidden_command_error(const struct evaluation *evaluation,
+                                               const struct command *command,
+                                               const struct command *container,
+                                               const struct bytes *argv, int argc)
+{
+    ASSERT(argc > 0);
+    const struct exec *exec = evaluation->run->exec;
+    const char *denial = NULL;
+    if (command == NULL)
+        return "ERR Unknown Redis command called from script";
+    if (!command_arity_fits(command, argc) || command->function == NULL)
+        return "ERR Wrong number of args calling Redis command from script";
+    if ((command->flags & CMD_NOSCRIPT) != 0)
+        return "ERR This Redis command is not allowed from script";
+    if (exec->callbacks.denial != NULL)
+        denial = exec->callbacks.denial(exec->callbacks.context, evaluation->call->client, command,
+                                        container, argv, argc, false);
+    if (denial != NULL)
+        return denial;
+    if (call_has_long_key(command, argv, argc))
+        return "ERR a key is too long";
+    /* PFCOUNT has the flag CMD_MAY_REPLICATE, because it may store its result in the key. */
+    if (evaluation->is_readonly && (command->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0)
+        return "ERR Write commands are not allowed from read-only scripts.";
+    if (evaluation->lacks_room && !evaluation->has_written && (command->flags & CMD_DENYOOM) != 0)
+        return EXEC_NO_ROOM;
+    return (command->flags & CMD_WRITE) != 0 ? exec_get_script_write_error(evaluation->run) : NULL;
+}
+
+/* Runs the command like a queued command of EXEC. It uses the struct call of the EVAL, whose fields
+ * are restored afterwards. */
+static void run_command(struct evaluation *evaluation, const struct command *command,
+                        const struct command *container, const struct bytes *argv, int argc,
+                        struct reply reply)
+{
+    struct call *c = evaluation->call;
+    const struct call outer = *c;
+    ASSERT(!evaluation->run->is_aborted && command->function != NULL && !c->in_script);
+    evaluation->has_written |= (command->flags & CMD_WRITE) != 0;
+    c->argv = argv;
+    c->argc = argc;
+    c->command = command;
+    c->reply = reply;
+    c->in_transaction = c->in_script = true;
+    /* The time up to now was spent by the script itself, not by the command that it calls. */
+    exec_add_busy_time(evaluation->run->exec, evaluation->run->request);
+    exec_run_inner_command(evaluation->run, container);
+    c->argv = outer.argv;
+    c->argc = outer.argc;
+    c->command = outer.command;
+    c->reply = outer.reply;
+    c->in_transaction = outer.in_transaction;
+    c->in_script = false;
+    c->has_failed = false;
+    c->found_count = 0;
+}
+
+/* Reports a refused command to server/, which counts it as a rejected call in INFO commandstats. */
+static void report_refused_command(const struct evaluation *evaluation,
+                                   const struct command *command, const struct command *container,
+                                   const char *refusal)
+{
+    ASSERT(refusal[0] != 0 && !evaluation->call->in_script);
+    const struct exec_callbacks *callbacks = &evaluation->run->exec->callbacks;
+    struct exec_inner inner = {
+        .client = evaluation->call->client,
+        .command = command,
+        .container = container,
+        .is_refused = true,
+        .has_failed = true,
+        .error = bytes_of_string(refusal),
+    };
+    if (callbacks->inner != NULL)
+        callbacks->inner(callbacks->context, &inner);
+}
+
+/* Suspends the script for one turn if it has run for SLICE_US. The engine calls this function after
+ * some thousand instructions, so reading the clock here costs little. */
+static bool suspend_long_script(struct script_run *script)
+{
+    struct evaluation *evaluation = script->context;
+    struct run *run = evaluation->run;
+    struct exec *exec = run->exec;
+    ASSERT(run_of(evaluation->call) == run);
+    uint64_t now_us = exec->measure_us == NULL ? 0 : exec->measure_us();
+    if (now_us - evaluation->slice_us < SLICE_US)
+        return script_may_continue(evaluation);
+    ASSERT(exec->measure_us != NULL && run->shard != NULL);
+    ASSERT(run->shard->holder == run || NODE_MUTANT(holder_is_ignored));
+    uint64_t threshold_us = exec->limits.busy_threshold_us;
+    bool is_late = threshold_us != 0 && now_us - evaluation->began_us >= threshold_us;
+    if (is_late && !run->is_late && !evaluation->is_killed) {
+        run->is_late = true;
+        /* The waiting requests are admitted again and get the error BUSY. */
+        exec_wake_queued_requests(run->shard);
+    }
+    exec->wake_now = true;
+    if (NODE_MUTANT(scripts_propose_halves))
+        exec_close_entry(run->shard);
+    if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
+        evaluation->slice_us = exec->measure_us();
+    return script_may_continue(evaluation);
+}
+
+/* Implements redis.call and redis.pcall. An error of the command is returned to the script, which
+ * may handle it. */
+static bool call_command_for_script(struct script_run *script, const struct bytes *argv, int argc)
+{
+    struct evaluation *evaluation = script->context;
+    ASSERT(run_of(evaluation->call) == evaluation->run);
+    const struct command *container;
+    const struct command *command =
+        command_table_resolve(evaluation->call->table, argv, argc, &container);
+    /* A larger reply would not fit into the memory of the script. */
+    struct reply_bound bound = {.size_max = SCRIPT_MEMORY_MAX};
+    struct reply reply = {.out = &script->reply, .protocol = script->protocol, .bound = &bound};
+    const char *refusal = get_forbidden_command_error(evaluation, command, container, argv, argc);
+    if (refusal == NULL) {
+        refusal = get_other_shard_error(evaluation->run, command, argv, argc);
+        if (refusal == NULL)
+            refusal = get_unpublished_error(evaluation->run);
+        if (refusal != NULL && exec_request_may_write(evaluation->run->request))
+            exec_fail_run(evaluation->run, bytes_of_string(refusal));
+    }
+    if (refusal != NULL) {
+        reply_error(&reply, "%s", refusal);
+        report_refused_command(evaluation, command, container, refusal);
+    } else if (script_may_continue(evaluation)) {
+        run_command(evaluation, command, container, argv, argc, reply);
+    }
+    if (bound.is_exceeded) {
+        buf_free(reply.out);
+        reply.bound = NULL;
+        reply_error(&reply, "ERR The command was executed, but its reply is too big for a script");
+    }
+    /* A loop of slow commands executes few instructions, so the engine would check too rarely. */
+    uint64_t busy_us = evaluation->run->request->busy_us;
+    if (!script_may_continue(evaluation) || busy_us - evaluation->checked_busy_us < SLICE_US)
+        return script->end_error == NULL;
+    evaluation->checked_busy_us = busy_us;
+    return suspend_long_script(script);
+}
+
+static void write_log_for_script(struct script_run *script, int level, struct bytes text)
+{
+    const struct evaluation *evaluation = script->context;
+    exec_log_for_script(evaluation->run->exec, level, text);
+}
+
+/* Implements redis.acl_check_cmd. Returns 1 if the command is permitted, 0 if not, and -1 if it
+ * does not exist. */
+static int check_permission_for_script(struct script_run *script, const struct bytes *argv,
+                                       int argc)
+{
+    ASSERT(argc > 0);
+    const struct evaluation *evaluation = script->context;
+    const struct command *container;
+    const struct command *command =
+        command_table_resolve(evaluation->call->table, argv, argc, &container);
+    const struct exec_callbacks *callbacks = &evaluation->run->exec->callbacks;
+    if (command == NULL || !command_arity_fits(command, argc))
+        return -1;
+    return callbacks->denial == NULL ||
+           callbacks->denial(callbacks->context, evaluation->call->client, command, container, argv,
+                             argc, true) == NULL;
+}
+
+static const struct script_host host = {call_command_for_script, suspend_long_script,
+                                        write_log_for_script, check_permission_for_script};
+
+/* ---- EVAL, EVALSHA and the read-only forms ---- */
+
+/* What EVAL or FCALL runs: either a script, or a function of a library. */
+struct callable {
+    const struct script *script;
+    struct script_library *library;
+    struct bytes function;
+    uint32_t flags; /* SCRIPT_NO_WRITES etc. */
+    bool has_flags; /* false for a script without the line "#!lua", which may do anything */
+};
+
+static void execute_callable(struct call *c, const struct callable *callable, int key_count)
+{
+    ASSERT(key_count >= 0 && key_count <= c->argc - 3);
+    ASSERT((callable->script == NULL) != (callable->library == NULL));
+    ASSERT(!c->in_script); /* A script cannot call another one. */
+    struct run *run = run_of(c);
+    struct exec *exec = run->exec;
+    ASSERT(run->shard != NULL && run->is_exclusive);
+    uint64_t now_us = exec->measure_us == NULL ? 0 : exec->measure_us();
+    struct evaluation evaluation = {
+        .script = {.host = &host,
+                   .context = &evaluation,
+                   .keys = c->argv + 3,
+                   .key_count = key_count,
+                   .args = c->argv + 3 + key_count,
+                   .arg_count = c->argc - 3 - key_count,
+                   .seed = (uint32_t)c->random,
+                   .out = c->reply},
+        .call = c,
+        .run = run,
+        .began_us = now_us,
+        .slice_us = now_us,
+        .argv = c->argv,
+        .argc = c->argc,
+        .is_function = callable->library != NULL,
+        .is_readonly =
+            (callable->flags & SCRIPT_NO_WRITES) != 0 || (c->command->flags & CMD_READONLY) != 0,
+        .lacks_room = run->shard->is_full && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
+    };
+    int database = c->database;
+    size_t reply_begin = c->reply.out->size;
+    list_init(&evaluation.link);
+    list_push_back(&exec->evaluations, &evaluation.link);
+    if (callable->script != NULL)
+        script_run(callable->script, &evaluation.script);
+    else
+        script_run_function(callable->library, callable->function, &evaluation.script);
+    ASSERT(run_of(c) == run && !c->in_script && c->argv == evaluation.argv);
+    list_remove(&evaluation.link);
+    if (evaluation.is_killed)
+        exec_fail_run_with_reply(run, reply_begin);
+    c->is_error_counted = evaluation.script.is_error_counted;
+    call_use_database(c, database); /* A SELECT in the script has no effect after the script. */
+}
+
+/* Executes the script or function, unless its flags forbid it. */
+static void execute_if_allowed(struct call *c, const struct callable *callable, int key_count)
+{
+    bool may_write = callable->has_flags && (callable->flags & SCRIPT_NO_WRITES) == 0;
+    if ((callable->flags & SCRIPT_NO_CLUSTER) != 0 && run_of(c)->exec->limits.is_cluster)
+        call_error(c, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
+    else if (may_write && (c->command->flags & CMD_READONLY) != 0)
+        call_error(c, "ERR Can not execute a script with write flag using *_ro command.");
+    else if (may_write && run_of(c)->shard->is_full && (callable->flags & SCRIPT_ALLOW_OOM) == 0)
+        call_error(c, EXEC_NO_ROOM);
+    else if (may_write && !c->in_transaction && exec_lacks_replicas(run_of(c)->shard))
+        call_error(c, EXEC_NO_REPLICAS);
+    else
+        execute_callable(c, callable, key_count);
+}
+
+static void run_script(struct call *c, const struct script *script, int key_count)
+{
+    ASSERT(!run_of(c)->is_aborted);
+    exec_store_evaluated_script(run_of(c)->exec, script);
+    struct callable callable = {
+        .script = script, .flags = script_flags(script), .has_flags = script_has_shebang(script)};
+    execute_if_allowed(c, &callable, key_count);
+}
+
+static bool check_key_count(struct call *c, int64_t count)
+{
+    ASSERT(c->argc >= 3); /* the arity of the commands */
+    if (count > c->argc - 3)
+        call_error(c, "ERR Number of keys can't be greater than number of args");
+    else if (count < 0)
+        call_error(c, "ERR Number of keys can't be negative");
+    return !c->has_failed;
+}
+
+static bool parse_key_count(struct call *c, int *count)
+{
+    ASSERT(c->argc >= 3); /* the arity of the commands */
+    int64_t given;
+    if (!call_parse_int(c, 2, &given) || !check_key_count(c, given))
+        return false;
+    *count = (int)given;
+    return true;
+}
+
+static void eval_command(struct call *c)
+{
+    int key_count;
+    if (!parse_key_count(c, &key_count))
+        return;
+    struct buf error = {0};
+    const struct script *script =
+        script_find_or_compile(run_of(c)->exec->scripts, c->argv[1], &error);
+    if (script == NULL)
+        call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
+    else
+        run_script(c, script, key_count);
+    buf_free(&error);
+}
+
+static void evalsha_command(struct call *c)
+{
+    int key_count;
+    const struct script *script = exec_find_script(run_of(c)->exec, c->argv[1]);
+    if (script == NULL)
+        call_error(c, "NOSCRIPT No matching script. Please use EVAL.");
+    else if (parse_key_count(c, &key_count))
+        run_script(c, script, key_count);
+}
+
+/* ---- FCALL ---- */
+
+/* On the leader of the first shard, the library may be in an entry that is not applied yet. */
+static void wait_for_libraries(struct run *run)
+{
+    const struct exec_shard *first = &run->exec->shards[0];
+    uint64_t index = records_library_index(first->records);
+    if (exec_leads(first) && index > shard_applied_index(first->shard))
+        exec_add_gate(run, first, index);
+}
+
+static void run_function(struct call *c, const struct function *function, int key_count)
+{
+    struct callable callable = {
+        .library = exec_library_of(function),
+        .function = function->name,
+        .flags = function->flags,
+        .has_flags = true,
+    };
+    execute_if_allowed(c, &callable, key_count);
+}
+
+static void fcall_command(struct call *c)
+{
+    int64_t key_count;
+    wait_for_libraries(run_of(c));
+    const struct function *function = exec_find_function(run_of(c)->exec, c->argv[1]);
+    if (function == NULL)
+        call_error(c, "ERR Function not found");
+    else if (!number_parse_i64(c->argv[2], &key_count))
+        call_error(c, "ERR Bad number of keys provided");
+    else if (check_key_count(c, key_count))
+        run_function(c, function, (int)key_count);
+}
+
+bool exec_is_function_call(const struct command *command)
+{
+    return command->function == fcall_command;
+}
+
+/* ---- for server/ ---- */
+
+struct script_engine *exec_script_engine(struct exec *exec)
+{
+    return exec->scripts;
+}
+
+static struct evaluation *find_oldest_evaluation(const struct exec *exec, bool is_function)
+{
+    for (struct list *at = exec->evaluations.next; at != &exec->evaluations; at = at->next) {
+        struct evaluation *evaluation = CONTAINER_OF(at, struct evaluation, link);
+        if (evaluation->is_function == is_function)
+            return evaluation;
+    }
+    return NULL;
+}
+
+static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_function)
+{
+    struct run *run = evaluation->run;
+    ASSERT(!run->has_ended);
+    if (evaluation->is_function != is_function)
+        return EXEC_KILL_OTHER;
+    if (evaluation->has_written && !run->undo.has_savepoint)
+        return EXEC_KILL_REFUSED;
+    evaluation->is_killed = run->undo.is_killed = true;
+    run->is_late = false; /* New requests wait for the end of the run. */
+    /* If the run is aborted before it ends, its request must not be executed again. */
+    run->lost_text = run->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED : "ERR " KILLED;
+    run->is_redirected = true;
+    return EXEC_KILL_DONE;
+}
+
+enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
+{
+    enum exec_kill result = EXEC_KILL_NONE;
+    for (struct list *at = exec->evaluations.next; at != &exec->evaluations; at = at->next) {
+        enum exec_kill one =
+            kill_evaluation(CONTAINER_OF(at, struct evaluation, link), is_function);
+        result = one > result ? one : result;
+    }
+    return result;
+}
+
+bool exec_get_running_function(const struct exec *exec, struct exec_running_function *running)
+{
+    const struct evaluation *oldest = find_oldest_evaluation(exec, true);
+    if (oldest == NULL)
+        return false;
+    ASSERT(oldest->argc >= 3); /* FUNCTION STATS shows the name of the function. */
+    running->argv = oldest->argv;
+    running->argc = oldest->argc;
+    running->busy_us = exec->measure_us == NULL ? 0 : exec->measure_us() - oldest->began_us;
+    return true;
+}
+
+/* ---- command table ---- */
+
+#define SCRIPT_FLAGS (CMD_NOSCRIPT | CMD_SKIP_MONITOR | CMD_STALE | CMD_NO_MANDATORY_KEYS)
+
+static const struct argument text_arguments[] = {
+    {.name = "script", .type = ARG_STRING},
+    {.name = "numkeys", .type = ARG_INTEGER},
+    {.name = "key", .type = ARG_KEY, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
+    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
+    {0},
+};
+
+static const struct argument sha_arguments[] = {
+    {.name = "sha1", .type = ARG_STRING},
+    {.name = "numkeys", .type = ARG_INTEGER},
+    {.name = "key", .type = ARG_KEY, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
+    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
+    {0},
+};
+
+static const struct argument function_arguments[] = {
+    {.name = "function", .type = ARG_STRING},
+    {.name = "numkeys", .type = ARG_INTEGER},
+    {.name = "key", .type = ARG_KEY, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
+    {.name = "arg", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
+    {0},
+};
+
+#define SCRIPT_ROW(name_, since_, flags_, access, notes_, function_, arguments_, summary_)         \
+    {                                                                                              \
+        .name = name_, .summary = summary_, .since = since_, .group = GROUP_SCRIPTING,             \
+        .complexity = "Depends on the script that is executed.", .arity = -3,                      \
+        .flags = SCRIPT_FLAGS | (flags_), .runs = RUN_SCRIPT | RUN_SUSPENDS,                       \
+        .function = function_, .arguments = arguments_,                                            \
+        .key_specs = {{.begin = KEY_BEGIN_INDEX,                                                   \
+                       .begin_index = 2,                                                           \
+                       .find = KEY_FIND_KEYNUM,                                                    \
+                       .first_key = 1,                                                             \
+                       .keynum_step = 1,                                                           \
+                       .flags = access,                                                            \
+                       .notes = notes_}},                                                          \
+    }
+
+#define READS  (KEY_RO | KEY_ACCESS)
+#define WRITES (KEY_RW | KEY_ACCESS | KEY_UPDATE)
+
+const struct command exec_script_commands[] = {
+    SCRIPT_ROW("eval", "2.6.0", CMD_MAY_REPLICATE, WRITES, "a script may do anything to its keys",
+               eval_command, text_arguments, "Runs a Lua script on the server."),
+    SCRIPT_ROW("evalsha", "2.6.0", CMD_MAY_REPLICATE, WRITES, NULL, evalsha_command, sha_arguments,
+               "Runs a Lua script that the server knows by its SHA-1."),
+    SCRIPT_ROW("eval_ro", "7.0.0", CMD_READONLY, READS, "a script may read anything of its keys",
+               eval_command, text_arguments, "Runs a Lua script that only reads."),
+    SCRIPT_ROW("evalsha_ro", "7.0.0", CMD_READONLY, READS, NULL, evalsha_command, sha_arguments,
+               "Runs a Lua script that only reads and that the server knows by its SHA-1."),
+    SCRIPT_ROW("fcall", "7.0.0", CMD_MAY_REPLICATE, WRITES,
+               "a function may do anything to its keys", fcall_command, function_arguments,
+               "Runs a function of a library."),
+    SCRIPT_ROW("fcall_ro", "7.0.0", CMD_READONLY, READS, NULL, fcall_command, function_arguments,
+               "Runs a function of a library that only reads."),
+    {0},
+};

@@ -1,0 +1,236 @@
+/* FLUSHDB, FLUSHALL and SWAPDB. Each database refers to a keyspace by its id, and these commands
+ * only change the ids, so they write O(1) rows. The rows of an unused id are deleted in the
+ * background. */
+#include "exec/state/entry.h"
+#include "exec/state/gate.h"
+#include "exec/state/load.h"
+#include "exec/run/suspend.h"
+#include "exec/commands/tables.h"
+#include "keyspace/slot.h"
+#include "keyspace/watch.h"
+
+static bool check_flush_arguments(struct call *c)
+{
+    ASSERT(c->argc > 0);
+    if (c->argc == 1)
+        return true;
+    if (c->argc == 2 && (call_is_word(c, 1, "async") || call_is_word(c, 1, "sync")))
+        return true;
+    call_error_syntax(c);
+    return false;
+}
+
+/* ---- effects on watched keys ---- */
+
+struct watched {
+    struct hot *hot;
+    int database;
+    int64_t now_ms;
+};
+
+enum watched_state { WATCHED_MISSING, WATCHED_EXPIRED, WATCHED_PRESENT };
+
+/* Returns whether a watched key is missing, expired or present. A cold key counts as present if it
+ * may exist. */
+static enum watched_state find_watched_state(const struct watched *watched, struct bytes key)
+{
+    ASSERT(watched->database >= 0 && watched->database < HOT_DATABASES);
+    struct keyspace *keyspace = watched->hot->databases[watched->database];
+    struct object *object;
+    uint64_t order = hot_key_order(watched->hot, slot_of_key(key), key);
+    enum hot_found found = hot_find(watched->hot, keyspace, order, key, HOT_HEAD, &object);
+    if (found == HOT_MISSING || keyspace->keys == 0)
+        return WATCHED_MISSING;
+    bool is_expired = found == HOT_PRESENT && object_is_expired(object, watched->now_ms);
+    return is_expired ? WATCHED_EXPIRED : WATCHED_PRESENT;
+}
+
+/* Returns whether a watched key changes when its database is emptied or swapped. A key that had
+ * already expired at the WATCH does not change. Called before the database is emptied or
+ * swapped. */
+static bool is_changed_by_removal(void *context, struct bytes key, bool *was_expired)
+{
+    enum watched_state state = find_watched_state(context, key);
+    return state == WATCHED_PRESENT || (state == WATCHED_EXPIRED && !*was_expired);
+}
+
+/* Returns whether a watched key exists after a swap of its database. An expired key counts as
+ * missing, because it will be deleted. */
+static bool is_present_after_swap(void *context, struct bytes key, bool *was_expired)
+{
+    enum watched_state state = find_watched_state(context, key);
+    *was_expired |= state == WATCHED_EXPIRED;
+    return state == WATCHED_PRESENT;
+}
+
+/* ---- the commands ---- */
+
+/* An entry that has changed databases cannot be divided at a savepoint. Also, it would not get the
+ * K rows of flushed keys, which the sweep needs to find element rows that a savepoint has added. */
+static void open_entry_for_databases(struct run *run, struct exec_shard *es)
+{
+    exec_open_entry(es);
+    if (run->shard == es && !es->hot->is_only_copy)
+        exec_separate_earlier_changes(run);
+    ASSERT(es->hot->is_open);
+}
+
+static void flush_shard(struct call *c, struct exec_shard *es, int database)
+{
+    ASSERT(exec_leads(es) && run_of(c)->is_exclusive);
+    struct watched watched = {es->hot, database, c->now_ms};
+    open_entry_for_databases(run_of(c), es);
+    watch_notify_database(es->hot->watches, database, is_changed_by_removal, &watched);
+    c->changes += (uint64_t)es->hot->databases[database]->keys;
+    struct keyspace *old = hot_flush_database(es->hot, database);
+    exec_abandon_loads(es, old);
+    exec_add_gate(run_of(c), es, es->hot->open_index);
+}
+
+static void flush_databases(struct call *c, int first, int last)
+{
+    ASSERT(first >= 0 && first <= last && last < HOT_DATABASES);
+    struct run *run = run_of(c);
+    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
+        for (int database = first; database <= last && shard_set_has(&run->shards, id); database++)
+            flush_shard(c, &run->exec->shards[id], database);
+    }
+    c->found_count = 0;
+    if (c->hot != NULL)
+        c->keyspace = c->hot->databases[c->database];
+    reply_ok(&c->reply);
+}
+
+/* ASYNC and SYNC make no difference, because a helper thread always frees the memory. */
+static void flushdb_command(struct call *c)
+{
+    if (check_flush_arguments(c))
+        flush_databases(c, c->database, c->database);
+}
+
+static void flushall_command(struct call *c)
+{
+    if (check_flush_arguments(c))
+        flush_databases(c, 0, HOT_DATABASES - 1);
+}
+
+/* Parses the two database numbers of SWAPDB. As in Redis, both arguments must be numbers before the
+ * range of either is checked. */
+static bool parse_database_arguments(struct call *c, int *a, int *b)
+{
+    ASSERT(c->argc == 3);
+    int64_t first, second;
+    if (!call_parse_int_range(c, 1, INT32_MIN, INT32_MAX, &first, "ERR invalid first DB index") ||
+        !call_parse_int_range(c, 2, INT32_MIN, INT32_MAX, &second, "ERR invalid second DB index"))
+        return false;
+    if (first < 0 || first >= c->env->databases || second < 0 || second >= c->env->databases) {
+        call_error(c, "ERR DB index is out of range");
+        return false;
+    }
+    *a = (int)first;
+    *b = (int)second;
+    return true;
+}
+
+static void swap_databases(struct call *c, struct exec_shard *es, int a, int b)
+{
+    ASSERT(a != b && exec_leads(es) && run_of(c)->is_exclusive);
+    open_entry_for_databases(run_of(c), es);
+    struct watched in_a = {es->hot, a, c->now_ms}, in_b = {es->hot, b, c->now_ms};
+    watch_notify_database(es->hot->watches, a, is_changed_by_removal, &in_a);
+    watch_notify_database(es->hot->watches, b, is_changed_by_removal, &in_b);
+    hot_swap_databases(es->hot, a, b);
+    watch_notify_database(es->hot->watches, a, is_present_after_swap, &in_a);
+    watch_notify_database(es->hot->watches, b, is_present_after_swap, &in_b);
+    exec_add_gate(run_of(c), es, es->hot->open_index);
+}
+
+/* Implements SWAPDB. A watched key of the two databases counts as changed if it exists before or
+ * after the swap. */
+static void swapdb_command(struct call *c)
+{
+    ASSERT(run_of(c) != NULL && !run_of(c)->is_replica);
+    struct exec *exec = run_of(c)->exec;
+    int a, b;
+    if (!parse_database_arguments(c, &a, &b))
+        return;
+    if (exec->shard_count > 1) {
+        call_error(
+            c,
+            "ERR SWAPDB is only possible with one shard, because it cannot be atomic on several");
+        return;
+    }
+    if (a != b)
+        swap_databases(c, &exec->shards[0], a, b);
+    c->changes++;
+    c->found_count = 0;
+    c->keyspace = c->hot->databases[c->database];
+    reply_ok(&c->reply);
+}
+
+static const struct argument FLUSH_TYPES[] = {
+    {.name = "async", .type = ARG_PURE_TOKEN, .token = "ASYNC", .since = "4.0.0"},
+    {.name = "sync", .type = ARG_PURE_TOKEN, .token = "SYNC", .since = "6.2.0"},
+    {0},
+};
+
+static const struct argument FLUSH_ARGUMENTS[] = {
+    {.name = "flush-type", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = FLUSH_TYPES},
+    {0},
+};
+
+static const struct argument SWAPDB_ARGUMENTS[] = {
+    {.name = "index1", .type = ARG_INTEGER},
+    {.name = "index2", .type = ARG_INTEGER},
+    {0},
+};
+
+static const struct command_history FLUSH_HISTORY[] = {
+    {"4.0.0", "Added the `ASYNC` flushing mode modifier."},
+    {"6.2.0", "Added the `SYNC` flushing mode modifier."},
+    {0},
+};
+
+static const char *const FLUSH_TIPS[] = {"request_policy:all_shards",
+                                         "response_policy:all_succeeded", NULL};
+
+const struct command exec_flush_commands[] = {
+    {.name = "flushdb",
+     .summary = "Removes all keys from the current database.",
+     .complexity = "O(1); what was stored is swept in the background",
+     .since = "1.0.0",
+     .group = GROUP_SERVER,
+     .arity = -1,
+     .flags = CMD_WRITE,
+     .runs = RUN_ALL_SHARDS | RUN_MAKES_ROOM,
+     .function = flushdb_command,
+     .arguments = FLUSH_ARGUMENTS,
+     .history = FLUSH_HISTORY,
+     .tips = FLUSH_TIPS,
+     .acl_extra = "@keyspace @dangerous"},
+    {.name = "flushall",
+     .summary = "Removes all keys from all databases.",
+     .complexity = "O(1); what was stored is swept in the background",
+     .since = "1.0.0",
+     .group = GROUP_SERVER,
+     .arity = -1,
+     .flags = CMD_WRITE,
+     .runs = RUN_ALL_SHARDS | RUN_MAKES_ROOM,
+     .function = flushall_command,
+     .arguments = FLUSH_ARGUMENTS,
+     .history = FLUSH_HISTORY,
+     .tips = FLUSH_TIPS,
+     .acl_extra = "@keyspace @dangerous"},
+    {.name = "swapdb",
+     .summary = "Swaps two databases.",
+     .complexity = "O(1)",
+     .since = "4.0.0",
+     .group = GROUP_SERVER,
+     .arity = 3,
+     .flags = CMD_WRITE | CMD_FAST,
+     .runs = RUN_ALL_SHARDS,
+     .function = swapdb_command,
+     .arguments = SWAPDB_ARGUMENTS,
+     .acl_extra = "@keyspace @dangerous"},
+    {0},
+};

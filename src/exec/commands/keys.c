@@ -1,0 +1,583 @@
+/* KEYS, SCAN, RANDOMKEY and DBSIZE, which read the whole database, on all shards. CLUSTERSCAN,
+ * which reads one shard after the other, on any node. */
+#include <stdio.h>
+
+#include "base/glob.h"
+#include "base/number.h"
+#include "commands/collection.h"
+#include "exec/request/admit.h"
+#include "exec/state/gate.h"
+#include "exec/run/key_walk.h"
+#include "exec/run/lend.h"
+#include "exec/commands/tables.h"
+#include "keyspace/slot.h"
+#include "placement/router.h"
+#include "store/row_key.h"
+
+enum {
+    KEYS_SLICE = 4096,
+    SCAN_COUNT_DEFAULT = 10,
+    SCAN_COUNT_MAX = 100000, /* limit for COUNT; a larger COUNT has the same effect as this one */
+    RANDOM_SLICE = 64, /* RANDOMKEY reads this many neighbouring keys and chooses one of them. */
+    /* After this many attempts without a key, RANDOMKEY replies nil, because all keys may be
+     * expired. */
+    RANDOM_TRIES = 16,
+};
+
+/* Returns the first order number of the shard. An order number is the slot of a key, followed by
+ * its hash. */
+static uint64_t first_order_number(const struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    return (uint64_t)router_first_slot(exec->shard_count, shard) << 48;
+}
+
+/* ---- KEYS ---- */
+
+/* The reply starts with the number of keys, so the keys are collected in a separate buffer first.
+ * If a read fails in the middle, the reply is only an error. */
+struct key_list {
+    struct reply reply;
+    struct buf out;
+    size_t count;
+};
+
+/* Adds the keys of the slice that match the pattern to the list. Skips keys that have expired, but
+ * are not deleted yet. */
+static void add_keys_of_slice(struct call *c, const struct key_slice *slice, struct bytes pattern,
+                              struct key_list *list)
+{
+    ASSERT(list->reply.out == &list->out);
+    for (size_t i = 0; i < slice->count; i++) {
+        const struct walked_key *key = &slice->keys[i];
+        bool is_match = glob_is_star(pattern) || glob_match(pattern, key->key, false);
+        if (!is_match || !walked_key_is_alive(key, c->now_ms))
+            continue;
+        reply_bulk(&list->reply, key->key);
+        list->count++;
+    }
+}
+
+/* Adds the keys of the shard that match the pattern to the list. Returns false if the rows could
+ * not be read. */
+static bool add_keys_of_shard(struct call *c, struct exec_shard *es, struct bytes pattern,
+                              struct key_list *list)
+{
+    ASSERT(exec_run_includes_shard(run_of(c), es));
+    uint64_t from = 0;
+    for (;;) {
+        struct key_slice slice;
+        if (!key_slice_read(run_of(c), es, c->database, from, KEYS_SLICE, &slice))
+            return false;
+        add_keys_of_slice(c, &slice, pattern, list);
+        bool is_complete = slice.is_complete;
+        from = slice.next;
+        key_slice_free(&slice);
+        if (is_complete)
+            return true;
+    }
+}
+
+/* The run has locked its shards, so the reply shows the keys of one moment, as in Redis. */
+static void keys_command(struct call *c)
+{
+    ASSERT(run_of(c) != NULL && !run_of(c)->is_aborted);
+    struct exec *exec = run_of(c)->exec;
+    struct key_list list = {0};
+    list.reply = c->reply;
+    list.reply.out = &list.out;
+    const struct exec_shard *failed = NULL;
+    for (uint32_t id = 0; id < exec->shard_count && failed == NULL; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (exec_run_includes_shard(run_of(c), es) && !add_keys_of_shard(c, es, c->argv[1], &list))
+            failed = es;
+    }
+    if (failed == NULL) {
+        reply_array(&c->reply, list.count);
+        reply_append(&c->reply, buf_bytes(&list.out));
+    } else {
+        key_slice_reply_error(c, failed);
+    }
+    buf_free(&list.out);
+}
+
+/* ---- SCAN ---- */
+
+struct scan {
+    int64_t count;
+    struct bytes pattern; /* used only if has_pattern is true */
+    bool has_pattern;
+    int type;       /* TYPE_NONE: all types; -1: an unknown type, which no key has */
+    int64_t slot;   /* option SLOT of CLUSTERSCAN; -1: not given */
+    uint64_t begin; /* keys before this order number are left out */
+    uint64_t end;   /* keys from this order number on are left out */
+};
+
+/* Returns the type with this name, or -1 if it is unknown. As in Redis, an unknown type is no
+ * error, but matches no key. */
+static int parse_type(struct bytes name)
+{
+    enum object_type type = type_by_name(name);
+    return type == TYPE_NONE ? -1 : (int)type;
+}
+
+static bool parse_scan_option(struct call *c, int at, struct scan *scan)
+{
+    ASSERT(at + 1 < c->argc);
+    if (call_is_word(c, at, "count")) {
+        if (!call_parse_int(c, at + 1, &scan->count))
+            return false;
+        if (scan->count >= 1)
+            return true;
+    } else if (call_is_word(c, at, "match")) {
+        scan->pattern = c->argv[at + 1];
+        scan->has_pattern = !glob_is_star(scan->pattern);
+        return true;
+    } else if (call_is_word(c, at, "type")) {
+        scan->type = parse_type(c->argv[at + 1]);
+        return true;
+    }
+    call_error_syntax(c);
+    return false;
+}
+
+/* Parses the arguments behind the cursor with `parse`, which gets the position of each option. */
+static bool parse_scan_options(struct call *c, struct scan *scan,
+                               bool (*parse)(struct call *c, int at, struct scan *scan))
+{
+    *scan = (struct scan){
+        .count = SCAN_COUNT_DEFAULT, .type = TYPE_NONE, .slot = -1, .end = UINT64_MAX};
+    for (int at = 2; at < c->argc; at += 2) {
+        if (at + 1 >= c->argc) {
+            call_error_syntax(c);
+            return false;
+        }
+        if (!parse(c, at, scan))
+            return false;
+    }
+    if (scan->count > SCAN_COUNT_MAX)
+        scan->count = SCAN_COUNT_MAX;
+    ASSERT(scan->count > 0);
+    return true;
+}
+
+static bool scan_includes_key(const struct call *c, const struct scan *scan,
+                              const struct walked_key *key)
+{
+    return key->order >= scan->begin && key->order < scan->end &&
+           walked_key_is_alive(key, c->now_ms) &&
+           (scan->type == TYPE_NONE || scan->type == key->type) &&
+           (!scan->has_pattern || glob_match(scan->pattern, key->key, false));
+}
+
+/* Replies with the next cursor and the matching keys. The number of keys comes before the keys, so
+ * the slice is read twice. */
+static void reply_scan(struct call *c, const struct scan *scan, const struct key_slice *slice,
+                       struct bytes next)
+{
+    ASSERT(slice->keys != NULL || slice->count == 0);
+    reply_array(&c->reply, 2);
+    reply_bulk(&c->reply, next);
+    size_t count = 0;
+    for (size_t i = 0; i < slice->count; i++)
+        count += scan_includes_key(c, scan, &slice->keys[i]);
+    reply_array(&c->reply, count);
+    for (size_t i = 0; i < slice->count; i++) {
+        if (scan_includes_key(c, scan, &slice->keys[i]))
+            reply_bulk(&c->reply, slice->keys[i].key);
+    }
+}
+
+/* Returns the next shard that the run includes, starting with `shard`. Returns shard_count if there
+ * is none. */
+static uint32_t next_included_shard(const struct run *run, uint32_t shard)
+{
+    const struct exec *exec = run->exec;
+    ASSERT(shard <= exec->shard_count);
+    while (shard < exec->shard_count && !exec_run_includes_shard(run, &exec->shards[shard]))
+        shard++;
+    return shard;
+}
+
+uint32_t exec_shard_of_cursor(const struct exec *exec, struct bytes cursor)
+{
+    uint64_t number;
+    if (!collection_parse_cursor(cursor, &number) || number >> 48 >= SLOT_COUNT)
+        return 0;
+    return router_shard_of_slot(exec->shard_count, (uint16_t)(number >> 48));
+}
+
+/* A cursor contains the slot and the hash of the next key, so it has the same meaning on every node
+ * and after a restart. Each shard has a contiguous range of slots, so the cursor continues from one
+ * shard to the next. */
+static void scan_command(struct call *c)
+{
+    ASSERT(run_of(c) != NULL);
+    struct exec *exec = run_of(c)->exec;
+    struct scan scan;
+    uint64_t cursor;
+    char text[NUMBER_INTEGER_SIZE_MAX];
+    if (!collection_parse_cursor(c->argv[1], &cursor)) {
+        call_error(c, "ERR invalid cursor");
+        return;
+    }
+    if (!parse_scan_options(c, &scan, parse_scan_option))
+        return;
+    uint64_t slot = cursor >> 48;
+    uint32_t shard = router_shard_of_slot(exec->shard_count, (uint16_t)(slot % SLOT_COUNT));
+    struct key_slice slice = {0};
+    uint64_t next = 0;
+    uint32_t led = slot < SLOT_COUNT ? next_included_shard(run_of(c), shard) : exec->shard_count;
+    if (led < exec->shard_count) {
+        uint64_t from = led == shard ? cursor : first_order_number(exec, led);
+        if (!key_slice_read(run_of(c), &exec->shards[led], c->database, from, (size_t)scan.count,
+                            &slice)) {
+            key_slice_reply_error(c, &exec->shards[led]);
+            return;
+        }
+        /* If this run uses only one shard, another run continues with the next one. */
+        bool is_part = run_of(c)->request->only_shard != 0;
+        uint32_t after = is_part ? led + 1 : next_included_shard(run_of(c), led + 1);
+        if (!slice.is_complete)
+            next = slice.next;
+        else if (after < exec->shard_count)
+            next = first_order_number(exec, after);
+    }
+    reply_scan(c, &scan, &slice, bytes_of(text, number_format_u64(text, next)));
+    key_slice_free(&slice);
+}
+
+/* ---- CLUSTERSCAN, a command of Valkey 9.1 (valkey.io/commands/clusterscan) ---- */
+
+/* The first and the last cursor is "0". All others have the form "0-{tag}-hash". The hash tag has
+ * the slot, so cluster clients find the node as for a key. The hash is the position within the
+ * slot. Valkey writes another text than "0" if the position has its own meaning; then the scan of
+ * the slot begins again. */
+#define CURSOR_LIMIT BYTES_LITERAL("0")
+
+enum { CLUSTER_CURSOR_SIZE_MAX = SLOT_TAG_SIZE + NUMBER_INTEGER_SIZE_MAX + 8 };
+
+/* Converts a cursor to the order number at which the scan continues. Returns false if the cursor is
+ * invalid. */
+static bool parse_cluster_cursor(struct bytes text, uint64_t *from)
+{
+    const uint8_t *end = text.data + text.size;
+    const uint8_t *tag = text.size == 0 ? NULL : memchr(text.data, '-', text.size);
+    const uint8_t *hash = tag == NULL ? NULL : memchr(tag + 1, '-', (size_t)(end - tag - 1));
+    uint64_t position;
+    if (hash == NULL ||
+        !number_parse_u64(bytes_of(hash + 1, (size_t)(end - hash - 1)), &position) ||
+        position > ROW_KEY_HASH_MAX)
+        return false;
+    bool is_own = bytes_equal(bytes_of(text.data, (size_t)(tag - text.data)), CURSOR_LIMIT);
+    *from = (uint64_t)slot_of_key(text) << 48 | (is_own ? position : 0);
+    ASSERT(*from < (uint64_t)SLOT_COUNT << 48);
+    return true;
+}
+
+static struct bytes format_cluster_cursor(uint64_t from, char text[static CLUSTER_CURSOR_SIZE_MAX])
+{
+    ASSERT(from < (uint64_t)SLOT_COUNT << 48);
+    char tag[SLOT_TAG_SIZE];
+    slot_write_tag((uint16_t)(from >> 48), tag);
+    int size = snprintf(text, CLUSTER_CURSOR_SIZE_MAX, "0-{%.*s}-%llu", SLOT_TAG_SIZE, tag,
+                        (unsigned long long)(from & ROW_KEY_HASH_MAX));
+    ASSERT(size > 0 && size < CLUSTER_CURSOR_SIZE_MAX);
+    return bytes_of(text, (size_t)size);
+}
+
+static bool parse_cluster_scan_option(struct call *c, int at, struct scan *scan)
+{
+    if (!call_is_word(c, at, "slot"))
+        return parse_scan_option(c, at, scan);
+    if (scan->slot < 0)
+        return call_parse_int_range(c, at + 1, 0, SLOT_COUNT - 1, &scan->slot,
+                                    "ERR Invalid or out of range slot");
+    call_error(c, "ERR SLOT option can only be specified once");
+    return false;
+}
+
+/* Returns the order number that follows the last key of the shard. */
+static uint64_t order_number_after_shard(const struct exec *exec, const struct exec_shard *es)
+{
+    return es->id + 1 < exec->shard_count ? first_order_number(exec, es->id + 1)
+                                          : (uint64_t)SLOT_COUNT << 48;
+}
+
+/* Scans the keys from the order number `from` on, in the shard that has this number. */
+static void scan_one_shard(struct call *c, const struct scan *scan, uint64_t from)
+{
+    ASSERT(from < scan->end && scan->end <= (uint64_t)SLOT_COUNT << 48);
+    struct exec *exec = run_of(c)->exec;
+    struct exec_shard *es =
+        &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)(from >> 48))];
+    char text[CLUSTER_CURSOR_SIZE_MAX];
+    struct key_slice slice;
+    if (es != run_of(c)->shard) { /* The cursor of a script may belong to any shard. */
+        call_error(c, CALL_CROSS_SLOT);
+        return;
+    }
+    if (!key_slice_read(run_of(c), es, c->database, from, (size_t)scan->count, &slice)) {
+        key_slice_reply_error(c, es);
+        return;
+    }
+    uint64_t next = slice.is_complete ? order_number_after_shard(exec, es) : slice.next;
+    reply_scan(c, scan, &slice,
+               next >= scan->end ? CURSOR_LIMIT : format_cluster_cursor(next, text));
+    key_slice_free(&slice);
+}
+
+/* The request belongs to the shard of its cursor. So it is executed, redirected or delayed like a
+ * request with a key. */
+static void cluster_scan_command(struct call *c)
+{
+    ASSERT(run_of(c) != NULL && !run_of(c)->is_aborted);
+    struct scan scan;
+    uint64_t from;
+    char text[CLUSTER_CURSOR_SIZE_MAX];
+    bool is_start = bytes_equal(c->argv[1], CURSOR_LIMIT);
+    if (!parse_scan_options(c, &scan, parse_cluster_scan_option))
+        return;
+    if (is_start) {
+        from = scan.slot < 0 ? 0 : (uint64_t)scan.slot << 48;
+        reply_scan(c, &scan, &(struct key_slice){0}, format_cluster_cursor(from, text));
+        return;
+    }
+    if (!parse_cluster_cursor(c->argv[1], &from)) {
+        call_error(c, "ERR Invalid cursor");
+        return;
+    }
+    int64_t slot = (int64_t)(from >> 48);
+    if (scan.slot >= 0 && scan.slot != slot) {
+        call_error(c, "ERR Cursor slot mismatch with SLOT argument");
+        return;
+    }
+    scan.begin = scan.slot < 0 ? 0 : (uint64_t)slot << 48;
+    scan.end = (uint64_t)(scan.slot < 0 ? SLOT_COUNT : slot + 1) << 48;
+    scan_one_shard(c, &scan, from);
+}
+
+/* ---- RANDOMKEY ---- */
+
+/* Replies with a random key of a database whose keys are all in memory. Each key has the same
+ * probability. Returns false if no key was found. */
+static bool reply_random_from_memory(struct call *c, const struct keyspace *keyspace,
+                                     struct prng *prng)
+{
+    ASSERT(keyspace->is_complete);
+    for (int i = 0; i < RANDOM_TRIES && keyspace->table.count > 0; i++) {
+        struct object *object;
+        table_random_objects(&keyspace->table, prng, &object, 1);
+        if (!object_is_present(object) || object_is_expired(object, c->now_ms))
+            continue;
+        reply_bulk(&c->reply, object_key(object));
+        return true;
+    }
+    return false;
+}
+
+/* Replies with a random key among the first keys from the order number `from` on. Returns 1 if it
+ * has replied, 0 if there is no such key, and -1 if the rows could not be read. */
+static int reply_random_from_rows(struct call *c, struct exec_shard *es, uint64_t from,
+                                  struct prng *prng)
+{
+    ASSERT(exec_run_includes_shard(run_of(c), es));
+    struct key_slice slice;
+    if (!key_slice_read(run_of(c), es, c->database, from, RANDOM_SLICE, &slice))
+        return -1;
+    size_t alive = 0;
+    for (size_t i = 0; i < slice.count; i++) {
+        if (walked_key_is_alive(&slice.keys[i], c->now_ms))
+            slice.keys[alive++] = slice.keys[i];
+    }
+    if (alive > 0)
+        reply_bulk(&c->reply, slice.keys[prng_below(prng, alive)].key);
+    key_slice_free(&slice);
+    return alive > 0;
+}
+
+static uint64_t random_order_number(const struct exec *exec, uint32_t shard, struct prng *prng)
+{
+    ASSERT(shard < exec->shard_count);
+    uint64_t low = first_order_number(exec, shard);
+    uint64_t high = shard + 1 < exec->shard_count ? first_order_number(exec, shard + 1)
+                                                  : (uint64_t)SLOT_COUNT << 48;
+    ASSERT(low < high);
+    return low + prng_below(prng, high - low);
+}
+
+static int64_t count_keys(const struct run *run, uint32_t shard, int database)
+{
+    ASSERT(shard < run->exec->shard_count);
+    const struct exec_shard *es = &run->exec->shards[shard];
+    return exec_run_includes_shard(run, es) ? exec_database_counts_of_shard(es, database).keys : 0;
+}
+
+static int64_t count_included_keys(const struct run *run, int database)
+{
+    ASSERT(database >= 0 && database < HOT_DATABASES);
+    int64_t keys = 0;
+    for (uint32_t id = 0; id < run->exec->shard_count; id++)
+        keys += count_keys(run, id, database);
+    return keys;
+}
+
+/* Chooses a shard with a probability in proportion to its number of keys. Returns NULL if the
+ * database is empty. */
+static struct exec_shard *choose_random_shard(const struct run *run, int database,
+                                              struct prng *prng)
+{
+    struct exec *exec = run->exec;
+    int64_t keys = count_included_keys(run, database);
+    if (keys <= 0)
+        return NULL;
+    uint64_t at = prng_below(prng, (uint64_t)keys);
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        uint64_t here = (uint64_t)count_keys(run, id, database);
+        if (at < here)
+            return &exec->shards[id];
+        at -= here;
+    }
+    UNREACHABLE();
+}
+
+/* Makes the reply wait until all changes that it shows are committed. This is also necessary for a
+ * count or for "no such key" (L1). */
+static void add_gates_of_all_shards(struct call *c)
+{
+    ASSERT(run_of(c) != NULL);
+    struct exec *exec = run_of(c)->exec;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        if (exec_run_includes_shard(run_of(c), &exec->shards[id]))
+            exec_add_gate(run_of(c), &exec->shards[id], exec_last_change_index(&exec->shards[id]));
+    }
+}
+
+static void randomkey_command(struct call *c)
+{
+    ASSERT(run_of(c) != NULL);
+    struct exec *exec = run_of(c)->exec;
+    struct prng prng = prng_init(c->random);
+    for (int i = 0; i < RANDOM_TRIES; i++) {
+        /* The previous attempt may have suspended the run. Meanwhile other requests may have
+         * changed keys, so the gates are added again. */
+        add_gates_of_all_shards(c);
+        struct exec_shard *es = choose_random_shard(run_of(c), c->database, &prng);
+        if (es == NULL)
+            break;
+        const struct keyspace *keyspace =
+            es->holder == NULL ? es->hot->databases[c->database] : NULL;
+        if (keyspace != NULL && keyspace->is_complete &&
+            reply_random_from_memory(c, keyspace, &prng))
+            return;
+        int found = reply_random_from_rows(c, es, random_order_number(exec, es->id, &prng), &prng);
+        if (found == 0)
+            found = reply_random_from_rows(c, es, first_order_number(exec, es->id), &prng);
+        if (found < 0)
+            key_slice_reply_error(c, es);
+        if (found != 0)
+            return;
+    }
+    reply_null(&c->reply);
+}
+
+/* ---- DBSIZE ---- */
+
+static void dbsize_command(struct call *c)
+{
+    add_gates_of_all_shards(c);
+    reply_int(&c->reply, count_included_keys(run_of(c), c->database));
+}
+
+static const struct argument KEYS_ARGUMENTS[] = {{.name = "pattern", .type = ARG_PATTERN}, {0}};
+
+static const struct argument SCAN_ARGUMENTS[] = {
+    {.name = "cursor", .type = ARG_INTEGER},
+    {.name = "pattern", .type = ARG_PATTERN, .flags = ARG_OPTIONAL, .token = "MATCH"},
+    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .token = "COUNT"},
+    {.name = "type", .type = ARG_STRING, .flags = ARG_OPTIONAL, .token = "TYPE", .since = "6.0.0"},
+    {0},
+};
+
+static const struct argument CLUSTER_SCAN_ARGUMENTS[] = {
+    {.name = "cursor", .type = ARG_STRING},
+    {.name = "match-pattern", .type = ARG_PATTERN, .flags = ARG_OPTIONAL, .token = "MATCH"},
+    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .token = "COUNT"},
+    {.name = "type", .type = ARG_STRING, .flags = ARG_OPTIONAL, .token = "TYPE"},
+    {.name = "slot", .type = ARG_INTEGER, .flags = ARG_OPTIONAL, .token = "SLOT"},
+    {0},
+};
+
+static const struct command_history SCAN_HISTORY[] = {{"6.0.0", "Added the `TYPE` subcommand."},
+                                                      {0}};
+
+static const char *const KEYS_TIPS[] = {"request_policy:all_shards",
+                                        "nondeterministic_output_order", NULL};
+static const char *const SCAN_TIPS[] = {"nondeterministic_output", "request_policy:special",
+                                        "response_policy:special", NULL};
+static const char *const RANDOMKEY_TIPS[] = {"request_policy:all_shards", "response_policy:special",
+                                             "nondeterministic_output", NULL};
+static const char *const DBSIZE_TIPS[] = {"request_policy:all_shards", "response_policy:agg_sum",
+                                          NULL};
+
+const struct command exec_keys_commands[] = {
+    {.name = "keys",
+     .summary = "Returns all key names that match a pattern.",
+     .complexity = "O(N) with N being the number of keys in the database.",
+     .since = "1.0.0",
+     .group = GROUP_GENERIC,
+     .arity = 2,
+     .flags = CMD_READONLY,
+     .runs = RUN_ALL_SHARDS | RUN_SUSPENDS,
+     .function = keys_command,
+     .arguments = KEYS_ARGUMENTS,
+     .tips = KEYS_TIPS,
+     .acl_extra = "@dangerous"},
+    {.name = "scan",
+     .summary = "Iterates over the key names in the database.",
+     .complexity = "O(1) for every call. O(N) for a complete iteration.",
+     .since = "2.8.0",
+     .group = GROUP_GENERIC,
+     .arity = -2,
+     .flags = CMD_READONLY | CMD_TOUCHES_ARBITRARY_KEYS,
+     .runs = RUN_ALL_SHARDS | RUN_SUSPENDS | RUN_INTERLEAVED,
+     .function = scan_command,
+     .arguments = SCAN_ARGUMENTS,
+     .history = SCAN_HISTORY,
+     .tips = SCAN_TIPS},
+    {.name = "clusterscan",
+     .summary = "Iterates over the key names of the whole cluster.",
+     .complexity = "O(1) for every call. O(N) for a complete iteration.",
+     .since = "9.1.0",
+     .group = GROUP_CLUSTER,
+     .arity = -2,
+     .flags = CMD_READONLY,
+     .runs = RUN_SUSPENDS | RUN_INTERLEAVED | RUN_IN_CLUSTER,
+     .function = cluster_scan_command,
+     .key_specs = {{.begin = KEY_BEGIN_INDEX, .begin_index = 1, .step = 1, .flags = KEY_NOT_KEY}},
+     .arguments = CLUSTER_SCAN_ARGUMENTS,
+     .tips = SCAN_TIPS,
+     .acl_extra = "@keyspace"},
+    {.name = "randomkey",
+     .summary = "Returns a random key name from the database.",
+     .complexity = "O(1)",
+     .since = "1.0.0",
+     .group = GROUP_GENERIC,
+     .arity = 1,
+     .flags = CMD_READONLY | CMD_TOUCHES_ARBITRARY_KEYS,
+     .runs = RUN_ALL_SHARDS | RUN_SUSPENDS | RUN_INTERLEAVED,
+     .function = randomkey_command,
+     .tips = RANDOMKEY_TIPS},
+    {.name = "dbsize",
+     .summary = "Returns the number of keys in the database.",
+     .complexity = "O(1)",
+     .since = "1.0.0",
+     .group = GROUP_SERVER,
+     .arity = 1,
+     .flags = CMD_READONLY | CMD_FAST,
+     .runs = RUN_ALL_SHARDS,
+     .function = dbsize_command,
+     .tips = DBSIZE_TIPS,
+     .acl_extra = "@keyspace"},
+    {0},
+};

@@ -1,0 +1,475 @@
+/* MIGRATE sends keys to another server with RESTORE commands in the format of Redis, and then
+ * deletes the keys that the target server has stored.
+ *
+ * The run first loads its keys and waits until all changes that it has read are committed, because
+ * the target server must not receive uncommitted data (L1). A worker thread then sends the keys.
+ * Meanwhile the shard is locked, so the keys cannot change. Other shards continue. If the
+ * leadership is lost or the process ends, the worker closes the connection within a tenth of a
+ * second. In this case this node deletes no key, even if the target server has stored some. */
+#include "base/mem.h"
+#include "base/number.h"
+#include "commands/command_rows.h"
+#include "commands/generic/dump.h"
+#include "exec/run/offload.h"
+#include "exec/run/suspend.h"
+#include "exec/commands/tables.h"
+#include "keyspace/slot.h"
+#include "net/exchange.h"
+
+enum {
+    TIMEOUT_DEFAULT_MS = 1000,
+    TIMEOUT_MAX_MS = 1 << 30,
+    SEND_SIZE = 256 << 10, /* The worker sends batches of about this size. */
+    ERROR_SIZE = 512,
+};
+
+/* A key that is sent to the target server. */
+struct parcel {
+    struct bytes key; /* borrowed from the request while the run is active */
+    /* A copy for the worker, which may continue after the request was freed. */
+    struct buf owned_key;
+    int64_t ttl_ms; /* remaining time to live; 0: the key does not expire */
+    struct dump_source source;
+    /* The serialized value. The run serializes small values, the worker big ones. */
+    struct buf payload;
+    bool is_stored; /* The target server has stored the key. */
+};
+
+struct migration {
+    /* Must be the first field: a pointer to it is converted to struct migration. */
+    struct call_offload work;
+
+    /* Arguments of the command. */
+    char host[256];
+    uint16_t port;
+    int64_t database;
+    uint32_t timeout_ms;
+    bool copies, replaces;
+    bool has_user, has_password;
+    struct buf user, password;
+    struct parcel *parcels;
+    size_t count;
+
+    /* Results. */
+    const char *io_error;          /* error of the connection; NULL: none */
+    char target_error[ERROR_SIZE]; /* the first error that the target server returned; "": none */
+};
+
+/* Frees the migration. Called on the loop thread, after the run has ended or the worker thread has
+ * finished. */
+static void migration_free(struct call_offload *work)
+{
+    struct migration *migration = (struct migration *)work;
+    ASSERT(migration->count == 0 || migration->parcels != NULL);
+    for (size_t i = 0; i < migration->count; i++) {
+        buf_free(&migration->parcels[i].owned_key);
+        buf_free(&migration->parcels[i].payload);
+    }
+    mem_free(migration->parcels);
+    buf_free(&migration->user);
+    buf_free(&migration->password);
+    mem_free(migration);
+}
+
+/* ---- communication with the target server, on the worker thread ---- */
+
+static const char *const CONNECTING = "IOERR error or timeout connecting to the client";
+static const char *const WRITING = "IOERR error or timeout writing to target instance";
+static const char *const READING = "IOERR error or timeout reading to target instance";
+
+/* Appends AUTH and SELECT. They are sent in one batch with the keys, which saves a round trip. The
+ * functions for replies can write these commands, because in RESP a command has the same format as
+ * a reply that is an array of bulk strings. */
+static void append_login_commands(const struct migration *migration, struct reply *out)
+{
+    ASSERT(migration->has_password || !migration->has_user);
+    if (migration->has_password) {
+        reply_array(out, migration->has_user ? 3 : 2);
+        reply_bulk_string(out, "AUTH");
+        if (migration->has_user)
+            reply_bulk(out, buf_bytes(&migration->user));
+        reply_bulk(out, buf_bytes(&migration->password));
+    }
+    reply_array(out, 2);
+    reply_bulk_string(out, "SELECT");
+    reply_bulk_int(out, migration->database);
+}
+
+static void append_restore_command(const struct migration *migration, struct parcel *parcel,
+                                   struct reply *out)
+{
+    /* Only big values may be read on the worker thread (exec/run/offload.h). */
+    ASSERT(parcel->payload.size > 0 || dump_is_big(&parcel->source));
+    if (parcel->payload.size == 0)
+        dump_write(&parcel->source, &parcel->payload);
+    ASSERT(parcel->payload.size > 0);
+    reply_array(out, migration->replaces ? 5 : 4);
+    reply_bulk_string(out, "RESTORE");
+    reply_bulk(out, buf_bytes(&parcel->owned_key));
+    reply_bulk_int(out, parcel->ttl_ms);
+    reply_bulk(out, buf_bytes(&parcel->payload));
+    if (migration->replaces)
+        reply_bulk_string(out, "REPLACE");
+    buf_free(&parcel->payload);
+}
+
+/* Sends all keys to the target server. Each big value is serialized just before it is sent, so that
+ * the memory never has to hold all serialized values at once. */
+static bool send_all_keys(struct migration *migration, struct exchange *exchange)
+{
+    ASSERT(migration->count > 0);
+    struct buf out = {0};
+    struct reply commands = {.out = &out, .protocol = 2}; /* All versions of Redis accept RESP2. */
+    bool is_sent = true;
+    append_login_commands(migration, &commands);
+    for (size_t i = 0; i < migration->count && is_sent; i++) {
+        append_restore_command(migration, &migration->parcels[i], &commands);
+        if (out.size < SEND_SIZE && i + 1 < migration->count)
+            continue;
+        is_sent = exchange_send(exchange, buf_bytes(&out)) == EXCHANGE_OK;
+        buf_clear(&out);
+    }
+    buf_free(&out);
+    if (!is_sent)
+        migration->io_error = WRITING;
+    return is_sent;
+}
+
+/* Reads one reply. *is_ok is true only for a status reply, because the target server may send
+ * anything (L11). Returns false if no reply was received. */
+static bool read_answer(struct migration *migration, struct exchange *exchange, bool *is_ok)
+{
+    ASSERT(migration->io_error == NULL);
+    struct bytes line;
+    *is_ok = false;
+    if (exchange_read_line(exchange, &line) != EXCHANGE_OK || line.size == 0) {
+        migration->io_error = READING;
+        return false;
+    }
+    *is_ok = line.data[0] == '+';
+    if (*is_ok || migration->target_error[0] != 0)
+        return true;
+    size_t size = line.size - 1 < ERROR_SIZE - 1 ? line.size - 1 : ERROR_SIZE - 1;
+    memcpy(migration->target_error, line.data + 1, size);
+    migration->target_error[size] = 0;
+    return true;
+}
+
+/* Reads the replies of the target server. If it refused AUTH or SELECT, it has stored the keys in
+ * another database or for another user. The keys then count as not stored, so this node does not
+ * delete them. */
+static void read_all_answers(struct migration *migration, struct exchange *exchange)
+{
+    ASSERT(migration->target_error[0] == 0);
+    bool is_logged_in = true, is_ok;
+    for (int i = migration->has_password ? 0 : 1; i < 2; i++) {
+        if (!read_answer(migration, exchange, &is_ok))
+            return;
+        is_logged_in &= is_ok;
+    }
+    for (size_t i = 0; i < migration->count; i++) {
+        if (!read_answer(migration, exchange, &is_ok))
+            return;
+        migration->parcels[i].is_stored = is_ok && is_logged_in;
+    }
+}
+
+static void run_migration(struct call_offload *work)
+{
+    struct migration *migration = (struct migration *)work;
+    ASSERT(migration->count > 0 && migration->io_error == NULL);
+    struct exchange exchange;
+    switch (exchange_open(&exchange, migration->host, migration->port, migration->timeout_ms,
+                          &work->is_given_up)) {
+    case EXCHANGE_OK:
+        if (send_all_keys(migration, &exchange))
+            read_all_answers(migration, &exchange);
+        break;
+    case EXCHANGE_UNREACHABLE:
+        migration->io_error = CONNECTING;
+        break;
+    /* As in Redis, a refused connection leads to the error for a failed write. */
+    case EXCHANGE_REFUSED:
+    case EXCHANGE_BROKEN:
+        migration->io_error = WRITING;
+        break;
+    }
+    exchange_close(&exchange);
+}
+
+/* ---- arguments ---- */
+
+static void copy_argument(struct buf *where, struct bytes word)
+{
+    buf_clear(where);
+    buf_append(where, word);
+}
+
+/* Parses the options. The keys are *count arguments, starting with argv[*first]. */
+static bool parse_options(struct call *c, struct migration *migration, int *first, int *count)
+{
+    ASSERT(c->argc >= 6); /* the arity of the command */
+    *first = 3;
+    *count = 1;
+    for (int at = 6; at < c->argc; at++) {
+        int more = c->argc - at - 1;
+        if (call_is_word(c, at, "copy")) {
+            migration->copies = true;
+        } else if (call_is_word(c, at, "replace")) {
+            migration->replaces = true;
+        } else if (call_is_word(c, at, "auth") && more >= 1) {
+            migration->has_password = true;
+            migration->has_user = false;
+            copy_argument(&migration->password, c->argv[++at]);
+        } else if (call_is_word(c, at, "auth2") && more >= 2) {
+            migration->has_password = migration->has_user = true;
+            copy_argument(&migration->user, c->argv[++at]);
+            copy_argument(&migration->password, c->argv[++at]);
+        } else if (call_is_word(c, at, "keys") && c->argv[3].size > 0) {
+            call_error(c, "ERR When using MIGRATE KEYS option, the key argument must be set to the "
+                          "empty string");
+            return false;
+        } else if (call_is_word(c, at, "keys")) {
+            *first = at + 1;
+            *count = more;
+            return true;
+        } else {
+            call_error_syntax(c);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Copies the host and the port. An invalid port leads to the same error as a refused connection. */
+static void parse_address(struct call *c, struct migration *migration)
+{
+    ASSERT(c->argc >= 6);
+    int64_t port;
+    size_t size = c->argv[1].size < sizeof(migration->host) ? c->argv[1].size : 0;
+    memcpy(migration->host, c->argv[1].data, size);
+    migration->host[size] = 0;
+    bool is_port = number_parse_i64(c->argv[2], &port) && port > 0 && port <= UINT16_MAX;
+    migration->port = is_port ? (uint16_t)port : 0;
+}
+
+static bool parse_arguments(struct call *c, struct migration *migration, int *first, int *count)
+{
+    ASSERT(c->argc >= 6); /* the arity of the command */
+    int64_t timeout_ms;
+    if (!parse_options(c, migration, first, count) || !call_parse_int(c, 5, &timeout_ms) ||
+        !call_parse_int(c, 4, &migration->database))
+        return false;
+    ASSERT(*count >= 0 && *first + *count <= c->argc);
+    if (timeout_ms <= 0)
+        timeout_ms = TIMEOUT_DEFAULT_MS;
+    migration->timeout_ms =
+        timeout_ms < TIMEOUT_MAX_MS ? (uint32_t)timeout_ms : (uint32_t)TIMEOUT_MAX_MS;
+    parse_address(c, migration);
+    return true;
+}
+
+/* ---- functions on the loop thread ---- */
+
+/* Waits until all changes that the command reads are committed, because they become visible in the
+ * reply and on the target server (L1). Returns false if the run was aborted, and after an error
+ * reply. */
+static bool wait_until_committed(struct call *c, const struct bytes *keys, int count)
+{
+    ASSERT(count >= 0);
+    for (int i = 0; i < count && !c->is_aborted; i++)
+        (void)call_find(c, keys[i]);
+    if (c->is_aborted || exec_wait_until_committed(run_of(c)) != RUN_WOKEN)
+        return false;
+    const struct exec_stall *stall = &run_of(c)->shard->stall;
+    if (stall->is_commit)
+        call_error(c, "CLUSTERDOWN %s", stall->reason);
+    return !stall->is_commit;
+}
+
+static void prepare_parcel(struct call *c, struct migration *migration, struct bytes key,
+                           const struct object *object)
+{
+    ASSERT(object_is_present(object));
+    char scratch[STRING_INT_TEXT_MAX];
+    struct parcel *parcel = &migration->parcels[migration->count++];
+    int64_t expire_ms = call_expire_ms(c, object);
+    *parcel = (struct parcel){.key = key, .source = dump_source_of(object, scratch)};
+    copy_argument(&parcel->owned_key, key);
+    if (expire_ms != 0)
+        parcel->ttl_ms = expire_ms > c->now_ms ? expire_ms - c->now_ms : 1;
+    if (!dump_is_big(&parcel->source))
+        dump_write(&parcel->source, &parcel->payload);
+}
+
+/* Prepares all existing keys for the worker, which reads big values in hot memory. These values
+ * remain there, because exec_offload_work keeps the objects of its run. */
+static bool prepare_parcels(struct call *c, struct migration *migration, const struct bytes *keys,
+                            int count)
+{
+    ASSERT(count >= 0 && migration->parcels == NULL);
+    migration->parcels = mem_zero(((size_t)count + 1) * sizeof(*migration->parcels));
+    for (int i = 0; i < count && !c->is_aborted; i++) {
+        const struct object *object = call_find(c, keys[i]);
+        if (object != NULL)
+            prepare_parcel(c, migration, keys[i], object);
+    }
+    ASSERT(migration->count <= (size_t)count);
+    return !c->is_aborted;
+}
+
+/* Runs on the loop after the worker has finished. Deletes the keys that the target server has
+ * stored, and replies. */
+static void finish_migration(struct call *c, const struct migration *migration)
+{
+    ASSERT(run_of(c)->is_exclusive);
+    ASSERT(!c->is_aborted && migration->count > 0);
+    for (size_t i = 0; i < migration->count && !migration->copies; i++) {
+        const struct parcel *parcel = &migration->parcels[i];
+        if (parcel->is_stored && call_delete(c, parcel->key))
+            call_notify(c, 'g', "del", parcel->key);
+    }
+    if (migration->target_error[0] != 0)
+        call_error(c, "ERR Target instance replied with error: %s", migration->target_error);
+    else if (migration->io_error != NULL)
+        call_error(c, "%s", migration->io_error);
+    else
+        reply_ok(&c->reply);
+}
+
+/* Executes MIGRATE. Returns false if the run was aborted during the offload. exec then frees the
+ * migration. */
+static bool migrate_keys(struct call *c, struct migration *migration)
+{
+    ASSERT(run_of(c) != NULL && !c->in_transaction);
+    int first, count;
+    if (!parse_arguments(c, migration, &first, &count))
+        return true;
+    const struct bytes *keys = c->argv + first;
+    if (!wait_until_committed(c, keys, count) || !prepare_parcels(c, migration, keys, count))
+        return true;
+    if (migration->count == 0) {
+        reply_simple(&c->reply, "NOKEY");
+        return true;
+    }
+    struct run *run = run_of(c);
+    run->lost_text =
+        "IOERR this node lost the leadership during MIGRATE. It deleted no key, but the target "
+        "server may have stored some"; /* A redirect would mean that the command had no effect. */
+    ASSERT(run->call.changes == 0);    /* lost_text says that this node deleted no key. */
+    if (!exec_offload_work(run, run->exec->migrate_workers, &migration->work))
+        return false;
+    finish_migration(c, migration);
+    return true;
+}
+
+/* MIGRATE is not allowed in a transaction, because the target server would receive changes of the
+ * transaction that are not committed yet. */
+static void migrate_command(struct call *c)
+{
+    ASSERT(run_of(c) != NULL);
+    if (c->in_transaction) {
+        call_error(c, "ERR MIGRATE is not allowed in transactions");
+        return;
+    }
+    struct migration *migration = mem_zero(sizeof(*migration));
+    migration->work.run = run_migration;
+    migration->work.free = migration_free;
+    if (migrate_keys(c, migration))
+        migration_free(&migration->work);
+}
+
+static const struct argument KEY_PARTS[] = {
+    ARGUMENT("key", ARG_KEY),
+    ARGUMENT_WORD("empty-string", "", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument USER_PARTS[] = {
+    ARGUMENT("username", ARG_STRING),
+    ARGUMENT("password", ARG_STRING),
+    ARGUMENTS_END,
+};
+
+static const struct argument AUTH_PARTS[] = {
+    {.name = "password", .type = ARG_STRING, .token = "AUTH", .since = "4.0.7"},
+    {.name = "username-password",
+     .type = ARG_BLOCK,
+     .token = "AUTH2",
+     .since = "6.0.0",
+     .parts = USER_PARTS},
+    ARGUMENTS_END,
+};
+
+static const struct argument MIGRATE_ARGUMENTS[] = {
+    ARGUMENT("host", ARG_STRING),
+    ARGUMENT("port", ARG_INTEGER),
+    {.name = "key-selector", .type = ARG_ONEOF, .parts = KEY_PARTS},
+    ARGUMENT("destination-db", ARG_INTEGER),
+    ARGUMENT("timeout", ARG_INTEGER),
+    {.name = "copy",
+     .type = ARG_PURE_TOKEN,
+     .flags = ARG_OPTIONAL,
+     .token = "COPY",
+     .since = "3.0.0"},
+    {.name = "replace",
+     .type = ARG_PURE_TOKEN,
+     .flags = ARG_OPTIONAL,
+     .token = "REPLACE",
+     .since = "3.0.0"},
+    {.name = "authentication", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = AUTH_PARTS},
+    {.name = "keys",
+     .type = ARG_KEY,
+     .flags = ARG_OPTIONAL | ARG_MULTIPLE,
+     .token = "KEYS",
+     .since = "3.0.6",
+     .key_spec = 1},
+    ARGUMENTS_END,
+};
+
+static const struct command_history MIGRATE_HISTORY[] = {
+    {"3.0.0", "Options COPY and REPLACE."},
+    {"3.0.6", "Option KEYS."},
+    {"4.0.7", "Option AUTH."},
+    {"6.0.0", "Option AUTH2."},
+    {0},
+};
+
+static const char *const MIGRATE_TIPS[] = {"nondeterministic_output", NULL};
+
+static const struct key_option MIGRATE_OPTIONS[] = {
+    {.word = "auth", .value_count = 1},
+    {.word = "auth2", .value_count = 2},
+    {.word = "keys", .keys = OPTION_KEYS, .flags = KEY_RW | KEY_ACCESS | KEY_DELETE},
+    {0},
+};
+
+const struct command exec_migrate_commands[] = {
+    {.name = "migrate",
+     .summary = "Moves keys to another server.",
+     .complexity = "O(N) in the size of the values: DUMP and DEL here, RESTORE there.",
+     .since = "2.6.0",
+     .group = GROUP_GENERIC,
+     .arity = -6,
+     .flags = CMD_WRITE,
+     .runs = RUN_SUSPENDS | RUN_EXTERNAL,
+     .function = migrate_command,
+     .key_specs = {{.begin = KEY_BEGIN_INDEX,
+                    .begin_index = 3,
+                    .step = 1,
+                    .flags = KEY_RW | KEY_ACCESS | KEY_DELETE,
+                    .skips_empty = true},
+                   {.begin = KEY_BEGIN_KEYWORD,
+                    .begin_keyword = "KEYS",
+                    .begin_index = -2,
+                    .last = -1,
+                    .step = 1,
+                    .flags = KEY_RW | KEY_ACCESS | KEY_DELETE | KEY_INCOMPLETE}},
+     .key_options = MIGRATE_OPTIONS,
+     .options_at = 6,
+     .arguments = MIGRATE_ARGUMENTS,
+     .history = MIGRATE_HISTORY,
+     .tips = MIGRATE_TIPS,
+     .acl_extra = "@dangerous"},
+    {0},
+};

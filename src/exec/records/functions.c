@@ -1,0 +1,248 @@
+#include "exec/records/functions.h"
+
+#include <ctype.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "exec/run/suspend.h"
+#include "keyspace/records.h"
+
+enum {
+    LOAD_US_MAX = 500000,          /* for the code of one library in FUNCTION LOAD and RESTORE */
+    LOAD_REQUEST_US_MAX = 5000000, /* for all libraries of a request */
+    LOAD_TICKS_MAX = 5000,         /* replaces both if there is no clock */
+    LOAD_SLICE_US = 5000,          /* After this time the request is suspended for one turn. */
+};
+
+struct library {
+    struct hash_node by_name;
+    struct list link; /* functions->libraries */
+    struct list functions;
+    struct buf name, data; /* copied from the record of the library */
+    struct script_library *code;
+    bool is_current;
+};
+
+struct functions {
+    struct list libraries;
+    struct hash_index libraries_by_name, by_name;
+    uint64_t version; /* version of the records from which the libraries were last updated */
+};
+
+struct functions *functions_new(void)
+{
+    struct functions *functions = mem_zero(sizeof(*functions));
+    list_init(&functions->libraries);
+    return functions;
+}
+
+static uint64_t hash_name(struct bytes name)
+{
+    return hash_bytes(name, 0);
+}
+
+/* As in Redis, the names of functions have no case, but those of libraries do. */
+static uint64_t hash_ignoring_case(struct bytes name)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < name.size; i++)
+        hash = (hash ^ (uint8_t)tolower(name.data[i])) * UINT64_C(0x100000001b3);
+    return hash;
+}
+
+static void remove_library(struct functions *functions, struct library *library)
+{
+    while (!list_is_empty(&library->functions)) {
+        struct function *function = CONTAINER_OF(library->functions.next, struct function, link);
+        ASSERT(function->library == library);
+        hash_index_remove(&functions->by_name, &function->by_name);
+        list_remove(&function->link);
+        mem_free(function);
+    }
+    hash_index_remove(&functions->libraries_by_name, &library->by_name);
+    list_remove(&library->link);
+    script_library_free(library->code);
+    buf_free(&library->name);
+    buf_free(&library->data);
+    mem_free(library);
+}
+
+static void add_library(struct exec *exec, struct bytes name, struct bytes data)
+{
+    struct functions *functions = exec->functions;
+    struct library *library = mem_zero(sizeof(*library));
+    struct script_function described;
+    list_init(&library->link);
+    list_init(&library->functions);
+    buf_append(&library->name, name);
+    buf_append(&library->data, data);
+    library->code =
+        script_library_new(exec->scripts, script_read_library_code(buf_bytes(&library->data)));
+    list_push_back(&functions->libraries, &library->link);
+    hash_index_add(&functions->libraries_by_name, &library->by_name, hash_name(name));
+    struct script_library_reader reader = script_read_library(buf_bytes(&library->data));
+    while (script_read_next_function(&reader, &described)) {
+        struct function *function = mem_zero(sizeof(*function));
+        function->library = library;
+        function->name = described.name;
+        function->flags = described.flags;
+        list_init(&function->link);
+        list_push_back(&library->functions, &function->link);
+        hash_index_add(&functions->by_name, &function->by_name, hash_ignoring_case(described.name));
+    }
+}
+
+static struct library *find_library(const struct functions *functions, struct bytes name)
+{
+    struct hash_node *node = hash_index_find(&functions->libraries_by_name, hash_name(name));
+    for (; node != NULL; node = hash_index_find_next(&functions->libraries_by_name, node)) {
+        struct library *library = CONTAINER_OF(node, struct library, by_name);
+        if (bytes_equal(buf_bytes(&library->name), name))
+            return library;
+    }
+    return NULL;
+}
+
+static void remove_old_libraries(struct functions *functions)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &functions->libraries)
+    {
+        struct library *library = CONTAINER_OF(at, struct library, link);
+        if (!library->is_current)
+            remove_library(functions, library);
+        else
+            library->is_current = false; /* The next update sets it again. */
+    }
+}
+
+/* If a record has changed, removes the libraries whose records have changed or were deleted, and
+ * adds the new ones. */
+void exec_update_libraries(struct exec *exec)
+{
+    struct functions *functions = exec->functions;
+    const struct records *records = exec_records(exec);
+    const struct record *record = NULL;
+    if (functions->version == records_library_version(records))
+        return;
+    functions->version = records_library_version(records);
+    while ((record = records_next(records, RECORD_LIBRARY, record)) != NULL) {
+        struct library *library = find_library(functions, buf_bytes(&record->name));
+        if (library != NULL)
+            library->is_current =
+                bytes_equal(buf_bytes(&library->data), record_newest_data(record));
+    }
+    remove_old_libraries(functions);
+    while ((record = records_next(records, RECORD_LIBRARY, record)) != NULL) {
+        if (find_library(functions, buf_bytes(&record->name)) == NULL)
+            add_library(exec, buf_bytes(&record->name), record_newest_data(record));
+    }
+    ASSERT(functions->libraries_by_name.count > 0 || functions->by_name.count == 0);
+}
+
+void functions_free(struct functions *functions)
+{
+    if (functions == NULL)
+        return;
+    while (!list_is_empty(&functions->libraries))
+        remove_library(functions, CONTAINER_OF(functions->libraries.next, struct library, link));
+    hash_index_fini(&functions->libraries_by_name);
+    hash_index_fini(&functions->by_name);
+    mem_free(functions);
+}
+
+static const struct function *find_function(const struct functions *functions, struct bytes name)
+{
+    struct hash_node *node = hash_index_find(&functions->by_name, hash_ignoring_case(name));
+    for (; node != NULL; node = hash_index_find_next(&functions->by_name, node)) {
+        const struct function *function = CONTAINER_OF(node, struct function, by_name);
+        if (bytes_equal_nocase(function->name, name))
+            return function;
+    }
+    return NULL;
+}
+
+const struct function *exec_find_function(struct exec *exec, struct bytes name)
+{
+    exec_update_libraries(exec);
+    return find_function(exec->functions, name);
+}
+
+bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library)
+{
+    const struct function *function = exec_find_function(exec, name);
+    if (function != NULL)
+        *library = buf_bytes(&function->library->name);
+    return function != NULL;
+}
+
+void exec_log_for_script(const struct exec *exec, int level, struct bytes text)
+{
+    static const enum log_level levels[] = {LOG_LEVEL_DEBUG, LOG_LEVEL_VERBOSE, LOG_LEVEL_NOTICE,
+                                            LOG_LEVEL_WARNING};
+    ASSERT(level >= 0 && (size_t)level < COUNT_OF(levels)); /* redis.log has checked the level. */
+    log_write(exec->log, levels[level], "%.*s", (int)text.size, (const char *)text.data);
+}
+
+struct script_library *exec_library_of(const struct function *function)
+{
+    return function->library->code;
+}
+
+/* ---- checking a new library ---- */
+
+#define TIMEOUT "FUNCTION LOAD timeout"
+
+struct check {
+    struct run *run;
+    uint64_t began_us; /* request.busy_us, which excludes the time in which the run is suspended */
+    uint32_t ticks;
+};
+
+static void log_for_library(struct script_run *script, int level, struct bytes text)
+{
+    const struct check *check = script->context;
+    exec_log_for_script(check->run->exec, level, text);
+}
+
+/* Suspends the run for one turn after each LOAD_SLICE_US. Returns the error if the request must
+ * end, or NULL. */
+static const char *pause_loading(struct run *run)
+{
+    uint64_t slice = run->request->busy_us / LOAD_SLICE_US;
+    exec_add_busy_time(run->exec, run->request);
+    if (run->request->busy_us / LOAD_SLICE_US == slice)
+        return NULL;
+    if (run->request->busy_us >= LOAD_REQUEST_US_MAX)
+        return TIMEOUT;
+    run->exec->wake_now = true;
+    bool is_aborted = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED;
+    return is_aborted ? "this node does not lead the shard any more" : NULL;
+}
+
+static bool tick_for_library(struct script_run *script)
+{
+    struct check *check = script->context;
+    uint64_t used_us = check->run->request->busy_us - check->began_us;
+    bool is_late = used_us == 0 ? ++check->ticks > LOAD_TICKS_MAX : used_us >= LOAD_US_MAX;
+    script->end_error = is_late ? TIMEOUT : pause_loading(check->run);
+    return script->end_error == NULL;
+}
+
+bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)
+{
+    static const struct script_host host = {.tick = tick_for_library, .log = log_for_library};
+    struct run *run = exec->env.context;
+    /* Lua needs the larger stack of a fiber. No other request may change the libraries meanwhile.
+     */
+    ASSERT(run != NULL && run->is_exclusive);
+    exec_add_busy_time(exec, run->request);
+    struct check check = {.run = run, .began_us = run->request->busy_us};
+    if (!script_check_library(exec->scripts, code, &host, &check, data, error))
+        return false;
+    /* FUNCTION RESTORE may check many libraries, each of which ends before its first tick. */
+    const char *end_error = pause_loading(run);
+    if (end_error != NULL)
+        buf_printf(error, "Error registering functions: ERR %s", end_error);
+    return end_error == NULL;
+}

@@ -1,0 +1,587 @@
+#include "exec/request/admit.h"
+
+#include <stdio.h>
+
+#include "base/mutants.h"
+#include "exec/background/evict.h"
+#include "exec/state/leader.h"
+#include "exec/run/lend.h"
+#include "placement/router.h"
+
+/* Returns the error for requests that a long script or function blocks. */
+static const char *choose_busy_error(const struct exec *exec)
+{
+    struct exec_running_function ignored;
+    return exec_get_running_function(exec, &ignored) ? EXEC_BUSY_FUNCTION : EXEC_BUSY_SCRIPT;
+}
+
+/* ---- creating a struct admission ---- */
+
+/* `es` is NULL if the request uses all shards of its route, or none. */
+static struct admission admit_to_run(struct exec_shard *es)
+{
+    ASSERT(es == NULL || es->holder == NULL || NODE_MUTANT(holder_is_ignored));
+    return (struct admission){.verdict = ADMIT_RUN, .shard = es};
+}
+
+static struct admission admit_to_queue(struct exec_shard *es)
+{
+    ASSERT(es != NULL);
+    return (struct admission){.verdict = ADMIT_QUEUE, .shard = es};
+}
+
+/* Returns the decision to refuse the request with this error. For EXEC, the error also says that
+ * the transaction was discarded. */
+static struct admission refuse_request(const struct request *request, const char *error)
+{
+    ASSERT(error != NULL && error[0] != 0);
+    return (struct admission){.verdict = ADMIT_REFUSE,
+                              .error = error,
+                              .error_prefix = request->queue == NULL ? "" : EXEC_DISCARDED};
+}
+
+/* Like refuse_request, for a write that the leader could execute now if it had room for it. */
+static struct admission refuse_write(struct exec_shard *es, const struct request *request,
+                                     const char *error)
+{
+    struct admission admission = refuse_request(request, error);
+    admission.shard = es;
+    return admission;
+}
+
+static struct admission redirect_request(struct request *request, struct exec_redirect to)
+{
+    ASSERT(to.reason != EXEC_REDIRECT_NONE);
+    request->redirect = to;
+    return (struct admission){.verdict = ADMIT_REDIRECT};
+}
+
+/* Returns whether requests for the shard wait here for the result of an election. If the server
+ * forwards requests, they wait in forward/ instead. */
+static bool waits_here_for_leader(const struct exec_shard *es)
+{
+    return !es->exec->has_forwarding && exec_waits_for_leader(es);
+}
+
+/* Redirects the request to the leader of the shard. If no leader is known, the request waits for
+ * the election. */
+static struct admission redirect_to_leader(struct exec_shard *es, struct request *request)
+{
+    ASSERT(!exec_leads(es));
+    if (waits_here_for_leader(es))
+        return admit_to_queue(es);
+    return redirect_request(request, exec_get_leader_redirect(es, exec_slot_of_request(request)));
+}
+
+/* ---- leadership, leases and quorum rounds ---- */
+
+/* Returns whether commands may change the shard now. A leader that is transferring its leadership
+ * must not propose entries, because the next leader would not have them. */
+bool exec_may_change_shard(const struct exec_shard *es)
+{
+    ASSERT(exec_is_lent(es) || !exec_leads(es) || !es->hot->is_replica);
+    return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && exec_leads(es) &&
+           !es->exec->clock_unknown && shard_may_execute(es->shard) &&
+           !shard_is_transferring(es->shard);
+}
+
+/* Returns whether the lease of this leader allows reads now (L9). The result is computed once per
+ * turn, because the clock is read only once per turn. */
+static bool has_lease(struct exec_shard *es)
+{
+    ASSERT(exec_leads(es));
+    if (!es->is_lease_checked) {
+        struct raft_read read = shard_confirm_read(es->shard, es->exec->now.boot_us, true);
+        es->has_lease = read.verdict == RAFT_READ_NOW;
+        es->is_lease_checked = true;
+    }
+    return es->has_lease;
+}
+
+/* Returns whether a quorum has confirmed the leadership of this node since the request arrived.
+ * Starts a quorum round for the request if it has none. After a failed transfer of leadership, only
+ * such rounds can confirm reads, because the leader has no lease until its term ends. */
+static bool has_quorum_confirmed_leadership(const struct exec_shard *es, struct request_wait *wait)
+{
+    ASSERT(exec_leads(es));
+    bool has_round = wait->read_round != 0 && wait->read_term == es->lead_term;
+    if (has_round)
+        return shard_confirmed_read_round(es->shard) >= wait->read_round;
+    struct raft_read read = shard_confirm_read(es->shard, es->exec->now.boot_us, false);
+    wait->read_term = es->lead_term;
+    wait->read_round = read.verdict == RAFT_READ_WAIT ? read.round : 0;
+    return read.verdict == RAFT_READ_NOW;
+}
+
+/* L9: returns whether this node has confirmed that it still leads the shard. Replies that wait for
+ * no log entry need this confirmation. If the node is the only voter, its lease is always valid
+ * once the first entry of its term is applied. */
+static bool is_read_confirmed(struct exec_shard *es, struct request *request)
+{
+    ASSERT(shard_may_execute(es->shard));
+    bool uses_lease = !es->exec->limits.reads_need_quorum;
+    return (uses_lease && has_lease(es)) || has_quorum_confirmed_leadership(es, &request->wait);
+}
+
+bool exec_should_wake_queue(struct exec_shard *es)
+{
+    ASSERT(!list_is_empty(&es->queue));
+    if (exec_has_replica_reader(es))
+        return false;
+    if (!exec_leads(es))
+        return !waits_here_for_leader(es);
+    if (es->stall.reason != NULL)
+        return true;
+    if (!exec_may_change_shard(es))
+        return false;
+    uint64_t confirmed = shard_confirmed_read_round(es->shard);
+    bool is_round_over = confirmed != es->round_seen;
+    es->round_seen = confirmed;
+    return is_round_over || has_lease(es);
+}
+
+/* Returns whether a script has held the shard for longer than busy-reply-threshold. */
+static bool is_locked_by_slow_script(const struct exec_shard *es)
+{
+    ASSERT(es->holder == NULL || !es->holder->has_ended);
+    return es->holder != NULL && es->holder->is_late;
+}
+
+/* Decides what happens to a request for several shards, if this one is not ready. */
+static struct admission wait_unless_busy(struct exec_shard *es, const struct request *request)
+{
+    return is_locked_by_slow_script(es) ? refuse_request(request, choose_busy_error(es->exec))
+                                        : admit_to_queue(es);
+}
+
+const char *exec_get_busy_error(const struct exec *exec)
+{
+    const struct exec_shard *es = &exec->shards[0];
+    bool is_busy = exec->shard_count == 1 && is_locked_by_slow_script(es) && exec_leads(es);
+    return is_busy ? choose_busy_error(exec) : NULL;
+}
+
+/* Returns whether a command for all shards uses this one. */
+static bool includes_shard(const struct request *request, uint32_t id)
+{
+    return request->only_shard == 0 || request->only_shard == id + 1;
+}
+
+/* Returns the first shard for which a request for all shards must still wait, or NULL. Such a
+ * request uses only the shards that this node leads, as on a node of a Redis Cluster. If an earlier
+ * attempt has confirmed reads of a shard, no second quorum round is needed. */
+static struct exec_shard *find_first_unready_shard(struct exec *exec, struct request *request)
+{
+    ASSERT(request->wait.confirmed_shards <= exec->shard_count);
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (!exec_leads(es) || !includes_shard(request, id))
+            continue;
+        if (!exec_may_change_shard(es))
+            return es;
+        if (id < request->wait.confirmed_shards)
+            continue;
+        if (!is_read_confirmed(es, request))
+            return es;
+        request->wait.confirmed_shards = id + 1;
+        request->wait.read_round = 0;
+    }
+    return NULL;
+}
+
+/* Returns the shard for which the request must wait before it may read; NULL: none. A transaction
+ * with KEYS or a similar command also reads all other shards that this node leads. */
+static struct exec_shard *find_unready_shard(struct exec_shard *es, struct request *request)
+{
+    ASSERT(exec_leads(es));
+    if (request->queue != NULL && exec_request_spans_shards(es->exec, request))
+        return find_first_unready_shard(es->exec, request);
+    return exec_may_change_shard(es) && is_read_confirmed(es, request) ? NULL : es;
+}
+
+/* ---- refusing and delaying writes ---- */
+
+/* Returns an upper bound for the log bytes of a deleting command. For each key, the entry contains
+ * deletes of its rows and of a limited number of string chunks. A background sweep deletes all
+ * other chunks. */
+static size_t log_size_of_deletes(const struct request *request)
+{
+    enum { KEY_MAX = 2048 };
+    ASSERT(request->queue == NULL && (request->command->runs & RUN_MAKES_ROOM) != 0);
+    size_t size = 0;
+    for (int i = 0; i < request->argc; i++)
+        size += 2 * request->argv[i].size + KEY_MAX;
+    return size;
+}
+
+/* Returns whether the request gets the error for refused writes, for instance on a full disk.
+ * Commands that only delete are still admitted, up to a limit of log bytes. */
+static bool is_write_refused(struct exec *exec, const struct request *request)
+{
+    ASSERT(exec->refusal != NULL);
+    if (!exec_has_write_command(request))
+        return false;
+    bool makes_room = request->queue == NULL && request->token == NULL &&
+                      (request->command->runs & RUN_MAKES_ROOM) != 0;
+    size_t size = makes_room ? log_size_of_deletes(request) : 0;
+    if (!makes_room || size > exec->deletes_left)
+        return true;
+    exec->deletes_left -= size;
+    exec->took_deletes = true;
+    return false;
+}
+
+/* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to
+ * `last`. A blocked command whose timeout has passed writes nothing. */
+static bool lacks_replicas(const struct exec *exec, const struct request *request, uint32_t first,
+                           uint32_t last)
+{
+    if (exec->limits.replicas_min == 0 || request->wait.block.is_timed_out ||
+        !exec_has_flagged_write(request))
+        return false;
+    for (uint32_t id = first; id <= last; id++) {
+        if (includes_shard(request, id) && exec_lacks_replicas(&exec->shards[id]))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the error for a write of a script, or NULL if the script may write. The result is the
+ * same for all writes of a run. Disk space may run out, or become free, while the run is suspended,
+ * but a log entry must not contain only half of a script's writes. */
+const char *exec_get_script_write_error(struct run *run)
+{
+    ASSERT(run->has_scripts && !run->is_aborted);
+    const char *refusal = run->exec->refusal;
+    if (!run->write_check_done && refusal == NULL && exec_lacks_replicas(run->shard))
+        refusal = EXEC_NO_REPLICAS;
+    if (!run->write_check_done && refusal != NULL)
+        (void)snprintf(run->refusal, sizeof(run->refusal), "%s", refusal);
+    run->write_check_done = true;
+    return run->refusal[0] != 0 ? run->refusal : NULL;
+}
+
+/* Returns whether the request must wait because the shard has too many unflushed rows. Without this
+ * limit, clients that write faster than the shard flushes would fill the memory and the WAL. Reads
+ * do not wait. */
+static bool is_backlog_full(const struct exec_shard *es, const struct request *request)
+{
+    ASSERT(exec_leads(es));
+    return exec_request_may_write(request) &&
+           shard_backlog_bytes(es->shard) >= es->exec->limits.backlog_max;
+}
+
+/* Returns whether the request would wait for a shard whose writes make no progress. */
+static bool is_stopped_by_stall(const struct exec_shard *es, const struct request *request)
+{
+    ASSERT(es->stall.reason != NULL && exec_leads(es));
+    if (!es->stall.is_commit)
+        return is_backlog_full(es, request);
+    return exec_request_may_write(request) || !shard_may_execute(es->shard) || es->holder != NULL;
+}
+
+/* A client that waits for a key (BLPOP) continues to wait until the stall has ended. */
+static struct admission refuse_during_stall(struct exec_shard *es, const struct request *request)
+{
+    if (request->wait.block.is_waiting)
+        return admit_to_queue(es);
+    if (es->exec->refusal != NULL && exec_has_write_command(request))
+        return refuse_request(request, es->exec->refusal); /* A full disk is the cause. */
+    return (struct admission){
+        .verdict = ADMIT_REFUSE, .error = es->stall.reason, .error_prefix = "CLUSTERDOWN "};
+}
+
+/* Decides what happens to a request if the data of the shard have a limit. Scripts are admitted
+ * even if there is no room, because they may only read or delete. While writes are refused, only
+ * requests that write nothing arrive here. */
+static struct admission admit_if_there_is_room(struct exec_shard *es, const struct request *request)
+{
+    bool adds_data = exec_request_adds_data(request);
+    if (es->exec->refusal != NULL ||
+        (!adds_data && !(exec_request_runs_scripts(request) && exec_request_may_write(request))))
+        return admit_to_run(es);
+    enum exec_room room = exec_make_room(es);
+    if (room == ROOM_AWAITED && !NODE_MUTANT(writes_do_not_wait_for_evictions))
+        return admit_to_queue(es);
+    return room == ROOM_NONE && adds_data ? refuse_write(es, request, EXEC_NO_ROOM)
+                                          : admit_to_run(es);
+}
+
+/* ---- requests for one shard ---- */
+
+/* Returns whether the request must wait until another transaction that reads several shards has
+ * ended. Each such transaction locks one shard and reads the others, so two of them could wait for
+ * each other for ever. */
+static bool would_deadlock(const struct exec *exec, const struct request *request)
+{
+    ASSERT(exec->spanning == NULL || exec->spanning->shard != NULL);
+    return exec->spanning != NULL && exec_request_spans_shards(exec, request);
+}
+
+/* Returns whether this node may answer the request from its replica of the shard. Checks last
+ * whether scripts only read, because this may have to compile a script. */
+static bool may_read_replica(struct exec_shard *es, const struct request *request)
+{
+    return request->accepts_stale && !request->wait.needs_leader && !exec_leads(es) &&
+           shard_is_readable(es->shard) && exec_request_only_reads(es->exec, request);
+}
+
+/* Returns whether the replica is too old for the request. Sets *is_late if the request must not
+ * wait for a commit round, but must be sent to the leader. */
+static bool lacks_entries(struct exec_shard *es, struct request *request, bool *is_late)
+{
+    enum freshness_verdict verdict = exec_check_freshness(es, request);
+    *is_late |= verdict == FRESHNESS_LATE || (verdict != FRESHNESS_ENOUGH && es->leader[0] == 0);
+    return verdict != FRESHNESS_ENOUGH;
+}
+
+/* For a node that leads no shard: returns a replica that is too old for the request, or NULL. All
+ * replicas are checked, so that their commit rounds begin at the same time. */
+static struct exec_shard *find_old_replica(struct exec *exec, struct request *request,
+                                           bool *is_late)
+{
+    struct exec_shard *old = NULL;
+    for (uint32_t id = 0; id < exec->shard_count && !*is_late; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        *is_late = !shard_is_readable(es->shard);
+        if (*is_late || lacks_entries(es, request, is_late))
+            old = es;
+    }
+    return old;
+}
+
+/* Decides what happens to a request that reads a replica. The request needs no lease and no quorum,
+ * because a replica may show old rows (L9 applies to leaders). If it is suspended while it runs,
+ * this node applies no entries of the shard until it ends (replica.c). */
+static struct admission admit_replica_read(struct exec_shard *es, struct request *request)
+{
+    ASSERT(!exec_leads(es) && request->accepts_stale && !request->wait.needs_leader);
+    request->wait.reads_replica = true;
+    if (is_locked_by_slow_script(es))
+        return refuse_request(request, choose_busy_error(es->exec));
+    bool is_late = false;
+    bool reads_all = exec_request_spans_shards(es->exec, request) && exec_leads_no_shard(es->exec);
+    if (reads_all ? find_old_replica(es->exec, request, &is_late) != NULL
+                  : lacks_entries(es, request, &is_late))
+        return is_late ? redirect_to_leader(es, request) : admit_to_queue(es);
+    if (es->holder != NULL)
+        return admit_to_queue(es);
+    struct exec_shard *unready = exec_request_spans_shards(es->exec, request)
+                                     ? find_first_unready_shard(es->exec, request)
+                                     : NULL;
+    if (unready != NULL)
+        return wait_unless_busy(unready, request);
+    /* Entries that had to wait for an earlier run must be applied before another run on a fiber
+     * starts. */
+    if (exec_needs_fiber(request) && (es->has_deferred || would_deadlock(es->exec, request)))
+        return admit_to_queue(es);
+    return admit_to_run(es);
+}
+
+/* Decides what happens to a request for one shard. The order of the checks matters. BUSY is checked
+ * before every reason to wait, so that a client gets an answer even if a script never ends. Refused
+ * writes are checked before the backlog, because the backlog does not shrink on a full disk. */
+static struct admission admit_for_one_shard(struct exec_shard *es, struct request *request)
+{
+    struct exec *exec = es->exec;
+    ASSERT(request->queue != NULL || (request->command->runs & RUN_ALL_SHARDS) == 0);
+    if (!exec_leads(es))
+        return may_read_replica(es, request) ? admit_replica_read(es, request)
+                                             : redirect_to_leader(es, request);
+    request->wait.reads_replica = false;
+    /* A client that waits for a key (BLPOP) receives the key or nil, never the error BUSY. */
+    if (is_locked_by_slow_script(es) && !request->wait.block.is_waiting)
+        return refuse_request(request, choose_busy_error(exec));
+    if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
+        return refuse_during_stall(es, request);
+    struct exec_shard *unready = find_unready_shard(es, request);
+    if (unready != NULL)
+        return unready == es ? admit_to_queue(es) : wait_unless_busy(unready, request);
+    if (exec->refusal != NULL && is_write_refused(exec, request))
+        return refuse_write(es, request, exec->refusal);
+    if (lacks_replicas(exec, request, es->id, es->id))
+        return refuse_write(es, request, EXEC_NO_REPLICAS);
+    if (is_backlog_full(es, request) || would_deadlock(exec, request))
+        return admit_to_queue(es);
+    return exec->limits.data_max == 0 ? admit_to_run(es) : admit_if_there_is_room(es, request);
+}
+
+/* ---- requests for all shards ---- */
+
+/* For a server that forwards requests: the caller sends the request to the leader of each shard. */
+static struct admission redirect_to_all_leaders(struct exec_shard *es, struct request *request)
+{
+    ASSERT(es->exec->has_forwarding || request->only_shard != 0);
+    return redirect_request(request, exec_get_redirect_to_all(es, request));
+}
+
+static struct admission redirect_replica_reads(struct exec_shard *es, struct request *request)
+{
+    return es->exec->has_forwarding ? redirect_to_all_leaders(es, request)
+                                    : redirect_to_leader(es, request);
+}
+
+/* For a node that leads no shard: admits a READONLY request for all shards if all replicas can be
+ * read. */
+static struct admission admit_replica_reads(struct exec *exec, struct request *request)
+{
+    ASSERT(exec_leads_no_shard(exec));
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (!may_read_replica(es, request))
+            return redirect_replica_reads(es, request);
+        if (is_locked_by_slow_script(es))
+            return refuse_request(request, choose_busy_error(exec));
+        if (es->holder != NULL || es->has_deferred)
+            return admit_to_queue(es);
+    }
+    bool is_late = false;
+    struct exec_shard *old = find_old_replica(exec, request, &is_late);
+    if (old != NULL)
+        return is_late ? redirect_replica_reads(old, request) : admit_to_queue(old);
+    request->wait.reads_replica = true;
+    return admit_to_run(exec->shard_count == 1 ? &exec->shards[0] : NULL);
+}
+
+/* Returns a shard that the request uses and that another node leads, or NULL. */
+static struct exec_shard *find_foreign_shard(struct exec *exec, const struct request *request)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        if (includes_shard(request, id) && !exec_leads(&exec->shards[id]))
+            return &exec->shards[id];
+    }
+    return NULL;
+}
+
+static struct admission admit_for_all_shards(struct exec *exec, struct request *request)
+{
+    ASSERT(request->queue == NULL && (request->command->runs & RUN_ALL_SHARDS) != 0);
+    struct exec_shard *foreign =
+        exec->has_forwarding || request->only_shard != 0 ? find_foreign_shard(exec, request) : NULL;
+    bool reads_replicas = request->accepts_stale && exec_leads_no_shard(exec);
+    if (foreign != NULL && !reads_replicas)
+        return redirect_to_all_leaders(foreign, request);
+    /* The leader of all shards also forwards the request for each shard, to itself. Otherwise the
+     * request could not be repeated when only some of these leaderships are lost. */
+    if (foreign == NULL && exec->has_forwarding && request->only_shard == 0 &&
+        exec->shard_count > 1 && !exec_is_single_node(exec))
+        return redirect_to_all_leaders(&exec->shards[0], request);
+    if (exec_leads_no_shard(exec))
+        return admit_replica_reads(exec, request);
+    request->wait.reads_replica = false;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (es->stall.is_commit && exec_leads(es) && includes_shard(request, id) &&
+            is_stopped_by_stall(es, request))
+            return refuse_during_stall(es, request);
+    }
+    struct exec_shard *unready = find_first_unready_shard(exec, request);
+    if (unready != NULL)
+        return wait_unless_busy(unready, request);
+    if (exec->refusal != NULL && is_write_refused(exec, request))
+        return refuse_request(request, exec->refusal);
+    if (lacks_replicas(exec, request, 0, exec->shard_count - 1))
+        return refuse_request(request, EXEC_NO_REPLICAS);
+    return admit_to_run(exec->shard_count == 1 ? &exec->shards[0] : NULL);
+}
+
+/* Returns whether KEYS and similar commands include the shard in their result. A node that leads at
+ * least one shard includes only the shards that it leads, even for READONLY connections. Clients
+ * add up the replies of all masters, and CLUSTER SLOTS lists such a node only as a master.
+ *
+ * Admission has confirmed reads on all shards that this node led at that time (L9). If this node
+ * wins another shard during the run, it may not have applied all committed entries of that shard.
+ * The shard is included only after an entry of the new term is committed. That commit also proves
+ * that this node led the shard after the request arrived. */
+bool exec_run_includes_shard(const struct run *run, const struct exec_shard *es)
+{
+    ASSERT(!run->covers_replicas || run->is_replica);
+    if (run->covers_replicas)
+        return !exec_leads(es) && shard_is_readable(es->shard);
+    return exec_leads(es) && shard_may_execute(es->shard) && includes_shard(run->request, es->id);
+}
+
+/* Returns whether the run may read the shard. A request for one shard may read its replica, even if
+ * this node leads other shards. */
+bool exec_run_may_read_shard(const struct run *run, const struct exec_shard *es)
+{
+    if (run->is_replica && run->shard == es)
+        return !exec_leads(es) && shard_is_readable(es->shard);
+    return exec_run_includes_shard(run, es);
+}
+
+/* ---- functions for other files ---- */
+
+/* Called after a load has failed. Returns true if the request should go to the leader, which may
+ * have the value. Returns false if this node leads the shard, so the request fails. */
+static bool must_retry_at_leader(struct request_wait *wait)
+{
+    ASSERT(wait->has_load_failed);
+    wait->has_load_failed = false;
+    wait->needs_leader = wait->reads_replica;
+    return wait->needs_leader;
+}
+
+/* Returns the error for a request whose user has lost a permission while the request waited, or
+ * NULL. A blocked command whose timeout has passed examines no keys, so it needs no permission. */
+static const char *find_lost_permission(const struct exec *exec, const struct request *request)
+{
+    const struct exec_callbacks *callbacks = &exec->callbacks;
+    if (request->wait.stage == STAGE_NEW || request->wait.block.is_timed_out ||
+        callbacks->check_again == NULL)
+        return NULL;
+    return callbacks->check_again(callbacks->context, request->client);
+}
+
+struct admission exec_admit(struct exec *exec, struct request *request, struct route route)
+{
+    ASSERT(request->wait.run == NULL && request->redirect.reason == EXEC_REDIRECT_NONE);
+    ASSERT(request->wait.loads_left == 0 && request->wait.stage != STAGE_QUEUED);
+    ASSERT(route.kind != ROUTE_ONE || route.shard < exec->shard_count);
+    const char *denial = find_lost_permission(exec, request);
+    if (denial != NULL)
+        return refuse_request(request, denial);
+    if (request->wait.has_load_failed && !must_retry_at_leader(&request->wait))
+        return (struct admission){.verdict = ADMIT_REFUSE,
+                                  .error = "IOERR a value could not be read from disk; see the log",
+                                  .error_prefix = ""};
+    switch (route.kind) {
+    case ROUTE_ONE:
+        return admit_for_one_shard(&exec->shards[route.shard], request);
+    case ROUTE_ALL:
+        return admit_for_all_shards(exec, request);
+    case ROUTE_NONE:
+        request->wait.reads_replica = false;
+        return admit_to_run(NULL);
+    case ROUTE_CROSS_SLOT:
+        return redirect_request(request,
+                                (struct exec_redirect){.reason = EXEC_REDIRECT_CROSS_SLOT});
+    }
+    UNREACHABLE();
+}
+
+/* Returns the redirect for a queued command or for WATCH. Does not wait for an election: if no
+ * leader is known now, returns no redirect, and EXEC checks again later. */
+struct exec_redirect exec_find_redirect(struct exec *exec, const struct command *command,
+                                        const struct bytes *argv, int argc, bool accepts_stale)
+{
+    ASSERT(argc > 0);
+    const struct exec_redirect none = {.reason = EXEC_REDIRECT_NONE};
+    uint32_t shard = ROUTER_NONE;
+    if ((command->runs & RUN_ALL_SHARDS) != 0)
+        return none;
+    if (exec->shard_count > 1 &&
+        !router_find_shard_of_command(exec->shard_count, command, argv, argc, &shard))
+        return (struct exec_redirect){.reason = EXEC_REDIRECT_CROSS_SLOT};
+    int slot = exec_slot_of_command(command, argv, argc);
+    if (slot < 0)
+        return none;
+    struct exec_shard *es = &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)slot)];
+    const struct exec_redirect here = {.reason = EXEC_REDIRECT_NONE, .shard = es->id};
+    if (exec_leads(es) || (es->leader[0] == 0 && !exec->has_forwarding))
+        return here;
+    if (accepts_stale && shard_is_readable(es->shard) &&
+        exec_command_only_reads(exec, command, argv))
+        return here;
+    return exec_get_leader_redirect(es, slot);
+}

@@ -1,0 +1,302 @@
+#include "exec/request/block.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "exec/request/once.h"
+#include "exec/state/queue.h"
+#include "keyspace/slot.h"
+
+enum { DEADLINES_START = 64 };
+
+static struct exec_shard *shard_of_request(struct exec *exec, const struct request *request)
+{
+    ASSERT(request->wait.block.shard < exec->shard_count);
+    return &exec->shards[request->wait.block.shard];
+}
+
+/* ---- deadlines: a binary heap of requests ---- */
+
+static bool has_earlier_deadline(const struct request *a, const struct request *b)
+{
+    ASSERT(a->wait.block.is_waiting && b->wait.block.is_waiting);
+    return a->wait.block.deadline_us < b->wait.block.deadline_us;
+}
+
+static void set_deadline_position(struct exec *exec, size_t at, struct request *request)
+{
+    ASSERT(at < exec->deadline_capacity);
+    exec->deadlines[at] = request;
+    request->wait.block.deadline_at = at;
+}
+
+static void move_deadline_up(struct exec *exec, size_t at)
+{
+    ASSERT(at < exec->deadline_count);
+    struct request *request = exec->deadlines[at];
+    for (; at > 0 && has_earlier_deadline(request, exec->deadlines[(at - 1) / 2]);
+         at = (at - 1) / 2)
+        set_deadline_position(exec, at, exec->deadlines[(at - 1) / 2]);
+    set_deadline_position(exec, at, request);
+}
+
+static void move_deadline_down(struct exec *exec, size_t at)
+{
+    ASSERT(at < exec->deadline_count);
+    struct request *request = exec->deadlines[at];
+    for (size_t child; (child = 2 * at + 1) < exec->deadline_count; at = child) {
+        if (child + 1 < exec->deadline_count &&
+            has_earlier_deadline(exec->deadlines[child + 1], exec->deadlines[child]))
+            child++;
+        if (!has_earlier_deadline(exec->deadlines[child], request))
+            break;
+        set_deadline_position(exec, at, exec->deadlines[child]);
+    }
+    set_deadline_position(exec, at, request);
+}
+
+static void add_deadline(struct exec *exec, struct request *request)
+{
+    ASSERT(request->wait.block.deadline_us != UINT64_MAX);
+    if (exec->deadline_count == exec->deadline_capacity) {
+        size_t capacity =
+            exec->deadline_capacity == 0 ? DEADLINES_START : exec->deadline_capacity * 2;
+        exec->deadlines = mem_realloc(exec->deadlines, capacity * sizeof(*exec->deadlines));
+        exec->deadline_capacity = capacity;
+    }
+    set_deadline_position(exec, exec->deadline_count++, request);
+    move_deadline_up(exec, exec->deadline_count - 1);
+}
+
+/* Removes a request from the heap. The last request of the heap takes the free position, and may
+ * have to move up or down from there. */
+static void remove_deadline(struct exec *exec, struct request *request)
+{
+    size_t at = request->wait.block.deadline_at;
+    ASSERT(at < exec->deadline_count && exec->deadlines[at] == request);
+    struct request *last = exec->deadlines[--exec->deadline_count];
+    if (last == request)
+        return;
+    set_deadline_position(exec, at, last);
+    move_deadline_up(exec, at);
+    move_deadline_down(exec, last->wait.block.deadline_at);
+}
+
+uint64_t exec_next_deadline_us(const struct exec *exec)
+{
+    ASSERT(exec->deadline_count <= exec->blocked_count);
+    return exec->deadline_count == 0 ? UINT64_MAX : exec->deadlines[0]->wait.block.deadline_us;
+}
+
+/* Sets when the command of a blocked request runs again at the latest: at its timeout, or earlier
+ * if the command needs it. */
+static void set_deadline(struct exec *exec, struct request *request, int64_t retry_ms)
+{
+    struct request_block *block = &request->wait.block;
+    uint64_t deadline_us = block->timeout_us;
+    ASSERT(retry_ms >= 0);
+    ASSERT(block->is_waiting); /* exec_leave_key_queues removes the deadline. */
+    if (retry_ms > 0 && (uint64_t)retry_ms < (UINT64_MAX - exec->now.boot_us) / 1000) {
+        uint64_t retry_us = exec->now.boot_us + (uint64_t)retry_ms * 1000;
+        deadline_us = retry_us < deadline_us ? retry_us : deadline_us;
+    }
+    if (deadline_us == block->deadline_us)
+        return;
+    if (block->deadline_us != UINT64_MAX)
+        remove_deadline(exec, request);
+    block->deadline_us = deadline_us;
+    if (deadline_us != UINT64_MAX)
+        add_deadline(exec, request);
+}
+
+/* Runs the command of each request whose deadline has passed. After a timeout, the command replies
+ * nil, because call_should_examine_keys returns false. */
+void exec_wake_timed_out_requests(struct exec *exec)
+{
+    while (exec_next_deadline_us(exec) <= exec->now.boot_us) {
+        struct request *request = exec->deadlines[0];
+        struct request_block *block = &request->wait.block;
+        ASSERT(block->is_waiting);
+        remove_deadline(exec, request);
+        block->deadline_us = UINT64_MAX;
+        block->is_timed_out = block->timeout_us <= exec->now.boot_us;
+        if (request->wait.stage == STAGE_BLOCKED)
+            exec_make_request_ready(exec, request);
+    }
+}
+
+/* ---- waiting for keys ---- */
+
+/* Puts the request into the queues of the keys for which its command waits. A command does not wait
+ * for keys that it only creates, such as the destination of BLMOVE. */
+static void join_queues_of_keys(struct exec_shard *es, struct request *request,
+                                const struct call *c)
+{
+    ASSERT(c->awaited_type != TYPE_NONE);
+    struct command_key_list list;
+    command_key_list_init(&list, request->command, request->argv, request->argc);
+    for (int i = 0; i < list.count; i++) {
+        struct awaited awaited = {.database = request->database,
+                                  .key = request->argv[list.keys[i].position],
+                                  .type = c->awaited_type,
+                                  .is_shared = c->awaited_type != TYPE_STREAM || c->awaits_group,
+                                  .group = c->awaited_group,
+                                  .is_claim = c->awaits_claims};
+        if ((list.keys[i].flags & KEY_INSERT) == 0)
+            waiters_add(es->waiters, &request->wait.block.waiter, &awaited);
+    }
+    command_key_list_fini(&list);
+}
+
+/* Records which log entry the new state of the request depends on. */
+static void note_block_state(struct exec_shard *es, struct request *request, const struct call *c)
+{
+    const struct exec_callbacks *callbacks = &es->exec->callbacks;
+    struct exec_gate *gate = &request->wait.block.state_gate;
+    *gate = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c->gate};
+    if (request->origin != NULL && callbacks->blocked != NULL)
+        callbacks->blocked(callbacks->context, request->client, gate);
+}
+
+/* Deletes the state if it depends on changes that are not committed. If they are lost with the
+ * leadership, the state would be wrong: XREAD would wait for entries above an id that the stream
+ * never had. */
+static void drop_uncommitted_block_state(const struct exec *exec, struct request *request)
+{
+    struct exec_gate *gate = &request->wait.block.state_gate;
+    if (gate->index != 0 && !exec_gate_is_open(exec, *gate))
+        buf_free(&request->block_state);
+    gate->index = 0;
+}
+
+void exec_check_block_state(const struct exec_shard *es, struct request *request)
+{
+    if (request->wait.block.state_gate.term != es->lead_term)
+        drop_uncommitted_block_state(es->exec, request);
+}
+
+/* Blocks the request. If it was blocked before and was woken without finding data, it keeps its
+ * positions in the queues of its keys, so that later requests do not overtake it. */
+enum exec_result exec_block_request(struct exec_shard *es, struct request *request,
+                                    const struct call *c)
+{
+    struct request_block *block = &request->wait.block;
+    ASSERT(c->blocks && exec_leads(es) && request->queue == NULL);
+    if (!block->is_waiting) {
+        block->is_waiting = true;
+        block->shard = es->id;
+        block->timeout_us = block->deadline_us = UINT64_MAX;
+        waiter_init(&block->waiter);
+        join_queues_of_keys(es, request, c);
+        uint64_t wait_ms = (uint64_t)c->block_timeout_ms, now_us = es->exec->now.boot_us;
+        uint64_t waited_us = NODE_MUTANT(timeouts_begin_again) ? 0 : request->waited_us;
+        if (wait_ms > 0 && wait_ms < (UINT64_MAX - now_us) / 1000) {
+            uint64_t wait_us = wait_ms * 1000;
+            block->timeout_us = now_us + (waited_us < wait_us ? wait_us - waited_us : 0);
+        }
+        es->exec->blocked_count++;
+        if (request->token != NULL)
+            exec_add_blocked_token(es, request);
+    } else if (c->leaves_data) {
+        waiters_pass_on(es->waiters, &block->waiter);
+    }
+    if (c->has_new_state)
+        note_block_state(es, request, c);
+    ASSERT(block->shard == es->id && list_is_empty(&request->wait.link));
+    set_deadline(es->exec, request, c->retry_ms);
+    ASSERT(block->deadline_us <= block->timeout_us);
+    request->wait.stage = STAGE_BLOCKED;
+    list_push_back(&es->exec->blocked, &request->wait.link);
+    return EXEC_WAITING;
+}
+
+void exec_leave_key_queues(struct exec *exec, struct request *request)
+{
+    struct request_block *block = &request->wait.block;
+    /* The caller uses the state only if the leadership is lost. */
+    drop_uncommitted_block_state(exec, request);
+    if (!block->is_waiting)
+        return;
+    block->is_waiting = false;
+    waiters_remove(shard_of_request(exec, request)->waiters, &block->waiter);
+    if (request->token != NULL)
+        exec_remove_blocked_token(shard_of_request(exec, request), request);
+    if (block->deadline_us != UINT64_MAX)
+        remove_deadline(exec, request);
+    ASSERT(exec->blocked_count > 0);
+    exec->blocked_count--;
+    ASSERT(exec->deadline_count <= exec->blocked_count);
+}
+
+/* ---- waking requests whose key has changed ---- */
+
+/* Returns whether a request that waits for the key might find data now. Also returns true for a
+ * cold key, whose type is not known before it is loaded, and for XREADGROUP, which gets a reply
+ * even if its group was deleted. */
+static bool may_have_data(struct exec_shard *es, const struct awaited *awaited)
+{
+    ASSERT(awaited->database >= 0 && awaited->database < HOT_DATABASES);
+    struct object *object;
+    bool is_group = awaited->type == TYPE_STREAM && awaited->is_shared;
+    if (is_group)
+        return true;
+    uint64_t order = hot_key_order(es->hot, slot_of_key(awaited->key), awaited->key);
+    enum hot_found found = hot_find(es->hot, es->hot->databases[awaited->database], order,
+                                    awaited->key, HOT_HEAD, &object);
+    return found == HOT_COLD || (found == HOT_PRESENT && object->type == awaited->type);
+}
+
+struct request *exec_next_woken_request(struct exec_shard *es)
+{
+    struct waiter *waiter;
+    struct awaited awaited;
+    while ((waiter = waiters_take_woken(es->waiters, &awaited)) != NULL) {
+        struct request *request = CONTAINER_OF(waiter, struct request, wait.block.waiter);
+        ASSERT(request->wait.block.is_waiting && request->wait.block.shard == es->id);
+        if (request->wait.stage != STAGE_BLOCKED || !may_have_data(es, &awaited))
+            continue; /* The request is running already, or would find no data. */
+        ASSERT(!list_is_empty(&request->wait.link)); /* on exec->blocked */
+        list_remove(&request->wait.link);
+        return request;
+    }
+    return NULL;
+}
+
+/* ---- CLIENT UNBLOCK ---- */
+
+bool exec_is_blocked(const struct request *request)
+{
+    return request->wait.stage == STAGE_BLOCKED;
+}
+
+bool exec_has_deadline(const struct request *request)
+{
+    return request->wait.block.timeout_us != UINT64_MAX;
+}
+
+uint64_t exec_blocked_count(const struct exec *exec)
+{
+    return exec->blocked_count;
+}
+
+/* With an error, the request is complete at once. Without an error, its command runs again and
+ * replies as after a timeout. */
+bool exec_unblock_request(struct exec *exec, struct request *request, const char *error)
+{
+    ASSERT(request->wait.run == NULL || !exec_is_blocked(request));
+    if (!exec_is_blocked(request))
+        return false;
+    ASSERT(request->wait.block.is_waiting && !list_is_empty(&request->wait.link));
+    if (error == NULL) {
+        request->wait.block.is_timed_out = true;
+        exec_make_request_ready(exec, request);
+        return true;
+    }
+    reply_error(&request->reply, "%s", error);
+    request->has_failed = true;
+    request->gates = NULL;
+    request->gate_count = 0;
+    request->wait.stage = STAGE_NEW;
+    exec_leave_key_queues(exec, request);
+    exec_add_finished_request(exec, request);
+    return true;
+}

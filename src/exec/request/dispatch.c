@@ -1,0 +1,318 @@
+#include "exec/request/dispatch.h"
+
+#include "base/mutants.h"
+
+#include "exec/request/admit.h"
+#include "exec/request/block.h"
+#include "exec/state/effects.h"
+#include "exec/state/entry.h"
+#include "exec/state/gate.h"
+#include "exec/state/load.h"
+#include "exec/request/once.h"
+#include "exec/request/prepare.h"
+#include "exec/state/queue.h"
+#include "exec/request/run.h"
+#include "os/crash.h"
+
+/* ---- commands that run without a fiber ---- */
+
+static enum exec_result wait_for_loads(struct request *request)
+{
+    ASSERT(request->wait.loads_left > 0);
+    ASSERT(request->wait.run == NULL); /* A run waits in exec_wait_for_loads. */
+    request->wait.stage = STAGE_LOADING;
+    request->wait.load_rounds++;
+    return EXEC_WAITING;
+}
+
+/* If a key has already turned out to be unreadable, admission refuses the request. */
+static enum exec_result wait_for_keys(struct exec *exec, struct request *request)
+{
+    if (request->wait.loads_left > 0)
+        return wait_for_loads(request);
+    ASSERT(request->wait.has_load_failed);
+    exec_make_request_ready(exec, request);
+    return EXEC_WAITING;
+}
+
+static enum exec_result wait_for_key_change(struct exec_shard *es, struct request *request,
+                                            const struct call *c)
+{
+    ASSERT(c->blocks && request->queue == NULL);
+    if (!c->is_replica)
+        return exec_block_request(es, request, c);
+    /* Only the leader can wake a request that waits for a key, so the request is redirected. The
+     * leader may have newer entries, which a new state does not consider. */
+    if (c->has_new_state)
+        buf_free(&request->block_state);
+    request->wait.needs_leader = true;
+    exec_make_request_ready(es->exec, request);
+    return EXEC_WAITING;
+}
+
+/* Starts a long command again, which then moves to a helper thread (lend.h). Before such a command
+ * reads a replica, all waiting entries must be applied, as for each run (replica.c). */
+static enum exec_result run_on_fiber(struct exec_shard *es, struct request *request)
+{
+    ASSERT(es->holder == NULL);
+    if (request->wait.reads_replica && es->has_deferred)
+        return exec_wait_in_queue(es, request);
+    return exec_begin_run(es->exec, request, ROUTE_ONE, es);
+}
+
+static enum exec_result run_without_fiber(struct exec_shard *es, struct request *request)
+{
+    ASSERT(es->holder == NULL || NODE_MUTANT(holder_is_ignored));
+    ASSERT(request->queue == NULL && request->wait.run == NULL);
+    struct exec *exec = es->exec;
+    struct call c;
+    if (request->wait.block.is_waiting)
+        exec_check_block_state(es, request);
+    exec_prepare_call(es, &c, request);
+    exec->has_read_now = false;
+    if (!c.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
+        return wait_for_keys(exec, request);
+    exec_open_entry(es);
+    exec->env.context = NULL;
+    uint64_t hits = exec->env.keyspace_hits, misses = exec->env.keyspace_misses;
+    struct once_reply once;
+    exec_begin_once(&once, request, &c);
+    call_run(&c);
+    exec_end_once(&once, es, request, &c);
+    if (c.needs_fiber) {
+        exec->env.keyspace_hits = hits; /* The command will count its lookups again. */
+        exec->env.keyspace_misses = misses;
+        return run_on_fiber(es, request);
+    }
+    exec->counters.changes += c.changes;
+    if (c.blocks)
+        return wait_for_key_change(es, request, &c);
+    if (c.part_of != NULL) {
+        exec_load_string_part(es, request, &c);
+        return wait_for_loads(request);
+    }
+    if (exec->has_read_now)
+        exec_drop_key_read_now(es, &c);
+    request->database = c.database;
+    request->has_failed = c.has_failed;
+    request->changes = c.changes;
+    exec_record_effect(es, request, c.gate);
+    exec_close_full_entry(es);
+    if (c.gate == 0)
+        return exec_complete_request(exec, request, 0);
+    ASSERT(exec_leads(es) && c.gate <= es->hot->open_index);
+    exec->gates[0] = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c.gate};
+    return exec_complete_request(exec, request, 1);
+}
+
+/* ---- starting and continuing requests ---- */
+
+static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *request)
+{
+    if (!exec_needs_fiber(request))
+        return run_without_fiber(es, request);
+    if (!exec_read_needs_fiber(request) && !exec_load_request_keys(es, request))
+        return wait_for_loads(request);
+    return exec_begin_run(es->exec, request, ROUTE_ONE, es);
+}
+
+/* Completes a request whose only effect is its reply, which waits for the entry at `index`. */
+static enum exec_result complete_with_gate(struct exec_shard *es, struct request *request,
+                                           uint64_t index)
+{
+    es->exec->gates[0] = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = index};
+    return exec_complete_request(es->exec, request, index == 0 ? 0 : 1);
+}
+
+static enum exec_result complete_with_error(struct exec *exec, struct request *request,
+                                            const struct admission *refusal)
+{
+    reply_error(&request->reply, "%s%s", refusal->error_prefix, refusal->error);
+    request->has_failed = true;
+    return exec_complete_request(exec, request, 0);
+}
+
+/* Executes a request of ONCE, unless an earlier request with the same token was executed. A repeat
+ * gets the stored reply even if writes are refused: the error would say that it had no effect. */
+static enum exec_result run_request_with_token(struct request *request,
+                                               const struct admission *admission)
+{
+    struct exec_shard *es = admission->shard;
+    uint64_t index;
+    switch (exec_check_token(es, request, &index)) {
+    case ONCE_NEW:
+        return admission->verdict == ADMIT_RUN ? run_on_one_shard(es, request)
+                                               : complete_with_error(es->exec, request, admission);
+    case ONCE_REPEATED:
+        return complete_with_gate(es, request, index);
+    case ONCE_LOADING:
+        return wait_for_loads(request);
+    case ONCE_ACTIVE:
+        return exec_wait_in_queue(es, request);
+    }
+    UNREACHABLE();
+}
+
+static enum exec_result run_admitted_request(struct exec *exec, struct request *request,
+                                             enum route_kind kind,
+                                             const struct admission *admission)
+{
+    struct exec_shard *es = admission->shard;
+    ASSERT(kind != ROUTE_CROSS_SLOT && (kind != ROUTE_ONE || es != NULL));
+    if (kind != ROUTE_ONE)
+        return exec_begin_run(exec, request, kind, es);
+    return request->token != NULL ? run_request_with_token(request, admission)
+                                  : run_on_one_shard(es, request);
+}
+
+/* Runs the requests that waited for a key which has changed. They run before any new request of the
+ * shard, so that no new request takes the data first. */
+static void run_woken_requests(struct exec_shard *es)
+{
+    ASSERT(es->exec->env.context == NULL);
+    struct exec *exec = es->exec;
+    struct request *request;
+    if (es->serves_woken)
+        return;
+    es->serves_woken = true;
+    while (es->holder == NULL && (request = exec_next_woken_request(es)) != NULL) {
+        enum exec_result result = exec_start_or_resume(exec, request);
+        exec_add_busy_time(exec, request);
+        if (result == EXEC_DONE)
+            exec_add_finished_request(exec, request);
+    }
+    es->serves_woken = false;
+}
+
+static enum exec_result start_request(struct exec *exec, struct request *request)
+{
+    ASSERT(exec->env.context == NULL);
+    struct route route = exec_route(exec, request);
+    if (route.kind == ROUTE_ONE && waiters_has_woken(exec->shards[route.shard].waiters))
+        run_woken_requests(&exec->shards[route.shard]);
+    struct admission admission = exec_admit(exec, request, route);
+    switch (admission.verdict) {
+    case ADMIT_RUN:
+        return run_admitted_request(exec, request, route.kind, &admission);
+    case ADMIT_QUEUE:
+        return exec_wait_in_queue(admission.shard, request);
+    case ADMIT_REFUSE:
+        if (request->token != NULL && admission.shard != NULL &&
+            !NODE_MUTANT(full_shards_refuse_repeats))
+            return run_request_with_token(request, &admission);
+        return complete_with_error(exec, request, &admission);
+    case ADMIT_REDIRECT:
+        break;
+    }
+    request->has_failed = true;
+    return exec_complete_request(exec, request, 0);
+}
+
+enum exec_result exec_start_or_resume(struct exec *exec, struct request *request)
+{
+    ASSERT(list_is_empty(&request->wait.link));
+    struct run *run = request->wait.run;
+    const void *subject = crash_swap_subject(request);
+    struct request *outer = exec_begin_step(&exec->culprits, request);
+    enum exec_result result = run != NULL ? exec_resume_run(run) : start_request(exec, request);
+    exec_end_step(&exec->culprits, outer);
+    (void)crash_swap_subject(subject);
+    ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
+    if (result == EXEC_DONE)
+        exec_leave_key_queues(exec, request);
+    /* The objects that the request has loaded may now be paged out, unless it waits for more loads.
+     * A blocked request may wait for ever. */
+    bool needs_no_loads = result == EXEC_DONE || request->wait.stage == STAGE_QUEUED ||
+                          request->wait.stage == STAGE_BLOCKED;
+    if (needs_no_loads && !list_is_empty(&request->wait.loads) && !exec_uses_lent_shard(request))
+        exec_leave_loads(request);
+    return result;
+}
+
+/* Executes a new request. For a command such as GET or SET, this function usually calls only
+ * exec_route, exec_admit, exec_prepare_call, call_run and exec_complete_request. */
+enum exec_result exec_run(struct exec *exec, struct request *request)
+{
+    ASSERT(request->argc > 0 && request->reply.out != NULL);
+    request->wait = (struct request_wait){0};
+    list_init(&request->wait.link);
+    list_init(&request->wait.loads);
+    request->redirect.reason = EXEC_REDIRECT_NONE;
+    request->has_failed = request->is_error_counted = request->has_published = false;
+    request->is_undone = false;
+    request->changes = request->busy_us = 0;
+    if (request->origin != NULL)
+        request->origin->reply_from = request->reply.out->size;
+    if (NODE_MUTANT(blocked_reads_begin_again))
+        buf_free(&request->block_state);
+    return exec_start_or_resume(exec, request);
+}
+
+/* Returns the next request of exec->finished, or NULL. First runs requests that waited for a key
+ * which has changed, because there may be no other request for their shard in this turn. */
+static struct request *next_finished_request(struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count && list_is_empty(&exec->finished); id++) {
+        if (waiters_has_woken(exec->shards[id].waiters))
+            run_woken_requests(&exec->shards[id]);
+    }
+    if (list_is_empty(&exec->finished))
+        return NULL;
+    struct request *request = CONTAINER_OF(exec->finished.next, struct request, wait.link);
+    ASSERT(request->wait.run == NULL && request->wait.stage == STAGE_NEW);
+    list_remove(&request->wait.link);
+    return request;
+}
+
+/* Returns a finished request. If there is none, continues the requests whose wait has ended, in the
+ * order in which they became ready, until one of them finishes. */
+struct request *exec_next_finished_request(struct exec *exec)
+{
+    ASSERT(exec->env.context == NULL);
+    struct request *finished = next_finished_request(exec);
+    if (finished != NULL)
+        return finished;
+    while (!list_is_empty(&exec->ready)) {
+        struct request *request = CONTAINER_OF(exec->ready.next, struct request, wait.link);
+        ASSERT(request->wait.stage == STAGE_READY);
+        list_remove(&request->wait.link);
+        enum exec_result result = exec_start_or_resume(exec, request);
+        exec_add_busy_time(exec, request);
+        if (result == EXEC_DONE)
+            return request;
+    }
+    return next_finished_request(exec);
+}
+
+bool exec_cancel_request(struct exec *exec, struct request *request)
+{
+    ASSERT(request->wait.run == NULL || !request->wait.run->has_ended);
+    if (request->wait.run != NULL) {
+        /* The client has disconnected. If the run is aborted, its request must not start again,
+         * because it might never end. */
+        request->wait.run->is_redirected = true;
+        return false;
+    }
+    exec_leave_key_queues(exec, request);
+    exec_leave_loads(request);
+    /* Removed last: if a shard was lent, leaving a load completes other loads, which may make the
+     * request ready. */
+    list_remove(&request->wait.link);
+    /* The caller frees the request. */
+    ASSERT(!request->wait.block.is_waiting && list_is_empty(&request->wait.loads));
+    return true;
+}
+
+/* Resumes the run until it uses no objects any more. It may be suspended again, for instance to
+ * load another key, so this is a loop. */
+void exec_end_aborted_run(struct exec_shard *es)
+{
+    while (exec_has_objects_in_use(es)) {
+        struct request *request = es->holder->request;
+        ASSERT(es->holder->is_aborted);
+        ASSERT(request->wait.run == es->holder);
+        list_remove(&request->wait.link);
+        if (exec_start_or_resume(es->exec, request) == EXEC_DONE)
+            exec_add_finished_request(es->exec, request);
+    }
+}

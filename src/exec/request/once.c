@@ -1,0 +1,289 @@
+/*   token -> digest:16 outcome:u8 reply
+ *
+ * The digest identifies the command, so that a token that is used for another command by mistake is
+ * noticed. The outcome is ONCE_STORED, or ONCE_TOO_LARGE with an empty reply.
+ *
+ * The caller checks whether the user may run the command of a repeated request. But the arguments
+ * of a script do not show which commands and keys it has used. So the digest of a script also
+ * depends on the permissions with which the script ran. */
+#include "exec/request/once.h"
+
+#include "base/endian.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "codec/resp_stored.h"
+#include "exec/state/entry.h"
+#include "exec/background/evict.h"
+#include "exec/state/load.h"
+#include "exec/state/queue.h"
+#include "exec/request/route.h"
+
+enum { DIGEST_SIZE = 16, HEAD_SIZE = DIGEST_SIZE + 1, ENTRY_SHARE = 8 };
+enum outcome { ONCE_STORED = 0, ONCE_TOO_LARGE = 1 };
+
+static bool has_token(const struct request *request)
+{
+    ASSERT(request->token == NULL ||
+           (request->token->size > 0 && request->token->size <= ONCE_TOKEN_MAX));
+    return request->token != NULL;
+}
+
+/* ---- digests ---- */
+
+/* Adds a command to both halves of the digest. The hash of each argument is the seed of the next
+ * one, so the digest depends on the order and on the sizes of the arguments. */
+static void digest_command(uint64_t *halves, const struct command *command,
+                           const struct bytes *argv, int argc)
+{
+    ASSERT(argc > 0);
+    for (int half = 0; half < 2; half++) {
+        halves[half] = hash_bytes(bytes_of_string(command->name), halves[half]);
+        for (int i = 1; i < argc; i++)
+            halves[half] = hash_bytes(argv[i], halves[half] + 1);
+    }
+}
+
+/* Returns 0 if the reply to the request does not depend on permissions that the caller has not
+ * checked. */
+static uint64_t digest_permissions(const struct exec *exec, const struct request *request)
+{
+    const struct exec_callbacks *callbacks = &exec->callbacks;
+    if (callbacks->permissions_digest == NULL || !exec_request_runs_scripts(request))
+        return 0;
+    return callbacks->permissions_digest(callbacks->context, request->client);
+}
+
+static void digest_request(const struct exec *exec, const struct request *request, uint8_t *digest)
+{
+    uint64_t halves[2] = {(uint64_t)request->database, 1000 + (uint64_t)request->database};
+    digest_command(halves, request->command, request->argv, request->argc);
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++) {
+        const struct queued *queued = &request->queue[i];
+        digest_command(halves, queued->command, queued->argv, queued->argc);
+    }
+    put_le64(digest, halves[0]);
+    put_le64(digest + 8, halves[1] ^ digest_permissions(exec, request));
+}
+
+/* ---- blocked requests ---- */
+
+/* Only requests with a token pay for this memory, so it is not a part of struct request. */
+struct blocked_token {
+    struct hash_node by_token;
+    const struct request *request;
+};
+
+/* Returns a blocked request with the same token. If `self` is true, returns only the request
+ * itself; otherwise, only another one. */
+static struct blocked_token *find_blocked_token(const struct exec_shard *es,
+                                                const struct request *request, bool self)
+{
+    struct hash_node *node = hash_index_find(&es->blocked_tokens, hash_bytes(*request->token, 0));
+    for (; node != NULL; node = hash_index_find_next(&es->blocked_tokens, node)) {
+        struct blocked_token *blocked = CONTAINER_OF(node, struct blocked_token, by_token);
+        if ((blocked->request == request) == self &&
+            bytes_equal(*blocked->request->token, *request->token))
+            return blocked;
+    }
+    return NULL;
+}
+
+void exec_add_blocked_token(struct exec_shard *es, const struct request *request)
+{
+    ASSERT(has_token(request) && find_blocked_token(es, request, true) == NULL);
+    struct blocked_token *blocked = mem_zero(sizeof(*blocked));
+    blocked->request = request;
+    hash_index_add(&es->blocked_tokens, &blocked->by_token, hash_bytes(*request->token, 0));
+}
+
+void exec_remove_blocked_token(struct exec_shard *es, const struct request *request)
+{
+    struct blocked_token *blocked = find_blocked_token(es, request, true);
+    ASSERT(blocked != NULL);
+    hash_index_remove(&es->blocked_tokens, &blocked->by_token);
+    mem_free(blocked);
+    exec_wake_queued_requests(es);
+}
+
+/* ---- finding a token ---- */
+
+/* All tokens of a shard have the same slot, because a repeated request finds its token even if it
+ * names other keys by mistake. */
+static uint64_t order_of_token(const struct exec_shard *es, struct bytes token)
+{
+    return hot_key_order(es->hot, es->hot->first_slot, token);
+}
+
+/* Writes the stored reply, or an error if the token belongs to another command, or to a script that
+ * ran with other permissions. */
+static void reply_stored(const struct exec *exec, struct request *request, struct bytes value)
+{
+    uint8_t digest[DIGEST_SIZE];
+    struct bytes token = *request->token;
+    digest_request(exec, request, digest);
+    request->has_failed = true;
+    if (value.size < HEAD_SIZE || memcmp(value.data, digest, DIGEST_SIZE / 2) != 0) {
+        reply_error(&request->reply, "ONCEUSED The token '%.*s' was used with another command",
+                    (int)token.size, (const char *)token.data);
+    } else if (memcmp(value.data, digest, DIGEST_SIZE) != 0 &&
+               digest_permissions(exec, request) != 0) {
+        reply_error(&request->reply,
+                    "NOPERM The script of the token '%.*s' was executed with other permissions",
+                    (int)token.size, (const char *)token.data);
+    } else if (value.data[DIGEST_SIZE] == ONCE_TOO_LARGE) {
+        reply_error(&request->reply,
+                    "ONCELARGE The command of the token '%.*s' was executed, but its reply was too "
+                    "large to be stored",
+                    (int)token.size, (const char *)token.data);
+    } else {
+        struct bytes stored = bytes_of(value.data + HEAD_SIZE, value.size - HEAD_SIZE);
+        request->has_failed = stored.size > 0 && stored.data[0] == '-';
+        if (!resp_convert(&request->reply, stored))
+            reply_error(&request->reply, "IOERR the stored reply is damaged");
+    }
+}
+
+static bool has_too_many_tokens(const struct exec_shard *es)
+{
+    return es->hot->databases[HOT_TOKENS]->keys >= (int64_t)es->exec->limits.tokens_max;
+}
+
+/* In the memory-only mode, tokens cannot be paged out. */
+static bool lacks_token_memory(const struct exec_shard *es)
+{
+    return es->hot->is_only_copy && es->hot->databases[HOT_TOKENS]->keys > 0 &&
+           hot_token_memory(es->hot) >= exec_token_memory_max(es);
+}
+
+enum once_state exec_check_token(struct exec_shard *es, struct request *request, uint64_t *gate)
+{
+    ASSERT(has_token(request) && exec_leads(es) && es->holder == NULL);
+    struct keyspace *tokens = es->hot->databases[HOT_TOKENS];
+    uint64_t order = order_of_token(es, *request->token);
+    struct object *object;
+    enum hot_found found = hot_find(es->hot, tokens, order, *request->token, HOT_VALUE, &object);
+    if (found == HOT_COLD) {
+        struct load *load = exec_load_key(es, tokens, order, *request->token, object, true);
+        if (load != NULL) {
+            exec_join_load(load, request);
+            return ONCE_LOADING;
+        }
+        found = hot_find(es->hot, tokens, order, *request->token, HOT_VALUE, &object);
+    }
+    *gate = hot_object_change_index(es->hot, tokens, object);
+    if (found == HOT_PRESENT && object->type == TYPE_STRING) {
+        char scratch[STRING_INT_TEXT_MAX];
+        hot_touch_object(es->hot, object, prng_next(&es->exec->prng));
+        reply_stored(es->exec, request, string_value(object, scratch));
+        return ONCE_REPEATED;
+    }
+    if (found != HOT_MISSING) {
+        reply_error(&request->reply, "IOERR the reply of the token could not be read from disk");
+    } else if (find_blocked_token(es, request, false) != NULL) {
+        return ONCE_ACTIVE;
+    } else if (has_too_many_tokens(es)) {
+        reply_error(&request->reply,
+                    "ONCEFULL The shard has once-max tokens; nothing was executed");
+    } else if (lacks_token_memory(es)) {
+        reply_error(&request->reply, "ONCEFULL The tokens of the shard use their part of "
+                                     "maxmemory; nothing was executed");
+    } else {
+        return ONCE_NEW;
+    }
+    request->has_failed = true;
+    return ONCE_REPEATED;
+}
+
+/* ---- running a command with a token ---- */
+
+static size_t reply_size_max(const struct exec *exec)
+{
+    uint64_t share = exec->limits.entry_size_max / ENTRY_SHARE;
+    return share < ONCE_REPLY_MAX ? (size_t)share : ONCE_REPLY_MAX;
+}
+
+void exec_begin_once(struct once_reply *once, const struct request *request, struct call *c)
+{
+    if (!has_token(request))
+        return;
+    *once = (struct once_reply){.reply = c->reply};
+    if (c->reply.bound != NULL)
+        once->bound = *c->reply.bound;
+    c->reply = (struct reply){.out = &once->stored,
+                              .protocol = REPLY_STORED,
+                              .bound = c->reply.bound == NULL ? NULL : &once->bound};
+    /* The entry needs room for the reply. */
+    c->entry_size_max -= reply_size_max(CONTAINER_OF(c->env, struct exec, env)) + ONCE_TOKEN_MAX;
+}
+
+/* Returns whether a repeated request must get the same reply. EXEC has executed nothing if a
+ * watched key has changed. */
+static bool must_store_reply(const struct request *request, const struct call *c,
+                             struct bytes reply)
+{
+    if (request->wait.run != NULL && exec_run_has_failed(request->wait.run))
+        return false;
+    if (request->queue != NULL)
+        return c->in_transaction && !NODE_MUTANT(tokens_of_transactions_are_not_stored);
+    if (request->wait.run != NULL && NODE_MUTANT(tokens_of_scripts_are_not_stored))
+        return false;
+    /* The error of a script does not set c->has_failed. */
+    return c->changes > 0 || !(c->has_failed || bytes_start_with(reply, BYTES_LITERAL("-")));
+}
+
+static int64_t end_of_token_ms(const struct exec_shard *es)
+{
+    uint64_t ttl_ms = es->exec->limits.token_ttl_ms;
+    return (int64_t)(es->now_us / 1000 + (NODE_MUTANT(tokens_expire_early) ? 1000 : ttl_ms));
+}
+
+static void store_reply(struct exec_shard *es, const struct request *request, struct call *c,
+                        const struct once_reply *once)
+{
+    struct hot *hot = es->hot;
+    if (NODE_MUTANT(tokens_have_their_own_entries) && request->wait.run == NULL) {
+        exec_close_entry(es);
+        exec_open_entry(es);
+    }
+    ASSERT(hot->is_open && exec_leads(es));
+    bool is_kept = once->stored.size <= reply_size_max(es->exec) && !once->bound.is_exceeded;
+    struct buf value = {0};
+    digest_request(es->exec, request, buf_extend(&value, DIGEST_SIZE));
+    buf_append_u8(&value, is_kept ? ONCE_STORED : ONCE_TOO_LARGE);
+    if (is_kept)
+        buf_append(&value, buf_bytes(&once->stored));
+    struct keyspace *tokens = hot->databases[HOT_TOKENS];
+    uint64_t order = order_of_token(es, *request->token);
+    struct object *object;
+    enum hot_found found = hot_find(hot, tokens, order, *request->token, HOT_HEAD, &object);
+    /* exec_check_token has found that the token is new, and the shard was locked since then. If the
+     * run was suspended, hot memory may have forgotten this. */
+    ASSERT(found == HOT_MISSING || (found == HOT_COLD && object == NULL));
+    (void)hot_set_string(hot, tokens, order, *request->token, object, buf_bytes(&value),
+                         end_of_token_ms(es));
+    c->gate = hot->open_index;
+    buf_free(&value);
+}
+
+void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct request *request,
+                   struct call *c)
+{
+    if (!has_token(request))
+        return;
+    ASSERT(c->reply.out == &once->stored);
+    c->reply = once->reply;
+    const struct run *run = request->wait.run;
+    bool is_complete = !c->blocks && !c->needs_fiber && c->part_of == NULL;
+    bool has_reply = (run == NULL || !run->is_aborted) && is_complete;
+    if (has_reply && must_store_reply(request, c, buf_bytes(&once->stored)) &&
+        !NODE_MUTANT(tokens_are_not_stored))
+        store_reply(es, request, c, once);
+    if (has_reply && once->bound.is_exceeded) {
+        c->reply.bound->is_exceeded = true; /* The client is closed, because its reply is cut. */
+    } else if (has_reply) {
+        bool is_valid = resp_convert(&c->reply, buf_bytes(&once->stored));
+        ASSERT(is_valid);
+    }
+    buf_free(&once->stored);
+}

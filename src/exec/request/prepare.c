@@ -1,0 +1,164 @@
+#include "exec/request/prepare.h"
+
+#include "exec/state/entry.h"
+#include "exec/state/load.h"
+#include "keyspace/watch.h"
+
+/* Of each queued command, this many keys are loaded before the run. Further keys are loaded when
+ * the command runs. */
+enum { KEYS_PRELOADED_MAX = 32 };
+
+void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *request)
+{
+    exec_prepare_call_without_shard(es->exec, c, request, exec_read_time_us(es));
+    c->types = &es->hot->env;
+    c->hot = es->hot;
+    c->keyspace = es->hot->databases[request->database];
+    ASSERT(c->keyspace->database == request->database);
+}
+
+void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct request *request,
+                                     uint64_t now_us)
+{
+    struct request_block *block = &request->wait.block;
+    ASSERT(request->database >= 0 && request->database < HOT_DATABASES);
+    /* c->found needs no initial value. gcc would clear the whole struct with `rep stos`, which
+     * takes longer than the rest of this function. */
+    memset(c, 0, offsetof(struct call, found));
+    c->found_count = 0;
+    c->argv = request->argv;
+    c->argc = request->argc;
+    c->command = request->command;
+    c->table = exec->table;
+    c->reply = request->reply;
+    c->database = request->database;
+    c->now_ms = (int64_t)(now_us / 1000);
+    c->now_us = (int64_t)now_us;
+    c->is_replica = request->wait.reads_replica;
+    c->random = prng_next(&exec->prng);
+    c->client = request->client;
+    c->keeps_access = request->keeps_access;
+    c->env = &exec->env;
+    c->entry_size_max = exec->limits.entry_size_max;
+    c->was_blocked = block->is_waiting;
+    c->is_timed_out = block->is_timed_out;
+    c->block_state = buf_bytes(&request->block_state);
+    c->block_state_out = request->queue == NULL ? &request->block_state : NULL;
+    c->part = exec_get_loaded_part(request);
+    c->hashed_key = request->hashed.key;
+    c->hashed_order = request->hashed.order;
+}
+
+/* ---- commands that run without a fiber ---- */
+
+static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request *request,
+                           const struct command_key *keys, int count)
+{
+    ASSERT(count > 0);
+    bool takes_parts = (c->command->runs & RUN_PARTS) != 0;
+    bool needs_value = !takes_parts && call_needs_values(c->command, c->argv, c->argc);
+    bool is_loaded = true;
+    for (int i = 0; i < count; i++) {
+        uint64_t order;
+        struct object *object;
+        struct bytes key = c->argv[keys[i].position];
+        if (call_find_in_memory(c, key, needs_value, &order, &object))
+            continue;
+        struct load *load = takes_parts
+                                ? exec_load_short_string(es, c->keyspace, order, key, object,
+                                                         exec_partial_load_threshold(es->exec))
+                                : exec_load_key(es, c->keyspace, order, key, object, needs_value);
+        if (load != NULL) {
+            exec_join_load(load, request);
+            is_loaded = false;
+        }
+        c->found_count = 0; /* The load may have moved objects that an earlier look-up has found. */
+    }
+    return is_loaded;
+}
+
+bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *request)
+{
+    ASSERT(!c->keyspace->is_complete && request->queue == NULL);
+    struct command_key_list list;
+    command_key_list_init(&list, c->command, c->argv, c->argc);
+    exec_open_entry(es); /* call_find_in_memory deletes expired keys, which needs an open entry. */
+    uint64_t errors = es->exec->counters.load_errors;
+    bool is_loaded = list.count <= 0 || load_cold_keys(es, c, request, list.keys, list.count);
+    command_key_list_fini(&list);
+    ASSERT(is_loaded == (request->wait.loads_left == 0));
+    /* A row in memory may be damaged, too. The command would stop after some of its keys. */
+    request->wait.has_load_failed |= es->exec->counters.load_errors != errors;
+    return is_loaded && !request->wait.has_load_failed;
+}
+
+/* ---- requests on fibers ---- */
+
+struct preload {
+    struct exec_shard *es;
+    struct request *request;
+    struct call call;
+    bool is_loaded;
+};
+
+static void preload_key(struct preload *preload, struct bytes key, bool needs_value)
+{
+    ASSERT(key.size <= OBJECT_KEY_MAX);
+    struct call *c = &preload->call;
+    uint64_t order;
+    struct object *object;
+    c->found_count = 0;
+    if (c->keyspace->is_complete || call_find_in_memory(c, key, needs_value, &order, &object))
+        return;
+    struct load *load = exec_load_key(preload->es, c->keyspace, order, key, object, needs_value);
+    if (load == NULL)
+        return;
+    exec_join_load(load, preload->request);
+    preload->is_loaded = false;
+}
+
+/* Loads type and expiry of a watched key. They must be in memory when EXEC checks its watches,
+ * because an expired key makes EXEC fail. */
+static void preload_watched_key(void *context, int database, struct bytes key)
+{
+    ASSERT(database >= 0 && database < HOT_DATABASES);
+    struct preload *preload = context;
+    preload->call.keyspace = preload->es->hot->databases[database];
+    preload_key(preload, key, false);
+    preload->call.keyspace = preload->es->hot->databases[preload->request->database];
+}
+
+static void preload_queued_command(struct preload *preload, const struct queued *queued)
+{
+    ASSERT(queued->argc > 0);
+    struct command_key keys[KEYS_PRELOADED_MAX];
+    int count =
+        command_find_keys(queued->command, queued->argv, queued->argc, keys, KEYS_PRELOADED_MAX);
+    bool needs_value = call_needs_values(queued->command, queued->argv, queued->argc);
+    for (int i = 0; i < count && i < KEYS_PRELOADED_MAX; i++) {
+        if ((keys[i].flags & KEY_NOT_KEY) == 0)
+            preload_key(preload, queued->argv[keys[i].position], needs_value);
+    }
+}
+
+/* Loads all keys at the same time before the run starts. Otherwise the run would lock the shard and
+ * wait for one key after the other. */
+bool exec_load_request_keys(struct exec_shard *es, struct request *request)
+{
+    ASSERT(request->wait.run == NULL);
+    struct preload preload = {.es = es, .request = request, .is_loaded = true};
+    exec_prepare_call(es, &preload.call, request);
+    /* Loading a key does not count as an access to the key. */
+    preload.call.keeps_access = true;
+    exec_open_entry(es);
+    if (request->watches != NULL)
+        watch_visit_keys(&request->watches->watches, preload_watched_key, &preload);
+    if (request->queue == NULL) {
+        struct queued self = {request->command, request->argv, request->argc};
+        preload_queued_command(&preload, &self);
+    }
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
+        preload_queued_command(&preload, &request->queue[i]);
+    ASSERT(preload.is_loaded == (request->wait.loads_left == 0));
+    return preload.is_loaded;
+}

@@ -1,0 +1,52 @@
+/* Replica reads: after READONLY, a connection may read shards that another node leads.
+ *
+ * The reply shows the rows that this node has applied. They are committed (L1), but may be old,
+ * because the leader is not queried (L9 applies to leaders only). Hot memory works as on the
+ * leader, but has no open entry and no ahead ring. Keys are loaded and paged out, and applying an
+ * entry removes the objects that the entry has changed (hot_apply_entry). Replica reads change
+ * nothing. Expired keys are hidden until the leader's delete is applied (L10).
+ *
+ * A command that runs within one turn reads one state of the shard. A run that can be suspended
+ * (EXEC, a script, KEYS) locks its shard, as on the leader. Committed entries are not applied until
+ * such a run ends, so its objects remain valid and it reads one state, too.
+ *
+ * Two rules limit how long readers delay replication. First, all waiting entries are applied before
+ * the next such run starts. Second, when DEFERRED_SIZE_MAX bytes of entries are waiting, the run is
+ * redirected to the leader. */
+#include "exec/request/replica.h"
+
+#include "exec/request/dispatch.h"
+#include "exec/run/lend.h"
+#include "exec/run/suspend.h"
+
+enum { DEFERRED_SIZE_MAX = 32 << 20 };
+
+bool exec_must_defer_entries(struct exec_shard *es)
+{
+    if (!exec_has_replica_reader(es))
+        return exec_is_lent(es) || exec_has_unprocessed_loss(es);
+    ASSERT(!exec_leads(es));
+    ASSERT(exec_is_lent(es) || !es->hot->is_open); /* Replica reads change nothing. */
+    uint64_t waiting = shard_log_bytes_above(es->shard, shard_applied_index(es->shard));
+    if (waiting < DEFERRED_SIZE_MAX || exec_is_lent(es)) {
+        es->has_deferred |= waiting > 0;
+        return true;
+    }
+    exec_redirect_run(es->holder);
+    exec_end_aborted_run(es);
+    return false;
+}
+
+void exec_restart_replica_reads(struct exec_shard *es)
+{
+    ASSERT(es->lead_term == 0);
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &es->exec->runs)
+    {
+        struct run *run = CONTAINER_OF(at, struct run, link);
+        if (run->is_replica && !run->is_aborted && shard_set_has(&run->shards, es->id))
+            exec_abort_run(run, es);
+    }
+    exec_end_aborted_run(es);
+    ASSERT(!exec_has_replica_reader(es));
+}

@@ -1,0 +1,231 @@
+#include "exec/request/transaction.h"
+
+#include "base/mutants.h"
+#include "exec/state/entry.h"
+#include "exec/run/lend.h"
+#include "exec/request/route.h"
+#include "exec/run/suspend.h"
+#include "exec/run/undo.h"
+#include "keyspace/slot.h"
+#include "keyspace/watch.h"
+#include "placement/router.h"
+
+/* Returns the object of a watched key. exec_load_request_keys has loaded the key before the run, so
+ * only memory is searched. */
+static struct object *find_watched_object(const struct exec_shard *es, int database,
+                                          struct bytes key)
+{
+    ASSERT(database >= 0 && database < HOT_DATABASES);
+    const struct hot *hot = es->hot;
+    return table_find(&hot->databases[database]->table, hot_key_order(hot, slot_of_key(key), key),
+                      key);
+}
+
+static bool is_watched_key_expired(const struct exec_shard *es, int database, struct bytes key,
+                                   int64_t now_ms)
+{
+    const struct object *object = find_watched_object(es, database, key);
+    return object != NULL && object_is_present(object) && object_is_expired(object, now_ms);
+}
+
+/* ---- commands inside a run ---- */
+
+/* Reports the command for statistics and SLOWLOG, like a command that a client has sent
+ * directly. */
+static void report_inner_command(const struct run *run, const struct command *container,
+                                 size_t reply_begin, uint64_t busy_us)
+{
+    ASSERT(reply_begin <= run->call.reply.out->size);
+    const struct call *c = &run->call;
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    const struct buf *out = c->reply.out;
+    bool has_failed = out->size > reply_begin && out->data[reply_begin] == '-';
+    struct exec_inner inner = {
+        .client = c->client,
+        .command = c->command,
+        .container = container,
+        .argv = c->argv,
+        .argc = c->argc,
+        .database = c->database,
+        .busy_us = busy_us,
+        .in_script = c->in_script,
+        .has_failed = has_failed,
+    };
+    if (run->shard != NULL && run->shard->lead_term != 0) {
+        const struct hot *hot = run->shard->hot;
+        inner.gate = inner.seen =
+            (struct exec_gate){.shard = run->shard->id, .term = run->shard->lead_term};
+        /* An entry without content is never proposed, so nothing may wait for it. */
+        inner.gate.index =
+            hot->is_open && exec_entry_has_content(run->shard, hot) ? hot->open_index : 0;
+        inner.seen.index = hot_last_change_index(hot);
+    }
+    if (has_failed && !c->is_error_counted)
+        inner.error = bytes_of(out->data + reply_begin + 1, out->size - reply_begin - 1);
+    if (callbacks->inner != NULL)
+        callbacks->inner(callbacks->context, &inner);
+}
+
+static void report_script(const struct run *run)
+{
+    const struct call *c = &run->call;
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    ASSERT((c->command->runs & RUN_SCRIPT) != 0);
+    struct exec_inner inner = {.client = c->client,
+                               .command = c->command,
+                               .argv = c->argv,
+                               .argc = c->argc,
+                               .database = c->database};
+    if (callbacks->script != NULL)
+        callbacks->script(callbacks->context, &inner);
+}
+
+void exec_run_inner_command(struct run *run, const struct command *container)
+{
+    struct call *c = &run->call;
+    uint64_t before_us = run->request->busy_us;
+    /* This offset remains valid while the command is suspended; see server/session/output.h. */
+    size_t reply_begin = c->reply.out->size;
+    ASSERT(!run->is_aborted && !c->is_aborted);
+    ASSERT(c->database >= 0 && c->database < HOT_DATABASES);
+    c->keyspace = c->hot == NULL ? NULL : c->hot->databases[c->database];
+    c->found_count = 0;
+    c->has_reserved = c->has_failed = c->is_error_counted = false;
+    c->random = prng_next(&run->exec->prng);
+    c->env->context = run;
+    if ((c->command->runs & RUN_SCRIPT) != 0)
+        report_script(run);
+    call_run(c);
+    ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
+    if (c->fails_run && exec_request_may_write(run->request))
+        exec_fail_run_with_reply(run, reply_begin);
+    c->fails_run = false;
+    run->has_published |= command_publishes(c->command);
+    exec_add_busy_time(run->exec, run->request);
+    if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
+        report_inner_command(run, container, reply_begin, run->request->busy_us - before_us);
+}
+
+/* ---- EXEC ---- */
+
+static void run_queued_command(struct run *run, const struct queued *queued)
+{
+    ASSERT(run->call.in_transaction);
+    ASSERT(queued->command != NULL && queued->argc > 0);
+    struct call *c = &run->call;
+    c->argv = queued->argv;
+    c->argc = queued->argc;
+    c->command = queued->command;
+    exec_run_inner_command(run, NULL);
+}
+
+static bool has_watched_key_expired(void *context, int database, struct bytes key)
+{
+    const struct run *run = context;
+    ASSERT(run->shard != NULL); /* EXEC with watched keys uses their shard. */
+    return is_watched_key_expired(run->shard, database, key, run->call.now_ms);
+}
+
+/* Returns whether EXEC must fail because a watched key has changed. A key that has expired but is
+ * not deleted yet counts as changed. */
+static bool has_watched_key_changed(struct run *run)
+{
+    struct watch_set *watches = run->request->watches;
+    if (watches == NULL || NODE_MUTANT(watches_are_ignored))
+        return false;
+    ASSERT(run->shard != NULL || list_is_empty(&watches->watches));
+    return watches->is_dirty ||
+           watch_has_expired_key(&watches->watches, has_watched_key_expired, run);
+}
+
+/* Lets other shards continue after each slice of a long transaction. Returns false if the run was
+ * aborted or has failed. `done` is the number of queued commands that have run. */
+static bool may_run_next_command(struct run *run, int done)
+{
+    int slice = (int)run->exec->env.long_work_min;
+    ASSERT(slice > 0 && done >= 0);
+    if (run->is_aborted || exec_run_has_failed(run))
+        return false;
+    if (done == 0 || done % slice != 0)
+        return true;
+    run->exec->wake_now = true;
+    return exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN;
+}
+
+/* Returns the position of the first queued command from `from` on that is not known to be
+ * permitted: the user may not run it, or it follows a command that may change the user. */
+static int find_end_of_permitted_commands(const struct run *run, int from)
+{
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    const struct request *request = run->request;
+    for (int i = from; i < request->queue_count && callbacks->refuse_queued != NULL; i++) {
+        if (callbacks->refuse_queued(callbacks->context, request->client, &request->queue[i], NULL))
+            return i;
+        if ((request->queue[i].command->flags & CMD_NO_AUTH) != 0)
+            return i + 1;
+    }
+    return request->queue_count;
+}
+
+/* Runs the queued commands that the user may run. Their permissions are checked in advance.
+ * Otherwise a change of the user while the run is suspended would cut the transaction in half. */
+static void run_queued_commands(struct run *run)
+{
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    const struct request *request = run->request;
+    int permitted_end = 0;
+    for (int i = 0; i < request->queue_count && may_run_next_command(run, i); i++) {
+        if (i >= permitted_end)
+            permitted_end = find_end_of_permitted_commands(run, i);
+        if (i < permitted_end)
+            run_queued_command(run, &request->queue[i]);
+        else
+            (void)callbacks->refuse_queued(callbacks->context, request->client, &request->queue[i],
+                                           &run->call.reply);
+    }
+}
+
+void exec_run_transaction(struct run *run)
+{
+    ASSERT(run->exec->env.context == run);
+    struct request *request = run->request;
+    struct call *c = &run->call;
+    ASSERT(request->queue != NULL && request->queue_count >= 0 && !c->in_transaction);
+    if (has_watched_key_changed(run)) {
+        reply_null_array(&c->reply);
+        /* The change of the watched key may not be committed yet (L1). */
+        call_wait_for_all_changes(c);
+        return;
+    }
+    /* The changes of the transaction itself must not count as changes of watched keys. */
+    if (request->watches != NULL)
+        exec_unwatch_all(run->exec, request->watches);
+    c->in_transaction = true;
+    /* The time up to now was spent by EXEC itself, not by its first queued command. */
+    exec_add_busy_time(run->exec, request);
+    reply_array(&c->reply, (size_t)request->queue_count);
+    run_queued_commands(run);
+    /* EXEC itself succeeds even if a queued command has failed. */
+    c->has_failed = c->is_error_counted = false;
+}
+
+/* ---- WATCH ---- */
+
+void exec_watch_key(struct exec *exec, struct watch_set *set, int database, struct bytes key)
+{
+    ASSERT(database >= 0 && database < HOT_DATABASES);
+    uint32_t shard = router_shard_of_slot(exec->shard_count, slot_of_key(key));
+    struct exec_shard *es = &exec->shards[shard];
+    int64_t now_ms = (int64_t)(exec_read_time_us(es) / 1000);
+    /* If the key has expired but a helper thread uses the shard, the deletion of the key makes EXEC
+     * fail, and the client tries again. */
+    bool was_expired = !exec_is_lent(es) && is_watched_key_expired(es, database, key, now_ms);
+    watch_add(es->watches, &set->watches, &set->is_dirty, database, key, was_expired);
+}
+
+void exec_unwatch_all(struct exec *exec, struct watch_set *set)
+{
+    (void)exec;
+    watch_remove_all(&set->watches);
+    set->is_dirty = false;
+}

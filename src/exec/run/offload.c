@@ -1,0 +1,163 @@
+#include "exec/run/offload.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "exec/state/queue.h"
+#include "exec/run/suspend.h"
+#include "keyspace/slot.h"
+#include "os/crash.h"
+
+struct offload {
+    struct job job;
+    struct list link; /* list exec->offloads */
+    struct call_offload *work;
+    struct exec_shard *es;
+    struct run *run; /* NULL: the run was aborted, and the result will be discarded */
+    /* For the report of a crash on the helper thread; NULL like `run`. */
+    _Atomic(const struct request *) request;
+    bool is_done; /* The helper thread has finished. */
+};
+
+static void run_offload_job(struct job *job)
+{
+    ASSERT(job->kind == EXEC_JOB_OFFLOAD);
+    struct offload *offload = CONTAINER_OF(job, struct offload, job);
+    const void *outer = crash_swap_subject(atomic_load(&offload->request));
+    offload->work->run(offload->work);
+    (void)crash_swap_subject(outer);
+}
+
+static struct offload *offload_new(struct run *run, struct call_offload *work)
+{
+    ASSERT(run->shard != NULL && run->is_exclusive && work->run != NULL && work->free != NULL);
+    struct offload *offload = mem_zero(sizeof(*offload));
+    offload->job = (struct job){.run = run_offload_job, .kind = EXEC_JOB_OFFLOAD};
+    offload->work = work;
+    offload->es = run->shard;
+    offload->run = run;
+    atomic_init(&offload->request, run->request);
+    list_init(&offload->link);
+    return offload;
+}
+
+static void offload_free(struct offload *offload)
+{
+    list_remove(&offload->link);
+    mem_free(offload);
+}
+
+static void offload_discard(struct offload *offload)
+{
+    offload->work->free(offload->work);
+    offload_free(offload);
+}
+
+/* Submits the job to the worker. While the worker's job queue is full, waits for the next turn and
+ * tries again. */
+static enum run_wake submit_offload(struct run *run, struct worker *worker, struct offload *offload)
+{
+    ASSERT(run->exec->env.context == run);
+    ASSERT(!run->is_aborted);
+    while (!worker_submit(worker, &offload->job)) {
+        if (exec_wait_for_next_turn(run, RUN_KEEPS_OBJECTS) == RUN_ABORTED)
+            return RUN_ABORTED;
+    }
+    list_push_back(&run->exec->offloads, &offload->link);
+    offload->es->offload_count++;
+    return RUN_WOKEN;
+}
+
+/* Removes the keys of an aborted command from hot memory, because the helper thread may still read
+ * their values and no later command may change these. Keys with changes that are not applied yet
+ * are removed by hot_drop_unapplied_changes. */
+static void remove_keys_from_memory(const struct call *c)
+{
+    ASSERT(c->is_aborted);
+    struct command_key_list list;
+    command_key_list_init(&list, c->command, c->argv, c->argc);
+    for (int i = 0; i < list.count; i++) {
+        struct bytes key = c->argv[list.keys[i].position];
+        hot_drop_key(c->hot, c->keyspace, hot_key_order(c->hot, slot_of_key(key), key), key);
+    }
+    command_key_list_fini(&list);
+}
+
+/* Discards the offload of an aborted run. If the helper thread is still working,
+ * exec_handle_offload_job frees the work later. */
+static void abandon_offload(struct offload *offload, const struct call *c)
+{
+    ASSERT(c->is_aborted);
+    if (list_is_empty(&offload->link) || offload->is_done) {
+        offload_discard(offload); /* The helper thread does not use the work. */
+        return;
+    }
+    offload->run = NULL;
+    atomic_store(&offload->request, NULL);
+    atomic_store(&offload->work->is_given_up, true);
+    remove_keys_from_memory(c);
+}
+
+bool exec_offload_work(struct run *run, struct worker *worker, struct call_offload *work)
+{
+    ASSERT(run->exec->env.context == run);
+    struct offload *offload = offload_new(run, work);
+    ASSERT(run->shard->holder == run || NODE_MUTANT(holder_is_ignored));
+    enum run_wake wake = submit_offload(run, worker, offload);
+    while (wake == RUN_WOKEN && !offload->is_done)
+        wake = exec_suspend(run, RUN_KEEPS_OBJECTS);
+    if (wake == RUN_ABORTED) {
+        abandon_offload(offload, &run->call);
+        return false;
+    }
+    ASSERT(offload->is_done);
+    offload_free(offload);
+    return true;
+}
+
+/* Does the work on a helper thread if the command runs on a fiber. Any other command cannot be
+ * suspended, so the loop thread does the work itself. */
+bool exec_offload_work_of_call(struct call *c, struct call_offload *work)
+{
+    struct run *run = run_of(c);
+    ASSERT(run == NULL || c == &run->call);
+    if (run != NULL && run->shard != NULL)
+        return exec_offload_work(run, run->exec->readers, work);
+    work->run(work);
+    return true;
+}
+
+bool exec_handle_offload_job(struct exec *exec, struct job *job)
+{
+    if (job->kind != EXEC_JOB_OFFLOAD)
+        return false;
+    struct offload *offload = CONTAINER_OF(job, struct offload, job);
+    ASSERT(!offload->is_done && offload->es->offload_count > 0);
+    ASSERT(offload->run == NULL || offload->run->request->wait.run == offload->run);
+    offload->is_done = true;
+    offload->es->offload_count--;
+    if (offload->run == NULL)
+        offload_discard(offload);
+    else
+        exec_make_request_ready(exec, offload->run->request);
+    return true;
+}
+
+/* Only signals the helper threads. The suspended runs continue and end when the threads have
+ * returned. */
+void exec_cancel_offloads(struct exec *exec)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &exec->offloads)
+    {
+        struct offload *offload = CONTAINER_OF(at, struct offload, link);
+        ASSERT(offload->work != NULL);
+        atomic_store(&offload->work->is_given_up, true);
+    }
+}
+
+void exec_free_offloads(struct exec *exec)
+{
+    ASSERT(list_is_empty(&exec->runs));
+    while (!list_is_empty(&exec->offloads))
+        offload_discard(CONTAINER_OF(exec->offloads.next, struct offload, link));
+}

@@ -1,0 +1,161 @@
+#include "exec/run/suspend.h"
+
+#include "base/mutants.h"
+#include "exec/state/entry.h"
+#include "exec/state/load.h"
+
+bool exec_run_has_changes(const struct run *run)
+{
+    ASSERT(run->shard != NULL);
+    const struct hot *hot = run->shard->hot;
+    /* The ahead ring does not show every change by a new position. If an earlier request has
+     * changed a key in the same entry, a second change of the key uses the same position. */
+    return run->call.changes > 0 || hot->tail != run->changes_from || hot->map_changed;
+}
+
+/* Divides the open entry of a run that has changed data, if the entry still has its savepoint. */
+static void divide_entry(struct run *run)
+{
+    const struct hot *hot = run->shard->hot;
+    if (!hot_has_savepoint(hot))
+        return;
+    exec_propose_earlier_changes(run->shard);
+    if (hot_has_changes(hot))
+        run->call.gate = hot->open_index;
+}
+
+void exec_separate_earlier_changes(struct run *run)
+{
+    ASSERT(run->is_exclusive && run->shard != NULL);
+    if (run->is_aborted || run->is_replica)
+        return;
+    if (exec_run_has_changes(run)) {
+        divide_entry(run);
+        return;
+    }
+    exec_close_entry(run->shard);
+    exec_open_entry(run->shard);
+    run->changes_from = run->shard->hot->tail;
+}
+
+enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
+{
+    struct exec *exec = run->exec;
+    struct exec_shard *held = run->is_exclusive ? run->shard : NULL;
+    ASSERT(exec->env.context == run && !run->has_ended);
+    ASSERT(held == NULL || held->holder == run || NODE_MUTANT(holder_is_ignored));
+    /* If the run has changed nothing yet, the open entry contains only changes of earlier requests.
+     * It is closed, so that their replies need not wait for this run. Otherwise the changes of the
+     * run remain in the open entry, because they must all be in one entry. */
+    bool is_unchanged = held != NULL && !run->is_aborted && !exec_run_has_changes(run);
+    if (is_unchanged)
+        exec_close_entry(held);
+    else if (held != NULL && !run->is_aborted)
+        divide_entry(run);
+    /* The objects that the command has found may be freed when the entry is applied. */
+    run->call.found_count = 0;
+    run->keeps_objects = keeps == RUN_KEEPS_OBJECTS;
+    exec->counters.suspensions++;
+    exec->env.context = NULL;
+    fiber_yield(run->fiber);
+    exec->env.context = run;
+    run->keeps_objects = false;
+    ASSERT(held == NULL || held->holder == run || NODE_MUTANT(holder_is_ignored));
+    exec_leave_loads(run->request);
+    if (run->is_aborted)
+        return RUN_ABORTED;
+    if (held != NULL)
+        exec_open_entry(held);
+    if (is_unchanged)
+        run->changes_from = held->hot->tail;
+    return RUN_WOKEN;
+}
+
+enum run_wake exec_wait_for_next_turn(struct run *run, enum run_keeps keeps)
+{
+    ASSERT(run->exec->env.context == run);
+    ASSERT(list_is_empty(&run->request->wait.link));
+    list_push_back(&run->exec->next_turn, &run->request->wait.link);
+    return exec_suspend(run, keeps);
+}
+
+enum run_wake exec_wait_for_loads(struct run *run, enum run_keeps keeps)
+{
+    ASSERT(run->exec->env.context == run);
+    ASSERT(run->request->wait.run == run);
+    struct request_wait *wait = &run->request->wait;
+    if (list_is_empty(&wait->loads))
+        return RUN_WOKEN;
+    enum run_wake wake = exec_suspend(run, keeps);
+    if (wake == RUN_WOKEN && wait->has_load_failed)
+        wake = RUN_FAILED;
+    wait->has_load_failed = false;
+    return wake;
+}
+
+enum run_wake exec_load_key_and_wait(struct run *run, struct exec_shard *es,
+                                     struct keyspace *keyspace, uint64_t order, struct bytes key,
+                                     struct object *object, bool needs_value)
+{
+    ASSERT(run->exec->env.context == run);
+    ASSERT(es != NULL && keyspace != NULL && !run->is_aborted);
+    uint64_t errors = run->exec->counters.load_errors;
+    struct load *load = exec_load_key(es, keyspace, order, key, object, needs_value);
+    if (load == NULL) /* The key was in the row buffer. */
+        return run->exec->counters.load_errors == errors ? RUN_WOKEN : RUN_FAILED;
+    exec_join_load(load, run->request);
+    return exec_wait_for_loads(run, RUN_KEEPS_OBJECTS);
+}
+
+enum run_wake exec_wait_until_committed(struct run *run)
+{
+    ASSERT(run->exec->env.context == run);
+    struct exec_shard *es = run->shard;
+    ASSERT(es != NULL && run->is_exclusive && run->call.changes == 0);
+    run->call.found_count = 0;
+    exec_close_entry(es);
+    run->changes_from = es->hot->tail;
+    ASSERT(run->call.gate <= shard_last_index(es->shard)); /* Otherwise the wait would not end. */
+    while (shard_applied_index(es->shard) < run->call.gate && !es->stall.is_commit) {
+        if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+            return RUN_ABORTED;
+    }
+    exec_open_entry(es);
+    return RUN_WOKEN;
+}
+
+bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value)
+{
+    struct run *run = run_of(c);
+    /* The keys of a command without a fiber were loaded before it ran. If a key is cold now, its
+     * rows could not be read. */
+    if (run == NULL || run->shard == NULL) {
+        struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
+        log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
+                          "%s: the command failed because a key could not be read",
+                          c->command->name);
+        return false;
+    }
+    ASSERT(c == &run->call && !run->is_aborted);
+    struct object *object = table_find(&c->keyspace->table, order, key);
+    enum run_wake wake =
+        exec_load_key_and_wait(run, run->shard, c->keyspace, order, key, object, needs_value);
+    if (wake == RUN_FAILED && run->is_replica)
+        exec_redirect_run(run); /* The leader may be able to read the key. */
+    return wake == RUN_WOKEN;
+}
+
+void exec_abort_run(struct run *run, struct exec_shard *lost)
+{
+    ASSERT(!run->is_aborted && lost != NULL);
+    ASSERT(shard_set_has(&run->shards, lost->id));
+    run->is_aborted = run->call.is_aborted = true;
+    run->lost = lost;
+}
+
+void exec_redirect_run(struct run *run)
+{
+    ASSERT(run->is_replica);
+    run->is_redirected = true;
+    exec_abort_run(run, run->shard != NULL ? run->shard : &run->exec->shards[0]);
+}

@@ -1,0 +1,95 @@
+#include "exec/state/effects.h"
+
+#include "base/mutants.h"
+#include "exec/state/entry.h"
+#include "exec/state/events.h"
+#include "exec/run/lend.h"
+#include "exec/request/route.h"
+#include "forward/effect.h"
+
+/* Returns whether the run has published messages for a client of another node. The messages are an
+ * effect, too: if the request ran again, its subscribers would receive them twice. While writes are
+ * refused, for instance on a full disk, messages cause no log entries: the log needs the space. */
+static bool sends_messages(const struct run *run)
+{
+    return run != NULL && run->has_published && run->request->origin != NULL &&
+           run->shard != NULL && !run->is_replica && run->exec->refusal == NULL &&
+           !NODE_MUTANT(messages_are_no_effects) && !NODE_MUTANT(effects_are_not_recorded);
+}
+
+/* Returns whether the reply shows changes of other shards that are not applied yet, because the
+ * request is a transaction with DBSIZE or a similar command. Such changes may be lost although the
+ * entry with the effect is committed. */
+static bool shows_open_entries_of_other_shards(const struct exec_shard *es, const struct run *run)
+{
+    for (uint32_t id = 0; run != NULL && id < es->exec->shard_count; id++) {
+        if (id != es->id && run->gates[id].index != 0 &&
+            !exec_gate_is_open(es->exec, run->gates[id]))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the request may have changed something in the open entry. */
+static bool may_have_changes(const struct exec_shard *es, const struct request *request)
+{
+    return exec_request_may_write(request) && hot_has_changes(es->hot);
+}
+
+void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t index)
+{
+    struct exec_origin *origin = request->origin;
+    /* A SCAN may end while another run has locked the shard, or has moved to a helper thread. */
+    if (origin == NULL || exec_is_lent(es) || !es->hot->is_open || index != es->hot->open_index ||
+        !(may_have_changes(es, request) || sends_messages(request->wait.run)) ||
+        NODE_MUTANT(effects_are_not_recorded) ||
+        (request->wait.block.is_waiting &&
+         NODE_MUTANT(effects_of_blocked_requests_are_not_recorded)))
+        return;
+    ASSERT(request->reply.out->size >= origin->reply_from && !origin->is_recorded);
+    const struct buf *out = request->reply.out;
+    struct effect effect = {
+        .home = origin->home,
+        .run = origin->run,
+        .number = origin->number,
+        .flags = request->has_failed ? EFFECT_HAS_FAILED : 0,
+        .database = (uint32_t)request->database,
+        .reply = bytes_of(out->data + origin->reply_from, out->size - origin->reply_from),
+    };
+    bool has_published = request->wait.run != NULL && request->wait.run->has_published;
+    if ((has_published || exec_publishes_events(es->exec)) &&
+        !NODE_MUTANT(logged_replies_overtake_messages))
+        effect.flags |= EFFECT_HAS_MESSAGES;
+    /* Without its reply, the effect still tells the home not to send the request again. The home
+     * returns the reply as soon as it has applied the entry, so the reply must not show entries of
+     * other shards (L1). */
+    bool is_truncated = request->reply.bound != NULL && request->reply.bound->is_exceeded;
+    if (is_truncated || es->hot->open_size + effect.reply.size > es->exec->limits.entry_size_max ||
+        shows_open_entries_of_other_shards(es, request->wait.run)) {
+        effect.flags |= EFFECT_LACKS_REPLY;
+        effect.reply = bytes_of(NULL, 0);
+    }
+    size_t before = es->effects.size;
+    buf_append(&es->effects, origin->earlier);
+    effect_append_row(&es->effects, &effect);
+    es->hot->open_size += es->effects.size - before;
+    origin->is_recorded = true;
+}
+
+void exec_add_entry_for_messages(struct run *run)
+{
+    ASSERT(!run->is_aborted);
+    if (!sends_messages(run) || run->request->origin->is_recorded)
+        return;
+    exec_open_entry(run->shard);
+    run->call.gate = run->shard->hot->open_index;
+}
+
+void exec_record_effect_of_run(struct run *run)
+{
+    struct request *request = run->request;
+    ASSERT(run->shard != NULL && run->shard->hot->is_open && !run->is_aborted);
+    request->database = run->call.database;
+    request->has_failed = run->call.has_failed;
+    exec_record_effect(run->shard, request, run->shard->hot->open_index);
+}

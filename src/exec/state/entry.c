@@ -1,0 +1,146 @@
+#include "exec/state/entry.h"
+
+#include "base/endian.h"
+#include "base/mutants.h"
+#include "exec/run/lend.h"
+
+enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
+
+void exec_open_entry(struct exec_shard *es)
+{
+    if (es->hot->is_open || es->hot->is_replica)
+        return;
+    ASSERT(exec_leads(es));
+    hot_open_entry(es->hot, shard_next_index(es->shard));
+}
+
+static bool has_changes_or_effects(const struct exec_shard *es, const struct hot *hot)
+{
+    return hot_has_changes(hot) || es->effects.size > 0;
+}
+
+/* An event may belong to no change: SET with a time in the past creates no key. The entry is
+ * proposed nevertheless, because the event and all later ones wait for it. */
+bool exec_entry_has_content(const struct exec_shard *es, const struct hot *hot)
+{
+    return has_changes_or_effects(es, hot) ||
+           (hot->is_open && es->newest_event_index == hot->open_index &&
+            es->newest_event_term == es->lead_term);
+}
+
+/* Appends what an entry contains before the rows of its changes, which have about this size. */
+static void begin_payload(struct exec_shard *es, size_t rows_size, struct buf *payload)
+{
+    (void)buf_reserve(payload, ENTRY_STAMP_SIZE + rows_size);
+    put_le64(buf_extend(payload, ENTRY_STAMP_SIZE), 0);
+    buf_append(payload, buf_bytes(&es->effects));
+    if (es->effects.capacity > EFFECTS_KEPT_MAX)
+        buf_free(&es->effects);
+    buf_clear(&es->effects);
+}
+
+static uint64_t propose_payload(struct exec_shard *es, struct buf *payload)
+{
+    ASSERT(exec_leads(es));
+    put_le64(payload->data, es->now_us);
+    return shard_propose(es->shard, payload);
+}
+
+void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *payload)
+{
+    ASSERT(hot->is_open && payload->size == 0);
+    bool has_content = exec_entry_has_content(es, hot);
+    bool has_rows = has_changes_or_effects(es, hot) && !hot->is_only_copy;
+    begin_payload(es, has_rows ? hot->open_size : 0, payload);
+    hot->names_changed_keys = es->exec->tracks_changes;
+    hot_clear_savepoint(hot);
+    hot_close_entry(hot, payload);
+    /* Only an entry without content may be discarded, because replies wait for all others. In the
+     * memory-only mode, an entry with changes may have no rows. */
+    ASSERT(payload->size > ENTRY_STAMP_SIZE || !has_rows);
+    if (payload->size == ENTRY_STAMP_SIZE && !has_content)
+        buf_free(payload);
+}
+
+void exec_propose_entry(struct exec_shard *es, struct buf *payload)
+{
+    ASSERT(exec_leads(es) && es->hot->open_index == shard_next_index(es->shard));
+    if (payload->size == 0)
+        return;
+    uint64_t index = propose_payload(es, payload);
+    ASSERT(index == es->hot->open_index);
+}
+
+void exec_propose_earlier_changes(struct exec_shard *es)
+{
+    struct hot *hot = es->hot;
+    ASSERT(hot->is_open && hot_has_savepoint(hot));
+    if (!hot_has_earlier_changes(hot) && es->effects.size == 0) {
+        hot_clear_savepoint(hot);
+        return;
+    }
+    struct buf payload = {0};
+    begin_payload(es, hot->savepoint.open_size, &payload);
+    hot_close_earlier_changes(hot, &payload);
+    uint64_t index = propose_payload(es, &payload);
+    ASSERT(index + 1 == hot->open_index);
+}
+
+void exec_propose_empty_entry(struct exec_shard *es)
+{
+    ASSERT(!es->hot->is_open && es->effects.size == 0);
+    struct buf payload = {0};
+    begin_payload(es, 0, &payload);
+    (void)propose_payload(es, &payload);
+}
+
+void exec_close_entry(struct exec_shard *es)
+{
+    if (!es->hot->is_open)
+        return;
+    struct buf payload = {0};
+    exec_encode_entry(es, es->hot, &payload);
+    exec_propose_entry(es, &payload);
+}
+
+void exec_close_full_entry(struct exec_shard *es)
+{
+    if (es->hot->open_size >= EXEC_ENTRY_CLOSE_SIZE)
+        exec_close_entry(es);
+}
+
+void exec_propose_entries(struct exec *exec)
+{
+    ASSERT(exec->env.context == NULL);
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        /* All changes of a suspended run must be in one entry, which closes when the run ends. */
+        if (es->holder == NULL || NODE_MUTANT(close_in_suspended))
+            exec_close_entry(es);
+        ASSERT(es->holder != NULL || !es->hot->is_open);
+    }
+}
+
+bool exec_has_open_entry(const struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[shard];
+    /* After a helper thread has encoded the entry of a run, the run still has to propose it. */
+    bool is_encoding = es->holder != NULL && es->holder->lend != NULL;
+    return is_encoding || es->hot->is_open;
+}
+
+bool exec_newest_executed_index(const struct exec *exec, uint32_t shard, uint64_t since_us,
+                                uint64_t *index)
+{
+    ASSERT(shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[shard];
+    *index = 0;
+    if (!exec_leads(es))
+        return es->lost_at_us > since_us;
+    /* The newest entry may be open. Or a helper thread encodes it, or has encoded it, and its run
+     * still has to propose it. It may also contain changes of earlier requests. */
+    uint64_t changed = exec_last_change_index(es), last = shard_last_index(es->shard);
+    *index = changed > last ? changed : last;
+    return true;
+}

@@ -1,0 +1,234 @@
+#include "exec/state/events.h"
+
+#include "base/mutants.h"
+#include "store/row_key.h"
+
+/* A keyspace event or a message that waits until its log entry is applied. In a buffer, the key or
+ * channel and then the text of the message follow the struct. */
+struct waiting_event {
+    uint64_t index, term; /* The event is published when this log entry is applied. */
+    const char *event;    /* NULL: a message */
+    size_t name_size, text_size;
+    int database; /* for a message: exec_message.kind */
+};
+
+static bool is_event_class_enabled(const struct exec *exec, char event_class)
+{
+    ASSERT(event_class != 0); /* strchr would find the end of the string. */
+    const char *wanted = exec->limits.events;
+    return wanted[0] != 0 && strchr(wanted, event_class) != NULL;
+}
+
+static struct waiting_event read_event(const struct buf *events, size_t at)
+{
+    struct waiting_event waiting;
+    ASSERT(at <= events->size && events->size - at >= sizeof(waiting));
+    memcpy(&waiting, events->data + at, sizeof(waiting));
+    return waiting;
+}
+
+static size_t size_of_event(const struct waiting_event *waiting)
+{
+    return sizeof(*waiting) + waiting->name_size + waiting->text_size;
+}
+
+/* `name` points to the key or channel, which the text of a message follows. */
+static void publish_event(const struct exec *exec, const struct waiting_event *waiting,
+                          const uint8_t *name)
+{
+    const struct exec_callbacks *callbacks = &exec->callbacks;
+    struct bytes key = bytes_of(name, waiting->name_size);
+    if (waiting->event == NULL) {
+        struct exec_message message = {waiting->database, key,
+                                       bytes_of(name + key.size, waiting->text_size)};
+        callbacks->message(callbacks->context, &message);
+    } else if (callbacks->event != NULL) {
+        callbacks->event(callbacks->context, waiting->database, waiting->event, key);
+    }
+}
+
+static bool has_queued_events(const struct exec_shard *es)
+{
+    ASSERT(es->events_published <= es->events.size);
+    return es->events_published < es->events.size && es->newest_event_term == es->lead_term;
+}
+
+/* Returns the log index for an event or message that belongs to no change; 0: it need not wait. A
+ * missing key may have been deleted by an entry that is not applied yet, and a message must follow
+ * the earlier writes of its client. To keep the queue in log order, both also wait for all events
+ * before them. */
+static uint64_t find_newest_gate(const struct exec_shard *es)
+{
+    uint64_t newest = hot_last_change_index(es->hot);
+    return has_queued_events(es) && es->newest_event_index > newest ? es->newest_event_index
+                                                                    : newest;
+}
+
+/* Appends an event to the queue of the shard. The caller appends its name and its text. */
+static void enqueue_event(struct exec_shard *es, struct waiting_event waiting, uint64_t index)
+{
+    ASSERT(!has_queued_events(es) || index >= es->newest_event_index);
+    waiting.term = es->newest_event_term = es->lead_term;
+    waiting.index = es->newest_event_index = index;
+    buf_append(&es->events, bytes_of(&waiting, sizeof(waiting)));
+}
+
+void exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
+                       struct bytes key)
+{
+    ASSERT(event != NULL && key.size <= OBJECT_KEY_MAX);
+    /* The tokens of ONCE are no keys of clients. */
+    if (database == HOT_TOKENS || !is_event_class_enabled(es->exec, event_class))
+        return;
+    ASSERT(database >= 0 && database < HOT_DATABASES && (event_class == 'm' || es->hot->is_open));
+    struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
+    if (es->holder != NULL && es->holder->shard == es && !NODE_MUTANT(events_overtake_messages)) {
+        buf_append(&es->holder->request->unpublished, bytes_of(&waiting, sizeof(waiting)));
+        buf_append(&es->holder->request->unpublished, key);
+        return;
+    }
+    uint64_t index = event_class == 'm' ? find_newest_gate(es) : es->hot->open_index;
+    if (index == 0) { /* The event depends on no uncommitted change. */
+        publish_event(es->exec, &waiting, key.data);
+        return;
+    }
+    enqueue_event(es, waiting, index);
+    buf_append(&es->events, key);
+}
+
+static struct waiting_event describe_message(const struct exec_message *message)
+{
+    return (struct waiting_event){.name_size = message->channel.size,
+                                  .text_size = message->text.size,
+                                  .database = message->kind};
+}
+
+void exec_store_message(struct request *request, const struct exec_message *message)
+{
+    struct waiting_event waiting = describe_message(message);
+    ASSERT(request->wait.run != NULL);
+    buf_append(&request->unpublished, bytes_of(&waiting, sizeof(waiting)));
+    buf_append(&request->unpublished, message->channel);
+    buf_append(&request->unpublished, message->text);
+}
+
+bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)
+{
+    const struct exec_shard *es = &exec->shards[gate.shard];
+    return es->holder == NULL && gate.term == es->lead_term &&
+           gate.index > shard_applied_index(es->shard) &&
+           (!has_queued_events(es) || gate.index >= es->newest_event_index);
+}
+
+void exec_queue_message(struct exec *exec, struct exec_gate gate,
+                        const struct exec_message *message)
+{
+    struct exec_shard *es = &exec->shards[gate.shard];
+    ASSERT(exec_can_queue_message(exec, gate));
+    enqueue_event(es, describe_message(message), gate.index);
+    buf_append(&es->events, message->channel);
+    buf_append(&es->events, message->text);
+}
+
+void exec_publish_messages(struct exec *exec, struct request *request)
+{
+    const struct buf *events = &request->unpublished;
+    for (size_t at = 0; at < events->size;) {
+        struct waiting_event waiting = read_event(events, at);
+        publish_event(exec, &waiting, events->data + at + sizeof(waiting));
+        at += size_of_event(&waiting);
+    }
+    buf_free(&request->unpublished);
+}
+
+void exec_queue_events_of_run(struct run *run)
+{
+    struct exec_shard *es = run->shard;
+    struct buf *events = &run->request->unpublished;
+    ASSERT(!run->is_aborted);
+    if (events->size == 0)
+        return;
+    uint64_t index = es == NULL || run->is_replica ? 0 : find_newest_gate(es);
+    if (run->call.gate > index || NODE_MUTANT(script_messages_overtake_writes))
+        index = run->call.gate;
+    if (index == 0) {
+        if (!run->has_published) /* Otherwise the reply comes first. */
+            exec_publish_messages(run->exec, run->request);
+        return;
+    }
+    run->call.gate = index;
+    for (size_t at = 0; at < events->size;) {
+        struct waiting_event waiting = read_event(events, at);
+        enqueue_event(es, waiting, index);
+        buf_append(&es->events, bytes_of(events->data + at + sizeof(waiting),
+                                         waiting.name_size + waiting.text_size));
+        at += size_of_event(&waiting);
+    }
+    buf_free(events);
+}
+
+/* The published part at the start of the queue is removed only when it is at least half of the
+ * queue, so that each event is moved at most once on average. */
+static void remove_published_events(struct exec_shard *es)
+{
+    ASSERT(es->events_published <= es->events.size);
+    if (es->events_published < es->events.size / 2)
+        return;
+    buf_consume(&es->events, es->events_published);
+    es->events_published = 0;
+}
+
+/* Publishes the events of the applied entry, and drops the events of replaced entries. Terms never
+ * decrease along the log. So an event with an earlier term belongs to an entry that was replaced,
+ * and an event with a later term or index belongs to a later entry. */
+void exec_publish_events(struct exec_shard *es, const struct entry *entry)
+{
+    while (es->events_published < es->events.size) {
+        size_t at = es->events_published;
+        struct waiting_event waiting = read_event(&es->events, at);
+        if (waiting.term > entry->term ||
+            (waiting.term == entry->term && waiting.index > entry->index))
+            break;
+        es->events_published += size_of_event(&waiting);
+        ASSERT(es->events_published <= es->events.size);
+        if (waiting.index == entry->index && waiting.term == entry->term)
+            publish_event(es->exec, &waiting, es->events.data + at + sizeof(waiting));
+    }
+    remove_published_events(es);
+}
+
+/* ---- changed keys ---- */
+
+void exec_track_changes(struct exec *exec, bool is_on)
+{
+    ASSERT(!is_on || exec->callbacks.changed != NULL);
+    exec->tracks_changes = is_on;
+}
+
+void exec_report_all_keys_changed(const struct exec_shard *es)
+{
+    ASSERT(!exec_leads(es)); /* A leader knows its changes. */
+    if (es->exec->tracks_changes)
+        es->exec->callbacks.changed(es->exec->callbacks.context, es->id, 0, NULL);
+}
+
+void exec_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows)
+{
+    const struct exec_callbacks *callbacks = &es->exec->callbacks;
+    struct row row;
+    struct row_key key;
+    ASSERT(es->exec->tracks_changes && callbacks->changed != NULL);
+    while (rows_next(&rows, &row) == ROWS_OK) {
+        if (!row_key_decode(row.key, &key))
+            continue;
+        if (key.kind == ROW_KIND_KEY && key.ksid != HOT_TOKENS_ID)
+            callbacks->changed(callbacks->context, es->id, index, &key.name);
+        else if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_MAP_NAME))
+            callbacks->changed(callbacks->context, es->id, index, NULL); /* a flush or SWAPDB */
+    }
+}
+
+void exec_free_events(struct exec_shard *es)
+{
+    buf_free(&es->events);
+}

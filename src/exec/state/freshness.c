@@ -1,0 +1,130 @@
+#include "exec/state/freshness.h"
+
+#include "base/mutants.h"
+#include "exec/internal.h"
+
+enum {
+    /* A round without an answer begins again after a time between these two. */
+    ROUND_LOST_US = 200 * 1000,
+    ROUND_PAUSE_MAX_US = 4000 * 1000,
+    /* Rounds also begin without reads, so that the first read need not wait, and so that the
+     * replica can still answer for a while after it has lost its leader. */
+    ROUND_EVERY_US = 1000 * 1000,
+    ROUND_LATE_US = 1000 * 1000, /* Reads do not wait for a round that takes longer. */
+};
+
+static uint64_t later_of(uint64_t a_us, uint64_t b_us)
+{
+    return a_us > b_us ? a_us : b_us;
+}
+
+static bool is_applied(const struct exec_shard *es, struct commit_report report)
+{
+    return report.commit <= shard_applied_index(es->shard) ||
+           NODE_MUTANT(replicas_ignore_reported_commit);
+}
+
+/* Returns a time before which all committed entries are applied; 0: none is known. The applied
+ * index may decrease when the rows are lost, so each report is compared with it. */
+static uint64_t fresh_as_of_us(const struct exec_shard *es)
+{
+    const struct freshness *freshness = &es->freshness;
+    if (is_applied(es, freshness->newest))
+        return freshness->newest.round_us;
+    if (is_applied(es, freshness->awaited))
+        return freshness->awaited.round_us;
+    return is_applied(es, freshness->applied) ? freshness->applied.round_us : 0;
+}
+
+uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    return fresh_as_of_us(&exec->shards[shard]);
+}
+
+/* ---- reads ---- */
+
+/* Returns the time before which all committed entries must be applied for the request. */
+static uint64_t needed_us(const struct exec_shard *es, const struct request *request)
+{
+    const struct exec_limits *limits = &es->exec->limits;
+    uint64_t arrived_us = request->wait.replica_since_us, age_us = limits->replica_age_max_us;
+    if (limits->replicas_read_newest && !NODE_MUTANT(linearizable_reads_do_not_wait))
+        return arrived_us;
+    if (age_us == 0 || NODE_MUTANT(replicas_answer_at_once))
+        return request->leader_reply_us;
+    uint64_t oldest_us = arrived_us > age_us ? arrived_us - age_us : 1;
+    /* The next leader may commit writes that this node has executed for the client. */
+    if (!NODE_MUTANT(deposed_leaders_trust_old_rounds))
+        oldest_us = later_of(oldest_us, es->lost_at_us);
+    return later_of(oldest_us, request->leader_reply_us);
+}
+
+enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request)
+{
+    ASSERT(!exec_leads(es));
+    struct freshness *freshness = &es->freshness;
+    uint64_t now_us = es->exec->now.boot_us, fresh_us = fresh_as_of_us(es);
+    if (request->wait.replica_since_us == 0)
+        request->wait.replica_since_us = now_us;
+    uint64_t wanted_us = needed_us(es, request);
+    ASSERT(wanted_us <= now_us && fresh_us <= now_us);
+    bool is_enough = fresh_us >= wanted_us;
+    /* The next round begins after half of the permitted age, so that steady reads never wait. */
+    uint64_t half_us = es->exec->limits.replica_age_max_us / 2;
+    if (half_us != 0 && now_us > half_us)
+        wanted_us = later_of(wanted_us, now_us - half_us);
+    freshness->wanted_us = later_of(freshness->wanted_us, wanted_us);
+    if (is_enough)
+        return FRESHNESS_ENOUGH;
+    bool is_late =
+        fresh_us < freshness->pending_us && now_us - freshness->pending_us >= ROUND_LATE_US;
+    return is_late ? FRESHNESS_LATE : FRESHNESS_AWAITED;
+}
+
+/* ---- commit rounds ---- */
+
+static bool is_round_due(const struct freshness *freshness, uint64_t now_us)
+{
+    uint64_t passed_us = now_us - freshness->begun_us;
+    bool is_active = freshness->begun_us > freshness->newest.round_us;
+    if (!is_active)
+        return freshness->wanted_us > freshness->begun_us || passed_us >= ROUND_EVERY_US;
+    if (passed_us < ROUND_LOST_US)
+        return false;
+    /* Without reads, the pause doubles: unanswered questions count towards a limit of the link. */
+    return freshness->wanted_us > freshness->newest.round_us || passed_us >= ROUND_PAUSE_MAX_US ||
+           passed_us >= freshness->begun_us - freshness->pending_us;
+}
+
+uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard, uint64_t leader)
+{
+    ASSERT(shard < exec->shard_count && leader != 0);
+    struct exec_shard *es = &exec->shards[shard];
+    struct freshness *freshness = &es->freshness;
+    uint64_t now_us = exec->now.boot_us;
+    bool is_new_leader = leader != freshness->leader || es->lost_at_us > freshness->begun_us;
+    if (exec_leads(es) || !(is_new_leader || is_round_due(freshness, now_us)))
+        return 0;
+    if (is_new_leader || fresh_as_of_us(es) >= freshness->pending_us)
+        freshness->pending_us = now_us;
+    freshness->leader = leader;
+    freshness->begun_us = now_us;
+    return now_us;
+}
+
+void exec_end_commit_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit)
+{
+    ASSERT(shard < exec->shard_count);
+    struct exec_shard *es = &exec->shards[shard];
+    struct freshness *freshness = &es->freshness;
+    if (round_us <= freshness->newest.round_us || round_us > freshness->begun_us)
+        return; /* A later round has ended before, or the answer is invalid (L11). */
+    if (NODE_MUTANT(rounds_count_from_answer))
+        round_us = freshness->begun_us = exec->now.boot_us;
+    if (is_applied(es, freshness->awaited)) {
+        freshness->applied = freshness->awaited;
+        freshness->awaited = freshness->newest;
+    }
+    freshness->newest = (struct commit_report){.round_us = round_us, .commit = commit};
+}

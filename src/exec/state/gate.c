@@ -1,0 +1,154 @@
+#include "exec/state/gate.h"
+
+#include "base/mutants.h"
+#include "exec/state/entry.h"
+#include "exec/run/lend.h"
+#include "exec/request/route.h"
+
+enum { OUTCOME_WAIT_US = 5000000 }; /* the default of exec_limits.outcome_wait_us */
+
+/* Asserts that a reply does not wait for an entry without content. Such an entry is never proposed,
+ * so the gate would stay closed until another client writes. */
+static void assert_entry_has_content(const struct exec *exec, const struct exec_gate *gate)
+{
+    ASSERT(gate->shard < exec->shard_count && gate->index > 0 && gate->term > 0);
+    const struct exec_shard *es = &exec->shards[gate->shard];
+    if (exec_is_lent(es))
+        return;
+    bool is_open = es->hot->is_open && gate->index == es->hot->open_index;
+    ASSERT(!is_open || gate->term != es->lead_term || exec_entry_has_content(es, es->hot));
+}
+
+enum exec_result exec_complete_request(struct exec *exec, struct request *request, int gate_count)
+{
+    ASSERT(gate_count >= 0 && (uint32_t)gate_count <= exec->shard_count);
+    ASSERT(gate_count == 0 || request->redirect.reason == EXEC_REDIRECT_NONE);
+    ASSERT(request->wait.run == NULL);
+    /* Messages are published if the entry is committed, so they count as changes (L8). */
+    bool is_read = gate_count > 0 && !exec_request_may_write(request) && !request->has_published;
+    for (int i = 0; i < gate_count; i++) {
+        assert_entry_has_content(exec, &exec->gates[i]);
+        exec->gates[i].is_read = is_read;
+    }
+    request->gates = exec->gates;
+    request->gate_count = gate_count;
+    request->wait.stage = STAGE_NEW;
+    return EXEC_DONE;
+}
+
+/* If the run already waits for an entry of an earlier term that is not applied, keeps that gate.
+ * The shard serves no requests until it is known whether that entry was committed, so the run
+ * cannot have read a newer entry. */
+void exec_add_gate(struct run *run, const struct exec_shard *es, uint64_t index)
+{
+    ASSERT(index == 0 || es->lead_term != 0); /* Replicas show only applied entries. */
+    /* No reply waits for an entry that does not exist. */
+    ASSERT(exec_is_lent(es) || index <= es->hot->open_index);
+    struct exec_gate *gate = &run->gates[es->id];
+    bool is_earlier = gate->index != 0 && gate->term != es->lead_term;
+    if (index == 0 || (is_earlier && !exec_gate_is_open(run->exec, *gate)))
+        return;
+    if (is_earlier || index > gate->index)
+        *gate = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = index};
+}
+
+int exec_collect_gates(struct run *run)
+{
+    ASSERT(!run->is_aborted);
+    struct exec *exec = run->exec;
+    int count = 0;
+    if (run->shard != NULL)
+        exec_add_gate(run, run->shard, run->call.gate);
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        if (run->gates[id].index == 0)
+            continue;
+        ASSERT(run->gates[id].shard == id);
+        exec->gates[count++] = run->gates[id];
+    }
+    return count;
+}
+
+/* ---- finding out what happened to an entry ---- */
+
+void exec_record_applied_term(struct exec_shard *es, const struct entry *entry)
+{
+    struct term_run *last = &es->terms[es->term_count == 0 ? 0 : es->term_count - 1];
+    if (es->term_count > 0 && last->term == entry->term)
+        return;
+    ASSERT(es->term_count == 0 || (last->term < entry->term && last->first < entry->index));
+    if (es->term_count == EXEC_TERM_RUNS) {
+        memmove(es->terms, es->terms + 1, sizeof(es->terms) - sizeof(es->terms[0]));
+        es->term_count--;
+    }
+    es->terms[es->term_count++] = (struct term_run){.term = entry->term, .first = entry->index};
+}
+
+/* Returns the term of an applied entry; 0 if it was applied too long ago. */
+static uint64_t term_of_applied_entry(const struct exec_shard *es, uint64_t index)
+{
+    ASSERT(es->term_count <= EXEC_TERM_RUNS);
+    for (int i = es->term_count; i > 0; i--) {
+        if (es->terms[i - 1].first <= index)
+            return es->terms[i - 1].term;
+    }
+    return 0;
+}
+
+static enum exec_gate_state state_of_applied_gate(const struct exec_shard *es,
+                                                  struct exec_gate gate)
+{
+    ASSERT(gate.term != es->lead_term);
+    if (NODE_MUTANT(replaced_gates_open))
+        return EXEC_GATE_OPEN;
+    uint64_t term = term_of_applied_entry(es, gate.index);
+    if (term == 0)
+        return EXEC_GATE_UNKNOWN;
+    bool is_committed = term == gate.term && !NODE_MUTANT(committed_writes_are_repeated);
+    return is_committed ? EXEC_GATE_OPEN : EXEC_GATE_REPLACED;
+}
+
+static bool is_stalled(const struct exec_shard *es, struct exec_gate gate)
+{
+    return es->stall.is_commit && gate.index > shard_commit_index(es->shard);
+}
+
+enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate gate)
+{
+    ASSERT(gate.shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[gate.shard];
+    bool is_applied = gate.index <= shard_applied_index(es->shard) || NODE_MUTANT(gates_are_open);
+    if (gate.term == es->lead_term && is_applied)
+        return EXEC_GATE_OPEN;
+    if (gate.term == es->lead_term)
+        return is_stalled(es, gate) ? EXEC_GATE_UNKNOWN : EXEC_GATE_CLOSED;
+    if (is_applied)
+        return state_of_applied_gate(es, gate);
+    /* Terms never decrease along the log, so an entry of the gate's term cannot follow any more. */
+    if (es->term_count > 0 && es->terms[es->term_count - 1].term > gate.term)
+        return EXEC_GATE_REPLACED;
+    uint64_t wait_us = exec->limits.outcome_wait_us;
+    bool is_late = is_stalled(es, gate) ||
+                   exec->now.boot_us - es->lost_at_us >= (wait_us != 0 ? wait_us : OUTCOME_WAIT_US);
+    if (is_late && NODE_MUTANT(lost_gates_say_nothing_happened))
+        return EXEC_GATE_REPLACED;
+    return is_late ? EXEC_GATE_UNKNOWN : EXEC_GATE_CLOSED;
+}
+
+void exec_set_stall(struct exec *exec, uint32_t shard, struct exec_stall stall)
+{
+    ASSERT(shard < exec->shard_count && (stall.reason != NULL || !stall.is_commit));
+    exec->shards[shard].stall = stall;
+}
+
+bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out)
+{
+    ASSERT(gate.shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[gate.shard];
+    if (gate.term != es->lead_term || !is_stalled(es, gate))
+        return false;
+    buf_printf(out,
+               gate.is_read ? "-CLUSTERDOWN %s\r\n"
+                            : "-INDETERMINATE %s. This write may or may not be committed\r\n",
+               es->stall.reason);
+    return true;
+}

@@ -1,0 +1,790 @@
+#include "exec/state/load.h"
+
+#include "base/endian.h"
+#include "base/mem.h"
+#include "exec/run/lend.h"
+#include "exec/state/queue.h"
+#include "exec/request/route.h"
+#include "keyspace/head_row.h"
+#include "keyspace/watch.h"
+#include "store/row_key.h"
+
+enum {
+    BODY_SLICE_ROWS = 16384,
+    BODY_SLICE_SIZE = 8 << 20,
+    /* If a command needs more bytes of a string than this, the whole string is loaded. */
+    PART_SIZE_MAX = 4 << 20,
+    /* Only strings larger than maxmemory divided by this number are loaded in parts. */
+    PARTS_BUDGET_SHARE = 16,
+    /* In each turn, the event loop itself reads this many bytes. Each read counts as some bytes
+     * more. Other reads use the helper threads, so that an MGET of very many keys does not block
+     * the loop. */
+    READ_NOW_MAX = 4 << 20,
+    READ_NOW_COST = 4096,
+    /* If a value is not in the page cache, this attempt makes the kernel read it from the disk, and
+     * a helper thread waits for it. Disks are faster with many such reads at once. But if the queue
+     * of the disk were full, the loop would have to wait for a place in it. */
+    READ_NOW_JOBS_MAX = 32,
+    /* The loop needs a few µs to start a read and to handle its result, and all of them may end
+     * before the same turn. */
+    READS_MAX = 1000,
+    /* Of the objects that the loop has read itself, one of this many stays in memory. */
+    KEPT_SHARE = 8,
+};
+
+/* Connects one request with one load that it has joined. */
+struct load_waiter {
+    struct list in_load;
+    struct list in_request;
+    struct request *request;
+    struct load *load;
+};
+
+struct load {
+    struct list link;           /* list es->loads */
+    struct hash_node by_object; /* in es->loads_by_object, while `object` is not NULL */
+    struct list deferred;       /* list exec->deferred, until the read can start */
+    struct exec_shard *es;
+    struct keyspace *keyspace; /* NULL: the load was abandoned */
+    /* The key's object in memory, in the state LOADING; NULL: only a part of a string is loaded, or
+     * the load has ended. */
+    struct object *object;
+    /* Strings up to this size are loaded with their value; UINT64_MAX: all types and sizes. */
+    uint64_t value_max;
+    uint64_t part_id;     /* id of the string of which only a part is loaded; 0: a key is loaded */
+    uint32_t first_chunk; /* number of the first chunk of that part */
+    struct list watches;  /* contains the watch that reports changes of this string */
+    bool is_part_stale;   /* The watch has found that the string has changed. */
+    struct list waiters;
+    uint64_t begin_us; /* when the load was requested (clock measure_us) */
+
+    struct store_read read;
+    void (*read_run)(struct job *job);
+    bool is_running;
+    bool is_finished;
+    bool is_pinned;
+    bool reads_body;
+    bool is_damaged;            /* The element rows do not match the K row. */
+    struct buf key_row;         /* the LevelDB key of the K row */
+    struct bytes requested_key; /* points to key_row, for `read` */
+    struct buf from, to;        /* range of the element rows */
+    struct buf value;           /* value of the K row, after it was read */
+    bool has_row;               /* The K row exists. */
+    struct hot_body body;       /* the value that the reader thread builds */
+    struct type_env env; /* copy for the reader thread, because the settings may change meanwhile */
+};
+
+/* ---- requests that wait for a load ---- */
+
+void exec_join_load(struct load *load, struct request *request)
+{
+    ASSERT(!load->is_finished);
+    ASSERT(load->keyspace != NULL); /* The load was not abandoned. */
+    struct load_waiter *waiter = mem_zero(sizeof(*waiter));
+    waiter->request = request;
+    waiter->load = load;
+    list_push_back(&load->waiters, &waiter->in_load);
+    list_push_back(&request->wait.loads, &waiter->in_request);
+    request->wait.loads_left++;
+}
+
+/* Ends the connection between the load and its object. Called when the object is loaded or has left
+ * memory. */
+static void detach_object(struct load *load)
+{
+    ASSERT(load->object == NULL || load->part_id == 0);
+    if (load->object != NULL)
+        hash_index_remove(&load->es->loads_by_object, &load->by_object);
+    load->object = NULL;
+}
+
+static void load_free(struct load *load)
+{
+    ASSERT(load->is_finished);
+    ASSERT(list_is_empty(&load->waiters) && !load->is_running);
+    ASSERT(load->object == NULL && !load->is_pinned);
+    watch_remove_all(&load->watches);
+    list_remove(&load->link);
+    list_remove(&load->deferred);
+    store_read_fini(&load->read);
+    string_raw_free(load->body.raw);
+    value_free(load->body.value);
+    buf_free(&load->key_row);
+    buf_free(&load->from);
+    buf_free(&load->to);
+    buf_free(&load->value);
+    mem_free(load);
+}
+
+static void unpin_object(struct load *load)
+{
+    struct row_key key;
+    if (!load->is_pinned)
+        return;
+    ASSERT(load->is_finished && load->part_id == 0);
+    exec_take_shard_back(load->es); /* The client of a loaded key has disconnected. */
+    bool is_key = row_key_decode(buf_bytes(&load->key_row), &key);
+    ASSERT(is_key);
+    if (load->keyspace != NULL)
+        hot_unpin_object(load->keyspace, row_key_order(&key), key.name);
+    load->is_pinned = false;
+}
+
+/* Frees the load if it has finished and all requests that waited for it have run. Until then its
+ * object stays in memory. Otherwise two big keys of one command could push each other out of memory
+ * for ever. */
+static void free_load_if_unused(struct load *load)
+{
+    ASSERT(!load->is_finished || !load->is_running);
+    if (!load->is_finished || !list_is_empty(&load->waiters))
+        return;
+    unpin_object(load);
+    load_free(load);
+}
+
+bool exec_uses_lent_shard(const struct request *request)
+{
+    for (const struct list *at = request->wait.loads.next; at != &request->wait.loads;
+         at = at->next) {
+        if (exec_is_lent(CONTAINER_OF(at, struct load_waiter, in_request)->load->es))
+            return true;
+    }
+    return false;
+}
+
+void exec_leave_loads(struct request *request)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &request->wait.loads)
+    {
+        struct load_waiter *waiter = CONTAINER_OF(at, struct load_waiter, in_request);
+        struct load *load = waiter->load;
+        ASSERT(waiter->request == request);
+        list_remove(&waiter->in_load);
+        list_remove(&waiter->in_request);
+        mem_free(waiter);
+        free_load_if_unused(load);
+    }
+    request->wait.loads_left = 0;
+}
+
+static uint64_t measure_us(const struct exec *exec)
+{
+    return exec->measure_us == NULL ? 0 : exec->measure_us();
+}
+
+/* Records how long requests have waited for the load. exec->now is not used, because a load ends
+ * before the turn has read the clock. */
+static void record_load_delay(const struct load *load)
+{
+    ASSERT(load->is_finished);
+    struct exec *exec = load->es->exec;
+    uint64_t took_us = list_is_empty(&load->waiters) ? 0 : measure_us(exec) - load->begin_us;
+    if (took_us > exec->delays.load_us)
+        exec->delays.load_us = took_us;
+}
+
+/* Ends the load, and wakes its requests that wait for no other load. The load is freed when the
+ * last request leaves it. */
+static void end_load(struct load *load, bool has_failed)
+{
+    ASSERT(!load->is_finished && !load->is_running);
+    struct list *at, *after;
+    load->is_finished = true;
+    record_load_delay(load);
+    list_remove(&load->deferred); /* An abandoned load may still wait for its read to start. */
+    detach_object(load);
+    LIST_FOR_EACH(at, after, &load->waiters)
+    {
+        struct load_waiter *waiter = CONTAINER_OF(at, struct load_waiter, in_load);
+        struct request *request = waiter->request;
+        ASSERT(waiter->load == load);
+        ASSERT(request->wait.loads_left > 0);
+        request->wait.has_load_failed |= has_failed;
+        if (--request->wait.loads_left == 0)
+            exec_make_request_ready(load->es->exec, request);
+    }
+    free_load_if_unused(load);
+}
+
+/* ---- completing a load ---- */
+
+/* Ends the load with an error. exec_admit and exec_wait_for_loads decide what the waiting requests
+ * do. */
+static void fail_load(struct load *load)
+{
+    ASSERT(!load->is_finished && !load->is_running);
+    if (load->keyspace != NULL && load->object != NULL)
+        hot_cancel_load(load->es->hot, load->keyspace, load->object);
+    load->es->exec->counters.load_errors++;
+    end_load(load, true);
+}
+
+static void fail_damaged_load(struct load *load)
+{
+    ASSERT(load->keyspace != NULL && load->part_id == 0);
+    log_write_limited(load->es->exec->log, load->es->exec->now.boot_us, LOG_LEVEL_WARNING,
+                      "Shard %u: the row of a key is damaged (%zu bytes)", load->es->id,
+                      load->value.size);
+    fail_load(load);
+}
+
+/* Returns whether the key has changed since the load began. On a leader this happens only if a part
+ * of a string is loaded, because a leader never changes an object that is being loaded. */
+static bool has_key_changed(const struct load *load)
+{
+    ASSERT((load->object != NULL) == (load->part_id == 0));
+    return load->part_id != 0 ? load->is_part_stale : load->object->is_stale;
+}
+
+/* Gives the object the value that was read, and ends the load. */
+static void store_loaded_value(struct load *load)
+{
+    ASSERT(load->keyspace != NULL && !load->is_finished && !load->is_running);
+    struct exec_shard *es = load->es;
+    if (load->part_id != 0) {
+        es->exec->counters.loads++;
+        end_load(load, false);
+        return;
+    }
+    if (has_key_changed(load)) {
+        hot_cancel_load(es->hot, load->keyspace, load->object);
+        end_load(load, false); /* The requests load the key again. */
+        return;
+    }
+    struct hot_body body = load->body;
+    struct object *object = load->object;
+    load->body = (struct hot_body){0};
+    es->exec->counters.loads++;
+    if (object->state == OBJECT_LOADING_BODY)
+        hot_end_body_load(es->hot, load->keyspace, object, body);
+    else
+        object = hot_end_load(es->hot, load->keyspace, object, load->has_row,
+                              buf_bytes(&load->value), body);
+    if (object == NULL) {
+        load->body = body;
+        fail_damaged_load(load);
+        return;
+    }
+    ASSERT(object->state != OBJECT_LOADING && object->state != OBJECT_LOADING_BODY);
+    load->is_pinned = !list_is_empty(&load->waiters) && hot_pin_object(object);
+    end_load(load, false);
+}
+
+/* Wakes the requests that wait for a read whose result will be discarded. A slow disk may need
+ * seconds for it. */
+static void release_waiters(struct load *load)
+{
+    ASSERT(load->is_running && load->keyspace == NULL);
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &load->waiters)
+    {
+        struct load_waiter *waiter = CONTAINER_OF(at, struct load_waiter, in_load);
+        struct request *request = waiter->request;
+        list_remove(&waiter->in_load);
+        list_remove(&waiter->in_request);
+        mem_free(waiter);
+        ASSERT(request->wait.loads_left > 0);
+        if (--request->wait.loads_left == 0)
+            exec_make_request_ready(load->es->exec, request);
+    }
+}
+
+void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
+{
+    ASSERT(keyspace == NULL || es->hot->databases[keyspace->database] != keyspace);
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &es->loads)
+    {
+        struct load *load = CONTAINER_OF(at, struct load, link);
+        if (load->keyspace == NULL || (keyspace != NULL && load->keyspace != keyspace))
+            continue;
+        /* A flushed keyspace is freed together with its objects. All other keyspaces remain, so the
+         * object must leave the state LOADING, or be unpinned. */
+        if (keyspace == NULL && !load->is_finished && load->object != NULL)
+            hot_cancel_load(es->hot, load->keyspace, load->object);
+        else if (keyspace == NULL)
+            unpin_object(load);
+        load->keyspace = NULL;
+        watch_remove_all(&load->watches);
+        detach_object(load);
+        if (load->is_running)
+            release_waiters(load);
+        else if (!load->is_finished)
+            end_load(load, false);
+    }
+    ASSERT(keyspace != NULL || es->loads_by_object.count == 0);
+}
+
+/* ---- functions on the reader thread ---- */
+
+static bool add_string_chunk(struct load *load, struct bytes element, struct bytes value)
+{
+    ASSERT(load->body.raw != NULL);
+    uint8_t in_part[sizeof(uint32_t)];
+    if (element.size != sizeof(in_part) || get_be32(element.data) < load->first_chunk)
+        return false;
+    put_be32(in_part, get_be32(element.data) - load->first_chunk);
+    return string_raw_load_chunk(load->body.raw, bytes_of(in_part, sizeof(in_part)), value);
+}
+
+/* Adds an element row to the value. Returns false if the row does not match the value, which means
+ * that it is damaged. */
+static bool add_element_row(struct load *load, struct bytes element, struct bytes value)
+{
+    ASSERT((load->body.value == NULL) != (load->body.raw == NULL));
+    struct value **body = &load->body.value;
+    if (*body != NULL)
+        return type_of((*body)->type)->load_row(body, element, value, &load->env);
+    return add_string_chunk(load, element, value);
+}
+
+/* Completes the value after its last element row was added. Returns false if rows are missing. */
+static bool finish_value(struct load *load)
+{
+    ASSERT(load->read.complete && !load->is_damaged);
+    struct value **body = &load->body.value;
+    if (*body != NULL)
+        return type_of((*body)->type)->finish_load(body, &load->env);
+    return true; /* Chunks without a row are all zeros. */
+}
+
+static void add_element_rows(struct load *load)
+{
+    ASSERT(load->reads_body && !load->is_damaged);
+    struct bytes rest = buf_bytes(&load->read.rows);
+    struct row row;
+    while (!load->is_damaged && rows_next(&rest, &row) == ROWS_OK) {
+        struct row_key key;
+        load->is_damaged = !row_key_decode(row.key, &key) || key.kind != ROW_KIND_ELEMENT ||
+                           !add_element_row(load, key.name, row.value);
+    }
+    if (!load->is_damaged && load->read.complete)
+        load->is_damaged = !finish_value(load);
+}
+
+/* Reads rows and adds them to the value. All of this runs on the reader thread, so that a big value
+ * does not block the loop. */
+static void run_load_job(struct job *job)
+{
+    ASSERT(exec_kind_of_job(job) == EXEC_JOB_LOAD);
+    struct load *load = CONTAINER_OF(job, struct load, read.job);
+    load->read_run(job);
+    if (load->reads_body && load->read.err == STORE_OK)
+        add_element_rows(load);
+}
+
+/* ---- reading from LevelDB ---- */
+
+/* Puts the load on the list of deferred loads. exec_start_deferred_loads starts it in a later turn.
+ */
+static void defer_load(struct load *load)
+{
+    ASSERT(!load->is_running && !load->is_finished);
+    list_remove(&load->deferred);
+    list_push_back(&load->es->exec->deferred, &load->deferred);
+}
+
+static bool has_room_for_read(const struct exec *exec)
+{
+    return exec->reads_in_progress < READS_MAX && !worker_is_full(exec->readers);
+}
+
+/* Starts the next read. If LevelDB is not open or too many reads are in progress, the load is
+ * deferred. */
+static void start_read(struct load *load)
+{
+    ASSERT(!load->is_running && !load->is_finished);
+    struct exec *exec = load->es->exec;
+    store_read_fini(&load->read);
+    load->read = (struct store_read){0};
+    if (load->reads_body) {
+        load->read.from = buf_bytes(&load->from);
+        load->read.to = buf_bytes(&load->to);
+        load->read.rows_max = BODY_SLICE_ROWS;
+        load->read.bytes_max = BODY_SLICE_SIZE;
+    } else {
+        load->requested_key = buf_bytes(&load->key_row);
+        load->read.keys = &load->requested_key;
+        load->read.key_count = 1;
+    }
+    if (!has_room_for_read(exec) || !shard_read_begin(load->es->shard, &load->read)) {
+        defer_load(load);
+        return;
+    }
+    load->read.job.kind = exec_make_job_kind(EXEC_JOB_LOAD, load->es);
+    load->read_run = load->read.job.run;
+    load->read.job.run = run_load_job;
+    load->is_running = load->reads_body ? worker_submit(exec->readers, &load->read.job)
+                                        : worker_submit_short(exec->readers, &load->read.job);
+    ASSERT(load->is_running);
+    exec->reads_in_progress++;
+}
+
+/* Reads the element rows of an object. They form one range, sorted by element. */
+static void start_element_read(struct load *load, uint64_t object_id)
+{
+    ASSERT(object_id != 0 && load->part_id == 0);
+    load->reads_body = true;
+    buf_clear(&load->from);
+    buf_clear(&load->to);
+    row_key_append_element_prefix(&load->from, object_id);
+    row_key_append_element_prefix(&load->to, object_id);
+    row_key_advance_past_prefix(&load->to);
+    start_read(load);
+}
+
+/* Starts to read all chunks of a string. */
+static void start_string_read(struct load *load, uint64_t object_id, uint64_t size)
+{
+    ASSERT(size <= UINT32_MAX && load->body.raw == NULL && load->body.value == NULL);
+    load->body.raw = string_raw_new(bytes_of(NULL, 0), size);
+    load->body.raw->size = (uint32_t)size;
+    start_element_read(load, object_id);
+}
+
+/* Starts to read the elements of a value that is not a string. `bytes` is the part of the K row
+ * after the object id. Returns false if the row is damaged. */
+static bool start_value_read(struct load *load, uint8_t type, uint64_t object_id,
+                             struct bytes bytes)
+{
+    ASSERT(object_id != 0 && load->body.raw == NULL && load->body.value == NULL);
+    load->env = load->es->hot->env;
+    load->body.value = value_decode(type, object_id, bytes, &load->env);
+    if (load->body.value == NULL)
+        return false;
+    type_of(type)->begin_load(&load->body.value, &load->env);
+    start_element_read(load, object_id);
+    return true;
+}
+
+/* Starts to read the value of an object whose head is in memory. The K row is not read again. */
+static void start_read_of_known_head(struct load *load, const struct object *object)
+{
+    ASSERT(object->state != OBJECT_LOADED);
+    if (object->type == TYPE_STRING) {
+        const struct string_raw *head = object_tail_pointer(object);
+        start_string_read(load, head->object_id, head->size);
+        return;
+    }
+    const struct value *head = object_tail_pointer(object);
+    struct buf bytes = {0};
+    value_encode(head, &bytes);
+    bool is_good =
+        start_value_read(load, head->type, head->object_id,
+                         bytes_of(bytes.data + sizeof(uint64_t), bytes.size - sizeof(uint64_t)));
+    ASSERT(is_good);
+    buf_free(&bytes);
+}
+
+static bool must_read_elements(const struct load *load, const struct head *head)
+{
+    ASSERT(head->object_id != 0);
+    if (load->value_max == UINT64_MAX)
+        return true;
+    return head->type == TYPE_STRING && head->size <= load->value_max;
+}
+
+/* Processes the K row. If the value is needed and has element rows, starts to read them. Returns
+ * true if the load has ended. */
+static bool process_key_row(struct load *load, bool has_row, struct bytes value)
+{
+    ASSERT(load->part_id == 0 && load->object != NULL);
+    load->has_row = has_row;
+    buf_clear(&load->value);
+    buf_append(&load->value, value);
+    struct head head;
+    if (!has_row || !head_row_decode(value, &head) || head.object_id == 0 ||
+        !must_read_elements(load, &head)) {
+        store_loaded_value(load);
+        return true;
+    }
+    if (head.type == TYPE_STRING) {
+        start_string_read(load, head.object_id, head.size);
+        return false;
+    }
+    bool is_good = start_value_read(load, head.type, head.object_id, head.inlined);
+    if (!is_good)
+        fail_damaged_load(load);
+    return !is_good;
+}
+
+/* Processes the result of reading the K row from LevelDB. */
+static void handle_key_read(struct load *load)
+{
+    ASSERT(!load->reads_body);
+    ASSERT(load->keyspace != NULL && load->object != NULL);
+    struct bytes rest = buf_bytes(&load->read.rows);
+    struct row row;
+    if (rows_next(&rest, &row) != ROWS_OK) {
+        fail_load(load);
+        return;
+    }
+    (void)process_key_row(load, row.op != ROW_DELETE, row.value);
+}
+
+/* Processes the result of reading a slice of element rows. Reads the next slice if there is one. */
+static void handle_element_read(struct load *load)
+{
+    ASSERT(load->reads_body);
+    ASSERT(load->keyspace != NULL && !load->is_running);
+    if (has_key_changed(load)) {
+        store_loaded_value(load); /* Some slices may show the old value and others the new one. */
+        return;
+    }
+    if (load->is_damaged) {
+        log_write_limited(load->es->exec->log, load->es->exec->now.boot_us, LOG_LEVEL_WARNING,
+                          "Shard %u: the element rows of a value are damaged", load->es->id);
+        fail_load(load);
+        return;
+    }
+    if (load->read.complete) {
+        store_loaded_value(load);
+        return;
+    }
+    buf_clear(&load->from);
+    buf_append(&load->from, buf_bytes(&load->read.next));
+    start_read(load);
+}
+
+bool exec_handle_load_job(struct exec *exec, struct job *job)
+{
+    if (exec_kind_of_job(job) != EXEC_JOB_LOAD)
+        return false;
+    struct load *load = CONTAINER_OF(job, struct load, read.job);
+    ASSERT(load->is_running && !load->is_finished && exec->reads_in_progress > 0);
+    load->is_running = false;
+    exec->reads_in_progress--;
+    enum store_err err = shard_read_end(load->es->shard, &load->read);
+    if (load->keyspace == NULL) {
+        end_load(load, false);
+    } else if (err != STORE_OK) {
+        log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
+                          "Shard %u: a key could not be read from LevelDB: %.*s", load->es->id,
+                          (int)load->read.error.size, (const char *)load->read.error.data);
+        fail_load(load);
+    } else if (load->reads_body) {
+        handle_element_read(load);
+    } else {
+        handle_key_read(load);
+    }
+    return true;
+}
+
+/* Starts the read of a deferred load. If the rows of the shard are lost, the load fails. */
+static void start_deferred_read(struct load *load)
+{
+    ASSERT(!load->is_running && !load->is_finished);
+    if (exec_is_lent(load->es))
+        defer_load(load);
+    else if (load->keyspace != NULL && shard_store_is_lost(load->es->shard))
+        fail_load(load);
+    else
+        start_read(load);
+}
+
+void exec_allow_reads_now(struct exec *exec)
+{
+    exec->read_now_left = READ_NOW_MAX;
+}
+
+/* Starts each deferred load, but stops when too many reads are in progress. */
+void exec_start_deferred_loads(struct exec *exec)
+{
+    ASSERT(exec->env.context == NULL);
+    /* Loads that are deferred again are put behind this load. So this call starts each load at most
+     * once. */
+    const struct list *last = exec->deferred.prev;
+    bool is_last = list_is_empty(&exec->deferred);
+    while (!is_last && has_room_for_read(exec)) {
+        struct list *at = exec->deferred.next;
+        is_last = at == last;
+        list_remove(at);
+        start_deferred_read(CONTAINER_OF(at, struct load, deferred));
+    }
+}
+
+/* ---- starting a load ---- */
+
+/* Returns the load of an object. Each object in the state LOADING has exactly one load. */
+static struct load *find_load(struct exec_shard *es, const struct object *object)
+{
+    struct hash_node *at = hash_index_find(&es->loads_by_object, object->order);
+    while (at != NULL && CONTAINER_OF(at, struct load, by_object)->object != object)
+        at = hash_index_find_next(&es->loads_by_object, at);
+    ASSERT(at != NULL);
+    ASSERT(!CONTAINER_OF(at, struct load, by_object)->is_finished);
+    return CONTAINER_OF(at, struct load, by_object);
+}
+
+static struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
+{
+    ASSERT(keyspace != NULL);
+    struct load *load = mem_zero(sizeof(*load));
+    load->es = es;
+    load->keyspace = keyspace;
+    load->begin_us = measure_us(es->exec);
+    list_init(&load->waiters);
+    list_init(&load->deferred);
+    list_init(&load->watches);
+    list_push_back(&es->loads, &load->link);
+    return load;
+}
+
+static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *keyspace,
+                                     uint64_t order, struct bytes key, struct object *object,
+                                     uint64_t value_max)
+{
+    ASSERT(key.size <= OBJECT_KEY_MAX && keyspace != NULL);
+    struct load *load = load_new(es, keyspace);
+    load->value_max = value_max;
+    row_key_append_key(&load->key_row, keyspace->id, (uint16_t)(order >> 48),
+                       order & ROW_KEY_HASH_MAX, key);
+    load->object = hot_begin_load(es->hot, keyspace, order, key, object);
+    ASSERT(load->object->state == OBJECT_LOADING || load->object->state == OBJECT_LOADING_BODY);
+    hash_index_add(&es->loads_by_object, &load->by_object, order);
+    return load;
+}
+
+struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                           struct bytes key, struct object *object, bool needs_value)
+{
+    return exec_load_short_string(es, keyspace, order, key, object, needs_value ? UINT64_MAX : 0);
+}
+
+/* Reads the K row on the event loop, if its position is known and its file is in the page cache. So
+ * the request need not wait for a helper thread. */
+static bool read_row_now(const struct load *load)
+{
+    struct exec *exec = load->es->exec;
+    buf_clear(&exec->row_read_now);
+    if (exec->read_now_left == 0 || worker_job_count(exec->readers) >= READ_NOW_JOBS_MAX ||
+        !shard_read_now(load->es->shard, buf_bytes(&load->key_row), &exec->row_read_now))
+        return false;
+    size_t cost = READ_NOW_COST + exec->row_read_now.size;
+    exec->read_now_left -= cost < exec->read_now_left ? cost : exec->read_now_left;
+    exec->has_read_now = true;
+    return true;
+}
+
+void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
+{
+    struct exec *exec = es->exec;
+    ASSERT(exec->has_read_now);
+    if (exec->is_memory_full && c->found_count == 1 && !exec_has_objects_in_use(es) &&
+        prng_below(&exec->prng, KEPT_SHARE) != 0)
+        hot_drop_key(es->hot, c->keyspace, c->found[0].order, c->found[0].key);
+}
+
+struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keyspace,
+                                    uint64_t order, struct bytes key, struct object *object,
+                                    uint64_t size_max)
+{
+    ASSERT(keyspace != NULL && key.size <= OBJECT_KEY_MAX);
+    ASSERT(object == NULL || object->order == order);
+    if (object != NULL && (object->state == OBJECT_LOADING || object->state == OBJECT_LOADING_BODY))
+        return find_load(es, object);
+    struct load *load = load_new_for_key(es, keyspace, order, key, object, size_max);
+    if (object != NULL) {
+        start_read_of_known_head(load, object);
+        return load;
+    }
+    struct bytes value;
+    bool is_finished = false;
+    switch (shard_find_buffered_row(es->shard, buf_bytes(&load->key_row), &value)) {
+    case STORE_PUT:
+        is_finished = process_key_row(load, true, value);
+        break;
+    case STORE_DELETED:
+        is_finished = process_key_row(load, false, bytes_of(NULL, 0));
+        break;
+    case STORE_UNKNOWN:
+        if (read_row_now(load))
+            is_finished = process_key_row(load, true, buf_bytes(&es->exec->row_read_now));
+        else
+            start_read(load);
+        break;
+    }
+    return is_finished ? NULL : load;
+}
+
+/* ---- parts of long strings ---- */
+
+uint64_t exec_partial_load_threshold(const struct exec *exec)
+{
+    return exec->limits.memory_max / PARTS_BUDGET_SHARE;
+}
+
+static void append_chunk_key(struct buf *out, uint64_t object_id, uint32_t chunk)
+{
+    ASSERT(object_id != 0);
+    uint8_t element[sizeof(uint32_t)];
+    put_be32(element, chunk);
+    row_key_append_element_prefix(out, object_id);
+    buf_append(out, bytes_of(element, sizeof(element)));
+}
+
+/* Reads the chunks that contain the bytes from `from` up to, but not including, `to`. */
+static struct load *start_string_part_read(struct exec_shard *es, struct keyspace *keyspace,
+                                           const struct object *object, size_t from, size_t to)
+{
+    const struct string_raw *head = object_tail_pointer(object);
+    ASSERT(from < to && to <= head->size && head->object_id != 0);
+    struct load *load = load_new(es, keyspace);
+    uint32_t end_chunk = (uint32_t)((to + STRING_CHUNK_SIZE - 1) / STRING_CHUNK_SIZE);
+    load->part_id = head->object_id;
+    load->first_chunk = (uint32_t)(from / STRING_CHUNK_SIZE);
+    size_t begin = (size_t)load->first_chunk * STRING_CHUNK_SIZE;
+    size_t end = (size_t)end_chunk * STRING_CHUNK_SIZE;
+    ASSERT(begin <= from && to <= end && begin < head->size);
+    size_t size = (end < head->size ? end : head->size) - begin;
+    load->body.raw = string_raw_new(bytes_of(NULL, 0), size);
+    load->body.raw->size = (uint32_t)size;
+    load->reads_body = true;
+    watch_add(es->watches, &load->watches, &load->is_part_stale, keyspace->database,
+              object_key(object), false);
+    append_chunk_key(&load->from, head->object_id, load->first_chunk);
+    append_chunk_key(&load->to, head->object_id, end_chunk);
+    start_read(load);
+    return load;
+}
+
+void exec_load_string_part(struct exec_shard *es, struct request *request, const struct call *c)
+{
+    ASSERT(c->part_of != NULL && c->part_from < c->part_to);
+    ASSERT(c->part_of->type == TYPE_STRING);
+    const struct string_raw *head = object_tail_pointer(c->part_of);
+    struct object *object = c->part_of;
+    /* If the string changes during each load of a part, the whole string is loaded. On a leader the
+     * string cannot change during this load. */
+    bool is_part = object->state == OBJECT_HEAD &&
+                   head->size > exec_partial_load_threshold(es->exec) &&
+                   c->part_to - c->part_from <= PART_SIZE_MAX &&
+                   request->wait.load_rounds <= ROUTE_LOAD_ROUNDS_MAX;
+    struct load *load =
+        is_part ? start_string_part_read(es, c->keyspace, object, c->part_from, c->part_to)
+                : exec_load_key(es, c->keyspace, object->order, object_key(object), object, true);
+    exec_join_load(load, request);
+}
+
+/* Returns the part of a string that was loaded last. If the string has changed since the load
+ * began, the part is not used: the command could combine its old bytes with the new length, and a
+ * client with CLIENT TRACKING would not be told that the bytes are old. Earlier parts may belong to
+ * another string, if a key was renamed in the meantime. With an earlier part, the command would
+ * request the right part again and again. */
+struct call_part exec_get_loaded_part(const struct request *request)
+{
+    const struct list *at;
+    for (at = request->wait.loads.prev; at != &request->wait.loads; at = at->prev) {
+        const struct load *load = CONTAINER_OF(at, struct load_waiter, in_request)->load;
+        if (load->part_id == 0 || load->keyspace == NULL || !load->is_finished ||
+            has_key_changed(load))
+            continue;
+        const struct string_raw *raw = load->body.raw;
+        ASSERT(raw->size > 0); /* Otherwise the command would request the part for ever. */
+        return (struct call_part){.object_id = load->part_id,
+                                  .from = (size_t)load->first_chunk * STRING_CHUNK_SIZE,
+                                  .bytes = bytes_of(raw->data, raw->size)};
+    }
+    return (struct call_part){0};
+}

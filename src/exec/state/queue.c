@@ -1,0 +1,44 @@
+#include "exec/state/queue.h"
+
+void exec_make_request_ready(struct exec *exec, struct request *request)
+{
+    /* A finished request is STAGE_NEW and on the list exec->finished. It must not run again. */
+    ASSERT(request->wait.stage != STAGE_NEW || list_is_empty(&request->wait.link));
+    ASSERT(request->wait.loads_left == 0);
+    request->wait.stage = STAGE_READY;
+    list_remove(&request->wait.link);
+    list_push_back(&exec->ready, &request->wait.link);
+}
+
+enum exec_result exec_wait_in_queue(struct exec_shard *es, struct request *request)
+{
+    ASSERT(request->wait.run == NULL && list_is_empty(&request->wait.link));
+    ASSERT(request->wait.loads_left == 0); /* Otherwise two events could wake the request. */
+    request->wait.stage = STAGE_QUEUED;
+    list_push_back(&es->queue, &request->wait.link);
+    return EXEC_WAITING;
+}
+
+void exec_wake_queued_requests(struct exec_shard *es)
+{
+    while (!list_is_empty(&es->queue)) {
+        struct request *request = CONTAINER_OF(es->queue.next, struct request, wait.link);
+        ASSERT(request->wait.stage == STAGE_QUEUED);
+        exec_make_request_ready(es->exec, request);
+    }
+}
+
+void exec_add_finished_request(struct exec *exec, struct request *request)
+{
+    /* exec->gates is overwritten when the next request completes, so the request needs a copy. */
+    struct request_block *block = &request->wait.block;
+    ASSERT(request->gate_count <= 1);
+    ASSERT(request->wait.stage == STAGE_NEW && request->wait.run == NULL);
+    ASSERT(!block->is_waiting);
+    if (request->gate_count == 1) {
+        block->gate = request->gates[0];
+        request->gates = &block->gate;
+    }
+    list_remove(&request->wait.link);
+    list_push_back(&exec->finished, &request->wait.link);
+}

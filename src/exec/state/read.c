@@ -1,0 +1,13 @@
+#include "exec/state/read.h"
+
+bool exec_begin_read(struct exec_shard *es, struct store_read *read, enum exec_job kind)
+{
+    if (shard_read_begin(es->shard, read)) {
+        read->job.kind = exec_make_job_kind(kind, es);
+        if (worker_submit(es->exec->readers, &read->job))
+            return true;
+        (void)shard_read_end(es->shard, read);
+    }
+    store_read_fini(read);
+    return false;
+}

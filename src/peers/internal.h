@@ -1,0 +1,309 @@
+/* Structs and functions that the files of src/cluster share. Other folders include peers/peers.h.
+ *
+ * peers.c      opening, the list of peers, status
+ * tick.c       accepting, dialling, timeouts and closing of links
+ * watch.c      finds connections that are dead
+ * handshake.c  turns a connection into a link
+ * views.c      members that only the newer logs of other nodes name
+ * receive.c    received frames become inputs
+ * send.c       Raft messages, heartbeats, flush
+ * call.c       requests and streams
+ * pulse.c      the helper thread that sends pulses
+ * link.c       one connection */
+#pragma once
+
+#include <sys/socket.h>
+
+#include "base/list.h"
+#include "base/prng.h"
+#include "peers/hello.h"
+#include "peers/link.h"
+#include "peers/message.h"
+#include "peers/pulse.h"
+#include "net/listener.h"
+#include "os/worker.h"
+
+enum {
+    /* Maximum number of accepted connections whose handshake is not finished. At the limit, the
+     * next connection is refused and the oldest handshake is aborted, so that connections that send
+     * nothing cannot block the port. */
+    PENDING_MAX = 64,
+    ACCEPTS_PER_TURN = 32,
+    HANDSHAKE_US = 3000000, /* timeout of a handshake */
+    /* Delay after the first failed dial; it doubles with each further failure. */
+    DIAL_MIN_US = 20000,
+    DIAL_MAX_US = 1000000, /* maximum delay after failed dials */
+    /* If two nodes have no link for this long, the node with the larger id sends a dial request to
+     * the other one. */
+    DIAL_REQUEST_US = 400000,
+    STEADY_US = 1000000,        /* a link that lasted this long resets the delay of dials */
+    RESOLVED_US = 10000000,     /* how long a resolved address is used */
+    LOG_INTERVAL_US = 10000000, /* an error that repeats is logged once per interval */
+    /* Maximum number of bytes that are read from a connection per turn during the handshake. */
+    READ_HANDSHAKE_MAX = 4096,
+    READ_CONTROL_MAX = 1 << 20, /* bytes that are read from a control link per turn */
+    READ_DATA_MAX = 1 << 20,
+    /* Maximum number of views that are stored in a tick. Later handshakes send dropped views
+     * again. */
+    VIEWS_MAX = 16,
+    REPORTED_MAX = 16, /* maximum number of peers that only views of other nodes name */
+};
+
+/* A host name that the resolver thread looks up. The peer may be deleted in the meantime. */
+struct resolution {
+    struct job job;
+    struct list all;
+    uint64_t node;
+    char host[PEERS_HOST_SIZE];
+    uint16_t port;
+    bool is_found;
+    struct sockaddr_storage address;
+};
+
+/* What watch.c has observed of one channel since the peer had no link at all. */
+struct channel_watch {
+    uint32_t missing_ticks; /* ticks without a link in which other channels have worked */
+    uint64_t failed_us[2];  /* when the last link and the one before it failed; 0: never */
+    uint64_t dead_us;       /* since when the channel counts as dead; 0: it works */
+};
+
+struct peer_watch {
+    uint64_t input_us; /* when bytes were last received on any link */
+    /* When bytes were last received that the peer's loop has sent. Pulses do not count. */
+    uint64_t turn_us;
+    uint64_t keepalive_period; /* the time of the last keepalives, divided by their interval */
+    struct channel_watch channels[PEERS_CHANNELS];
+};
+
+/* The state of one of the four channels to a peer. */
+struct channel {
+    struct link *link; /* the link of this channel, in any state; NULL: none */
+    bool up_due;       /* peers_next_input has yet to return PEERS_IN_LINK_UP */
+    bool is_announced; /* peers_next_input has returned PEERS_IN_LINK_UP for this link */
+    bool down_due;     /* peers_next_input has yet to return PEERS_IN_LINK_DOWN for a freed link */
+    uint64_t dial_at_us;
+    /* Number of failed dials since the last success; each one doubles the delay of the next
+     * dial. */
+    uint32_t failures;
+    /* Process and dial number of the newest link; a handshake with an older dial is refused. */
+    uint64_t run, dialled;
+};
+
+struct stream_out {
+    uint64_t id; /* number of the stream; 0: this element is unused */
+    uint64_t credit;
+};
+
+struct stream_in {
+    uint64_t id; /* number of the stream; 0: this element is unused */
+    uint32_t group;
+    uint64_t allowed;  /* bytes for which the sender has credit */
+    uint64_t consumed; /* bytes consumed for which no new credit was sent yet */
+};
+
+/* A link of a deleted peer, whose end peers_next_input has yet to report. */
+struct lost_link {
+    uint64_t node;
+    enum peers_channel channel;
+};
+
+/* A membership view that another node has sent in a handshake. It is applied at the end of the
+ * tick. */
+struct received_view {
+    uint64_t sender;
+    struct peers_view view;
+    struct members members;
+};
+
+struct peer {
+    struct peers_member member; /* the record in use: `reported` if there is one, else `listed` */
+    bool is_listed;
+    struct peers_member listed;   /* set by peers_set_member */
+    struct peers_member reported; /* the member record in a newer view of another node */
+    /* The position of the view that `reported` is from; last_index 0: none. */
+    struct peers_view reported_at;
+    struct channel channels[PEERS_CHANNELS];
+    struct peer_watch watch;
+    uint64_t wire_store_id; /* set by peers_wire_handshake */
+
+    struct sockaddr_storage address;
+    bool is_named;        /* the host is a name that the resolver thread looks up */
+    uint64_t resolved_us; /* when the host name was resolved; 0: never */
+    bool is_resolving;
+
+    /* For the control channel: messages that the next flush sends in one frame. */
+    struct buf heartbeats, answers;
+    uint32_t heartbeat_count, answer_count;
+    /* The next flush sends the frame even if it contains no message. */
+    bool heartbeat_due, answer_due;
+    /* The time of the peer in its last heartbeat frame, and the local time when the frame
+     * arrived. */
+    uint64_t echo_us, echo_at_us;
+    /* For the control channel: the rest of a received frame that contains several messages. */
+    enum frame_kind batch_kind;
+    struct fields batch;
+    uint32_t batch_left;
+
+    size_t tick_entry_bytes; /* bytes of entries queued since the last tick */
+    /* entries were refused; peers_next_input returns PEERS_IN_APPEND_ROOM later */
+    bool has_refused_entries;
+    /* Entries were refused because the link is sending a large entry. They may be sent after it. */
+    bool has_refused_behind_large;
+
+    uint64_t requests_out, requests_in; /* number of unanswered requests, by direction */
+    /* Bytes of the unanswered requests, by direction. */
+    uint64_t requests_out_size, requests_in_size;
+    uint32_t requests_delivered; /* requests delivered since the last tick */
+    /* Requests that were received while this node was busy, and are delivered later. */
+    struct buf postponed;
+    size_t postponed_delivered; /* bytes of `postponed` that were already delivered */
+    uint64_t last_request_sent, last_request_received; /* numbers of the last requests */
+    struct stream_out streams_out[PEERS_STREAMS_MAX];
+    struct stream_in streams_in[PEERS_STREAMS_MAX];
+    uint64_t last_stream_opened, last_stream_received; /* numbers of the last streams */
+
+    struct peers_clock clock;
+    uint64_t contact_us, rtt_us;
+    uint64_t links, dropped, refused, sent_bytes, received_bytes;
+    uint64_t logged_us; /* when an error of this peer was logged last; 0: never */
+    char error[PEERS_ERROR_SIZE];
+};
+
+/* Limits the log messages about refused connections. There is one struct for each reason. */
+struct refusal_log {
+    uint64_t logged_us;  /* time of the last log message; 0: never */
+    uint64_t suppressed; /* refusals after the last log message */
+};
+
+struct peers {
+    struct peers_options options; /* options.secret must not be used: `secret` below is a copy */
+    struct buf secret;
+    struct tls *tls;
+    struct log *log;
+    struct loop *loop;
+    struct prng prng;
+    struct hello_self self;
+    struct turn_time now;
+    struct peers_view view; /* the membership view of this node's own log */
+    struct received_view *views[VIEWS_MAX];
+    size_t view_count;
+
+    struct listeners listeners;
+    bool is_listening;
+    struct link *pending[PENDING_MAX]; /* accepted connections in the handshake, oldest first */
+    size_t pending_count;
+    struct worker *resolver; /* created when the first host name is needed */
+    struct list resolutions; /* name lookups that were submitted to the resolver */
+
+    struct peer *peers[PEERS_MAX]; /* ordered by node id */
+    size_t peer_count;
+    /* The caller empties this list in every turn. So it never has more links than the peers had
+     * then. */
+    struct lost_link lost_links[PEERS_MAX * PEERS_CHANNELS];
+    size_t lost_link_count;
+    /* Position of peers_next_input, which visits all peers of one channel before the next channel.
+     */
+    size_t next_at;
+    struct message_scratch scratch;
+    /* The large entry in the last result of peers_next_input; entry NULL: none. */
+    struct entry_view large;
+    uint64_t links_made; /* number of links so far; new links and dials get their numbers from it */
+    uint64_t heartbeat_at_us;       /* time of the next heartbeat frames */
+    uint64_t delivered_entry_bytes; /* see peers_count_delivered_entry_bytes */
+
+    /* For each group, the term in which this node leads it; 0: it does not lead the group. */
+    raft_term leader_terms[PEERS_GROUPS_MAX];
+    bool leadership_changed;
+    struct pulse pulse;
+
+    struct peers_counters counters;
+    struct refusal_log refusal_logs[LINK_REFUSED_BY_PEER + 1 + HELLO_VERDICTS];
+};
+
+/* ---- functions of peers.c ---- */
+
+struct peer *peers_find(const struct peers *peers, uint64_t node);
+/* returns NULL if PEERS_MAX is reached */
+struct peer *peers_add(struct peers *peers, uint64_t node);
+void peers_delete(struct peers *peers, struct peer *peer); /* closes its links and frees it */
+/* Sets peer->member after a change of `listed` or `reported`. Closes links to a node with another
+ * store id. */
+void peers_update_member(struct peers *peers, struct peer *peer);
+/* Returns whether this node dials the peer. Of two nodes, the one with the smaller id dials. */
+static inline bool peers_is_dialler(const struct peers *peers, const struct peer *peer)
+{
+    return peers->self.node < peer->member.node;
+}
+
+/* ---- functions of views.c ---- */
+
+/* If a received view is newer than the local one, stores it until the end of the tick. Returns true
+ * if the view is newer and the sender is one of its members. */
+bool peers_store_view(struct peers *peers, uint64_t sender, uint64_t store_id,
+                      const struct peers_view *view);
+void peers_apply_views(struct peers *peers); /* adds the members that the received views name */
+
+/* ---- functions of tick.c ---- */
+
+/* Dials all channels of the peer without waiting for the delay. */
+void peers_dial_now(struct peers *peers, struct peer *peer);
+/* Makes a link whose handshake is complete the link of its channel, and closes the previous one. */
+void peers_activate_link(struct peers *peers, struct peer *peer, struct link *link);
+/* Frees the channel's link, which has failed, and schedules the next dial. */
+void peers_close_link(struct peers *peers, struct peer *peer, enum peers_channel channel);
+
+/* ---- functions of watch.c ---- */
+
+/* Records that the link has received bytes, or has just been established. */
+void watch_note_input(const struct peers *peers, struct peer *peer, struct link *link);
+/* Records that a link of the channel, which was up, has been closed. */
+void watch_note_closed_link(const struct peers *peers, struct peer *peer, enum peers_channel at,
+                            bool has_failed);
+/* Ends the links that are silent, and sends keepalives. To be called once per tick. */
+void watch_peer(struct peers *peers, struct peer *peer);
+
+/* ---- functions of handshake.c ---- */
+
+/* Continues the handshake with the bytes that were received. */
+void handshake_continue(struct peers *peers, struct link *link);
+/* Returns the acceptor's verdict about a dialler whose proof was valid. */
+enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hello *hello,
+                                           const struct peers_view *view);
+/* Stores the view that the dialler received from the acceptor together with this verdict. */
+void handshake_store_view(struct peers *peers, const struct hello *challenge,
+                          enum hello_verdict verdict, const struct peers_view *view);
+
+/* ---- functions of send.c ---- */
+
+/* Returns the link of the channel if it is up, or NULL. */
+static inline struct link *peer_active_link(const struct peer *peer, enum peers_channel channel)
+{
+    struct link *link = peer->channels[channel].link;
+    return link_is_up(link) ? link : NULL;
+}
+/* Returns whether a frame of this size fits the queue. An empty queue accepts any frame. */
+bool link_has_room(struct link *link, size_t frame_size, size_t queue_max);
+/* Returns whether entries were refused before and would be accepted now. */
+bool peer_has_append_room(struct peer *peer);
+/* Frees the large entry that peers_next_input has returned. */
+void peers_release_large_entry(struct peers *peers);
+/* Returns whether the next peers_flush sends a part of a large entry. */
+bool peer_has_part_to_send(struct peer *peer);
+
+/* ---- functions of call.c ---- */
+
+enum input_result {
+    INPUT_READY,   /* the frame is an input for the caller of peers_next_input */
+    INPUT_NONE,    /* the frame was processed here, or ignored */
+    INPUT_INVALID, /* a protocol violation */
+};
+/* Receives a request or an answer. While the node is busy, a request is postponed, and
+ * peer_next_postponed_request returns it later. */
+enum input_result peer_receive_call(struct peer *peer, struct link *link, const struct frame *frame,
+                                    struct peers_input *out);
+bool peer_next_postponed_request(struct peer *peer, struct link *link, struct peers_input *out);
+bool peer_can_deliver_postponed_request(const struct peer *peer);
+enum input_result peer_receive_stream(struct peer *peer, struct link *link,
+                                      const struct frame *frame, struct peers_input *out);
+/* Resets requests or streams after the channel's link was lost. */
+void peer_reset_calls(struct peer *peer, enum peers_channel channel);

@@ -1,0 +1,38 @@
+/* See router.h. */
+#include "placement/router.h"
+
+#include "base/assert.h"
+#include "keyspace/slot.h"
+
+uint32_t router_shard_of_slot(uint32_t shard_count, uint16_t slot)
+{
+    ASSERT(shard_count > 0 && slot < SLOT_COUNT);
+    return (uint32_t)slot * shard_count / SLOT_COUNT;
+}
+
+uint16_t router_first_slot(uint32_t shard_count, uint32_t shard)
+{
+    ASSERT(shard < shard_count);
+    return (uint16_t)((shard * SLOT_COUNT + shard_count - 1) / shard_count);
+}
+
+bool router_find_common_shard(uint32_t shard_count, struct bytes key, uint32_t *shard)
+{
+    uint32_t at = router_shard_of_slot(shard_count, slot_of_key(key));
+    if (*shard != ROUTER_NONE && *shard != at)
+        return false;
+    *shard = at;
+    return true;
+}
+
+bool router_find_shard_of_command(uint32_t shard_count, const struct command *command,
+                                  const struct bytes *argv, int argc, uint32_t *shard)
+{
+    struct command_key_list list;
+    command_key_list_init(&list, command, argv, argc);
+    bool is_one = true;
+    for (int i = 0; i < list.count && is_one; i++)
+        is_one = router_find_common_shard(shard_count, argv[list.keys[i].position], shard);
+    command_key_list_fini(&list);
+    return is_one;
+}

@@ -1,0 +1,249 @@
+#include "rdb/rdb.h"
+
+#include "base/endian.h"
+#include "base/number.h"
+
+enum {
+    SIZE_6 = 0x00,
+    SIZE_14 = 0x40,
+    SIZE_32 = 0x80,
+    SIZE_64 = 0x81,
+    ENCODED = 0xc0,
+    ENCODED_INT32 = 0xc2, /* 0xc0, 0xc1 and 0xc2: an integer with 1, 2 and 4 bytes */
+    ENCODED_LZF = 0xc3,
+    STRING_MAX = 512 << 20,
+};
+
+/* Computes the CRC-64 of Jones (reflected), four bits at a time. */
+uint64_t rdb_crc64(struct bytes bytes)
+{
+    static const uint64_t TABLE[16] = {
+        0x0000000000000000, 0x7d08ff3b88be6f81, 0xfa11fe77117cdf02, 0x8719014c99c2b083,
+        0xdf7adabd7a6e2d6f, 0xa2722586f2d042ee, 0x256b24ca6b12f26d, 0x5863dbf1e3ac9dec,
+        0x95ac9329ac4bc9b5, 0xe8a46c1224f5a634, 0x6fbd6d5ebd3716b7, 0x12b5926535897936,
+        0x4ad64994d625e4da, 0x37deb6af5e9b8b5b, 0xb0c7b7e3c7593bd8, 0xcdcf48d84fe75459};
+    uint64_t crc = 0;
+    for (size_t i = 0; i < bytes.size; i++) {
+        crc ^= bytes.data[i];
+        crc = crc >> 4 ^ TABLE[crc & 15];
+        crc = crc >> 4 ^ TABLE[crc & 15];
+    }
+    return crc;
+}
+
+/* ---- writing ---- */
+
+void rdb_put_size(struct buf *out, uint64_t size)
+{
+    if (size < 64) {
+        buf_append_u8(out, (uint8_t)size);
+    } else if (size < 16384) {
+        buf_append_u8(out, (uint8_t)(SIZE_14 | size >> 8));
+        buf_append_u8(out, (uint8_t)size);
+    } else if (size <= UINT32_MAX) {
+        buf_append_u8(out, SIZE_32);
+        put_be32(buf_extend(out, 4), (uint32_t)size);
+    } else {
+        buf_append_u8(out, SIZE_64);
+        put_be64(buf_extend(out, 8), size);
+    }
+}
+
+void rdb_put_string(struct buf *out, struct bytes bytes)
+{
+    rdb_put_size(out, bytes.size);
+    buf_append(out, bytes);
+}
+
+void rdb_put_double(struct buf *out, double value)
+{
+    uint64_t bits;
+    memcpy(&bits, &value, sizeof(bits));
+    put_le64(buf_extend(out, 8), bits);
+}
+
+void rdb_put_footer(struct buf *out, uint16_t version)
+{
+    put_le16(buf_extend(out, 2), version);
+    uint64_t crc = rdb_crc64(buf_bytes(out));
+    put_le64(buf_extend(out, 8), crc);
+}
+
+/* ---- reading ---- */
+
+bool rdb_read_footer(struct bytes *payload, uint16_t *version)
+{
+    if (payload->size < RDB_FOOTER_SIZE)
+        return false;
+    struct bytes body = bytes_of(payload->data, payload->size - 8);
+    *version = get_le16(body.data + body.size - 2);
+    uint64_t crc = get_le64(payload->data + body.size);
+    bool is_known = *version <= RDB_VERSION_MAX || *version == RDB_VERSION_VALKEY;
+    if (!is_known || (crc != 0 && crc != rdb_crc64(body)))
+        return false;
+    *payload = bytes_of(body.data, body.size - 2);
+    return true;
+}
+
+bool rdb_read_bytes(struct bytes *rest, size_t size, struct bytes *value)
+{
+    if (rest->size < size)
+        return false;
+    *value = bytes_of(rest->data, size);
+    *rest = bytes_of(rest->data + size, rest->size - size);
+    return true;
+}
+
+bool rdb_read_u8(struct bytes *rest, uint8_t *value)
+{
+    struct bytes byte;
+    if (!rdb_read_bytes(rest, 1, &byte))
+        return false;
+    *value = byte.data[0];
+    return true;
+}
+
+bool rdb_read_le64(struct bytes *rest, uint64_t *value)
+{
+    struct bytes bytes;
+    if (!rdb_read_bytes(rest, 8, &bytes))
+        return false;
+    *value = get_le64(bytes.data);
+    return true;
+}
+
+/* Reads the remaining bytes of a size whose first byte is `head`. Returns false if `head` begins an
+ * encoded string instead. */
+static bool read_rest_of_size(struct bytes *rest, uint8_t head, uint64_t *size)
+{
+    struct bytes more;
+    if (head < SIZE_14) {
+        *size = head;
+        return true;
+    }
+    if (head < SIZE_32) {
+        if (!rdb_read_bytes(rest, 1, &more))
+            return false;
+        *size = (uint64_t)(head & 63) << 8 | more.data[0];
+        return true;
+    }
+    if ((head != SIZE_32 && head != SIZE_64) ||
+        !rdb_read_bytes(rest, head == SIZE_32 ? 4 : 8, &more))
+        return false;
+    *size = head == SIZE_32 ? get_be32(more.data) : get_be64(more.data);
+    return true;
+}
+
+bool rdb_read_size(struct bytes *rest, uint64_t *size)
+{
+    uint8_t head;
+    return rdb_read_u8(rest, &head) && read_rest_of_size(rest, head, size);
+}
+
+bool rdb_read_text(struct bytes *rest, size_t size, struct buf *text)
+{
+    struct bytes bytes;
+    if (!rdb_read_bytes(rest, size, &bytes))
+        return false;
+    buf_clear(text);
+    buf_append(text, bytes);
+    return true;
+}
+
+void rdb_set_text_to_int(struct buf *text, int64_t value)
+{
+    char digits[NUMBER_INTEGER_SIZE_MAX];
+    buf_clear(text);
+    buf_append(text, bytes_of(digits, number_format_i64(digits, value)));
+}
+
+bool rdb_read_int_as_text(struct bytes *rest, uint32_t width, struct buf *text)
+{
+    ASSERT(width >= 1 && width <= 8);
+    struct bytes bytes;
+    if (!rdb_read_bytes(rest, width, &bytes))
+        return false;
+    uint64_t value = 0;
+    for (uint32_t i = 0; i < width; i++)
+        value |= (uint64_t)bytes.data[i] << (8 * i);
+    uint32_t shift = 64 - 8 * width;
+    rdb_set_text_to_int(text, (int64_t)(value << shift) >> shift);
+    return true;
+}
+
+/* Decompresses LZF data. Returns false if the data is damaged or does not give exactly `size`
+ * bytes. The data consists of commands that begin with a control byte. If this byte is below 32,
+ * the next control + 1 bytes are copied to the output. Otherwise the command repeats earlier
+ * output. The upper three bits of the control byte are the number of bytes minus 2; if they are 7,
+ * the next byte is added. The lower five bits and one more byte are the distance from the end of
+ * the output to the repeated bytes, minus 1. */
+static bool decompress_lzf(struct bytes in, size_t size, struct buf *out)
+{
+    buf_clear(out);
+    for (size_t at = 0; at < in.size;) {
+        uint8_t control = in.data[at++];
+        if (control < 32) {
+            size_t run = control + 1u;
+            if (in.size - at < run || size - out->size < run)
+                return false;
+            buf_append(out, bytes_of(in.data + at, run));
+            at += run;
+            continue;
+        }
+        size_t length = control >> 5;
+        if (length == 7) {
+            if (at == in.size)
+                return false;
+            length += in.data[at++];
+        }
+        length += 2;
+        if (at == in.size)
+            return false;
+        size_t distance = ((size_t)(control & 31) << 8 | in.data[at++]) + 1;
+        if (distance > out->size || size - out->size < length)
+            return false;
+        for (; length > 0; length--)
+            buf_append_u8(out, out->data[out->size - distance]);
+    }
+    return out->size == size;
+}
+
+bool rdb_read_string(struct bytes *rest, struct buf *value)
+{
+    uint8_t head;
+    uint64_t size, packed;
+    struct bytes bytes;
+    if (!rdb_read_u8(rest, &head))
+        return false;
+    if (head == ENCODED_LZF)
+        return rdb_read_size(rest, &packed) && rdb_read_size(rest, &size) && size <= STRING_MAX &&
+               packed <= rest->size && rdb_read_bytes(rest, (size_t)packed, &bytes) &&
+               decompress_lzf(bytes, (size_t)size, value);
+    if (head >= ENCODED)
+        return head <= ENCODED_INT32 && rdb_read_int_as_text(rest, 1U << (head - ENCODED), value);
+    return read_rest_of_size(rest, head, &size) && size <= STRING_MAX &&
+           rdb_read_text(rest, (size_t)size, value);
+}
+
+bool rdb_read_double(struct bytes *rest, double *value)
+{
+    uint64_t bits;
+    if (!rdb_read_le64(rest, &bits))
+        return false;
+    memcpy(value, &bits, sizeof(bits));
+    return *value == *value;
+}
+
+bool rdb_read_old_double(struct bytes *rest, double *value)
+{
+    enum { NOT_A_NUMBER = 253, PLUS_INFINITY, MINUS_INFINITY };
+    uint8_t size;
+    struct bytes text;
+    if (!rdb_read_u8(rest, &size) || size == NOT_A_NUMBER)
+        return false;
+    if (size == PLUS_INFINITY || size == MINUS_INFINITY) {
+        *value = size == PLUS_INFINITY ? __builtin_inf() : -__builtin_inf();
+        return true;
+    }
+    return rdb_read_bytes(rest, size, &text) && number_parse_double(text, value);
+}

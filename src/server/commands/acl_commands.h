@@ -1,0 +1,19 @@
+/* The command ACL. acl_users.c has the subcommands that read or change users.
+ * server/session/users.h declares the users. */
+#pragma once
+
+#include "commands/command.h"
+
+extern const struct command acl_commands[];
+
+/* These subcommands change ACL users, which are records of the cluster. The first shard stores all
+ * records, so the subcommands run on that shard. */
+void acl_setuser(struct call *c);
+void acl_deluser(struct call *c);
+void acl_load(struct call *c);
+
+void acl_getuser(struct call *c);
+void acl_list(struct call *c);
+void acl_users(struct call *c);
+void acl_dryrun(struct call *c);
+void acl_save(struct call *c);

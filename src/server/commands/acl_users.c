@@ -1,0 +1,443 @@
+/* The subcommands of ACL that concern users: SETUSER, GETUSER, DELUSER, LIST, USERS, DRYRUN, LOAD
+ * and SAVE. */
+#include <errno.h>
+
+#include "acl/file.h"
+#include "base/mem.h"
+#include "commands/call.h"
+#include "keyspace/records.h"
+#include "os/text_file.h"
+#include "server/commands/acl_commands.h"
+#include "server/state.h"
+
+/* ---- SETUSER ---- */
+
+/* Copies the rule that begins at argument *at to `rule`. A rule in parentheses can span several
+ * arguments. They are joined, and *at becomes the position of the last one. Returns false if the
+ * closing parenthesis is missing. */
+static bool copy_next_rule(const struct call *c, int *at, struct buf *rule)
+{
+    int first = *at;
+    buf_clear(rule);
+    buf_append(rule, c->argv[first]);
+    if (rule->size == 0 || rule->data[0] != '(')
+        return true;
+    while (rule->data[rule->size - 1] != ')') {
+        if (++*at == c->argc) {
+            *at = first;
+            return false;
+        }
+        buf_append_u8(rule, ' ');
+        buf_append(rule, c->argv[*at]);
+    }
+    return true;
+}
+
+/* Applies the rules in the arguments of ACL SETUSER to the user. If a rule is invalid, writes the
+ * error reply and returns false. The rules before it have been applied then. */
+static bool apply_rules(struct call *c, struct acl_user *user)
+{
+    const struct server *server = c->client->server;
+    bool has_all_channels = server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
+    struct buf rule = {0};
+    bool is_good = true;
+    for (int at = 3; at < c->argc && is_good; at++) {
+        is_good = copy_next_rule(c, &at, &rule);
+        if (!is_good) {
+            call_error(c, "ERR Unmatched parenthesis in acl selector starting at '%.*s'.",
+                       (int)c->argv[at].size, (const char *)c->argv[at].data);
+            break;
+        }
+        enum acl_err err =
+            acl_user_apply_rule(user, server->users.catalogue, buf_bytes(&rule), has_all_channels);
+        is_good = err == ACL_OK;
+        if (!is_good)
+            call_error(c, "ERR Error in ACL SETUSER modifier '%.*s': %s", (int)rule.size,
+                       (const char *)rule.data, acl_err_text(err));
+    }
+    buf_free(&rule);
+    return is_good;
+}
+
+static bool is_valid_user_name(struct bytes name)
+{
+    return name.size == 0 ||
+           (memchr(name.data, ' ', name.size) == NULL && memchr(name.data, 0, name.size) == NULL);
+}
+
+/* Sets *user to the newest rules of this user in the log, even if they are not applied yet. So if a
+ * client sends several ACL SETUSER commands at once, all their rules take effect. If the user does
+ * not exist, *user becomes a new user. */
+static void load_newest_rules(const struct server *server, struct bytes name, struct acl_user *user)
+{
+    struct buf rules = {0};
+    struct bytes bad;
+    enum acl_err err;
+    acl_user_init(user, server->users.catalogue,
+                  server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL);
+    if (users_append_newest_rules(server, name, &rules)) {
+        acl_user_fini(user);
+        acl_user_init(user, server->users.catalogue, false);
+        bool is_good = acl_user_apply_rules(user, server->users.catalogue, buf_bytes(&rules), false,
+                                            &bad, &err);
+        (void)is_good; /* Unknown rules are omitted. */
+    }
+    buf_free(&rules);
+}
+
+void acl_setuser(struct call *c)
+{
+    struct acl_user user;
+    struct buf rules = {0};
+    if (!is_valid_user_name(c->argv[2])) {
+        call_error(c, "ERR Usernames can't contain spaces or null characters");
+        return;
+    }
+    load_newest_rules(c->client->server, c->argv[2], &user);
+    bool is_good = apply_rules(c, &user);
+    if (is_good) {
+        acl_user_append_rules(&user, true, &rules);
+        is_good = call_put_record(c, RECORD_USER, c->argv[2], buf_bytes(&rules));
+    }
+    if (is_good)
+        reply_ok(&c->reply);
+    acl_user_fini(&user);
+    buf_free(&rules);
+}
+
+/* ---- DELUSER ---- */
+
+/* Deletes the user. Returns false if there is no such user. If the configuration defines the user,
+ * writes a record that marks the user as deleted. */
+static bool delete_user(struct call *c, struct bytes name)
+{
+    ASSERT(!c->has_failed);
+    const struct server *server = c->client->server;
+    struct buf rules = {0};
+    struct bytes data;
+    bool exists = users_append_newest_rules(server, name, &rules);
+    buf_free(&rules);
+    if (!exists)
+        return false;
+    if (users_is_configured(server, name))
+        return call_put_record(c, RECORD_USER, name, bytes_of_string(users_deleted));
+    if (records_find(exec_records(server->exec), RECORD_USER, name, &data))
+        call_delete_record(c, RECORD_USER, name);
+    return true;
+}
+
+void acl_deluser(struct call *c)
+{
+    int64_t deleted = 0;
+    for (int i = 2; i < c->argc; i++) {
+        if (!bytes_equal(c->argv[i], BYTES_LITERAL("default")))
+            continue;
+        call_error(c, "ERR The 'default' user cannot be removed");
+        return;
+    }
+    for (int i = 2; i < c->argc && !c->has_failed; i++)
+        deleted += delete_user(c, c->argv[i]);
+    if (!c->has_failed)
+        reply_int(&c->reply, deleted);
+}
+
+/* ---- GETUSER, LIST, USERS ---- */
+
+typedef void append_fn(const struct acl_selector *selector, struct buf *out);
+
+static void reply_permissions(struct call *c, const char *name, const struct acl_selector *selector,
+                              append_fn *append)
+{
+    struct buf text = {0};
+    append(selector, &text);
+    reply_bulk_string(&c->reply, name);
+    reply_bulk(&c->reply, buf_bytes(&text));
+    buf_free(&text);
+}
+
+static void reply_selector(struct call *c, const struct acl_selector *selector)
+{
+    reply_permissions(c, "commands", selector, acl_selector_append_commands);
+    reply_permissions(c, "keys", selector, acl_selector_append_keys);
+    reply_permissions(c, "channels", selector, acl_selector_append_channels);
+}
+
+void acl_getuser(struct call *c)
+{
+    const struct account *account = users_find(c->client->server, c->argv[2]);
+    if (account == NULL) {
+        reply_null(&c->reply);
+        return;
+    }
+    const struct acl_user *user = &account->user;
+    ASSERT(user->selector_count > 0);
+    reply_map(&c->reply, 6);
+    reply_bulk_string(&c->reply, "flags");
+    reply_set(&c->reply, 2 + user->has_no_password);
+    reply_bulk_string(&c->reply, user->is_on ? "on" : "off");
+    if (user->has_no_password)
+        reply_bulk_string(&c->reply, "nopass");
+    reply_bulk_string(&c->reply,
+                      user->skips_sanitizing ? "skip-sanitize-payload" : "sanitize-payload");
+    reply_bulk_string(&c->reply, "passwords");
+    reply_array(&c->reply, user->password_count);
+    for (size_t i = 0; i < user->password_count; i++)
+        reply_bulk(&c->reply, bytes_of(user->passwords[i], ACL_HASH_SIZE));
+    reply_selector(c, &user->selectors[0]);
+    reply_bulk_string(&c->reply, "selectors");
+    reply_array(&c->reply, user->selector_count - 1);
+    for (size_t i = 1; i < user->selector_count; i++) {
+        reply_map(&c->reply, 3);
+        reply_selector(c, &user->selectors[i]);
+    }
+}
+
+/* Appends the user in the format of an ACL file: "user NAME RULE …". */
+static void append_user_line(const struct account *account, struct buf *out)
+{
+    ASSERT(account->exists);
+    buf_append_string(out, "user ");
+    buf_append(out, buf_bytes(&account->name));
+    buf_append_u8(out, ' ');
+    acl_user_append_rules(&account->user, false, out);
+}
+
+static void reply_users(struct call *c, bool has_rules)
+{
+    const struct users *users = &c->client->server->users;
+    size_t mark = reply_defer(&c->reply), count = 0;
+    for (size_t i = 0; i < users->count; i++) {
+        const struct account *account = users->accounts[i];
+        struct buf line = {0};
+        if (!account->exists)
+            continue;
+        if (has_rules)
+            append_user_line(account, &line);
+        reply_bulk(&c->reply, has_rules ? buf_bytes(&line) : buf_bytes(&account->name));
+        buf_free(&line);
+        count++;
+    }
+    reply_defer_array(&c->reply, mark, count);
+}
+
+void acl_list(struct call *c)
+{
+    reply_users(c, true);
+}
+
+void acl_users(struct call *c)
+{
+    reply_users(c, false);
+}
+
+/* ---- DRYRUN ---- */
+
+/* Checks the permission for one command. If it is denied or the command is invalid, writes the
+ * reply and returns false. */
+static bool check_dry_run(struct call *c, const struct account *account,
+                          struct acl_request *request)
+{
+    const struct server *server = c->client->server;
+    request->command =
+        command_table_resolve(server->table, request->argv, request->argc, &request->container);
+    if (request->command == NULL) {
+        call_error(c, "ERR Command '%.*s' not found", (int)request->argv[0].size,
+                   (const char *)request->argv[0].data);
+        return false;
+    }
+    if (!command_arity_fits(request->command, request->argc)) {
+        call_error(c, "ERR wrong number of arguments for '%s' command", request->command->name);
+        return false;
+    }
+    int position;
+    enum acl_denial denial =
+        acl_user_check_request(&account->user, server->users.catalogue, request, &position);
+    if (denial == ACL_PERMITTED)
+        return true;
+    struct buf text = {0};
+    users_append_denial_text(buf_bytes(&account->name), request, denial, position, true, &text);
+    reply_bulk(&c->reply, buf_bytes(&text));
+    buf_free(&text);
+    return false;
+}
+
+void acl_dryrun(struct call *c)
+{
+    const struct account *account = users_find(c->client->server, c->argv[2]);
+    struct acl_request request = {.argv = c->argv + 3, .argc = c->argc - 3};
+    if (account == NULL) {
+        call_error(c, "ERR User '%.*s' not found", (int)c->argv[2].size,
+                   (const char *)c->argv[2].data);
+        return;
+    }
+    if (!check_dry_run(c, account, &request))
+        return;
+    if ((request.command->runs & RUN_WRAPS) != 0) {
+        request.argv += ONCE_ARGUMENTS;
+        request.argc -= ONCE_ARGUMENTS;
+        if (!check_dry_run(c, account, &request))
+            return;
+    }
+    reply_ok(&c->reply);
+}
+
+/* ---- LOAD and SAVE ---- */
+
+/* Returns whether the configuration has an aclfile. If not, writes the error reply. */
+static bool require_acl_file(struct call *c)
+{
+    if (c->client->server->config->aclfile[0] != '\0')
+        return true;
+    call_error(c, "ERR This Redis instance is not configured to use an ACL file. You may want to "
+                  "specify users via the ACL SETUSER command and then issue a CONFIG REWRITE "
+                  "(assuming you have a Redis configuration file set) in order to store users in "
+                  "the Redis configuration.");
+    return false;
+}
+
+struct file_user {
+    struct bytes name;
+    struct acl_user user;
+};
+
+struct file_users {
+    struct file_user *all;
+    size_t count;
+};
+
+static void free_file_users(struct file_users *found)
+{
+    for (size_t i = 0; i < found->count; i++)
+        acl_user_fini(&found->all[i].user);
+    mem_free(found->all);
+}
+
+static bool is_user_in_file(const struct file_users *found, struct bytes name)
+{
+    for (size_t i = 0; i < found->count; i++) {
+        if (bytes_equal(found->all[i].name, name))
+            return true;
+    }
+    return false;
+}
+
+/* Parses the text of an ACL file and adds its users to `found`. Their names point into the text. If
+ * a line is invalid, returns false with the reason in *error. */
+static bool parse_acl_file(const struct server *server, struct bytes text, struct file_users *found,
+                           struct buf *error)
+{
+    struct bytes line, bad;
+    enum acl_err err;
+    int number = 0;
+    while (acl_next_line(&text, &line, &number)) {
+        const uint8_t *blank = memchr(line.data, ' ', line.size);
+        size_t size = blank == NULL ? line.size : (size_t)(blank - line.data);
+        struct bytes name = bytes_of(line.data, size);
+        struct bytes rules = bytes_of(line.data + size, line.size - size);
+        bool is_double = is_user_in_file(found, name);
+        found->all = mem_realloc(found->all, (found->count + 1) * sizeof(*found->all));
+        struct file_user *added = &found->all[found->count++];
+        bool has_all_channels = server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
+        added->name = name;
+        acl_user_init(&added->user, server->users.catalogue, has_all_channels);
+        if (!is_double && acl_user_apply_rules(&added->user, server->users.catalogue, rules,
+                                               has_all_channels, &bad, &err))
+            continue;
+        buf_printf(error, "%s:%d: ", server->config->aclfile, number);
+        if (is_double)
+            buf_printf(error, "user '%.*s' is defined twice", (int)name.size,
+                       (const char *)name.data);
+        else
+            buf_printf(error, "'%.*s': %s", (int)bad.size, (const char *)bad.data,
+                       acl_err_text(err));
+        return false;
+    }
+    return true;
+}
+
+static void write_user_record(struct call *c, struct bytes name, const struct acl_user *user)
+{
+    ASSERT(!c->has_failed);
+    struct buf rules = {0};
+    acl_user_append_rules(user, true, &rules);
+    (void)call_put_record(c, RECORD_USER, name, buf_bytes(&rules));
+    buf_free(&rules);
+}
+
+/* Replaces the users of the cluster by those of the file. If the file does not contain the default
+ * user, this user gets its initial rules. */
+static void replace_all_users(struct call *c, const struct file_users *found)
+{
+    const struct users *users = &c->client->server->users;
+    for (size_t i = 0; i < users->count && !c->has_failed; i++) {
+        const struct account *account = users->accounts[i];
+        if (account != users->standard && !is_user_in_file(found, buf_bytes(&account->name)))
+            (void)delete_user(c, buf_bytes(&account->name));
+    }
+    /* A user whose record is not applied yet has no account. */
+    const struct records *records = exec_records(c->client->server->exec);
+    const struct record *record = NULL;
+    while (!c->has_failed && (record = records_next(records, RECORD_USER, record)) != NULL) {
+        struct bytes name = buf_bytes(&record->name);
+        if (!bytes_equal(name, buf_bytes(&users->standard->name)) && !is_user_in_file(found, name))
+            (void)delete_user(c, name);
+    }
+    for (size_t i = 0; i < found->count && !c->has_failed; i++)
+        write_user_record(c, found->all[i].name, &found->all[i].user);
+    if (c->has_failed || is_user_in_file(found, buf_bytes(&users->standard->name)))
+        return;
+    struct acl_user user;
+    struct bytes bad;
+    enum acl_err err;
+    acl_user_init(&user, users->catalogue, false);
+    bool is_good = acl_user_apply_rules(&user, users->catalogue,
+                                        BYTES_LITERAL("on nopass ~* &* +@all"), false, &bad, &err);
+    ASSERT(is_good);
+    write_user_record(c, buf_bytes(&users->standard->name), &user);
+    acl_user_fini(&user);
+}
+
+void acl_load(struct call *c)
+{
+    const struct server *server = c->client->server;
+    struct buf text = {0}, error = {0};
+    struct file_users found = {0};
+    if (!require_acl_file(c))
+        return;
+    bool is_good = text_file_read(server->config->aclfile, &text);
+    if (!is_good)
+        buf_printf(&error, "%s: %s", server->config->aclfile, strerror(errno));
+    is_good = is_good && parse_acl_file(server, buf_bytes(&text), &found, &error);
+    if (is_good)
+        replace_all_users(c, &found);
+    else
+        call_error(c,
+                   "ERR %.*s. WARNING: ACL errors detected, no change to the previously active ACL "
+                   "rules was performed",
+                   (int)error.size, (const char *)error.data);
+    if (!c->has_failed)
+        reply_ok(&c->reply);
+    free_file_users(&found);
+    buf_free(&text);
+    buf_free(&error);
+}
+
+void acl_save(struct call *c)
+{
+    const struct server *server = c->client->server;
+    struct buf text = {0};
+    if (!require_acl_file(c))
+        return;
+    for (size_t i = 0; i < server->users.count; i++) {
+        if (!server->users.accounts[i]->exists)
+            continue;
+        append_user_line(server->users.accounts[i], &text);
+        buf_append_u8(&text, '\n');
+    }
+    if (text_file_replace(server->config->aclfile, buf_bytes(&text)))
+        reply_ok(&c->reply);
+    else
+        call_error(c, "ERR There was an error trying to save the ACLs. %s: %s",
+                   server->config->aclfile, strerror(errno));
+    buf_free(&text);
+}

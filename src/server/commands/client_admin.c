@@ -1,0 +1,171 @@
+/* The subcommands of CLIENT that concern other connections: LIST, KILL, PAUSE, UNPAUSE, UNBLOCK. */
+#include "commands/call.h"
+#include "forward/home.h"
+#include "server/commands/client_commands.h"
+#include "server/commands/client_filter.h"
+#include "server/session/client_texts.h"
+#include "server/request/pause.h"
+#include "server/state.h"
+#include "server/wait_commands.h"
+
+static void append_client(const struct client *client, struct buf *out)
+{
+    client_append_line(client, out);
+    buf_append_u8(out, '\n');
+}
+
+static bool append_clients_by_id(struct call *c, struct buf *out)
+{
+    for (int i = 3; i < c->argc; i++) {
+        int64_t id;
+        if (!call_parse_int_range(c, i, INT64_MIN, INT64_MAX, &id, "ERR Invalid client ID"))
+            return false;
+        const struct client *client = client_find(c->client->server, (uint64_t)id);
+        if (client != NULL)
+            append_client(client, out);
+    }
+    return true;
+}
+
+/* Returns whether CLIENT LIST has this filter and no other one. Such a command has the replies of
+ * Redis 7.2: ID accepts any number, and lists the clients in the order of the arguments. */
+static bool has_only_filter(const struct call *c, const char *name)
+{
+    bool is_only = c->argc > 3 && call_is_word(c, 2, name);
+    for (int i = 4; i < c->argc && is_only; i++)
+        is_only = !client_filter_is_name(c->argv[i]);
+    return is_only;
+}
+
+static bool append_matching_clients(struct call *c, struct buf *out)
+{
+    struct client_filter *filter = client_filter_parse(c, false);
+    if (filter == NULL)
+        return false;
+    struct list *node, *after;
+    LIST_FOR_EACH(node, after, &c->client->server->clients)
+    {
+        const struct client *client = CONTAINER_OF(node, struct client, all_link);
+        if (client_filter_matches(filter, client))
+            append_client(client, out);
+    }
+    client_filter_free(filter);
+    return true;
+}
+
+void client_admin_list(struct call *c)
+{
+    struct buf out = {0};
+    if (has_only_filter(c, "type") && c->argc > 4)
+        call_error_syntax(c);
+    else if (has_only_filter(c, "id") ? append_clients_by_id(c, &out)
+                                      : append_matching_clients(c, &out))
+        reply_verbatim(&c->reply, "txt", buf_bytes(&out));
+    buf_free(&out);
+}
+
+/* Closes the connection of the client. If it is the caller itself, it first receives its reply. */
+static void kill_client(struct client *client, const struct client *caller)
+{
+    if (client == caller)
+        client_close_after_output(client);
+    else
+        client_close_soon(client);
+}
+
+/* CLIENT KILL address, or CLIENT KILL filter value …. By default, the first form can also close the
+ * caller's own connection, but the second form cannot. */
+void client_admin_kill(struct call *c)
+{
+    struct client_filter *filter =
+        c->argc == 3 ? client_filter_of_address(c) : client_filter_parse(c, true);
+    if (filter == NULL)
+        return;
+    int64_t killed = 0;
+    struct client *caller = NULL;
+    struct list *node, *after;
+    LIST_FOR_EACH(node, after, &c->client->server->clients)
+    {
+        struct client *client = CONTAINER_OF(node, struct client, all_link);
+        if (!client_filter_matches(filter, client))
+            continue;
+        killed++;
+        if (client == c->client)
+            caller = client;
+        else
+            kill_client(client, c->client);
+    }
+    client_filter_free(filter);
+    if (c->argc > 3)
+        reply_int(&c->reply, killed);
+    else if (killed > 0)
+        reply_ok(&c->reply);
+    else
+        call_error(c, "ERR No such client");
+    if (caller != NULL)
+        kill_client(caller, c->client);
+}
+
+void client_admin_pause(struct call *c)
+{
+    struct server *server = c->client->server;
+    bool is_all = true;
+    int64_t timeout_ms;
+    if (c->argc > 4) {
+        call_error_syntax(c);
+        return;
+    }
+    if (c->argc == 4) {
+        is_all = call_is_word(c, 3, "all");
+        if (!is_all && !call_is_word(c, 3, "write")) {
+            call_error(c, "ERR CLIENT PAUSE mode must be WRITE or ALL");
+            return;
+        }
+    }
+    if (!call_parse_timeout_ms(c, 2, &timeout_ms))
+        return;
+    uint64_t wait_us = timeout_ms > INT64_MAX / 2000 ? INT64_MAX / 2 : (uint64_t)timeout_ms * 1000;
+    pause_begin(server, server->now.boot_us + wait_us, is_all);
+    reply_ok(&c->reply);
+}
+
+void client_admin_unpause(struct call *c)
+{
+    pause_end(c->client->server);
+    reply_ok(&c->reply);
+}
+
+static bool unblock_client(struct server *server, int64_t id, const char *error)
+{
+    struct client *client = client_find(server, (uint64_t)id);
+    /* A blocking command whose element was lost with the leadership waits at the next leader. */
+    if (client != NULL && output_awaits_repeated_replies(&client->output))
+        return home_unblock(client->home, client->id, error != NULL);
+    if (client == NULL || client->request_state != REQUEST_WAITING)
+        return false;
+    if (client->awaited_number != 0) {
+        if (client_is_blocked(client))
+            home_unblock(client->home, client->id, error != NULL);
+        return client_is_blocked(client);
+    }
+    return wait_unblock(client, error) ||
+           exec_unblock_request(server->exec, &client->request, error);
+}
+
+void client_admin_unblock(struct call *c)
+{
+    int64_t id;
+    if (c->argc > 4) {
+        call_error_syntax(c);
+        return;
+    }
+    if (c->argc == 4 && !call_is_word(c, 3, "timeout") && !call_is_word(c, 3, "error")) {
+        call_error(c, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+        return;
+    }
+    if (!call_parse_int(c, 2, &id))
+        return;
+    bool is_error = c->argc == 4 && call_is_word(c, 3, "error");
+    const char *error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
+    reply_int(&c->reply, unblock_client(c->client->server, id, error));
+}

@@ -1,0 +1,411 @@
+/* The command table of CLIENT, and the subcommands for the caller's own connection. */
+#include "server/push/tracking.h"
+#include "server/commands/client_commands.h"
+
+#include "commands/call.h"
+#include "commands/command_rows.h"
+#include "commands/help.h"
+#include "server/session/session.h"
+#include "server/session/client_names.h"
+#include "server/session/client_texts.h"
+
+static void client_id(struct call *c)
+{
+    reply_int(&c->reply, (int64_t)c->client->id);
+}
+
+static void client_getname(struct call *c)
+{
+    if (c->client->name == NULL)
+        reply_null(&c->reply);
+    else
+        reply_bulk_string(&c->reply, c->client->name);
+}
+
+static void client_setname(struct call *c)
+{
+    if (client_names_set(c, c->argv[2]))
+        reply_ok(&c->reply);
+}
+
+static void client_setinfo(struct call *c)
+{
+    struct client *client = c->client;
+    bool is_name = call_is_word(c, 2, "lib-name");
+    if (!is_name && !call_is_word(c, 2, "lib-ver")) {
+        call_error(c, "ERR Unrecognized option '%.*s'", (int)c->argv[2].size,
+                   (const char *)c->argv[2].data);
+        return;
+    }
+    if (!client_names_is_valid(c->argv[3])) {
+        call_error(c, "ERR %.*s cannot contain spaces, newlines or special characters.",
+                   (int)c->argv[2].size, (const char *)c->argv[2].data);
+        return;
+    }
+    client_set_text(is_name ? &client->lib_name : &client->lib_version, c->argv[3]);
+    reply_ok(&c->reply);
+}
+
+/* CLIENT CAPA, a command of Valkey 8: the client declares which features it supports. Unknown names
+ * are ignored, so that a client may declare features of newer servers. */
+static void client_capa(struct call *c)
+{
+    for (int i = 2; i < c->argc; i++) {
+        if (call_is_word(c, i, "redirect"))
+            c->client->follows_redirects = true;
+    }
+    reply_ok(&c->reply);
+}
+
+static void client_info(struct call *c)
+{
+    struct buf line = {0};
+    client_append_line(c->client, &line);
+    buf_append_u8(&line, '\n');
+    reply_verbatim(&c->reply, "txt", buf_bytes(&line));
+    buf_free(&line);
+}
+
+/* CLIENT REPLY. OFF and SKIP also suppress the reply to this command itself. Inside a transaction,
+ * the command replies anyway, because the array of EXEC needs an element for each command. The new
+ * mode then applies to the whole reply of EXEC. */
+static void client_reply(struct call *c)
+{
+    struct client *client = c->client;
+    bool is_on = call_is_word(c, 2, "on");
+    if (is_on) {
+        client->reply_mode = REPLY_ON;
+    } else if (call_is_word(c, 2, "off")) {
+        client->reply_mode = REPLY_OFF;
+    } else if (call_is_word(c, 2, "skip")) {
+        if (client->reply_mode != REPLY_OFF)
+            client->reply_mode = REPLY_SKIP_NEXT;
+    } else {
+        call_error_syntax(c);
+    }
+    if (is_on || (c->in_transaction && !c->has_failed))
+        reply_ok(&c->reply);
+}
+
+static void set_flag_from_argument(struct call *c, bool *is_on)
+{
+    if (!call_is_word(c, 2, "on") && !call_is_word(c, 2, "off")) {
+        call_error_syntax(c);
+        return;
+    }
+    *is_on = call_is_word(c, 2, "on");
+    reply_ok(&c->reply);
+}
+
+static void client_no_evict(struct call *c)
+{
+    set_flag_from_argument(c, &c->client->is_no_evict);
+}
+
+static void client_no_touch(struct call *c)
+{
+    set_flag_from_argument(c, &c->client->request.keeps_access);
+    /* Commands that follow in the same transaction read this copy of the flag. */
+    c->keeps_access = c->client->request.keeps_access;
+}
+
+static void client_help(struct call *c)
+{
+    static const char *const lines[] = {
+        "CACHING (YES|NO)",
+        "    Track or do not track the keys of the next command (OPTIN and OPTOUT).",
+        "CAPA <capability> [<capability> ...]",
+        "    Declare what the client supports. Capabilities are:",
+        "    * REDIRECT",
+        "      The error REDIRECT, which sends the client to the leader.",
+        "GETNAME",
+        "    Return the name of the current connection.",
+        "GETREDIR",
+        "    Return the client ID that receives invalidation messages; -1 without tracking.",
+        "ID",
+        "    Return the ID of the current connection.",
+        "INFO",
+        "    Return information about the current connection.",
+        "KILL <ip:port>",
+        "    Close the connection from this address.",
+        "KILL <filter> <value> [<filter> <value> [...]]",
+        "    Close the connections that match all filters. Filters are:",
+        "    * ID <client-id> [<client-id> ...]",
+        "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+        "    * USER <username>",
+        "    * ADDR (<ip:port>|<unixsocket>:0), IP <ip>: the address of the client.",
+        "    * LADDR (<ip:port>|<unixsocket>:0): the local address.",
+        "    * NAME <name>, LIB-NAME <name>, LIB-VER <version>, DB <index>",
+        "    * FLAGS <letters>, CAPA <letters>: the connection has all of them.",
+        "    * Each filter above with the prefix NOT-: the connection does not match it.",
+        "    * MAXAGE <seconds>, IDLE <seconds>: it is at least that old, or idle that long.",
+        "    * SKIPME (YES|NO): leave out the current connection (default: yes).",
+        "LIST [<filter> <value> [...]]",
+        "    Return information about connections. The filters are those of KILL, but the",
+        "    default of SKIPME is no.",
+        "NO-EVICT (ON|OFF)",
+        "    Exclude the current connection from client eviction.",
+        "NO-TOUCH (ON|OFF)",
+        "    Commands of this connection do not change the access time of keys.",
+        "PAUSE <timeout> [WRITE|ALL]",
+        "    Delay all commands, or only writes, for <timeout> milliseconds.",
+        "REPLY (ON|OFF|SKIP)",
+        "    Turn replies to the current connection on or off, or skip the next one.",
+        "SETINFO <option> <value>",
+        "    Set information about the client library. Options are:",
+        "    * LIB-NAME: its name.",
+        "    * LIB-VER: its version.",
+        "SETNAME <name>",
+        "    Set the name of the current connection.",
+        "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]] [OPTIN] [OPTOUT] "
+        "[NOLOOP]",
+        "    Receive invalidation messages for keys that this connection has read.",
+        "TRACKINGINFO",
+        "    Return the state of tracking of this connection.",
+        "UNBLOCK <clientid> [TIMEOUT|ERROR]",
+        "    Unblock a client that waits in a blocking command.",
+        "UNPAUSE",
+        "    End CLIENT PAUSE.",
+        NULL,
+    };
+    help_reply(c, "CLIENT", lines);
+}
+
+static const struct argument on_off_parts[] = {
+    ARGUMENT_WORD("on", "ON", 0),
+    ARGUMENT_WORD("off", "OFF", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument enabled_arguments[] = {
+    {.name = "enabled", .type = ARG_ONEOF, .parts = on_off_parts},
+    ARGUMENTS_END,
+};
+
+static const struct argument caching_parts[] = {
+    ARGUMENT_WORD("yes", "YES", 0),
+    ARGUMENT_WORD("no", "NO", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument caching_arguments[] = {
+    {.name = "mode", .type = ARG_ONEOF, .parts = caching_parts},
+    ARGUMENTS_END,
+};
+
+static const struct argument capa_arguments[] = {
+    {.name = "capability", .type = ARG_STRING, .flags = ARG_MULTIPLE},
+    ARGUMENTS_END,
+};
+
+static const struct argument tracking_arguments[] = {
+    {.name = "status", .type = ARG_ONEOF, .parts = on_off_parts},
+    ARGUMENT_AFTER("REDIRECT", "client-id", ARG_INTEGER, ARG_OPTIONAL),
+    ARGUMENT_AFTER("PREFIX", "prefix", ARG_STRING,
+                   ARG_OPTIONAL | ARG_MULTIPLE | ARG_MULTIPLE_TOKEN),
+    ARGUMENT_WORD("BCAST", "BCAST", ARG_OPTIONAL),
+    ARGUMENT_WORD("OPTIN", "OPTIN", ARG_OPTIONAL),
+    ARGUMENT_WORD("OPTOUT", "OPTOUT", ARG_OPTIONAL),
+    ARGUMENT_WORD("NOLOOP", "NOLOOP", ARG_OPTIONAL),
+    ARGUMENTS_END,
+};
+
+static const struct argument reply_parts[] = {
+    ARGUMENT_WORD("on", "ON", 0),
+    ARGUMENT_WORD("off", "OFF", 0),
+    ARGUMENT_WORD("skip", "SKIP", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument reply_arguments[] = {
+    {.name = "action", .type = ARG_ONEOF, .parts = reply_parts},
+    ARGUMENTS_END,
+};
+
+static const struct argument setname_arguments[] = {ARGUMENT("connection-name", ARG_STRING),
+                                                    ARGUMENTS_END};
+
+static const struct argument setinfo_parts[] = {
+    ARGUMENT_AFTER("LIB-NAME", "libname", ARG_STRING, 0),
+    ARGUMENT_AFTER("LIB-VER", "libver", ARG_STRING, 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument setinfo_arguments[] = {
+    {.name = "attr", .type = ARG_ONEOF, .parts = setinfo_parts},
+    ARGUMENTS_END,
+};
+
+static const struct argument type_parts[] = {
+    ARGUMENT_WORD("normal", "NORMAL", 0),
+    ARGUMENT_WORD("master", "MASTER", 0),
+    ARGUMENT_WORD("replica", "REPLICA", 0),
+    ARGUMENT_WORD("pubsub", "PUBSUB", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument skipme_parts[] = {
+    ARGUMENT_WORD("yes", "YES", 0),
+    ARGUMENT_WORD("no", "NO", 0),
+    ARGUMENTS_END,
+};
+
+/* A filter of CLIENT LIST and KILL, and its opposite. */
+#define FILTERS(token_, name_, type_, flags_, parts_)                                              \
+    {.name = name_,                                                                                \
+     .type = type_,                                                                                \
+     .token = token_,                                                                              \
+     .flags = ARG_OPTIONAL | (flags_),                                                             \
+     .parts = parts_},                                                                             \
+    {                                                                                              \
+        .name = "not-" name_, .type = type_, .token = "NOT-" token_,                               \
+        .flags = ARG_OPTIONAL | (flags_), .parts = parts_                                          \
+    }
+
+static const struct argument filter_arguments[] = {
+    FILTERS("TYPE", "client-type", ARG_ONEOF, 0, type_parts),
+    FILTERS("ID", "client-id", ARG_INTEGER, ARG_MULTIPLE, NULL),
+    FILTERS("USER", "username", ARG_STRING, 0, NULL),
+    FILTERS("ADDR", "addr", ARG_STRING, 0, NULL),
+    FILTERS("LADDR", "laddr", ARG_STRING, 0, NULL),
+    FILTERS("IP", "ip", ARG_STRING, 0, NULL),
+    FILTERS("NAME", "name", ARG_STRING, 0, NULL),
+    FILTERS("LIB-NAME", "lib-name", ARG_STRING, 0, NULL),
+    FILTERS("LIB-VER", "lib-ver", ARG_STRING, 0, NULL),
+    FILTERS("DB", "db", ARG_INTEGER, 0, NULL),
+    FILTERS("FLAGS", "flags", ARG_STRING, 0, NULL),
+    FILTERS("CAPA", "capa", ARG_STRING, 0, NULL),
+    ARGUMENT_AFTER("MAXAGE", "maxage", ARG_INTEGER, ARG_OPTIONAL),
+    ARGUMENT_AFTER("IDLE", "idle", ARG_INTEGER, ARG_OPTIONAL),
+    {.name = "skipme",
+     .type = ARG_ONEOF,
+     .token = "SKIPME",
+     .flags = ARG_OPTIONAL,
+     .parts = skipme_parts},
+    ARGUMENTS_END,
+};
+
+static const struct argument kill_parts[] = {
+    {.name = "old-format", .type = ARG_STRING, .deprecated_since = "2.8.12"},
+    {.name = "new-format", .type = ARG_ONEOF, .flags = ARG_MULTIPLE, .parts = filter_arguments},
+    ARGUMENTS_END,
+};
+
+static const struct argument kill_arguments[] = {
+    {.name = "filter", .type = ARG_ONEOF, .parts = kill_parts},
+    ARGUMENTS_END,
+};
+
+static const struct argument pause_parts[] = {
+    ARGUMENT_WORD("write", "WRITE", 0),
+    ARGUMENT_WORD("all", "ALL", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument pause_arguments[] = {
+    ARGUMENT("timeout", ARG_INTEGER),
+    {.name = "mode",
+     .type = ARG_ONEOF,
+     .flags = ARG_OPTIONAL,
+     .since = "6.2.0",
+     .parts = pause_parts},
+    ARGUMENTS_END,
+};
+
+static const struct argument unblock_parts[] = {
+    ARGUMENT_WORD("timeout", "TIMEOUT", 0),
+    ARGUMENT_WORD("error", "ERROR", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument unblock_arguments[] = {
+    ARGUMENT("client-id", ARG_INTEGER),
+    {.name = "unblock-type", .type = ARG_ONEOF, .flags = ARG_OPTIONAL, .parts = unblock_parts},
+    ARGUMENTS_END,
+};
+
+static const char *const varying_tips[] = {"nondeterministic_output", NULL};
+static const char *const name_tips[] = {"request_policy:all_nodes", "response_policy:all_succeeded",
+                                        NULL};
+
+#define SELF_FLAGS  (CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_SENTINEL)
+#define ADMIN_FLAGS (SELF_FLAGS | CMD_ADMIN)
+
+#define CLIENT_ROW_RUNS(runs_, name_, since_, arity_, flags_, function_, complexity_, summary_)    \
+    .name = (name_), .since = (since_), .arity = (arity_), .flags = (flags_), .runs = (runs_),     \
+    .function = (function_), .complexity = (complexity_), .summary = (summary_),                   \
+    .group = GROUP_CONNECTION
+#define CLIENT_ROW(...) CLIENT_ROW_RUNS(RUN_LOCAL, __VA_ARGS__)
+/* Clients send these commands before each request of a pipeline. */
+#define UNORDERED_ROW(...) CLIENT_ROW_RUNS(RUN_LOCAL | RUN_UNORDERED, __VA_ARGS__)
+
+static const struct command client_subcommands[] = {
+    {CLIENT_ROW("id", "5.0.0", 2, SELF_FLAGS, client_id, "O(1)", "Returns the connection's ID.")},
+    {CLIENT_ROW("getname", "2.6.9", 2, SELF_FLAGS, client_getname, "O(1)",
+                "Returns the connection's name.")},
+    {CLIENT_ROW("setname", "2.6.9", 3, SELF_FLAGS, client_setname, "O(1)",
+                "Sets the connection's name."),
+     .arguments = setname_arguments, .tips = name_tips},
+    {CLIENT_ROW("setinfo", "7.2.0", 4, SELF_FLAGS, client_setinfo, "O(1)",
+                "Sets the name or version of the client library."),
+     .arguments = setinfo_arguments, .tips = name_tips},
+    {CLIENT_ROW("info", "6.2.0", 2, SELF_FLAGS, client_info, "O(1)",
+                "Returns information about the connection."),
+     .tips = varying_tips},
+    {CLIENT_ROW("list", "2.4.0", -2, ADMIN_FLAGS, client_admin_list,
+                "O(N) where N is the number of client connections",
+                "Returns information about all connections."),
+     .arguments = filter_arguments, .tips = varying_tips},
+    {CLIENT_ROW("kill", "2.4.0", -3, ADMIN_FLAGS, client_admin_kill,
+                "O(N) where N is the number of client connections", "Closes connections."),
+     .arguments = kill_arguments},
+    {UNORDERED_ROW("reply", "3.2.0", 3, SELF_FLAGS, client_reply, "O(1)",
+                   "Turns replies on or off."),
+     .arguments = reply_arguments},
+    {CLIENT_ROW("no-evict", "7.0.0", 3, ADMIN_FLAGS, client_no_evict, "O(1)",
+                "Excludes the connection from client eviction."),
+     .arguments = enabled_arguments},
+    {CLIENT_ROW("no-touch", "7.2.0", 3, SELF_FLAGS & ~(uint32_t)CMD_SENTINEL, client_no_touch,
+                "O(1)", "Sets whether the connection's commands change the access time of keys."),
+     .arguments = enabled_arguments},
+    {UNORDERED_ROW("caching", "6.0.0", 3, SELF_FLAGS, client_caching, "O(1)",
+                   "Tracks or does not track the keys of the next command."),
+     .arguments = caching_arguments},
+    {CLIENT_ROW("capa", "8.0.0", -3, CMD_NOSCRIPT | CMD_LOADING | CMD_STALE, client_capa, "O(1)",
+                "Declares what the client supports."),
+     .arguments = capa_arguments},
+    {CLIENT_ROW("tracking", "6.0.0", -3, SELF_FLAGS, client_tracking, "O(1)",
+                "Turns invalidation messages for keys that the client has read on or off."),
+     .arguments = tracking_arguments},
+    {CLIENT_ROW("trackinginfo", "6.2.0", 2, SELF_FLAGS, client_trackinginfo, "O(1)",
+                "Returns the state of tracking of the connection.")},
+    {CLIENT_ROW("getredir", "6.0.0", 2, SELF_FLAGS, client_getredir, "O(1)",
+                "Returns the client ID that receives invalidation messages.")},
+    {CLIENT_ROW("pause", "3.0.0", -3, ADMIN_FLAGS, client_admin_pause, "O(1)",
+                "Delays commands for some time."),
+     .arguments = pause_arguments},
+    {CLIENT_ROW("unpause", "6.2.0", 2, ADMIN_FLAGS, client_admin_unpause,
+                "O(N) Where N is the number of paused clients", "Ends CLIENT PAUSE.")},
+    {CLIENT_ROW("unblock", "5.0.0", -3, ADMIN_FLAGS, client_admin_unblock,
+                "O(log N) where N is the number of client connections",
+                "Unblocks a client that waits in a blocking command."),
+     .arguments = unblock_arguments},
+    {CLIENT_ROW("help", "5.0.0", 2, CMD_LOADING | CMD_STALE | CMD_SENTINEL, client_help, "O(1)",
+                "Explains the subcommands.")},
+    {0},
+};
+
+const struct command client_commands[] = {
+    {
+        .name = "client",
+        .summary = "A container for client connection commands.",
+        .complexity = "Depends on subcommand.",
+        .since = "2.4.0",
+        .group = GROUP_CONNECTION,
+        .arity = -2,
+        .flags = CMD_SENTINEL,
+        .runs = RUN_LOCAL,
+        .subcommands = client_subcommands,
+    },
+    {0},
+};

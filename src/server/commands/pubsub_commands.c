@@ -1,0 +1,576 @@
+/* The commands of pub/sub. A subscription is created at once, but becomes active when the reply is
+ * complete, so that no message arrives before the reply. */
+#include "server/commands/pubsub_commands.h"
+
+#include "base/glob.h"
+#include "commands/call.h"
+#include "commands/command_rows.h"
+#include "commands/help.h"
+#include "keyspace/slot.h"
+#include "server/request/run.h"
+#include "server/state.h"
+
+/* ---- SUBSCRIBE and UNSUBSCRIBE ---- */
+
+/* The names of the commands that begin and end subscriptions, for each kind of topic. They are also
+ * the first words of the replies. */
+static const struct {
+    const char *subscribe, *unsubscribe;
+} words[TOPIC_KINDS] = {
+    [TOPIC_CHANNEL] = {"subscribe", "unsubscribe"},
+    [TOPIC_PATTERN] = {"psubscribe", "punsubscribe"},
+    [TOPIC_SHARD_CHANNEL] = {"ssubscribe", "sunsubscribe"},
+};
+
+/* Replies that a subscription has begun or ended. The reply contains the number of subscriptions
+ * that the client has now: to channels and patterns together, or to shard channels. name NULL: the
+ * client had no subscription to end. */
+static void reply_subscription(struct call *c, const char *word, enum topic_kind kind,
+                               const struct bytes *name)
+{
+    uint32_t count = kind == TOPIC_SHARD_CHANNEL
+                         ? pubsub_subscription_count(c->client, kind)
+                         : pubsub_subscription_count(c->client, TOPIC_CHANNEL) +
+                               pubsub_subscription_count(c->client, TOPIC_PATTERN);
+    reply_push(&c->reply, 3);
+    reply_bulk_string(&c->reply, word);
+    if (name == NULL)
+        reply_null(&c->reply);
+    else
+        reply_bulk(&c->reply, *name);
+    reply_int(&c->reply, count);
+}
+
+/* Activates the subscriptions that the request has created. */
+static void activate_subscriptions(struct client *client, enum topic_kind kind)
+{
+    const struct topics *topics = &client->server->pubsub.topics;
+    for (int i = 1; i < client->request.argc; i++) {
+        struct subscription *own = subscriber_find_subscription(
+            topics, pubsub_find_or_add_subscriber(client), kind, client->request.argv[i]);
+        if (own != NULL)
+            subscription_activate(own);
+    }
+}
+
+static void complete_subscribe(struct client *client)
+{
+    activate_subscriptions(client, TOPIC_CHANNEL);
+    client_finish_delayed_reply(client);
+}
+
+static void complete_psubscribe(struct client *client)
+{
+    activate_subscriptions(client, TOPIC_PATTERN);
+    client_finish_delayed_reply(client);
+}
+
+static void complete_ssubscribe(struct client *client)
+{
+    activate_subscriptions(client, TOPIC_SHARD_CHANNEL);
+    client_finish_delayed_reply(client);
+}
+
+/* Creates the subscriptions and writes the reply. The reply is sent when the other nodes have
+ * received the subscriptions. Inside a transaction, no command can wait, so the subscriptions are
+ * active immediately. */
+static void subscribe(struct call *c, enum topic_kind kind)
+{
+    static confirmation_fn *const ends[TOPIC_KINDS] = {
+        [TOPIC_CHANNEL] = complete_subscribe,
+        [TOPIC_PATTERN] = complete_psubscribe,
+        [TOPIC_SHARD_CHANNEL] = complete_ssubscribe,
+    };
+    struct client *client = c->client;
+    struct topics *topics = &client->server->pubsub.topics;
+    bool is_new = false;
+    for (int i = 1; i < c->argc; i++) {
+        struct subscription *own =
+            topics_subscribe(topics, pubsub_find_or_add_subscriber(client), kind, c->argv[i]);
+        own->creator = client->account;
+        is_new |= !own->is_active;
+        if (c->in_transaction)
+            subscription_activate(own);
+        reply_subscription(c, words[kind].subscribe, kind, &c->argv[i]);
+    }
+    if (c->in_transaction)
+        return;
+    client->is_reply_push = true;
+    if (!is_new || !pubsub_wait_for_nodes(client, ends[kind]))
+        activate_subscriptions(client, kind);
+}
+
+static void unsubscribe_one(struct call *c, enum topic_kind kind, struct bytes name)
+{
+    struct topics *topics = &c->client->server->pubsub.topics;
+    struct subscription *own =
+        subscriber_find_subscription(topics, pubsub_find_or_add_subscriber(c->client), kind, name);
+    if (own != NULL)
+        topics_unsubscribe(topics, own);
+    reply_subscription(c, words[kind].unsubscribe, kind, &name);
+}
+
+void pubsub_end_subscription(struct client *client, struct subscription *subscription)
+{
+    enum topic_kind kind = subscription->topic->kind;
+    struct buf name = {0}, message = {0};
+    struct call c = {.client = client, .reply = {.out = &message, .protocol = client->protocol}};
+    buf_append(&name, topic_name(subscription->topic)); /* The topic may be freed. */
+    unsubscribe_one(&c, kind, buf_bytes(&name));
+    output_push(&client->output, buf_bytes(&message), NULL);
+    buf_free(&name);
+    buf_free(&message);
+}
+
+static void unsubscribe_all(struct call *c, enum topic_kind kind)
+{
+    struct topics *topics = &c->client->server->pubsub.topics;
+    struct list *own = &pubsub_find_or_add_subscriber(c->client)->topics[kind];
+    if (list_is_empty(own))
+        reply_subscription(c, words[kind].unsubscribe, kind, NULL);
+    struct buf name = {0};
+    while (!list_is_empty(own)) {
+        struct subscription *first = CONTAINER_OF(own->next, struct subscription, by_subscriber);
+        buf_clear(&name); /* the topic may be freed with its last subscription */
+        buf_append(&name, topic_name(first->topic));
+        topics_unsubscribe(topics, first);
+        struct bytes bytes = buf_bytes(&name);
+        reply_subscription(c, words[kind].unsubscribe, kind, &bytes);
+    }
+    buf_free(&name);
+}
+
+/* Ends the subscriptions to the topics in the arguments; without arguments, all subscriptions of
+ * this kind. The reply is sent when the other nodes have received this change. Afterwards, PUBLISH
+ * does not count this client on any node. */
+static void unsubscribe(struct call *c, enum topic_kind kind)
+{
+    uint64_t before = pubsub_find_or_add_subscriber(c->client)->by_name.count;
+    for (int i = 1; i < c->argc; i++)
+        unsubscribe_one(c, kind, c->argv[i]);
+    if (c->argc == 1)
+        unsubscribe_all(c, kind);
+    if (c->in_transaction)
+        return;
+    c->client->is_reply_push = true;
+    if (pubsub_find_or_add_subscriber(c->client)->by_name.count < before)
+        (void)pubsub_wait_for_nodes(c->client, client_finish_delayed_reply);
+}
+
+static void subscribe_channels(struct call *c)
+{
+    subscribe(c, TOPIC_CHANNEL);
+}
+
+static void subscribe_patterns(struct call *c)
+{
+    subscribe(c, TOPIC_PATTERN);
+}
+
+/* SSUBSCRIBE. Each node has all shards, so every node accepts every shard channel. In a cluster,
+ * all channels of a command must be in the same slot. */
+static void subscribe_shard_channels(struct call *c)
+{
+    if (c->in_transaction) {
+        call_error(c, "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
+        return;
+    }
+    for (int i = 2; i < c->argc && c->client->server->config->cluster_enabled; i++) {
+        if (slot_of_key(c->argv[i]) != slot_of_key(c->argv[1])) {
+            call_error(c, CALL_CROSS_SLOT);
+            return;
+        }
+    }
+    subscribe(c, TOPIC_SHARD_CHANNEL);
+}
+
+static void unsubscribe_channels(struct call *c)
+{
+    unsubscribe(c, TOPIC_CHANNEL);
+}
+
+static void unsubscribe_patterns(struct call *c)
+{
+    unsubscribe(c, TOPIC_PATTERN);
+}
+
+static void unsubscribe_shard_channels(struct call *c)
+{
+    unsubscribe(c, TOPIC_SHARD_CHANNEL);
+}
+
+bool pubsub_is_allowed_command(const struct command *command)
+{
+    static const char *const others[] = {"ping", "quit", "reset"};
+    for (size_t i = 0; i < COUNT_OF(others); i++) {
+        if (strcmp(command->name, others[i]) == 0)
+            return true;
+    }
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        if (strcmp(command->name, words[kind].subscribe) == 0 ||
+            strcmp(command->name, words[kind].unsubscribe) == 0)
+            return true;
+    }
+    return false;
+}
+
+void pubsub_reply_pong(struct call *c)
+{
+    reply_array(&c->reply, 2);
+    reply_bulk_string(&c->reply, "pong");
+    reply_bulk(&c->reply, c->argc == 2 ? c->argv[1] : BYTES_LITERAL(""));
+}
+
+/* ---- PUBLISH ---- */
+
+static void publish(struct call *c, enum topic_kind kind)
+{
+    struct exec_message message = {(int)kind, c->argv[1], c->argv[2]};
+    if (!c->in_transaction && c->client->order.has_failed_write)
+        call_error(c, "TRYAGAIN An earlier request of this pipeline has failed for lack of a "
+                      "leader; the message was not published");
+    else
+        reply_int(&c->reply, pubsub_publish_in_order(c->client, &message, c->in_transaction));
+}
+
+static void publish_to_channel(struct call *c)
+{
+    publish(c, TOPIC_CHANNEL);
+}
+
+static void publish_to_shard_channel(struct call *c)
+{
+    publish(c, TOPIC_SHARD_CHANNEL);
+}
+
+/* ---- PUBSUB ---- */
+
+/* Returns the number of subscribers that PUBSUB reports. With cluster-enabled, this is the number
+ * on this node, because clients of the cluster protocol add up the numbers of all nodes. Otherwise
+ * it is the total of all nodes. */
+static int64_t subscriber_count(const struct server *server, const struct topic *topic)
+{
+    if (topic == NULL)
+        return 0;
+    int64_t count = topic->active_count;
+    for (uint32_t i = 0; i < topic->remote_count && !server->config->cluster_enabled; i++)
+        count += topic->remotes[i].count;
+    return count;
+}
+
+static void reply_channels(struct call *c, enum topic_kind kind)
+{
+    const struct server *server = c->client->server;
+    const struct list *all = &server->pubsub.topics.all[kind];
+    size_t mark = reply_defer(&c->reply), count = 0;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct topic *topic = CONTAINER_OF(at, struct topic, link);
+        if (subscriber_count(server, topic) == 0 ||
+            (c->argc == 3 && !glob_match(c->argv[2], topic_name(topic), false)))
+            continue;
+        reply_bulk(&c->reply, topic_name(topic));
+        count++;
+    }
+    reply_defer_array(&c->reply, mark, count);
+}
+
+/* Replies with names and numbers in one array. RESP3 has maps, but Redis does not use one here. */
+static void reply_subscriber_counts(struct call *c, enum topic_kind kind)
+{
+    const struct server *server = c->client->server;
+    reply_array(&c->reply, 2 * ((size_t)c->argc - 2));
+    for (int i = 2; i < c->argc; i++) {
+        reply_bulk(&c->reply, c->argv[i]);
+        reply_int(&c->reply,
+                  subscriber_count(server, topics_find(&server->pubsub.topics, kind, c->argv[i])));
+    }
+}
+
+static bool has_at_most_one_pattern(struct call *c)
+{
+    if (c->argc <= 3)
+        return true;
+    call_error(c,
+               "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try PUBSUB HELP.",
+               (int)c->argv[1].size, (const char *)c->argv[1].data);
+    return false;
+}
+
+static void pubsub_channels(struct call *c)
+{
+    if (has_at_most_one_pattern(c))
+        reply_channels(c, TOPIC_CHANNEL);
+}
+
+static void pubsub_shardchannels(struct call *c)
+{
+    if (has_at_most_one_pattern(c))
+        reply_channels(c, TOPIC_SHARD_CHANNEL);
+}
+
+static void pubsub_numsub(struct call *c)
+{
+    reply_subscriber_counts(c, TOPIC_CHANNEL);
+}
+
+static void pubsub_shardnumsub(struct call *c)
+{
+    reply_subscriber_counts(c, TOPIC_SHARD_CHANNEL);
+}
+
+/* PUBSUB NUMPAT. As in Redis, returns the number of distinct patterns, not of their subscribers. */
+static void pubsub_numpat(struct call *c)
+{
+    const struct server *server = c->client->server;
+    const struct list *all = &server->pubsub.topics.all[TOPIC_PATTERN];
+    int64_t count = 0;
+    for (const struct list *at = all->next; at != all; at = at->next)
+        count += subscriber_count(server, CONTAINER_OF(at, struct topic, link)) > 0;
+    reply_int(&c->reply, count);
+}
+
+static void pubsub_help(struct call *c)
+{
+    static const char *const lines[] = {
+        "CHANNELS [<pattern>]",
+        "    Return the channels that have a subscriber and match the pattern.",
+        "NUMPAT",
+        "    Return the number of patterns that have a subscriber.",
+        "NUMSUB [<channel> ...]",
+        "    Return the number of subscribers of each channel; patterns do not count.",
+        "SHARDCHANNELS [<pattern>]",
+        "    Return the shard channels that have a subscriber and match the pattern.",
+        "SHARDNUMSUB [<shardchannel> ...]",
+        "    Return the number of subscribers of each shard channel.",
+        NULL,
+    };
+    help_reply(c, "PUBSUB", lines);
+}
+
+/* ---- command table ---- */
+
+#define MANY(name_, type_, flags_)                                                                 \
+    {                                                                                              \
+        .name = (name_), .type = (type_), .flags = ARG_MULTIPLE | (flags_)                         \
+    }
+
+static const struct argument subscribe_arguments[] = {MANY("channel", ARG_STRING, 0),
+                                                      ARGUMENTS_END};
+static const struct argument unsubscribe_arguments[] = {MANY("channel", ARG_STRING, ARG_OPTIONAL),
+                                                        ARGUMENTS_END};
+static const struct argument psubscribe_arguments[] = {MANY("pattern", ARG_PATTERN, 0),
+                                                       ARGUMENTS_END};
+static const struct argument punsubscribe_arguments[] = {MANY("pattern", ARG_PATTERN, ARG_OPTIONAL),
+                                                         ARGUMENTS_END};
+static const struct argument ssubscribe_arguments[] = {MANY("shardchannel", ARG_STRING, 0),
+                                                       ARGUMENTS_END};
+static const struct argument sunsubscribe_arguments[] = {
+    MANY("shardchannel", ARG_STRING, ARG_OPTIONAL), ARGUMENTS_END};
+
+static const struct argument publish_arguments[] = {
+    ARGUMENT("channel", ARG_STRING),
+    ARGUMENT("message", ARG_STRING),
+    ARGUMENTS_END,
+};
+
+static const struct argument spublish_arguments[] = {
+    ARGUMENT("shardchannel", ARG_STRING),
+    ARGUMENT("message", ARG_STRING),
+    ARGUMENTS_END,
+};
+
+static const struct argument filter_arguments[] = {
+    {.name = "pattern", .type = ARG_PATTERN, .flags = ARG_OPTIONAL},
+    ARGUMENTS_END,
+};
+
+#define SUBSCRIBES (CMD_PUBSUB | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE)
+#define PUBLISHES  (CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_MAY_REPLICATE)
+#define REPORTS    (CMD_PUBSUB | CMD_LOADING | CMD_STALE)
+
+static const struct command pubsub_subcommands[] = {
+    {
+        .name = "channels",
+        .summary = "Lists the channels that have subscribers.",
+        .complexity = "O(N) where N is the number of channels",
+        .since = "2.8.0",
+        .group = GROUP_PUBSUB,
+        .arity = -2,
+        .flags = REPORTS,
+        .runs = RUN_LOCAL,
+        .function = pubsub_channels,
+        .arguments = filter_arguments,
+    },
+    {
+        .name = "help",
+        .summary = "Explains the subcommands.",
+        .complexity = "O(1)",
+        .since = "6.2.0",
+        .group = GROUP_PUBSUB,
+        .arity = 2,
+        .flags = CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = pubsub_help,
+        .acl_extra = "-@pubsub",
+    },
+    {
+        .name = "numpat",
+        .summary = "Counts the patterns that have subscribers.",
+        .complexity = "O(N) where N is the number of patterns",
+        .since = "2.8.0",
+        .group = GROUP_PUBSUB,
+        .arity = 2,
+        .flags = REPORTS,
+        .runs = RUN_LOCAL,
+        .function = pubsub_numpat,
+    },
+    {
+        .name = "numsub",
+        .summary = "Counts the subscribers of channels.",
+        .complexity = "O(N) where N is the number of channels asked for",
+        .since = "2.8.0",
+        .group = GROUP_PUBSUB,
+        .arity = -2,
+        .flags = REPORTS,
+        .runs = RUN_LOCAL,
+        .function = pubsub_numsub,
+        .arguments = unsubscribe_arguments,
+    },
+    {
+        .name = "shardchannels",
+        .summary = "Lists the shard channels that have subscribers.",
+        .complexity = "O(N) where N is the number of shard channels",
+        .since = "7.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = -2,
+        .flags = REPORTS,
+        .runs = RUN_LOCAL,
+        .function = pubsub_shardchannels,
+        .arguments = filter_arguments,
+    },
+    {
+        .name = "shardnumsub",
+        .summary = "Counts the subscribers of shard channels.",
+        .complexity = "O(N) where N is the number of shard channels asked for",
+        .since = "7.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = -2,
+        .flags = REPORTS,
+        .runs = RUN_LOCAL,
+        .function = pubsub_shardnumsub,
+        .arguments = sunsubscribe_arguments,
+    },
+    {0},
+};
+
+const struct command pubsub_commands[] = {
+    {
+        .name = "subscribe",
+        .summary = "Receives the messages that are published to channels.",
+        .complexity = "O(N) where N is the number of channels",
+        .since = "2.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = -2,
+        .flags = SUBSCRIBES | CMD_SENTINEL,
+        .runs = RUN_LOCAL,
+        .function = subscribe_channels,
+        .arguments = subscribe_arguments,
+    },
+    {
+        .name = "unsubscribe",
+        .summary = "Ends subscriptions to channels.",
+        .complexity = "O(N) where N is the number of channels",
+        .since = "2.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = -1,
+        .flags = SUBSCRIBES | CMD_SENTINEL,
+        .runs = RUN_LOCAL,
+        .function = unsubscribe_channels,
+        .arguments = unsubscribe_arguments,
+    },
+    {
+        .name = "psubscribe",
+        .summary = "Receives the messages of all channels whose names match patterns.",
+        .complexity = "O(N) where N is the number of patterns",
+        .since = "2.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = -2,
+        .flags = SUBSCRIBES | CMD_SENTINEL,
+        .runs = RUN_LOCAL,
+        .function = subscribe_patterns,
+        .arguments = psubscribe_arguments,
+    },
+    {
+        .name = "punsubscribe",
+        .summary = "Ends subscriptions to patterns.",
+        .complexity = "O(N) where N is the number of patterns",
+        .since = "2.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = -1,
+        .flags = SUBSCRIBES | CMD_SENTINEL,
+        .runs = RUN_LOCAL,
+        .function = unsubscribe_patterns,
+        .arguments = punsubscribe_arguments,
+    },
+    {
+        .name = "ssubscribe",
+        .summary = "Receives the messages that are published to shard channels.",
+        .complexity = "O(N) where N is the number of shard channels",
+        .since = "7.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = -2,
+        .flags = SUBSCRIBES,
+        .runs = RUN_LOCAL,
+        .function = subscribe_shard_channels,
+        .key_specs = {KEY_RANGE(1, -1, 1, KEY_NOT_KEY)},
+        .arguments = ssubscribe_arguments,
+    },
+    {
+        .name = "sunsubscribe",
+        .summary = "Ends subscriptions to shard channels.",
+        .complexity = "O(N) where N is the number of shard channels",
+        .since = "7.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = -1,
+        .flags = SUBSCRIBES,
+        .runs = RUN_LOCAL,
+        .function = unsubscribe_shard_channels,
+        .key_specs = {KEY_RANGE(1, -1, 1, KEY_NOT_KEY)},
+        .arguments = sunsubscribe_arguments,
+    },
+    {
+        .name = "publish",
+        .summary = "Sends a message to the subscribers of a channel.",
+        .complexity = "O(N+M) where N is the number of subscribers and M the number of patterns",
+        .since = "2.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = 3,
+        .flags = PUBLISHES | CMD_SENTINEL,
+        .runs = RUN_LOCAL,
+        .function = publish_to_channel,
+        .arguments = publish_arguments,
+    },
+    {
+        .name = "spublish",
+        .summary = "Sends a message to the subscribers of a shard channel.",
+        .complexity = "O(N) where N is the number of subscribers",
+        .since = "7.0.0",
+        .group = GROUP_PUBSUB,
+        .arity = 3,
+        .flags = PUBLISHES,
+        .runs = RUN_LOCAL,
+        .function = publish_to_shard_channel,
+        .key_specs = {KEY_RANGE(1, 0, 1, KEY_NOT_KEY)},
+        .arguments = spublish_arguments,
+    },
+    {
+        .name = "pubsub",
+        .summary = "A container: reports channels, patterns and subscribers.",
+        .complexity = "Depends on the subcommand.",
+        .since = "2.8.0",
+        .group = GROUP_PUBSUB,
+        .arity = -2,
+        .subcommands = pubsub_subcommands,
+    },
+    {0},
+};

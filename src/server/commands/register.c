@@ -1,0 +1,41 @@
+/* The list of the server's command tables. */
+#include "server/commands/acl_commands.h"
+#include "server/admin_commands.h"
+#include "server/commands/client_commands.h"
+#include "server/cluster_commands.h"
+#include "server/commands/config_commands.h"
+#include "server/commands/connection_commands.h"
+#include "server/frontend.h"
+#include "server/commands/once_commands.h"
+#include "server/commands/pubsub_commands.h"
+#include "server/commands/function_commands.h"
+#include "server/commands/latency_commands.h"
+#include "server/memory_commands.h"
+#include "server/replication_commands.h"
+#include "server/save_commands.h"
+#include "server/commands/script_commands.h"
+#include "server/commands/slowlog_commands.h"
+#include "server/commands/transaction_commands.h"
+#include "server/wait_commands.h"
+
+void server_register_commands(struct command_table *table)
+{
+    command_table_add(table, connection_commands);
+    command_table_add(table, transaction_commands);
+    command_table_add(table, once_commands);
+    command_table_add(table, client_commands);
+    command_table_add(table, config_commands);
+    command_table_add(table, slowlog_commands);
+    command_table_add(table, latency_commands);
+    command_table_add(table, memory_commands);
+    command_table_add(table, save_commands);
+    command_table_add(table, replication_commands);
+    command_table_add(table, function_commands);
+    command_table_add(table, script_commands);
+    command_table_add(table, admin_commands);
+    command_table_add(table, wait_commands);
+    command_table_add(table, pubsub_commands);
+    command_table_add(table, acl_commands);
+    command_table_add(table, cluster_commands);
+    command_table_add(table, raft_commands);
+}

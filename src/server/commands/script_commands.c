@@ -1,0 +1,231 @@
+/* The command SCRIPT. Scripts belong to the whole cluster (exec/records/script_changes.h). Clients
+ * may send SCRIPT LOAD and SCRIPT FLUSH to any node. In a transaction, these commands reply before
+ * the other nodes have received the change. */
+#include "server/commands/script_commands.h"
+
+#include "commands/call.h"
+#include "commands/help.h"
+#include "exec/records/script_changes.h"
+#include "script/engine.h"
+#include "server/request/script_kill.h"
+#include "server/request/script_wait.h"
+#include "server/state.h"
+
+static struct exec *exec_of(const struct call *c)
+{
+    return c->client->server->exec;
+}
+
+static void reply_sha(struct server *server, const struct bytes *argv, int argc,
+                      struct reply *reply)
+{
+    (void)server;
+    (void)argc;
+    struct buf sha = {0};
+    script_append_sha(&sha, argv[2]);
+    reply_bulk(reply, buf_bytes(&sha));
+    buf_free(&sha);
+}
+
+static void reply_which_scripts_exist(struct server *server, const struct bytes *argv, int argc,
+                                      struct reply *reply)
+{
+    reply_array(reply, (size_t)argc - 2);
+    for (int i = 2; i < argc; i++)
+        reply_int(reply, exec_has_script(server->exec, argv[i]));
+}
+
+/* Changes the scripts of the cluster, and replies when the change is complete. */
+static void change_scripts(struct call *c, enum script_change_kind kind, struct bytes text,
+                           script_reply_fn *finish)
+{
+    struct script_change *change = NULL;
+    const char *error = NULL;
+    if (c->in_transaction)
+        error = exec_add_script_change(exec_of(c), kind, text);
+    else
+        change = exec_create_script_change(exec_of(c), kind, text);
+    if (error != NULL)
+        call_error(c, "%s", error);
+    else if (change == NULL)
+        finish(c->client->server, c->argv, c->argc, &c->reply);
+    else
+        script_wait_for_change(c, change, finish);
+}
+
+static void script_load(struct call *c)
+{
+    struct buf error = {0};
+    if (script_find_or_compile(exec_script_engine(exec_of(c)), c->argv[2], &error) == NULL)
+        call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
+    else
+        change_scripts(c, SCRIPT_CHANGE_LOAD, c->argv[2], reply_sha);
+    buf_free(&error);
+}
+
+/* After SCRIPT EXISTS has returned 1, a client may rely on EVALSHA. So if EVAL has started to store
+ * one of the scripts, the reply waits until it is stored. */
+static void script_exists(struct call *c)
+{
+    bool has_pending = false;
+    for (int i = 2; i < c->argc; i++)
+        has_pending |= exec_has_script(exec_of(c), c->argv[i]) &&
+                       !exec_is_script_stored(exec_of(c), c->argv[i]);
+    if (has_pending && !c->in_transaction)
+        script_wait_for_scripts(c, reply_which_scripts_exist);
+    else
+        reply_which_scripts_exist(c->client->server, c->argv, c->argc, &c->reply);
+}
+
+static void script_flush_all(struct call *c)
+{
+    bool has_mode = c->argc == 3 && (call_is_word(c, 2, "sync") || call_is_word(c, 2, "async"));
+    if (c->argc > 2 && !has_mode) {
+        call_error(c, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+        return;
+    }
+    change_scripts(c, SCRIPT_CHANGE_FLUSH, bytes_of(NULL, 0), script_wait_reply_ok);
+}
+
+static void script_show(struct call *c)
+{
+    const struct script *script = exec_find_script(exec_of(c), c->argv[2]);
+    if (script == NULL)
+        call_error(c, "NOSCRIPT No matching script. Please use EVAL.");
+    else
+        reply_bulk(&c->reply, script_text(script));
+}
+
+static void script_kill(struct call *c)
+{
+    script_kill_execute(c, false);
+}
+
+static void script_debug(struct call *c)
+{
+    if (call_is_word(c, 2, "no"))
+        reply_ok(&c->reply);
+    else if (call_is_word(c, 2, "yes") || call_is_word(c, 2, "sync"))
+        call_error(c, "ERR the script debugger is not supported");
+    else
+        call_error(c, "ERR Use SCRIPT DEBUG YES/SYNC/NO");
+}
+
+static void script_help(struct call *c)
+{
+    static const char *const lines[] = {
+        "DEBUG (YES|SYNC|NO)",
+        "    Only NO is supported, because there is no debugger.",
+        "EXISTS <sha1> [<sha1> ...]",
+        "    Return for each script whether it is stored.",
+        "FLUSH [ASYNC|SYNC]",
+        "    Delete all scripts on all nodes.",
+        "KILL",
+        "    End the running scripts of all nodes, and undo their changes.",
+        "LOAD <script>",
+        "    Store a script on all nodes without running it, and return its SHA-1.",
+        "SHOW <sha1>",
+        "    Return the text of a script.",
+        NULL,
+    };
+    help_reply(c, "SCRIPT", lines);
+}
+
+static const struct argument load_arguments[] = {
+    {.name = "script", .type = ARG_STRING},
+    {0},
+};
+
+static const struct argument exists_arguments[] = {
+    {.name = "sha1", .type = ARG_STRING, .flags = ARG_MULTIPLE},
+    {0},
+};
+
+static const struct argument show_arguments[] = {
+    {.name = "sha1", .type = ARG_STRING},
+    {0},
+};
+
+static const struct argument flush_modes[] = {
+    {.name = "async", .type = ARG_PURE_TOKEN, .token = "ASYNC"},
+    {.name = "sync", .type = ARG_PURE_TOKEN, .token = "SYNC"},
+    {0},
+};
+
+static const struct argument flush_arguments[] = {
+    {.name = "flush-type",
+     .type = ARG_ONEOF,
+     .flags = ARG_OPTIONAL,
+     .since = "6.2.0",
+     .parts = flush_modes},
+    {0},
+};
+
+static const struct argument debug_modes[] = {
+    {.name = "yes", .type = ARG_PURE_TOKEN, .token = "YES"},
+    {.name = "sync", .type = ARG_PURE_TOKEN, .token = "SYNC"},
+    {.name = "no", .type = ARG_PURE_TOKEN, .token = "NO"},
+    {0},
+};
+
+static const struct argument debug_arguments[] = {
+    {.name = "mode", .type = ARG_ONEOF, .parts = debug_modes},
+    {0},
+};
+
+static const struct command_history flush_history[] = {
+    {"6.2.0", "Added the `ASYNC` and `SYNC` flushing mode modifiers."},
+    {0},
+};
+
+static const char *const all_tips[] = {"request_policy:all_nodes", "response_policy:all_succeeded",
+                                       NULL};
+static const char *const exists_tips[] = {"request_policy:all_shards",
+                                          "response_policy:agg_logical_and", NULL};
+static const char *const kill_tips[] = {"request_policy:all_shards",
+                                        "response_policy:one_succeeded", NULL};
+
+#define SUBCOMMAND(name_, since_, arity_, flags_, function_, complexity_, summary_)                \
+    .name = name_, .since = since_, .arity = arity_, .flags = (flags_), .runs = RUN_LOCAL,         \
+    .function = function_, .complexity = complexity_, .summary = summary_,                         \
+    .group = GROUP_SCRIPTING
+
+static const struct command script_subcommands[] = {
+    {SUBCOMMAND("load", "2.6.0", 3, CMD_NOSCRIPT | CMD_STALE, script_load,
+                "O(N) with N being the length in bytes of the script body.",
+                "Caches a Lua script for EVALSHA."),
+     .arguments = load_arguments, .tips = all_tips},
+    {SUBCOMMAND("exists", "2.6.0", -3, CMD_NOSCRIPT, script_exists,
+                "O(N) with N being the number of scripts to check.",
+                "Returns which scripts are cached."),
+     .arguments = exists_arguments, .tips = exists_tips},
+    {SUBCOMMAND("flush", "2.6.0", -2, CMD_NOSCRIPT, script_flush_all,
+                "O(N) with N being the number of scripts in cache", "Deletes all cached scripts."),
+     .arguments = flush_arguments, .history = flush_history, .tips = all_tips},
+    {SUBCOMMAND("kill", "2.6.0", 2, CMD_NOSCRIPT | CMD_ALLOW_BUSY, script_kill, "O(1)",
+                "Ends a script that is running."),
+     .tips = kill_tips},
+    {SUBCOMMAND("show", "8.0.0", 3, CMD_NOSCRIPT, script_show, "O(1)",
+                "Returns the text of a script."),
+     .arguments = show_arguments},
+    {SUBCOMMAND("debug", "3.2.0", 3, CMD_NOSCRIPT, script_debug, "O(1)",
+                "Sets the debug mode of scripts."),
+     .arguments = debug_arguments},
+    {SUBCOMMAND("help", "5.0.0", 2, CMD_LOADING | CMD_STALE, script_help, "O(1)",
+                "Explains the subcommands.")},
+    {0},
+};
+
+const struct command script_commands[] = {
+    {
+        .name = "script",
+        .summary = "A container for commands about Lua scripts.",
+        .complexity = "Depends on subcommand.",
+        .since = "2.6.0",
+        .group = GROUP_SCRIPTING,
+        .arity = -2,
+        .runs = RUN_LOCAL,
+        .subcommands = script_subcommands,
+    },
+    {0},
+};

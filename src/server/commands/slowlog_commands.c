@@ -1,0 +1,278 @@
+/* SLOWLOG, and COMMANDLOG of Valkey, which also shows large requests and replies. account.c adds
+ * the entries. */
+#include "server/commands/slowlog_commands.h"
+
+#include "commands/call.h"
+#include "commands/command_rows.h"
+#include "commands/help.h"
+#include "server/state.h"
+
+enum { SLOWLOG_GET_DEFAULT = 10 };
+
+static void slowlog_get(struct call *c)
+{
+    int64_t max = SLOWLOG_GET_DEFAULT;
+    if (c->argc > 3) {
+        call_error(c,
+                   "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try SLOWLOG "
+                   "HELP.",
+                   (int)c->argv[1].size, (const char *)c->argv[1].data);
+        return;
+    }
+    if (c->argc == 3 && !call_parse_int_range(c, 2, -1, INT64_MAX, &max,
+                                              "ERR count should be greater than or equal to -1"))
+        return;
+    slowlog_reply_entries(&c->client->server->slowlog, &c->reply, max < 0 ? SIZE_MAX : (size_t)max);
+}
+
+/* ---- COMMANDLOG ---- */
+
+/* Returns the log that the argument names. Replies an error and returns NULL if there is none. */
+static struct slowlog *find_log(struct call *c, int at)
+{
+    struct server *server = c->client->server;
+    if (call_is_word(c, at, "slow"))
+        return &server->slowlog;
+    if (call_is_word(c, at, "large-request"))
+        return &server->large_requests;
+    if (call_is_word(c, at, "large-reply"))
+        return &server->large_replies;
+    call_error(c, "ERR type should be one of the following: slow, large-request, large-reply");
+    return NULL;
+}
+
+static void commandlog_get(struct call *c)
+{
+    int64_t max;
+    if (!call_parse_int_range(c, 2, -1, INT64_MAX, &max,
+                              "ERR count should be greater than or equal to -1"))
+        return;
+    const struct slowlog *log = find_log(c, 3);
+    if (log != NULL)
+        slowlog_reply_entries(log, &c->reply, max < 0 ? SIZE_MAX : (size_t)max);
+}
+
+static void commandlog_len(struct call *c)
+{
+    const struct slowlog *log = find_log(c, 2);
+    if (log != NULL)
+        reply_int(&c->reply, (int64_t)log->count);
+}
+
+static void commandlog_reset(struct call *c)
+{
+    struct slowlog *log = find_log(c, 2);
+    if (log == NULL)
+        return;
+    slowlog_reset(log);
+    reply_ok(&c->reply);
+}
+
+static void commandlog_help(struct call *c)
+{
+    static const char *const lines[] = {
+        "GET <count> <type>",
+        "    Return the newest <count> entries of a log (-1: all). An entry consists of: id, time,",
+        "    duration in microseconds or size in bytes, arguments, client address, client name.",
+        "    The <type> is: slow, large-request or large-reply.",
+        "LEN <type>",
+        "    Return the number of entries.",
+        "RESET <type>",
+        "    Delete all entries.",
+        NULL,
+    };
+    help_reply(c, "COMMANDLOG", lines);
+}
+
+/* ---- SLOWLOG ---- */
+
+static void slowlog_len(struct call *c)
+{
+    reply_int(&c->reply, (int64_t)c->client->server->slowlog.count);
+}
+
+static void slowlog_reset_all(struct call *c)
+{
+    slowlog_reset(&c->client->server->slowlog);
+    reply_ok(&c->reply);
+}
+
+static void slowlog_help(struct call *c)
+{
+    static const char *const lines[] = {
+        "GET [<count>]",
+        "    Return the newest <count> entries (default 10, -1: all). An entry consists of: id,",
+        "    time, duration in microseconds, arguments, client address, client name.",
+        "LEN",
+        "    Return the number of entries.",
+        "RESET",
+        "    Delete all entries.",
+        NULL,
+    };
+    help_reply(c, "SLOWLOG", lines);
+}
+
+static const struct argument get_arguments[] = {
+    {.name = "count", .type = ARG_INTEGER, .flags = ARG_OPTIONAL},
+    ARGUMENTS_END,
+};
+
+static const struct command_history get_history[] = {
+    {"4.0.0", "Added client IP address, port and name to the reply."},
+    {0},
+};
+
+static const char *const get_tips[] = {"request_policy:all_nodes", "nondeterministic_output", NULL};
+static const char *const len_tips[] = {"request_policy:all_nodes", "response_policy:agg_sum",
+                                       "nondeterministic_output", NULL};
+static const char *const reset_tips[] = {"request_policy:all_nodes",
+                                         "response_policy:all_succeeded", NULL};
+
+static const struct command slowlog_subcommands[] = {
+    {
+        .name = "get",
+        .summary = "Returns the newest entries of the slow log.",
+        .complexity = "O(N) where N is the number of entries returned",
+        .since = "2.2.12",
+        .group = GROUP_SERVER,
+        .arity = -2,
+        .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = slowlog_get,
+        .arguments = get_arguments,
+        .history = get_history,
+        .tips = get_tips,
+    },
+    {
+        .name = "len",
+        .summary = "Returns the number of entries in the slow log.",
+        .complexity = "O(1)",
+        .since = "2.2.12",
+        .group = GROUP_SERVER,
+        .arity = 2,
+        .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = slowlog_len,
+        .tips = len_tips,
+    },
+    {
+        .name = "reset",
+        .summary = "Deletes all entries of the slow log.",
+        .complexity = "O(N) where N is the number of entries in the slowlog",
+        .since = "2.2.12",
+        .group = GROUP_SERVER,
+        .arity = 2,
+        .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = slowlog_reset_all,
+        .tips = reset_tips,
+    },
+    {
+        .name = "help",
+        .summary = "Explains the subcommands.",
+        .complexity = "O(1)",
+        .since = "6.2.0",
+        .group = GROUP_SERVER,
+        .arity = 2,
+        .flags = CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = slowlog_help,
+    },
+    {0},
+};
+
+static const struct argument type_words[] = {
+    ARGUMENT_WORD("slow", "SLOW", 0),
+    ARGUMENT_WORD("large-request", "LARGE-REQUEST", 0),
+    ARGUMENT_WORD("large-reply", "LARGE-REPLY", 0),
+    ARGUMENTS_END,
+};
+
+static const struct argument commandlog_get_arguments[] = {
+    ARGUMENT("count", ARG_INTEGER),
+    {.name = "type", .type = ARG_ONEOF, .parts = type_words},
+    ARGUMENTS_END,
+};
+
+static const struct argument type_arguments[] = {
+    {.name = "type", .type = ARG_ONEOF, .parts = type_words},
+    ARGUMENTS_END,
+};
+
+static const struct command commandlog_subcommands[] = {
+    {
+        .name = "get",
+        .summary = "Returns the newest entries of a command log.",
+        .complexity = "O(N) where N is the number of entries returned",
+        .since = "8.1.0",
+        .group = GROUP_SERVER,
+        .arity = 4,
+        .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = commandlog_get,
+        .arguments = commandlog_get_arguments,
+        .tips = get_tips,
+    },
+    {
+        .name = "len",
+        .summary = "Returns the number of entries in a command log.",
+        .complexity = "O(1)",
+        .since = "8.1.0",
+        .group = GROUP_SERVER,
+        .arity = 3,
+        .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = commandlog_len,
+        .arguments = type_arguments,
+        .tips = len_tips,
+    },
+    {
+        .name = "reset",
+        .summary = "Deletes all entries of a command log.",
+        .complexity = "O(N) where N is the number of entries in the commandlog",
+        .since = "8.1.0",
+        .group = GROUP_SERVER,
+        .arity = 3,
+        .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = commandlog_reset,
+        .arguments = type_arguments,
+        .tips = reset_tips,
+    },
+    {
+        .name = "help",
+        .summary = "Explains the subcommands.",
+        .complexity = "O(1)",
+        .since = "8.1.0",
+        .group = GROUP_SERVER,
+        .arity = 2,
+        .flags = CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = commandlog_help,
+    },
+    {0},
+};
+
+const struct command slowlog_commands[] = {
+    {
+        .name = "commandlog",
+        .summary = "A container for command log commands.",
+        .complexity = "Depends on subcommand.",
+        .since = "8.1.0",
+        .group = GROUP_SERVER,
+        .arity = -2,
+        .runs = RUN_LOCAL,
+        .subcommands = commandlog_subcommands,
+    },
+    {
+        .name = "slowlog",
+        .summary = "A container for slow log commands.",
+        .complexity = "Depends on subcommand.",
+        .since = "2.2.12",
+        .group = GROUP_SERVER,
+        .arity = -2,
+        .runs = RUN_LOCAL,
+        .subcommands = slowlog_subcommands,
+    },
+    {0},
+};

@@ -1,0 +1,174 @@
+/* The commands that begin and end a transaction. run.c executes a valid EXEC, so transaction_exec
+ * only returns errors. */
+#include "server/commands/transaction_commands.h"
+
+#include "commands/call.h"
+#include "server/request/redirect.h"
+#include "server/state.h"
+
+static void transaction_multi(struct call *c)
+{
+    if (c->client->transaction != NULL) {
+        call_error(c, "ERR MULTI calls can not be nested");
+        return;
+    }
+    c->client->transaction = transaction_new();
+    reply_ok(&c->reply);
+}
+
+bool transaction_can_run(const struct client *client)
+{
+    return client->transaction != NULL && !client->transaction->is_aborted;
+}
+
+static void transaction_exec(struct call *c)
+{
+    ASSERT(!transaction_can_run(c->client));
+    if (c->client->transaction == NULL) {
+        call_error(c, "ERR EXEC without MULTI");
+        return;
+    }
+    call_error(c, "EXECABORT Transaction discarded because of previous errors.");
+    client_discard_transaction(c->client);
+}
+
+static void transaction_discard(struct call *c)
+{
+    if (c->client->transaction == NULL) {
+        call_error(c, "ERR DISCARD without MULTI");
+        return;
+    }
+    client_discard_transaction(c->client);
+    reply_ok(&c->reply);
+}
+
+/* Another node leads the shard, and watches the keys there. All watched keys of a client must
+ * belong to one shard. If the client watches keys on this node, these may be keys of another shard.
+ * Or this node has led the shard at that time: then the keys count as changed, so EXEC will fail in
+ * any case. */
+static void watch_at_leader(struct call *c, const struct exec_redirect *redirect)
+{
+    struct client *client = c->client;
+    bool has_one_shard = exec_shard_count(client->server->exec) == 1;
+    if (!list_is_empty(&client->watches.watches) && (has_one_shard || client->watches.is_dirty)) {
+        client->watches.is_dirty = true;
+        reply_ok(&c->reply);
+    } else if (!list_is_empty(&client->watches.watches) ||
+               (client->watch != 0 && redirect->shard != client->watch_shard)) {
+        call_error(c, CALL_CROSS_SLOT);
+    } else {
+        forwarding_send_local_command(client, redirect->shard);
+    }
+}
+
+static void transaction_watch(struct call *c)
+{
+    ASSERT(!c->in_transaction);
+    struct client *client = c->client;
+    if (client->transaction != NULL) {
+        call_error(c, "ERR WATCH inside MULTI is not allowed");
+        return;
+    }
+    /* Only a leader compares its changes with the watched keys. Without forwarding, a READONLY
+     * client may watch keys on a replica, because it cannot write there. */
+    bool accepts_replica = client->is_readonly && client->home == NULL;
+    struct exec_redirect redirect =
+        exec_find_redirect(client->server->exec, c->command, c->argv, c->argc, accepts_replica);
+    bool is_forwarded =
+        redirect.reason != EXEC_REDIRECT_NONE && forwarding_applies(client, &redirect);
+    if (is_forwarded || client->watch != 0) {
+        watch_at_leader(c, &redirect);
+        return;
+    }
+    if (redirect.reason != EXEC_REDIRECT_NONE) {
+        redirect_write_error(&redirect, client, &c->reply);
+        c->has_failed = true;
+        return;
+    }
+    for (int i = 1; i < c->argc; i++)
+        exec_watch_key(client->server->exec, &client->watches, c->database, c->argv[i]);
+    reply_ok(&c->reply);
+}
+
+/* Inside a transaction, UNWATCH has no effect on that transaction: EXEC checks the watches before
+ * it executes the first command. */
+static void transaction_unwatch(struct call *c)
+{
+    exec_unwatch_all(c->client->server->exec, &c->client->watches);
+    if (!c->in_transaction)
+        c->client->watch = 0;
+    reply_ok(&c->reply);
+}
+
+static const struct argument watch_arguments[] = {
+    {.name = "key", .type = ARG_KEY, .flags = ARG_MULTIPLE},
+    {0},
+};
+
+#define TRANSACTION_FLAGS (CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_ALLOW_BUSY)
+
+const struct command transaction_commands[] = {
+    {
+        .name = "multi",
+        .summary = "Begins a transaction. The next commands are queued until EXEC.",
+        .complexity = "O(1)",
+        .since = "1.2.0",
+        .group = GROUP_TRANSACTIONS,
+        .arity = 1,
+        .flags = TRANSACTION_FLAGS,
+        .runs = RUN_LOCAL | RUN_UNQUEUED | RUN_UNORDERED,
+        .function = transaction_multi,
+    },
+    {
+        .name = "exec",
+        .summary = "Executes all queued commands atomically.",
+        .complexity = "Depends on the commands in the transaction",
+        .since = "1.2.0",
+        .group = GROUP_TRANSACTIONS,
+        .arity = 1,
+        .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_SKIP_SLOWLOG,
+        .runs = RUN_QUEUE | RUN_UNQUEUED,
+        .function = transaction_exec,
+    },
+    {
+        .name = "discard",
+        .summary = "Discards the queued commands and the watches.",
+        .complexity = "O(N), when N is the number of queued commands",
+        .since = "2.0.0",
+        .group = GROUP_TRANSACTIONS,
+        .arity = 1,
+        .flags = TRANSACTION_FLAGS,
+        .runs = RUN_LOCAL | RUN_UNQUEUED | RUN_UNORDERED,
+        .function = transaction_discard,
+    },
+    {
+        .name = "watch",
+        .summary = "The next EXEC executes nothing if one of these keys has changed.",
+        .complexity = "O(1) for every key",
+        .since = "2.2.0",
+        .group = GROUP_TRANSACTIONS,
+        .arity = -2,
+        .flags = TRANSACTION_FLAGS,
+        .runs = RUN_LOCAL | RUN_UNQUEUED | RUN_UNORDERED,
+        .function = transaction_watch,
+        .key_specs = {{.begin = KEY_BEGIN_INDEX,
+                       .begin_index = 1,
+                       .find = KEY_FIND_RANGE,
+                       .last = -1,
+                       .step = 1,
+                       .flags = KEY_RO}},
+        .arguments = watch_arguments,
+    },
+    {
+        .name = "unwatch",
+        .summary = "Discards the watches of this connection.",
+        .complexity = "O(1)",
+        .since = "2.2.0",
+        .group = GROUP_TRANSACTIONS,
+        .arity = 1,
+        .flags = TRANSACTION_FLAGS,
+        .runs = RUN_LOCAL | RUN_UNORDERED,
+        .function = transaction_unwatch,
+    },
+    {0},
+};

@@ -1,0 +1,470 @@
+#include "server/proxy/proxy.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "codec/resp_size.h"
+#include "forward/serving.h"
+#include "server/request/run.h"
+#include "server/state.h"
+#include "server/wait_commands.h"
+
+struct proxy {
+    struct list link;       /* proxies->ending */
+    struct list gated_link; /* proxies->gated */
+    /* On proxies->unblocking: CLIENT UNBLOCK has named the running request, which may not be
+     * blocked yet. */
+    struct list unblock_link;
+    bool unblocks_with_error;
+    struct list blocked_link;    /* proxies->blocked */
+    struct exec_gate block_gate; /* the state of the blocked request depends on this entry */
+    struct client *client;
+    struct serving_client *served;
+    struct exec_origin origin; /* of the running request */
+    uint32_t replies_left;     /* number of replies until the running request is complete */
+    struct list results;       /* struct gated_result */
+    char address[NET_ADDRESS_TEXT_SIZE];
+};
+
+/* A result that must not be sent before its gates are open (L1). */
+struct gated_result {
+    struct list link;
+    uint64_t number;
+    struct serving_result result;
+    struct buf reply;
+    /* The request may have caused messages or events, which must reach the other nodes before the
+     * next request of the client causes any (server/session/order.h). They are sent up to
+     * message_epoch; 0: not all of them are sent yet. */
+    bool has_messages;
+    uint64_t message_epoch;
+    int gate_count;
+    struct exec_gate gates[];
+};
+
+void proxies_init(struct server *server)
+{
+    list_init(&server->proxies.ending);
+    list_init(&server->proxies.gated);
+    list_init(&server->proxies.unblocking);
+    list_init(&server->proxies.blocked);
+}
+
+void server_set_serving(struct server *server, struct serving *serving)
+{
+    ASSERT(server->proxies.serving == NULL);
+    server->proxies.serving = serving;
+}
+
+/* ---- proxies ---- */
+
+static struct proxy *proxy_new(struct server *server, struct serving_client *served)
+{
+    struct proxy *proxy = mem_zero(sizeof(*proxy));
+    struct client *client = client_new(server);
+    list_init(&proxy->link);
+    list_init(&proxy->gated_link);
+    list_init(&proxy->unblock_link);
+    list_init(&proxy->blocked_link);
+    list_init(&proxy->results);
+    proxy->client = client;
+    proxy->served = served;
+    client->proxy = proxy;
+    client->is_owned = true;
+    client->request.origin = &proxy->origin;
+    client->home = NULL; /* A leader forwards nothing. The home sends lost requests again. */
+    client->output.keeps_requests = false;
+    client->written_shards = UINT64_MAX; /* WAIT waits for the writes of all clients */
+    list_remove(&client->all_link);
+    list_remove(&client->run_link);
+    server->client_count--;
+    server->stats.connections--;
+    *serving_executor_data(served) = proxy;
+    return proxy;
+}
+
+static void free_result(struct gated_result *gated)
+{
+    list_remove(&gated->link);
+    buf_free(&gated->reply);
+    mem_free(gated);
+}
+
+/* Disconnects the client. Its request may still run, because exec never stops a transaction in the
+ * middle. */
+static void end_proxy(struct server *server, struct proxy *proxy)
+{
+    ASSERT(list_is_empty(&proxy->link));
+    list_push_back(&server->proxies.ending, &proxy->link);
+    list_remove(&proxy->gated_link);
+    list_remove(&proxy->unblock_link);
+    list_remove(&proxy->blocked_link);
+    while (!list_is_empty(&proxy->results))
+        free_result(CONTAINER_OF(proxy->results.next, struct gated_result, link));
+    server->client_count++; /* client_disconnect subtracts it again */
+    client_disconnect(proxy->client);
+}
+
+static void free_proxy(struct server *server, struct proxy *proxy)
+{
+    list_remove(&proxy->link);
+    *serving_executor_data(proxy->served) = NULL;
+    serving_release_client(server->proxies.serving, proxy->served);
+    server_client_free(proxy->client);
+    mem_free(proxy);
+}
+
+void proxies_end_dropped(struct server *server)
+{
+    struct serving *serving = server->proxies.serving;
+    struct serving_client *served;
+    struct list *at, *after;
+    while (serving != NULL && (served = serving_next_dropped_client(serving)) != NULL)
+        end_proxy(server, *serving_executor_data(served));
+    LIST_FOR_EACH(at, after, &server->proxies.ending)
+    {
+        struct proxy *proxy = CONTAINER_OF(at, struct proxy, link);
+        if (proxy->client->request_state != REQUEST_WAITING)
+            free_proxy(server, proxy);
+    }
+}
+
+/* exec executes nothing any more, so no request is running. */
+void proxies_free(struct server *server)
+{
+    struct proxies *proxies = &server->proxies;
+    if (proxies->serving == NULL)
+        return;
+    serving_drop_all(proxies->serving);
+    proxies_end_dropped(server);
+    while (!list_is_empty(&proxies->ending)) {
+        struct proxy *proxy = CONTAINER_OF(proxies->ending.next, struct proxy, link);
+        client_handle_completed_orphan(proxy->client);
+        free_proxy(server, proxy);
+    }
+}
+
+void proxy_format_address(const struct client *client, char text[static NET_ADDRESS_TEXT_SIZE])
+{
+    memcpy(text, client->proxy->address, sizeof(client->proxy->address));
+}
+
+/* ---- starting a request ---- */
+
+/* Returns whether the request ends the watches that the client had before. The home does not
+ * forward DISCARD and UNWATCH, but marks the next WATCH or EXEC. */
+static bool ends_watches(const struct forward_received *request)
+{
+    static const char watch[] = "$5\r\nwatch\r\n";
+    struct bytes rest = request->input, line; /* The first line has the number of arguments. */
+    if ((request->flags & FORWARD_HAS_WATCHES) != 0)
+        return false;
+    if ((request->flags & FORWARD_IS_TRANSACTION) != 0)
+        return true;
+    return resp_take_line(&rest, &line) && rest.size >= sizeof(watch) - 1 &&
+           bytes_is_word(bytes_of(rest.data, sizeof(watch) - 1), watch);
+}
+
+/* Gives the proxy the session that the client has at its home. Returns false if its user does not
+ * exist on this node. */
+static bool set_session(struct proxy *proxy, const struct forward_received *request)
+{
+    struct client *client = proxy->client;
+    client->protocol = request->protocol;
+    client->is_authenticated = (request->flags & FORWARD_HAS_NO_LOGIN) == 0;
+    client->database = (int)request->database;
+    client->request.keeps_access = (request->flags & FORWARD_KEEPS_ACCESS) != 0;
+    client->request.waited_us = request->waited_us;
+    buf_clear(&client->request.block_state);
+    buf_append(&client->request.block_state, request->block_state);
+    client->request.only_shard =
+        (request->flags & FORWARD_ONE_SHARD) != 0 ? serving_identity(proxy->served).shard + 1 : 0;
+    size_t address_size = request->address.size < sizeof(proxy->address)
+                              ? request->address.size
+                              : sizeof(proxy->address) - 1;
+    memcpy(proxy->address, request->address.data, address_size);
+    proxy->address[address_size] = 0;
+    if (!bytes_equal(bytes_of_string(client->name == NULL ? "" : client->name), request->name))
+        client_set_text(&client->name, request->name);
+    if (ends_watches(request))
+        client_discard_transaction(client);
+    if (!client->account->exists ||
+        !bytes_equal(buf_bytes(&client->account->name), request->user)) {
+        struct account *account = users_find(client->server, request->user);
+        if (account == NULL)
+            return false;
+        users_set_client_account(client, account);
+    }
+    return true;
+}
+
+static void refuse_request(struct server *server, const struct serving_task *task)
+{
+    struct serving_result result = {
+        .reply = BYTES_LITERAL("-NOPERM The user does not exist on the leader of this shard\r\n"),
+        .has_failed = true,
+        .database = task->request.database,
+    };
+    serving_finish_request(server->proxies.serving, task->client, &result);
+    serving_answer(server->proxies.serving, task->client, task->number, &result);
+}
+
+static void start_request(struct server *server, const struct serving_task *task)
+{
+    struct proxy *proxy = *serving_executor_data(task->client);
+    if (proxy == NULL)
+        proxy = proxy_new(server, task->client);
+    struct client *client = proxy->client;
+    if (task->request.database >= (uint32_t)server->config->databases ||
+        !set_session(proxy, &task->request)) {
+        refuse_request(server, task);
+        return;
+    }
+    struct serving_identity identity = serving_identity(task->client);
+    list_remove(&proxy->unblock_link); /* It was meant for an earlier request. */
+    proxy->origin = (struct exec_origin){
+        .home = identity.home,
+        .run = identity.run,
+        .number = task->number,
+        .earlier = task->earlier,
+        .is_suspect = (task->request.flags & FORWARD_IS_SUSPECT) != 0,
+    };
+    proxy->replies_left = task->request.request_count;
+    input_move_to_front(&client->input);
+    buf_append(&client->input.bytes, task->request.input);
+    server->stats.bytes_in += task->request.input.size;
+    if (!client_may_execute_request(client)) {
+        client_make_runnable(client);
+        return;
+    }
+    list_remove(&client->run_link);
+    client_execute_requests(client);
+}
+
+/* Unblocks the requests that CLIENT UNBLOCK has named. Those that are not blocked yet, for instance
+ * because a script uses their shard, are unblocked in a later turn. */
+static void unblock_requests(struct server *server)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &server->proxies.unblocking)
+    {
+        struct proxy *proxy = CONTAINER_OF(at, struct proxy, unblock_link);
+        struct client *client = proxy->client;
+        const char *error =
+            proxy->unblocks_with_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
+        if (client->request_state != REQUEST_WAITING || wait_unblock(client, error) ||
+            exec_unblock_request(server->exec, &client->request, error))
+            list_remove(at);
+    }
+}
+
+void proxies_execute_requests(struct server *server)
+{
+    struct serving_task task;
+    while (server->proxies.serving != NULL && serving_next_task(server->proxies.serving, &task)) {
+        struct proxy *proxy = *serving_executor_data(task.client);
+        if (!task.is_unblock) {
+            start_request(server, &task);
+        } else if (proxy != NULL) {
+            list_remove(&proxy->unblock_link);
+            list_push_back(&server->proxies.unblocking, &proxy->unblock_link);
+            proxy->unblocks_with_error = task.with_error;
+        }
+    }
+    unblock_requests(server);
+}
+
+/* ---- blocked requests ---- */
+
+void proxy_handle_block(struct client *client, const struct exec_gate *gate)
+{
+    struct proxy *proxy = client->proxy;
+    ASSERT(client->request_state == REQUEST_WAITING && client->request.block_state.size > 0);
+    proxy->block_gate = *gate;
+    list_remove(&proxy->blocked_link);
+    list_push_back(&client->server->proxies.blocked, &proxy->blocked_link);
+}
+
+/* Sends the states of the blocked requests to their homes. A state that depends on changes which
+ * are not committed must wait: it would be wrong behind a leader that does not have them. */
+static void report_blocked_requests(struct server *server)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &server->proxies.blocked)
+    {
+        struct proxy *proxy = CONTAINER_OF(at, struct proxy, blocked_link);
+        if (proxy->block_gate.index != 0 && !exec_gate_is_open(server->exec, proxy->block_gate))
+            continue;
+        /* Without a state, the request is complete already. */
+        struct bytes state = buf_bytes(&proxy->client->request.block_state);
+        if (state.size > 0)
+            serving_report_block(server->proxies.serving, proxy->served, proxy->origin.number,
+                                 state);
+        list_remove(at);
+    }
+}
+
+/* ---- results ---- */
+
+/* A transaction that is executed again may contain SUBSCRIBE or CLIENT REPLY OFF. These commands
+ * belong to the connection of the client, not to the proxy. */
+static void end_session(struct client *client)
+{
+    pubsub_unsubscribe_all(client);
+    tracking_stop(client);
+    client->reply_mode = REPLY_ON;
+    client->is_readonly = false;
+}
+
+/* Keeps the result until its gates are open, and until all earlier results are sent. */
+static void keep_result(struct proxy *proxy, const struct serving_result *result,
+                        const struct exec_gate *gates, int gate_count)
+{
+    struct gated_result *gated =
+        mem_zero(sizeof(*gated) + (size_t)gate_count * sizeof(gated->gates[0]));
+    gated->number = proxy->origin.number;
+    gated->result = *result;
+    buf_append(&gated->reply, result->reply);
+    gated->has_messages =
+        proxy->client->order.has_sent_messages && !NODE_MUTANT(results_overtake_messages);
+    proxy->client->order.has_sent_messages = false;
+    gated->gate_count = gate_count;
+    if (gate_count > 0)
+        memcpy(gated->gates, gates, (size_t)gate_count * sizeof(gates[0]));
+    list_push_back(&proxy->results, &gated->link);
+    if (list_is_empty(&proxy->gated_link))
+        list_push_back(&proxy->client->server->proxies.gated, &proxy->gated_link);
+}
+
+void proxy_finish_request(struct client *client, const struct exec_gate *gates, int gate_count)
+{
+    struct proxy *proxy = client->proxy;
+    struct serving *serving = client->server->proxies.serving;
+    struct bytes reply = output_get_unfinished_reply(&client->output);
+    if (output_is_truncated(&client->output))
+        reply = bytes_of_string(SERVING_LARGE_REPLY);
+    list_remove(&proxy->blocked_link);
+    if (proxy->replies_left > 0 && --proxy->replies_left == 0) {
+        struct serving_result result = {
+            .reply = reply,
+            .has_failed = reply.size > 0 && reply.data[0] == '-',
+            .database = (uint32_t)client->database,
+            .is_recorded = proxy->origin.is_recorded,
+        };
+        uint32_t shard = serving_identity(proxy->served).shard;
+        for (int i = 0; i < gate_count; i++) {
+            result.shows_other_shards |= gates[i].shard != shard;
+            if (result.is_recorded && gates[i].shard == shard) {
+                result.term = gates[i].term;
+                result.index = gates[i].index;
+            }
+        }
+        serving_finish_request(serving, proxy->served, &result);
+        if (gate_count > 0 || client->order.has_sent_messages || !list_is_empty(&proxy->results))
+            keep_result(proxy, &result, gates, gate_count);
+        else
+            serving_answer(serving, proxy->served, proxy->origin.number, &result);
+        end_session(client);
+    }
+    output_clear_unfinished_reply(&client->output);
+}
+
+void proxy_handle_missing_request(struct client *client)
+{
+    ASSERT(client->request_state == REQUEST_NONE);
+    if (client->proxy->replies_left == 0)
+        return;
+    struct reply reply = output_begin_reply(&client->output, client->protocol, 0);
+    reply_error(&reply, "ERR %s",
+                client->has_bad_input ? client->input.parser.error
+                                      : "Protocol error: the forwarded request is incomplete");
+    input_free(&client->input);
+    client->has_bad_input = false;
+    client_discard_transaction(client);
+    client->proxy->replies_left = 1;
+    proxy_finish_request(client, NULL, 0);
+    output_finish_reply(&client->output, NULL, 0);
+}
+
+/* The errors for a transaction that has shown changes of another shard, which were lost. */
+static const char *const LOST_READ =
+    "-TRYAGAIN Leadership was lost before this read was confirmed\r\n";
+static const char *const LOST_REPLY =
+    "-INDETERMINATE The transaction was executed, but it has also read a shard whose leadership "
+    "was lost\r\n";
+
+/* Sets the epoch of all results whose messages were sent. So the results of a pipeline wait for the
+ * other nodes together, and not one after the other. */
+static void note_sent_messages(const struct server *server, struct proxy *proxy)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &proxy->results)
+    {
+        struct gated_result *gated = CONTAINER_OF(at, struct gated_result, link);
+        if (gated->message_epoch != 0)
+            continue;
+        for (int i = 0; i < gated->gate_count; i++) {
+            if (exec_gate_state(server->exec, gated->gates[i]) == EXEC_GATE_CLOSED)
+                return;
+        }
+        gated->message_epoch = server->pubsub.exchange.epoch;
+    }
+}
+
+/* Replaces the result by an error if no majority stores the entry of this gate. The result then
+ * names no log position, because the home takes such a position for committed. */
+static bool replace_stalled_result(const struct server *server, struct gated_result *gated,
+                                   struct exec_gate gate)
+{
+    struct buf error = {0};
+    if (!exec_append_stall_error(server->exec, gate, &error))
+        return false;
+    buf_free(&gated->reply);
+    gated->reply = error;
+    gated->result.has_failed = true;
+    gated->result.term = gated->result.index = 0;
+    return true;
+}
+
+/* Sends the first result of the proxy if its gates are open. Returns false if it must still wait.
+ * If the leadership of the proxy's own shard was lost, the proxy ends in the next turn. */
+static bool send_first_result(struct server *server, struct proxy *proxy)
+{
+    struct gated_result *first = CONTAINER_OF(proxy->results.next, struct gated_result, link);
+    const char *error = NULL;
+    for (int i = 0; i < first->gate_count; i++) {
+        enum exec_gate_state state = exec_gate_state(server->exec, first->gates[i]);
+        bool is_own = first->gates[i].shard == serving_identity(proxy->served).shard;
+        if (NODE_MUTANT(forwarded_results_ignore_gates))
+            continue;
+        if (state == EXEC_GATE_UNKNOWN && replace_stalled_result(server, first, first->gates[i])) {
+            error = NULL;
+            break;
+        }
+        if (state == EXEC_GATE_CLOSED || (state != EXEC_GATE_OPEN && is_own))
+            return false;
+        if (state != EXEC_GATE_OPEN)
+            error = first->gates[i].is_read ? LOST_READ : LOST_REPLY;
+    }
+    if (first->has_messages &&
+        !exchange_messages_have_arrived(&server->pubsub.exchange, first->message_epoch))
+        return false;
+    first->result.reply = error == NULL ? buf_bytes(&first->reply) : bytes_of_string(error);
+    first->result.has_failed |= error != NULL;
+    serving_answer(server->proxies.serving, proxy->served, first->number, &first->result);
+    free_result(first);
+    return true;
+}
+
+void proxies_send_results(struct server *server)
+{
+    struct list *at, *after;
+    report_blocked_requests(server);
+    LIST_FOR_EACH(at, after, &server->proxies.gated)
+    {
+        struct proxy *proxy = CONTAINER_OF(at, struct proxy, gated_link);
+        note_sent_messages(server, proxy);
+        while (!list_is_empty(&proxy->results) && send_first_result(server, proxy))
+            continue;
+        if (list_is_empty(&proxy->results))
+            list_remove(&proxy->gated_link);
+    }
+}

@@ -1,0 +1,46 @@
+#include "server/push/monitor.h"
+
+#include "base/words.h"
+#include "server/session/client_texts.h"
+#include "server/state.h"
+
+void monitor_show_command(struct server *server, const struct exec_inner *shown)
+{
+    struct buf line = {0};
+    char peer[NET_ADDRESS_TEXT_SIZE];
+    client_format_peer_address(shown->client, peer);
+    buf_printf(&line, "+%llu.%06llu [%d %s]", (unsigned long long)(server->now.wall_us / 1000000),
+               (unsigned long long)(server->now.wall_us % 1000000), shown->database,
+               shown->in_script ? "lua" : peer);
+    for (int i = 0; i < shown->argc; i++) {
+        buf_append_u8(&line, ' ');
+        words_append_ascii(&line, shown->argv[i]);
+    }
+    buf_append_string(&line, "\r\n");
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &server->monitors)
+    {
+        struct client *monitor = CONTAINER_OF(at, struct client, monitor_link);
+        bool is_muted = monitor->reply_mode == REPLY_OFF || monitor->reply_mode == REPLY_SKIP;
+        if (!is_muted && !monitor->is_closing_soon && !monitor->is_closing)
+            client_push_message(monitor, buf_bytes(&line),
+                                shown->seen.index == 0 ? NULL : &shown->seen);
+    }
+    buf_free(&line);
+}
+
+void monitor_stop(struct client *client)
+{
+    list_remove(&client->monitor_link);
+}
+
+void monitor_command(struct call *c)
+{
+    if (c->in_transaction) {
+        call_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
+        return;
+    }
+    if (list_is_empty(&c->client->monitor_link))
+        list_push_back(&c->client->server->monitors, &c->client->monitor_link);
+    reply_ok(&c->reply);
+}

@@ -1,0 +1,380 @@
+/* Delivers published messages. Each message is formatted once per protocol version, and copied to
+ * the output of each subscriber.
+ *
+ * SUBSCRIBE replies only after the other nodes have received the subscription. From then on, the
+ * client gets every message that any node publishes. UNSUBSCRIBE waits in the same way. */
+#include "server/push/pubsub.h"
+
+#include "base/glob.h"
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "server/session/session.h"
+#include "server/request/run.h"
+#include "server/state.h"
+
+enum {
+    /* If another node does not answer, a subscription is delayed by at most this time. The new
+     * subscriber may then miss messages of that node until the link to it is closed. */
+    CONFIRM_MAX_US = 1000 * 1000,
+};
+
+struct confirmation {
+    struct list link; /* list pubsub->confirming */
+    struct client *client;
+    /* If subscriptions have changed: the epoch (pubsub/exchange.h) that all nodes must receive. */
+    uint64_t epoch;
+    /* If records have changed: the log entry that all nodes must apply. Otherwise its index is
+     * 0. */
+    struct exec_gate gate;
+    uint64_t deadline_us; /* in microseconds since boot */
+    confirmation_fn *complete;
+};
+
+/* ---- delivery on this node ---- */
+
+/* A message. Its text for RESP2 and for RESP3 is created when the first subscriber needs it. */
+struct item {
+    const char *kind;     /* "message", "pmessage" or "smessage" */
+    struct bytes pattern; /* the matching pattern, for "pmessage" */
+    struct bytes channel;
+    struct bytes message;
+    struct buf forms[2];
+};
+
+static struct bytes format_message(struct item *item, uint8_t protocol)
+{
+    struct buf *out = &item->forms[protocol == 3];
+    if (out->size > 0)
+        return buf_bytes(out);
+    struct reply reply = {.out = out, .protocol = protocol};
+    bool has_pattern = strcmp(item->kind, "pmessage") == 0;
+    reply_push(&reply, has_pattern ? 4 : 3);
+    reply_bulk_string(&reply, item->kind);
+    if (has_pattern)
+        reply_bulk(&reply, item->pattern);
+    reply_bulk(&reply, item->channel);
+    reply_bulk(&reply, item->message);
+    return buf_bytes(out);
+}
+
+static void deliver_to_subscribers(const struct topic *topic, struct item *item)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &topic->subscribers)
+    {
+        const struct subscription *own = CONTAINER_OF(at, struct subscription, by_topic);
+        struct client *client = own->subscriber->owner;
+        if (!own->is_active || client->is_closing || client->is_closing_soon)
+            continue;
+        output_push(&client->output, format_message(item, client->protocol), NULL);
+        /* client_write checks the output of a client that it will write to in this turn. So this is
+         * done here only for the first message, and if the unsent messages are large. */
+        if (list_is_empty(&client->write_link) ||
+            output_unsent_size(&client->output) > OUTPUT_KEPT_MAX)
+            client_handle_output_change(client);
+    }
+    buf_free(&item->forms[0]);
+    buf_free(&item->forms[1]);
+}
+
+/* ---- finding receivers ---- */
+
+struct receivers {
+    int64_t count;
+    uint64_t nodes[EXCHANGE_LINKS_MAX]; /* ids of other nodes that have a subscriber */
+    size_t node_count;
+};
+
+static void add_receiving_node(struct receivers *receivers, uint64_t node)
+{
+    for (size_t i = 0; i < receivers->node_count; i++) {
+        if (receivers->nodes[i] == node)
+            return;
+    }
+    ASSERT(receivers->node_count < EXCHANGE_LINKS_MAX);
+    receivers->nodes[receivers->node_count++] = node;
+}
+
+static void add_topic_subscribers(struct receivers *receivers, const struct topic *topic)
+{
+    receivers->count += topic->active_count;
+    for (uint32_t i = 0; i < topic->remote_count; i++) {
+        receivers->count += topic->remotes[i].count;
+        add_receiving_node(receivers, topic->remotes[i].node);
+    }
+}
+
+/* Finds all receivers of a message and counts them. If `delivers` is true, also sends the message
+ * to the receivers on this node. */
+static void find_receivers(struct server *server, enum topic_kind kind, struct bytes channel,
+                           struct bytes message, struct receivers *receivers, bool delivers)
+{
+    const struct topics *topics = &server->pubsub.topics;
+    const struct topic *topic = topics_find(topics, kind, channel);
+    struct item item = {.kind = kind == TOPIC_SHARD_CHANNEL ? "smessage" : "message",
+                        .channel = channel,
+                        .message = message};
+    if (topic != NULL) {
+        add_topic_subscribers(receivers, topic);
+        if (delivers)
+            deliver_to_subscribers(topic, &item);
+    }
+    if (kind != TOPIC_CHANNEL)
+        return;
+    item.kind = "pmessage";
+    const struct list *all = &topics->all[TOPIC_PATTERN];
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct topic *pattern = CONTAINER_OF(at, struct topic, link);
+        if (!glob_match(topic_name(pattern), channel, false))
+            continue;
+        add_topic_subscribers(receivers, pattern);
+        item.pattern = topic_name(pattern);
+        if (delivers)
+            deliver_to_subscribers(pattern, &item);
+    }
+}
+
+int64_t pubsub_publish(struct server *server, enum topic_kind kind, struct bytes channel,
+                       struct bytes message)
+{
+    struct receivers receivers = {0};
+    find_receivers(server, kind, channel, message, &receivers, true);
+    for (size_t i = 0; i < receivers.node_count; i++)
+        exchange_queue_message(&server->pubsub.exchange, receivers.nodes[i], kind, channel,
+                               message);
+    return receivers.count;
+}
+
+static void deliver_message_from_node(void *ctx, enum topic_kind kind, struct bytes channel,
+                                      struct bytes message)
+{
+    struct receivers receivers = {0};
+    find_receivers(ctx, kind, channel, message, &receivers, true);
+}
+
+/* ---- messages that wait for a log entry ---- */
+
+int64_t pubsub_publish_in_order(struct client *client, const struct exec_message *message,
+                                bool in_transaction)
+{
+    struct server *server = client->server;
+    enum topic_kind kind = (enum topic_kind)message->kind;
+    if (!in_transaction)
+        order_note_messages(client);
+    if (!in_transaction &&
+        (!output_is_gated(&client->output) || NODE_MUTANT(messages_overtake_writes)))
+        return pubsub_publish(server, kind, message->channel, message->text);
+    struct receivers receivers = {0};
+    find_receivers(server, kind, message->channel, message->text, &receivers, false);
+    /* Requests are not held for the order of messages while nobody has subscribed (order.h). So a
+     * client that subscribes before the commit must not receive such a message. */
+    if (receivers.count == 0)
+        return 0;
+    if (in_transaction)
+        exec_store_message(&client->request, message);
+    else
+        exec_queue_message(server->exec, client->order.newest, message);
+    return receivers.count;
+}
+
+void pubsub_publish_committed(void *context, const struct exec_message *message)
+{
+    (void)pubsub_publish(context, (enum topic_kind)message->kind, message->channel, message->text);
+}
+
+/* ---- requests that wait for other nodes ---- */
+
+static struct confirmation *begin_confirmation(struct client *client, confirmation_fn *complete)
+{
+    struct pubsub *pubsub = &client->server->pubsub;
+    ASSERT(client->confirmation == NULL && client->wait == NULL && !client->is_closed);
+    struct confirmation *confirmation = mem_zero(sizeof(*confirmation));
+    confirmation->client = client;
+    confirmation->deadline_us = client->server->now.boot_us + CONFIRM_MAX_US;
+    confirmation->complete = complete;
+    list_init(&confirmation->link);
+    list_push_back(&pubsub->confirming, &confirmation->link);
+    client->confirmation = confirmation;
+    client->request_state = REQUEST_WAITING;
+    list_remove(&client->run_link);
+    return confirmation;
+}
+
+bool pubsub_wait_for_nodes(struct client *client, confirmation_fn *complete)
+{
+    const struct exchange *exchange = &client->server->pubsub.exchange;
+    if (exchange_epoch_is_confirmed(exchange, exchange->epoch))
+        return false;
+    begin_confirmation(client, complete)->epoch = exchange->epoch;
+    return true;
+}
+
+static void complete_record_change(struct client *client)
+{
+    client_complete_confirmed_request(client);
+}
+
+void pubsub_wait_for_record_change(struct client *client, struct exec_gate gate)
+{
+    ASSERT(gate.index > 0);
+    begin_confirmation(client, complete_record_change)->gate = gate;
+    client->confirmed_gate = gate;
+}
+
+static bool is_confirmed(const struct server *server, const struct confirmation *confirmation)
+{
+    const struct exchange *exchange = &server->pubsub.exchange;
+    if (confirmation->gate.index == 0)
+        return exchange_epoch_is_confirmed(exchange, confirmation->epoch);
+    return exec_gate_is_open(server->exec, confirmation->gate) &&
+           exchange_all_nodes_have_applied(exchange, confirmation->gate.index);
+}
+
+void pubsub_free_confirmation(struct client *client)
+{
+    struct confirmation *confirmation = client->confirmation;
+    if (confirmation == NULL)
+        return;
+    list_remove(&confirmation->link);
+    mem_free(confirmation);
+    client->confirmation = NULL;
+}
+
+/* Completes the requests that the other nodes have confirmed or whose deadline has passed. The list
+ * is sorted by epoch and by deadline, so only its first elements have to be checked. */
+static void complete_confirmed_requests(struct server *server)
+{
+    struct pubsub *pubsub = &server->pubsub;
+    while (!list_is_empty(&pubsub->confirming)) {
+        struct confirmation *first =
+            CONTAINER_OF(pubsub->confirming.next, struct confirmation, link);
+        pubsub->confirm_by_us = first->deadline_us;
+        if (!is_confirmed(server, first) && server->now.boot_us < first->deadline_us)
+            return;
+        struct client *client = first->client;
+        ASSERT(client->request_state == REQUEST_WAITING);
+        confirmation_fn *complete = first->complete;
+        pubsub_free_confirmation(client);
+        complete(client);
+    }
+    pubsub->confirm_by_us = UINT64_MAX;
+}
+
+/* ---- functions that are called once per turn ---- */
+
+void pubsub_send_to_nodes(struct server *server)
+{
+    struct pubsub *pubsub = &server->pubsub;
+    if (pubsub->exchange.link_count > 0 || !list_is_empty(&pubsub->topics.changed))
+        exchange_flush(&pubsub->exchange);
+}
+
+void pubsub_handle_applied_entries(struct server *server)
+{
+    complete_confirmed_requests(server);
+    /* Send the messages of committed transactions and the keyspace events of this turn at once. */
+    if (server->pubsub.exchange.link_count > 0)
+        pubsub_send_to_nodes(server);
+}
+
+/* ---- subscriptions of a client ---- */
+
+struct subscriber *pubsub_find_or_add_subscriber(struct client *client)
+{
+    if (client->subscriber == NULL) {
+        client->subscriber = mem_alloc(sizeof(*client->subscriber));
+        subscriber_init(client->subscriber, client);
+    }
+    return client->subscriber;
+}
+
+void pubsub_free_subscriber(struct client *client)
+{
+    if (client->subscriber == NULL)
+        return;
+    subscriber_fini(client->subscriber);
+    mem_free(client->subscriber);
+    client->subscriber = NULL;
+}
+
+bool pubsub_is_subscribed(const struct client *client)
+{
+    return client->subscriber != NULL && client->subscriber->by_name.count > 0;
+}
+
+uint32_t pubsub_subscription_count(const struct client *client, enum topic_kind kind)
+{
+    return client->subscriber == NULL ? 0 : client->subscriber->counts[kind];
+}
+
+size_t pubsub_memory(const struct client *client)
+{
+    size_t size = client->request.unpublished.capacity;
+    if (client->subscriber != NULL)
+        size += sizeof(*client->subscriber) +
+                client->subscriber->by_name.count * sizeof(struct subscription);
+    return size;
+}
+
+void pubsub_unsubscribe_all(struct client *client)
+{
+    struct topics *topics = &client->server->pubsub.topics;
+    for (int kind = 0; kind < TOPIC_KINDS && client->subscriber != NULL; kind++) {
+        struct list *own = &client->subscriber->topics[kind];
+        while (!list_is_empty(own))
+            topics_unsubscribe(topics, CONTAINER_OF(own->next, struct subscription, by_subscriber));
+    }
+}
+
+/* ---- messages from and to other nodes ---- */
+
+void server_register_pubsub_sender(struct server *server, server_pubsub_fn *send, void *ctx)
+{
+    ASSERT(server->pubsub_send == NULL);
+    server->pubsub_send = send;
+    server->pubsub_ctx = ctx;
+}
+
+static bool send_batch(void *ctx, uint64_t node, struct bytes batch)
+{
+    const struct server *server = ctx;
+    return server->pubsub_send != NULL && server->pubsub_send(server->pubsub_ctx, node, batch);
+}
+
+void server_pubsub_handle_link(struct server *server, uint64_t node, bool is_up)
+{
+    if (is_up)
+        exchange_handle_link_up(&server->pubsub.exchange, node);
+    else
+        exchange_handle_link_down(&server->pubsub.exchange, node);
+}
+
+bool server_pubsub_receive(struct server *server, uint64_t node, struct bytes batch)
+{
+    return exchange_handle_batch(&server->pubsub.exchange, node, batch);
+}
+
+void server_pubsub_handle_answer(struct server *server, uint64_t node)
+{
+    exchange_handle_answer(&server->pubsub.exchange, node);
+}
+
+/* ---- start and end of the server ---- */
+
+void pubsub_init(struct server *server, uint64_t seed)
+{
+    struct pubsub *pubsub = &server->pubsub;
+    topics_init(&pubsub->topics, seed);
+    exchange_init(&pubsub->exchange, &pubsub->topics, send_batch, deliver_message_from_node,
+                  server);
+    list_init(&pubsub->confirming);
+    pubsub->confirm_by_us = UINT64_MAX;
+}
+
+void pubsub_fini(struct server *server)
+{
+    struct pubsub *pubsub = &server->pubsub;
+    ASSERT(list_is_empty(&pubsub->confirming)); /* All clients must have been freed before. */
+    exchange_fini(&pubsub->exchange);
+    topics_fini(&pubsub->topics);
+}

@@ -1,0 +1,750 @@
+#include "server/push/tracking.h"
+
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "server/session/session.h"
+#include "server/state.h"
+
+enum {
+    KEYS_FREED_PER_TURN = 10000, /* maximum number of old or surplus keys that a turn frees */
+};
+
+/* A sorted array of client ids. New clients have larger ids than old ones, so a new id is usually
+ * appended. Some of the clients may have disconnected. */
+struct client_ids {
+    uint64_t *ids;
+    size_t count, capacity;
+};
+
+/* A key and the clients that have read it since its last change. */
+struct tracked_key {
+    struct hash_node by_name;
+    struct list link; /* on tracking->by_age */
+    struct client_ids clients;
+    uint64_t epoch; /* If tracking->epoch is larger, the key is invalid and will be freed. */
+    uint32_t name_size;
+    uint8_t name[];
+};
+
+/* A prefix of CLIENT TRACKING BCAST, and the clients that have requested it. */
+struct tracked_prefix {
+    struct list link; /* on tracking->prefixes */
+    struct buf text;
+    struct client_ids clients;
+    /* The keys with this prefix that have changed in this turn: for each key a struct changed_key
+     * and the name. */
+    struct buf changed;
+    uint32_t changed_count;
+};
+
+struct changed_key {
+    uint64_t writer; /* id of the only client that has changed the key; 0: unknown or several */
+    size_t name_size;
+};
+
+/* A key that a client has changed by a log entry which is not applied yet. */
+struct tracked_write {
+    struct hash_node by_key;
+    struct list link;      /* on tracking->write_list */
+    struct exec_gate gate; /* the log entry with the change */
+    uint64_t writer;       /* id of the client; 0: several clients have changed the key */
+    /* As in Redis, a client with BCAST also receives the keys that its scripts have changed. */
+    bool is_by_script;
+};
+
+/* ---- sets of clients ---- */
+
+/* Returns the position of `id`, or the position where it must be inserted. */
+static size_t find_id_position(const struct client_ids *clients, uint64_t id)
+{
+    size_t low = 0, high = clients->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (clients->ids[middle] < id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static bool has_id(const struct client_ids *clients, uint64_t id)
+{
+    size_t at = find_id_position(clients, id);
+    return at < clients->count && clients->ids[at] == id;
+}
+
+/* Adds the id to the set. Returns false if the set already contains it. */
+static bool add_id(struct client_ids *clients, uint64_t id)
+{
+    size_t at = find_id_position(clients, id);
+    if (at < clients->count && clients->ids[at] == id)
+        return false;
+    if (clients->count == clients->capacity) {
+        clients->capacity = clients->capacity == 0 ? 1 : 2 * clients->capacity;
+        clients->ids = mem_realloc(clients->ids, clients->capacity * sizeof(*clients->ids));
+    }
+    memmove(clients->ids + at + 1, clients->ids + at, (clients->count - at) * sizeof(id));
+    clients->ids[at] = id;
+    clients->count++;
+    return true;
+}
+
+static void remove_id(struct client_ids *clients, uint64_t id)
+{
+    size_t at = find_id_position(clients, id);
+    if (at == clients->count || clients->ids[at] != id)
+        return;
+    clients->count--;
+    memmove(clients->ids + at, clients->ids + at + 1, (clients->count - at) * sizeof(id));
+}
+
+/* ---- messages ---- */
+
+struct client *tracking_find_receiver(const struct server *server, uint64_t id)
+{
+    struct client *client = client_find(server, id);
+    return client == NULL || client->is_closing ? NULL : client;
+}
+
+/* Sends an invalidation message to the client. If the client's current request has read keys, the
+ * message is stored in tracking->held until the reply is complete. */
+static void send_or_delay_message(struct client *client, struct bytes message)
+{
+    if (client->tracking != NULL && client->tracking->has_read &&
+        !NODE_MUTANT(invalidations_overtake_replies)) {
+        buf_append(&client->tracking->held, message);
+        return;
+    }
+    client_push_message(client, message, NULL);
+}
+
+/* Reports to the client that its option REDIRECT names a client that has disconnected. */
+static void report_broken_redirect(struct client *client)
+{
+    ASSERT(client->tracking->redirect != 0);
+    struct buf out = {0};
+    struct reply reply = {.out = &out, .protocol = client->protocol};
+    client->tracking->is_redirect_broken = true;
+    if (client->protocol < 3)
+        return;
+    reply_push(&reply, 2);
+    reply_bulk_string(&reply, "tracking-redir-broken");
+    reply_int(&reply, (int64_t)client->tracking->redirect);
+    send_or_delay_message(client, buf_bytes(&out));
+    buf_free(&out);
+}
+
+/* Returns whether an invalidation message for the client may contain the name of the key. The user
+ * of the client must be permitted to read the key, and so must the user who receives the message.
+ */
+static bool may_name_key(const struct client *client, struct bytes key)
+{
+    uint64_t redirect = client->tracking->redirect;
+    const struct client *receiver =
+        redirect == 0 ? NULL : tracking_find_receiver(client->server, redirect);
+    return users_may_read_key(client, key) &&
+           (receiver == NULL || users_may_read_key(receiver, key));
+}
+
+/* Sends an invalidation message to the client, or to the client of its option REDIRECT.
+ * `write_keys` writes the array of invalid keys, or a null if all keys are invalid. RESP2 has no
+ * push messages, so a RESP2 client receives the message only if it has subscriptions: as a message
+ * of the channel __redis__:invalidate. */
+static void send_invalidation(struct client *client,
+                              void (*write_keys)(struct reply *reply, const void *ctx),
+                              const void *ctx)
+{
+    struct client *receiver = client;
+    if (client->tracking->redirect != 0) {
+        receiver = tracking_find_receiver(client->server, client->tracking->redirect);
+        if (receiver == NULL) {
+            report_broken_redirect(client);
+            return;
+        }
+    }
+    struct buf out = {0};
+    struct reply reply = {.out = &out, .protocol = receiver->protocol};
+    if (receiver->protocol == 3) {
+        reply_push(&reply, 2);
+        reply_bulk_string(&reply, "invalidate");
+    } else if (client->tracking->redirect != 0 && pubsub_is_subscribed(receiver)) {
+        reply_push(&reply, 3);
+        reply_bulk_string(&reply, "message");
+        reply_bulk_string(&reply, "__redis__:invalidate");
+    } else {
+        return; /* The receiver uses RESP2 without subscriptions, so it cannot get messages. */
+    }
+    write_keys(&reply, ctx);
+    send_or_delay_message(receiver, buf_bytes(&out));
+    buf_free(&out);
+}
+
+static void write_one_key(struct reply *reply, const void *ctx)
+{
+    const struct bytes *key = ctx;
+    reply_array(reply, 1);
+    reply_bulk(reply, *key);
+}
+
+static void write_null(struct reply *reply, const void *ctx)
+{
+    (void)ctx;
+    reply_null(reply);
+}
+
+/* ---- the keys that clients have read ---- */
+
+static struct tracked_key *find_tracked_key(const struct tracking *tracking, struct bytes key)
+{
+    struct hash_node *node = hash_index_find(&tracking->keys, hash_bytes(key, tracking->seed));
+    for (; node != NULL; node = hash_index_find_next(&tracking->keys, node)) {
+        struct tracked_key *found = CONTAINER_OF(node, struct tracked_key, by_name);
+        if (found->epoch == tracking->epoch &&
+            bytes_equal(bytes_of(found->name, found->name_size), key))
+            return found;
+    }
+    return NULL;
+}
+
+static void free_tracked_key(struct tracking *tracking, struct tracked_key *key)
+{
+    ASSERT(tracking->items >= key->clients.count);
+    hash_index_remove(&tracking->keys, &key->by_name);
+    list_remove(&key->link);
+    tracking->items -= key->clients.count;
+    mem_free(key->clients.ids);
+    mem_free(key);
+}
+
+static struct tracked_key *find_oldest_key(const struct tracking *tracking)
+{
+    return list_is_empty(&tracking->by_age)
+               ? NULL
+               : CONTAINER_OF(tracking->by_age.next, struct tracked_key, link);
+}
+
+/* Frees the keys of earlier epochs. There may be millions of them, so each turn frees only some. */
+static void free_old_keys(struct tracking *tracking)
+{
+    struct tracked_key *key = find_oldest_key(tracking);
+    for (int i = 0; i < KEYS_FREED_PER_TURN && key != NULL && key->epoch < tracking->epoch; i++) {
+        free_tracked_key(tracking, key);
+        key = find_oldest_key(tracking);
+    }
+}
+
+/* Sends an invalidation message to each client that has read the key, and removes the key from the
+ * table. `writer` is the id of the client that has changed the key. If this client uses NOLOOP, it
+ * gets no message. But it may already have read the new value, so the key stays in the table with
+ * this client only.
+ *
+ * If the message must not name the key, it invalidates all keys. Without any message, the client
+ * would keep an old value in its cache. */
+static void invalidate_key(struct server *server, struct tracked_key *key, uint64_t writer)
+{
+    ASSERT(key->epoch == server->tracking.epoch);
+    struct bytes name = bytes_of(key->name, key->name_size);
+    bool keeps_writer = false;
+    for (size_t i = 0; i < key->clients.count; i++) {
+        struct client *client = tracking_find_receiver(server, key->clients.ids[i]);
+        if (client == NULL || client->tracking == NULL || client->tracking->is_broadcast)
+            continue;
+        if (client->tracking->is_noloop && client->id == writer)
+            keeps_writer = true;
+        else
+            send_invalidation(client, may_name_key(client, name) ? write_one_key : write_null,
+                              &name);
+    }
+    if (!keeps_writer) {
+        free_tracked_key(&server->tracking, key);
+        return;
+    }
+    server->tracking.items -= key->clients.count - 1;
+    key->clients.ids[0] = writer;
+    key->clients.count = 1;
+}
+
+/* Removes the disconnected clients from the clients that have read the key. Without this, a key
+ * that is read often and never changes would collect the ids of all clients of the past. */
+static void remove_closed_clients(struct server *server, struct tracked_key *key)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < key->clients.count; i++) {
+        const struct client *client = tracking_find_receiver(server, key->clients.ids[i]);
+        if (client != NULL && client->tracking != NULL)
+            key->clients.ids[kept++] = client->id;
+    }
+    server->tracking.items -= key->clients.count - kept;
+    key->clients.count = kept;
+}
+
+/* Removes at most count_max of the oldest keys if there are more than tracking-table-max-keys.
+ * Their readers would receive no message about a later change, so they receive the invalidation
+ * message now. Returns whether the limit is met. */
+static bool remove_keys_above_limit(struct server *server, int count_max)
+{
+    struct tracking *tracking = &server->tracking;
+    uint64_t keys_max = (uint64_t)server->config->tracking_table_max_keys;
+    for (int i = 0; keys_max > 0 && tracking->keys.count > keys_max; i++) {
+        struct tracked_key *oldest = find_oldest_key(tracking);
+        if (i == count_max)
+            return false;
+        if (oldest->epoch < tracking->epoch)
+            free_tracked_key(tracking, oldest);
+        else
+            invalidate_key(server, oldest, 0);
+    }
+    return true;
+}
+
+/* Records that the client has read the key. The client then receives a message when the key
+ * changes. */
+static void record_reader_of_key(struct client *client, struct bytes name)
+{
+    ASSERT(client->tracking != NULL && !client->tracking->is_broadcast);
+    struct server *server = client->server;
+    struct tracking *tracking = &server->tracking;
+    struct tracked_key *key = find_tracked_key(tracking, name);
+    if (key == NULL) {
+        key = mem_zero(sizeof(*key) + name.size);
+        key->epoch = tracking->epoch;
+        key->name_size = (uint32_t)name.size;
+        memcpy(key->name, name.data, name.size);
+        list_init(&key->link);
+        list_push_back(&tracking->by_age, &key->link);
+        hash_index_add(&tracking->keys, &key->by_name, hash_bytes(name, tracking->seed));
+    }
+    if (key->clients.count > 2 * tracking->clients)
+        remove_closed_clients(server, key);
+    tracking->items += add_id(&key->clients, client->id);
+    (void)remove_keys_above_limit(server, 1);
+}
+
+/* ---- the clients that have changed keys (NOLOOP) ---- */
+
+static uint64_t hash_tracked_write(const struct tracking *tracking, uint32_t shard, uint64_t index,
+                                   struct bytes key)
+{
+    uint64_t entry[2] = {shard, index};
+    return hash_bytes(key, hash_bytes(bytes_of(entry, sizeof(entry)), tracking->seed));
+}
+
+static struct tracked_write *find_tracked_write(const struct tracking *tracking, uint64_t hash)
+{
+    struct hash_node *node = hash_index_find(&tracking->writes, hash);
+    return node == NULL ? NULL : CONTAINER_OF(node, struct tracked_write, by_key);
+}
+
+/* Records that the client has changed the key by the log entry of the gate. If another key has the
+ * same hash, the writer becomes unknown, so that no client misses a message. */
+static void record_writer_of_key(struct client *client, struct exec_gate gate, struct bytes key,
+                                 bool in_script)
+{
+    ASSERT(gate.index > 0);
+    struct tracking *tracking = &client->server->tracking;
+    uint64_t hash = hash_tracked_write(tracking, gate.shard, gate.index, key);
+    struct tracked_write *write = find_tracked_write(tracking, hash);
+    if (write != NULL) {
+        write->writer = write->writer == client->id ? client->id : 0;
+        write->is_by_script |= in_script;
+        return;
+    }
+    write = mem_zero(sizeof(*write));
+    write->gate = gate;
+    write->writer = client->id;
+    write->is_by_script = in_script;
+    tracking->new_writes++;
+    list_init(&write->link);
+    list_push_back(&tracking->write_list, &write->link);
+    hash_index_add(&tracking->writes, &write->by_key, hash);
+}
+
+static void free_tracked_write(struct tracking *tracking, struct tracked_write *write)
+{
+    hash_index_remove(&tracking->writes, &write->by_key);
+    list_remove(&write->link);
+    mem_free(write);
+}
+
+/* Frees the recorded writes whose log entries are applied or lost. Each turn checks only the first
+ * writes of the list, but more than were added since the last turn. Writes that are not complete
+ * are moved to the end of the list. So every write is checked again and again, and the cost of a
+ * turn does not grow with the length of the list. */
+static void free_completed_writes(struct server *server)
+{
+    struct tracking *tracking = &server->tracking;
+    uint64_t left = 2 * tracking->new_writes + 64;
+    tracking->new_writes = 0;
+    for (; left > 0 && !list_is_empty(&tracking->write_list); left--) {
+        struct tracked_write *write =
+            CONTAINER_OF(tracking->write_list.next, struct tracked_write, link);
+        if (exec_gate_state(server->exec, write->gate) != EXEC_GATE_CLOSED) {
+            free_tracked_write(tracking, write);
+            continue;
+        }
+        list_remove(&write->link);
+        list_push_back(&tracking->write_list, &write->link);
+    }
+}
+
+/* ---- executed commands ---- */
+
+/* Returns whether the keys that the command has read must be recorded for the client. */
+static bool must_record_read_keys(const struct client_tracking *tracking,
+                                  const struct command *command)
+{
+    if (tracking == NULL || tracking->is_broadcast || (command->flags & CMD_READONLY) == 0 ||
+        (command->runs & RUN_SCRIPT) != 0)
+        return false;
+    return tracking->is_optin    ? tracking->is_caching_set
+           : tracking->is_optout ? !tracking->is_caching_set
+                                 : true;
+}
+
+static void record_command(struct client *client, const struct command *command,
+                           const struct bytes *argv, int argc, const struct exec_gate *gate,
+                           bool in_script)
+{
+    bool reads = must_record_read_keys(client->tracking, command);
+    bool writes = client->server->tracking.noloop_clients > 0 && gate != NULL &&
+                  (command->flags & CMD_WRITE) != 0;
+    if (!reads && !writes)
+        return;
+    struct command_key_list list;
+    command_key_list_init(&list, command, argv, argc);
+    if (reads && list.count > 0)
+        client->tracking->has_read = true;
+    for (int i = 0; i < list.count; i++) {
+        if ((list.keys[i].flags & KEY_NOT_KEY) != 0)
+            continue;
+        if (reads)
+            record_reader_of_key(client, argv[list.keys[i].position]);
+        if (writes)
+            record_writer_of_key(client, *gate, argv[list.keys[i].position], in_script);
+    }
+    command_key_list_fini(&list);
+}
+
+void tracking_record_command(struct client *client, const struct command *command,
+                             const struct bytes *argv, int argc, const struct exec_gate *gate)
+{
+    record_command(client, command, argv, argc, gate, false);
+}
+
+void tracking_record_inner_command(const struct exec_inner *inner)
+{
+    record_command(inner->client, inner->command, inner->argv, inner->argc,
+                   inner->gate.index == 0 ? NULL : &inner->gate, inner->in_script);
+}
+
+void tracking_end_request(struct client *client)
+{
+    const struct command *command = client->request.command;
+    bool is_caching = command != NULL && command->function == client_caching;
+    struct client_tracking *tracking = client->tracking;
+    if (client->transaction == NULL && !is_caching)
+        tracking->is_caching_set = false;
+    tracking->has_read = false;
+    if (tracking->held.size == 0)
+        return;
+    struct buf held = tracking->held;
+    tracking->held = (struct buf){0};
+    send_or_delay_message(client, buf_bytes(&held));
+    buf_free(&held);
+}
+
+/* ---- changes ---- */
+
+static void append_changed_key(struct buf *out, uint64_t writer, struct bytes name)
+{
+    struct changed_key changed = {.writer = writer, .name_size = name.size};
+    buf_append(out, bytes_of(&changed, sizeof(changed)));
+    buf_append(out, name);
+}
+
+/* Adds the changed key to each prefix that it begins with. `writer` is the id of the client that
+ * has changed the key; 0: unknown. */
+static void add_changed_key_to_prefixes(struct tracking *tracking, uint64_t writer,
+                                        struct bytes key)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &tracking->prefixes)
+    {
+        struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
+        if (!bytes_start_with(key, buf_bytes(&prefix->text)))
+            continue;
+        append_changed_key(&prefix->changed, writer, key);
+        prefix->changed_count++;
+    }
+}
+
+/* Sends a message to all clients with CLIENT TRACKING, which means that all keys may have
+ * changed. */
+static void invalidate_all(struct server *server)
+{
+    struct tracking *tracking = &server->tracking;
+    struct list *at, *after;
+    tracking->epoch++;
+    LIST_FOR_EACH(at, after, &server->clients)
+    {
+        struct client *client = CONTAINER_OF(at, struct client, all_link);
+        if (client->tracking != NULL && !client->is_closing_soon && !client->is_closing)
+            send_invalidation(client, write_null, NULL);
+    }
+}
+
+void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
+                                 const struct bytes *key)
+{
+    struct server *server = context;
+    struct tracking *tracking = &server->tracking;
+    if (tracking->clients == 0)
+        return;
+    if (key == NULL) {
+        invalidate_all(server);
+        return;
+    }
+    const struct tracked_write *write =
+        find_tracked_write(tracking, hash_tracked_write(tracking, shard, index, *key));
+    uint64_t writer = write == NULL ? 0 : write->writer;
+    struct tracked_key *found = find_tracked_key(tracking, *key);
+    if (found != NULL)
+        invalidate_key(server, found, writer);
+    add_changed_key_to_prefixes(tracking, write != NULL && write->is_by_script ? 0 : writer, *key);
+}
+
+/* The changed keys with a prefix that are sent to one client. */
+struct broadcast {
+    struct buf names; /* each name as a bulk string */
+    size_t count;
+};
+
+static void write_changed_keys(struct reply *reply, const void *ctx)
+{
+    const struct broadcast *broadcast = ctx;
+    reply_array(reply, broadcast->count);
+    buf_append(reply->out, buf_bytes(&broadcast->names));
+}
+
+/* Sends the changed keys of the prefix that the user of the client may read. If the receiver of
+ * REDIRECT may not read one of them, the message invalidates all keys. */
+static void send_broadcast(struct client *client, const struct tracked_prefix *prefix)
+{
+    struct broadcast broadcast = {0};
+    struct reply names = {.out = &broadcast.names, .protocol = 2};
+    bool may_name_all = true;
+    for (size_t at = 0; at < prefix->changed.size && may_name_all;) {
+        struct changed_key key;
+        memcpy(&key, prefix->changed.data + at, sizeof(key));
+        struct bytes name = bytes_of(prefix->changed.data + at + sizeof(key), key.name_size);
+        at += sizeof(key) + key.name_size;
+        if ((client->tracking->is_noloop && key.writer == client->id) ||
+            !users_may_read_key(client, name))
+            continue;
+        may_name_all = client->tracking->redirect == 0 || may_name_key(client, name);
+        reply_bulk(&names, name);
+        broadcast.count++;
+    }
+    if (broadcast.count > 0)
+        send_invalidation(client, may_name_all ? write_changed_keys : write_null, &broadcast);
+    buf_free(&broadcast.names);
+}
+
+struct changed_name {
+    struct bytes name;
+    uint64_t writer;
+};
+
+static int compare_names(const void *a, const void *b)
+{
+    const struct changed_name *first = a, *second = b;
+    return bytes_compare(first->name, second->name);
+}
+
+/* Sorts the changed keys, and merges the changes of the same key, so that each message has the key
+ * only once. If several clients have changed a key, its writer becomes unknown. */
+static void merge_changed_keys(struct tracked_prefix *prefix)
+{
+    const struct buf *changed = &prefix->changed;
+    size_t count = prefix->changed_count, at = 0;
+    if (count < 2)
+        return;
+    struct changed_name *names = mem_alloc(count * sizeof(*names));
+    for (size_t i = 0; i < count; i++) {
+        struct changed_key key;
+        memcpy(&key, changed->data + at, sizeof(key));
+        names[i] =
+            (struct changed_name){.name = bytes_of(changed->data + at + sizeof(key), key.name_size),
+                                  .writer = key.writer};
+        at += sizeof(key) + key.name_size;
+    }
+    ASSERT(at == changed->size);
+    qsort(names, count, sizeof(*names), compare_names);
+    struct buf merged = {0};
+    prefix->changed_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t writer = names[i].writer;
+        for (; i + 1 < count && bytes_equal(names[i].name, names[i + 1].name); i++)
+            writer = writer == names[i + 1].writer ? writer : 0;
+        append_changed_key(&merged, writer, names[i].name);
+        prefix->changed_count++;
+    }
+    mem_free(names);
+    buf_free(&prefix->changed);
+    prefix->changed = merged;
+}
+
+void tracking_send_broadcasts(struct server *server)
+{
+    free_completed_writes(server);
+    free_old_keys(&server->tracking);
+    /* CONFIG SET may have lowered the limit. */
+    if (!remove_keys_above_limit(server, KEYS_FREED_PER_TURN))
+        server->needs_turn = true;
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &server->tracking.prefixes)
+    {
+        struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
+        merge_changed_keys(prefix);
+        for (size_t i = 0; i < prefix->clients.count && prefix->changed_count > 0; i++) {
+            struct client *client = tracking_find_receiver(server, prefix->clients.ids[i]);
+            if (client != NULL && client->tracking != NULL)
+                send_broadcast(client, prefix);
+        }
+        buf_free(&prefix->changed);
+        prefix->changed_count = 0;
+    }
+}
+
+/* ---- prefixes ---- */
+
+static struct tracked_prefix *find_prefix(const struct tracking *tracking, struct bytes text)
+{
+    const struct list *all = &tracking->prefixes;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
+        if (bytes_equal(buf_bytes(&prefix->text), text))
+            return prefix;
+    }
+    return NULL;
+}
+
+void tracking_add_prefix(struct client *client, struct bytes text)
+{
+    ASSERT(client->tracking != NULL && client->tracking->is_broadcast);
+    struct tracking *tracking = &client->server->tracking;
+    struct tracked_prefix *prefix = find_prefix(tracking, text);
+    if (prefix == NULL) {
+        prefix = mem_zero(sizeof(*prefix));
+        buf_append(&prefix->text, text);
+        list_init(&prefix->link);
+        list_push_back(&tracking->prefixes, &prefix->link);
+        tracking->prefix_count++;
+    }
+    client->tracking->prefix_count += add_id(&prefix->clients, client->id);
+}
+
+bool tracking_next_prefix(const struct client *client, const struct list **at, struct bytes *text)
+{
+    const struct list *all = &client->server->tracking.prefixes;
+    for (*at = *at == NULL ? all->next : (*at)->next; *at != all; *at = (*at)->next) {
+        const struct tracked_prefix *prefix = CONTAINER_OF(*at, struct tracked_prefix, link);
+        *text = buf_bytes(&prefix->text);
+        if (has_id(&prefix->clients, client->id))
+            return true;
+    }
+    return false;
+}
+
+static void free_prefix(struct tracking *tracking, struct tracked_prefix *prefix)
+{
+    ASSERT(prefix->clients.count == 0 && tracking->prefix_count > 0);
+    list_remove(&prefix->link);
+    tracking->prefix_count--;
+    buf_free(&prefix->text);
+    buf_free(&prefix->changed);
+    mem_free(prefix->clients.ids);
+    mem_free(prefix);
+}
+
+static void remove_client_from_prefixes(struct client *client)
+{
+    struct tracking *tracking = &client->server->tracking;
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &tracking->prefixes)
+    {
+        struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
+        remove_id(&prefix->clients, client->id);
+        if (prefix->clients.count == 0)
+            free_prefix(tracking, prefix);
+    }
+}
+
+/* ---- turning tracking on and off ---- */
+
+void tracking_stop(struct client *client)
+{
+    struct tracking *tracking = &client->server->tracking;
+    if (client->tracking == NULL)
+        return;
+    remove_client_from_prefixes(client);
+    ASSERT(tracking->clients > 0);
+    ASSERT(tracking->noloop_clients >= client->tracking->is_noloop);
+    tracking->clients--;
+    tracking->noloop_clients -= client->tracking->is_noloop;
+    buf_free(&client->tracking->held);
+    mem_free(client->tracking);
+    client->tracking = NULL;
+    if (tracking->clients > 0)
+        return;
+    tracking->epoch++; /* No client needs the recorded keys any more. */
+    exec_track_changes(client->server->exec, false);
+}
+
+void tracking_start(struct client *client, const struct client_tracking *wanted)
+{
+    ASSERT(!wanted->is_optin || !wanted->is_optout);
+    struct tracking *tracking = &client->server->tracking;
+    if (client->tracking == NULL) {
+        client->tracking = mem_zero(sizeof(*client->tracking));
+        tracking->clients++;
+        exec_track_changes(client->server->exec, true);
+    }
+    tracking->noloop_clients += wanted->is_noloop;
+    tracking->noloop_clients -= client->tracking->is_noloop;
+    struct client_tracking *now = client->tracking;
+    now->is_broadcast = wanted->is_broadcast;
+    now->is_optin = wanted->is_optin;
+    now->is_optout = wanted->is_optout;
+    now->is_noloop = wanted->is_noloop;
+    now->is_caching_set = now->is_redirect_broken = false;
+    now->redirect = wanted->redirect;
+}
+
+void tracking_init(struct server *server, uint64_t seed)
+{
+    struct tracking *tracking = &server->tracking;
+    list_init(&tracking->by_age);
+    list_init(&tracking->prefixes);
+    list_init(&tracking->write_list);
+    tracking->seed = seed;
+}
+
+void tracking_fini(struct server *server)
+{
+    struct tracking *tracking = &server->tracking;
+    ASSERT(tracking->clients == 0 && list_is_empty(&tracking->prefixes));
+    tracking->epoch++;
+    while (!list_is_empty(&tracking->by_age))
+        free_old_keys(tracking);
+    while (!list_is_empty(&tracking->write_list))
+        free_tracked_write(tracking,
+                           CONTAINER_OF(tracking->write_list.next, struct tracked_write, link));
+    ASSERT(tracking->items == 0 && tracking->keys.count == 0);
+    hash_index_fini(&tracking->keys);
+    hash_index_fini(&tracking->writes);
+}

@@ -1,0 +1,635 @@
+#include "server/request/forwarding.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "codec/resp_size.h"
+#include "commands/call.h"
+#include "forward/home.h"
+#include "server/request/command_stats.h"
+#include "server/session/client_texts.h"
+#include "server/request/permissions.h"
+#include "server/request/refusal.h"
+#include "server/request/run.h"
+#include "server/state.h"
+
+enum {
+    /* How many requests of a client may be under way. The number begins low and grows with each
+     * small reply, so that a pipeline of requests with large replies cannot fill the memory. */
+    WINDOW_START = 64,
+    WINDOW_MAX = HOME_CLIENT_REQUESTS_MAX,
+    /* Arguments of at least this size are not copied when the request is kept. */
+    COPIED_MAX = 256 * 1024,
+};
+
+static const char *const NO_LEADER =
+    "-CLUSTERDOWN No leader was elected within forward-timeout; nothing was changed\r\n";
+static const char *const UNKNOWN =
+    "-INDETERMINATE This node could not find out whether the write was committed\r\n";
+
+void server_set_home(struct server *server, struct home *home)
+{
+    ASSERT(server->forwarding.home == NULL && server->client_count == 0);
+    if (server->config->cluster_enabled)
+        return; /* Clients of Redis Cluster are redirected. */
+    server->forwarding.home = home;
+    exec_enable_forwarding(server->exec);
+}
+
+bool forwarding_applies(const struct client *client, const struct exec_redirect *redirect)
+{
+    if (client->home == NULL || redirect->reason != EXEC_REDIRECT_LEADER)
+        return false;
+    return !client->follows_redirects || redirect->leader[0] == 0 ||
+           redirect->shard == (uint32_t)EXEC_ALL_SHARDS;
+}
+
+/* ---- holding requests ---- */
+
+/* Returns whether the command can be sent without waiting for its reply. Its reply must not change
+ * the state of the connection, and nothing may need its arguments later. */
+static bool is_independent(const struct client *client, const struct command *command)
+{
+    const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_RECORDS | RUN_EXTERNAL;
+    return client->transaction == NULL && (command->runs & special) == 0 &&
+           (command->flags & CMD_BLOCKING) == 0 && client->reply_mode == REPLY_ON &&
+           client->tracking == NULL && !client->is_readonly;
+}
+
+/* Returns whether the request can be sent behind other forwarded requests. */
+static bool can_follow(const struct client *client, const struct command *command)
+{
+    struct refusal refusal = {.command = command, .container = client->last_container};
+    struct request request = client->request;
+    uint32_t shard;
+    request.command = command;
+    return command != NULL && is_independent(client, command) &&
+           !refusal_is_needed(&refusal, client) &&
+           exec_find_shard(client->server->exec, &request, &shard) &&
+           client->forwarded < client->forward_window && home_accepts(client->home, client->id);
+}
+
+/* Returns whether a reply still waits for its log entry. If the entry was lost with the leadership,
+ * the request is executed again, and later requests of the client must not overtake it. */
+static bool may_have_lost_replies(const struct client *client)
+{
+    return output_is_gated(&client->output) && !NODE_MUTANT(requests_overtake_lost_writes);
+}
+
+bool forwarding_must_hold(const struct client *client, const struct command *command)
+{
+    const struct server *server = client->server;
+    ASSERT(client->home != NULL && client->request_state == REQUEST_READY);
+    if (client->forwarded > 0)
+        return !can_follow(client, command);
+    if (server->forwarding.is_full)
+        return true;
+    return may_have_lost_replies(client) &&
+           client->lost_leaderships != exec_lost_leaderships(server->exec);
+}
+
+void forwarding_hold(struct client *client)
+{
+    ASSERT(client->request_state == REQUEST_READY);
+    if (client->output.is_reply_open) {
+        output_clear_unfinished_reply(&client->output);
+        output_finish_reply(&client->output, NULL, 0);
+    }
+    client->request.queue = NULL;
+    client->is_held = true;
+    list_remove(&client->run_link);
+    list_push_back(&client->server->forwarding.held, &client->run_link);
+}
+
+void forwarding_release(struct client *client)
+{
+    if (client->is_held)
+        client_make_runnable(client);
+}
+
+static void release_all_clients(struct forwarding *forwarding)
+{
+    forwarding->is_full = false;
+    while (!list_is_empty(&forwarding->held))
+        forwarding_release(CONTAINER_OF(forwarding->held.next, struct client, run_link));
+}
+
+/* ---- sending ---- */
+
+static struct bytes reply_of_answer(const struct home_answer *answer)
+{
+    switch (answer->result) {
+    case HOME_ANSWERED:
+        return answer->reply;
+    case HOME_NOT_EXECUTED:
+        return bytes_of_string(NO_LEADER);
+    case HOME_UNKNOWN:
+        return bytes_of_string(UNKNOWN);
+    case HOME_NOT_REPEATED:
+        return BYTES_LITERAL("-" FORWARDING_ABORTED "\r\n");
+    }
+    UNREACHABLE();
+}
+
+/* Returns whether a queued command of a forwarded transaction runs on this node, because it uses
+ * the connection or the state of this node, like CLIENT. SELECT also applies to the commands behind
+ * it, so the leader executes it. It also publishes the messages, in the order of the keyspace
+ * events. With a token, the leader executes all commands, because it stores their replies together
+ * (once_find_refused_command). */
+static bool runs_on_this_node(const struct request *request, const struct command *command)
+{
+    return request->token == NULL && (command->runs & RUN_LOCAL) != 0 &&
+           strcmp(command->name, "select") != 0 && !command_publishes(command);
+}
+
+/* Allocates an array with those queued commands of a transaction that the leader executes. */
+static struct forward_command *describe_queue(const struct request *request, int *count)
+{
+    struct forward_command *commands =
+        mem_alloc(((size_t)request->queue_count + 1) * sizeof(*commands));
+    *count = 0;
+    for (int i = 0; i < request->queue_count; i++) {
+        const struct queued *queued = &request->queue[i];
+        if (!runs_on_this_node(request, queued->command))
+            commands[(*count)++] = (struct forward_command){queued->argv, queued->argc};
+    }
+    return commands;
+}
+
+/* Adds the properties of the client, and passes the request to the home. */
+static uint64_t send_for_client(struct client *client, uint32_t shard,
+                                struct forward_request *request)
+{
+    if (client->forward_address == NULL) { /* a system call returns the address */
+        client->forward_address = mem_alloc(NET_ADDRESS_TEXT_SIZE);
+        client_format_peer_address(client, client->forward_address);
+    }
+    request->address = bytes_of_string(client->forward_address);
+    request->name = client->name == NULL ? (struct bytes){0} : bytes_of_string(client->name);
+    return home_send(client->home, shard, client->id, request);
+}
+
+/* MIGRATE is not allowed in transactions. */
+static bool changes_other_servers(const struct command *command)
+{
+    return command != NULL && (command->runs & RUN_EXTERNAL) != 0;
+}
+
+/* WAIT and WAITAOF are the only local commands that are forwarded and wait. */
+static bool may_block(const struct command *command)
+{
+    return command != NULL &&
+           ((command->flags & CMD_BLOCKING) != 0 || strncmp(command->name, "wait", 4) == 0);
+}
+
+static bool is_script(const struct command *command)
+{
+    return command != NULL && (command->runs & RUN_SCRIPT) != 0;
+}
+
+static bool runs_script(const struct request *request)
+{
+    bool has_script = is_script(request->command);
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
+        has_script |= is_script(request->queue[i].command);
+    return has_script;
+}
+
+/* Sends the client's request. Returns its number. */
+static uint64_t send_request(struct client *client, uint32_t shard)
+{
+    const struct request *request = &client->request;
+    struct forward_command only = {request->argv, request->argc};
+    bool is_transaction = request->queue != NULL;
+    int count = 1;
+    struct forward_command *commands = is_transaction ? describe_queue(request, &count) : &only;
+    bool only_reads = (request->command->runs & RUN_LOCAL) == 0 &&
+                      exec_request_only_reads(client->server->exec, request);
+    struct forward_request out = {
+        .flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
+                           (is_transaction ? FORWARD_IS_TRANSACTION : 0) |
+                           (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
+                           (client->watch != 0 ? FORWARD_HAS_WATCHES : 0) |
+                           (client->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
+                           (client->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
+                           (changes_other_servers(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
+        .runs_script = runs_script(request),
+        .protocol = client->protocol,
+        .database = (uint32_t)client->database,
+        .watch = client->watch,
+        .may_block = may_block(request->command),
+        .waited_us = client->server->now.boot_us - client->arrived_us,
+        .user = buf_bytes(&client->account->name),
+        .block_state = buf_bytes(&request->block_state),
+        .token = request->token == NULL ? (struct bytes){0} : *request->token,
+        .commands = commands,
+        .command_count = count,
+    };
+    uint64_t number = send_for_client(client, shard, &out);
+    if (is_transaction)
+        mem_free(commands);
+    return number;
+}
+
+/* Sends the request, and lets the client continue with the next one. */
+static void send_without_waiting(struct client *client, uint32_t shard)
+{
+    if (client->forwarded == 0 && client->forward_window == 0)
+        client->forward_window = WINDOW_START;
+    (void)send_request(client, shard);
+    client->forwarded++;
+    client_finish_forwarded_request(client);
+}
+
+/* Records which keys the request reads, if the client uses CLIENT TRACKING. The keys are recorded
+ * before the leader reads them. Messages about them wait until the reply is complete. So the client
+ * is informed about each change that its reply does not contain. */
+static void track_keys(struct client *client)
+{
+    const struct request *request = &client->request;
+    if (client->tracking == NULL || NODE_MUTANT(forwarded_reads_are_not_tracked))
+        return;
+    if (request->queue == NULL)
+        tracking_record_command(client, request->command, request->argv, request->argc, NULL);
+    for (int i = 0; i < request->queue_count && request->queue != NULL; i++)
+        tracking_record_command(client, request->queue[i].command, request->queue[i].argv,
+                                request->queue[i].argc, NULL);
+}
+
+/* Sends the request. The client waits for the answer. */
+static void send_and_wait(struct client *client, uint32_t shard)
+{
+    ASSERT(client->forwarded == 0 && client->awaited_number == 0);
+    track_keys(client);
+    client->request_state = REQUEST_WAITING;
+    list_remove(&client->run_link);
+    client->forward_shard = shard;
+    client->awaited_number = send_request(client, shard);
+}
+
+/* Returns whether the home accepts a request of the client. If not, all clients of this node wait
+ * until it does. */
+static bool has_room(struct client *client)
+{
+    if (home_accepts(client->home, client->id))
+        return true;
+    client->server->forwarding.is_full = true;
+    return false;
+}
+
+void forwarding_send_next(struct client *client)
+{
+    uint32_t shard;
+    bool has_shard = exec_find_shard(client->server->exec, &client->request, &shard);
+    ASSERT(has_shard && client->forwarded > 0);
+    send_without_waiting(client, shard);
+}
+
+/* Sends a command for the whole database to the leader of each shard, one after the other. Each
+ * leader executes it only for that shard. SCAN reads only the shard of its cursor. */
+static void begin_gathering(struct client *client)
+{
+    const struct request *request = &client->request;
+    const struct exec *exec = client->server->exec;
+    bool is_scan = strcmp(request->command->name, "scan") == 0;
+    uint32_t first = is_scan ? exec_shard_of_cursor(exec, request->argv[1]) : 0;
+    client->gather_end = is_scan ? first + 1 : exec_shard_count(exec);
+    send_and_wait(client, first);
+}
+
+/* Adds the reply of a shard, and sends the command to the next one. Returns false if the result is
+ * complete. */
+static bool continue_gathering(struct client *client, const struct home_answer *answer)
+{
+    bool is_complete = gather_add(&client->gather, reply_of_answer(answer)) ||
+                       client->forward_shard + 1 == client->gather_end;
+    if (is_complete)
+        return false;
+    send_and_wait(client, client->forward_shard + 1);
+    return true;
+}
+
+/* The client watches keys that this node led at that time. Their changes since then are unknown, so
+ * EXEC fails. The transaction may have begun before the leadership was lost. Then the watches have
+ * ended, but request->watches is still set. */
+static bool has_lost_watches(const struct client *client)
+{
+    return client->request.queue != NULL && client->request.watches != NULL &&
+           !NODE_MUTANT(returned_transactions_ignore_watches);
+}
+
+static void fail_transaction(struct client *client)
+{
+    client->request_state = REQUEST_WAITING;
+    struct reply reply = client_begin_delayed_reply(client);
+    reply_null_array(&reply);
+    client_discard_transaction(client);
+    client->request.queue = NULL;
+    client_finish_delayed_reply(client);
+}
+
+void forwarding_send_returned(struct client *client)
+{
+    struct request *request = &client->request;
+    uint32_t shard = request->redirect.shard;
+    ASSERT(client->request_state == REQUEST_WAITING && client->forwarded == 0);
+    client->request_state = REQUEST_READY;
+    output_clear_unfinished_reply(&client->output);
+    if (has_lost_watches(client)) {
+        fail_transaction(client);
+        return;
+    }
+    if (may_have_lost_replies(client) || order_awaits_messages(client) || !has_room(client)) {
+        forwarding_hold(client);
+        return;
+    }
+    if (shard == (uint32_t)EXEC_ALL_SHARDS)
+        begin_gathering(client);
+    else if (request->queue == NULL && is_independent(client, request->command))
+        send_without_waiting(client, shard);
+    else
+        send_and_wait(client, shard);
+}
+
+void forwarding_send_local_command(struct client *client, uint32_t shard)
+{
+    ASSERT(client->request_state == REQUEST_READY);
+    if (output_is_gated(&client->output) || order_awaits_messages(client) || !has_room(client))
+        forwarding_hold(client);
+    else
+        send_and_wait(client, shard);
+}
+
+bool forwarding_find_written_shard(const struct client *client, uint32_t *shard)
+{
+    const struct exec *exec = client->server->exec;
+    uint32_t count = exec_shard_count(exec);
+    for (*shard = 0; *shard < count; (*shard)++) {
+        if ((client->written_shards >> (*shard % 64) & 1) != 0 && !exec_leads_shard(exec, *shard) &&
+            !NODE_MUTANT(waits_ignore_written_shards))
+            return true;
+    }
+    *shard = 0;
+    return client->written_shards == 0 && !exec_leads_shard(exec, 0);
+}
+
+/* ---- executing requests again ---- */
+
+/* Returns the buffer with the arguments of a large request if it has nothing else. Copying such a
+ * request would stop the loop, and take the same memory again. */
+static struct buf *find_large_arguments(struct client *client)
+{
+    const struct request *request = &client->request;
+    if (request->queue != NULL)
+        return client->transaction->bytes.size >= COPIED_MAX ? &client->transaction->bytes : NULL;
+    struct input *input = &client->input;
+    size_t size = input_current(input)->size;
+    return input_size(input) == size && size >= COPIED_MAX ? &input->bytes : NULL;
+}
+
+void forwarding_order_behind_writes(struct client *client, struct exec_gate *gate)
+{
+    struct request *request = &client->request;
+    const struct exec_gate *own = request->gate_count == 0 ? NULL : &request->gates[0];
+    uint32_t shard = own == NULL ? 0 : own->shard;
+    if (!output_is_gated(&client->output) || request->gate_count > 1 ||
+        (own == NULL && !exec_find_shard(client->server->exec, request, &shard)) ||
+        !output_find_gate(&client->output, shard, gate))
+        return;
+    if (own != NULL && (own->term != gate->term || own->index >= gate->index))
+        return;
+    gate->is_read = true;
+    request->gates = gate;
+    request->gate_count = 1;
+}
+
+/* Returns whether a transaction has executed a command such as CLIENT KILL or CONFIG SET. Its
+ * effect is not lost with the log entry, and another node must not execute the command again. */
+static bool has_changed_this_node(const struct request *request)
+{
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++) {
+        const struct command *command = request->queue[i].command;
+        if ((command->runs & RUN_LOCAL) != 0 && (command->flags & CMD_ADMIN) != 0)
+            return true;
+    }
+    return false;
+}
+
+void forwarding_keep_request(struct client *client, int database)
+{
+    const struct request *request = &client->request;
+    const struct exec_gate *gate = &request->gates[0];
+    ASSERT(client->output.keeps_requests && request->gate_count > 0);
+    /* FORWARD_HAS_WATCHES without a number: EXEC replies nil, because nobody knows whether the
+     * watched keys have changed. */
+    bool has_watches = request->queue != NULL && request->watches != NULL &&
+                       !NODE_MUTANT(lost_transactions_ignore_watches);
+    /* A write that has changed nothing can have an effect when it is executed again. */
+    bool is_sent_once = has_changed_this_node(request);
+    bool only_reads =
+        gate->is_read && !is_sent_once && exec_request_only_reads(client->server->exec, request);
+    uint8_t flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
+                              (request->queue != NULL ? FORWARD_IS_TRANSACTION : 0) |
+                              (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
+                              (client->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
+                              (has_watches ? FORWARD_HAS_WATCHES : 0) |
+                              (is_sent_once ? FORWARD_IS_SENT_ONCE : 0));
+    struct kept_options options = {.database = database,
+                                   .arrived_us = client->arrived_us,
+                                   .shard = gate->shard,
+                                   .flags = flags,
+                                   .user = &client->account->name,
+                                   .arguments = find_large_arguments(client)};
+    kept_requests_add(&client->output.kept, request, &options);
+    client->output.begins_barrier = (request->command->flags & CMD_BLOCKING) != 0;
+    if (options.arguments == &client->input.bytes)
+        client->input.head = input_current(&client->input)->size = 0;
+    client->lost_leaderships = exec_lost_leaderships(client->server->exec);
+}
+
+static void set_properties_of_repeat(const struct server *server, struct kept_request *kept)
+{
+    struct forward_request *request = &kept->request;
+    struct bytes name =
+        request->command_count > 0 ? request->commands[0].argv[0] : (struct bytes){0};
+    const struct command *command = command_table_find(server->table, name);
+    if (changes_other_servers(command))
+        request->flags |= FORWARD_IS_SENT_ONCE;
+    request->may_block = may_block(command);
+    for (int i = 0; i < request->command_count; i++)
+        request->runs_script |=
+            is_script(command_table_find(server->table, request->commands[i].argv[0]));
+    request->was_executed = true;
+    request->waited_us = server->now.boot_us - kept->arrived_us;
+}
+
+void forwarding_repeat_requests(struct client *client)
+{
+    struct output *output = &client->output;
+    while (output->unsent_repeats > 0 && home_accepts(client->home, client->id)) {
+        struct kept_request kept;
+        kept_requests_read_first(&output->kept, &kept);
+        set_properties_of_repeat(client->server, &kept);
+        (void)send_for_client(client, kept.shard, &kept.request);
+        kept_request_free(&kept);
+        kept_requests_remove(&output->kept, 1);
+        output->unsent_repeats--;
+    }
+}
+
+/* ---- answers ---- */
+
+/* Adapts the number of requests that may be under way to the size of the replies. */
+static void adapt_window(struct client *client, size_t reply_size)
+{
+    size_t fitting = SERVER_OUTPUT_STALL_BYTES / (reply_size + 1) + 1;
+    if (client->forward_window < WINDOW_MAX)
+        client->forward_window++;
+    if (client->forward_window > fitting)
+        client->forward_window = (uint32_t)fitting;
+}
+
+static void append_reply(struct client *client, struct bytes reply)
+{
+    ASSERT(client->forwarded > 0 && !client->output.is_reply_open);
+    if (reply.size > 0 && reply.data[0] == '-')
+        stats_count_error(&client->server->stats, bytes_of(reply.data + 1, reply.size - 1));
+    buf_append(output_begin_raw_reply(&client->output), reply);
+    output_finish_reply(&client->output, NULL, 0);
+    client->forwarded--;
+    adapt_window(client, reply.size);
+    if (client->forwarded == 0 && (client->is_input_ended || client->has_bad_input))
+        client_make_runnable(client); /* closes the client if there is no further request */
+}
+
+/* Executes a command of a forwarded transaction on this node. */
+static void run_queued_command(struct client *client, const struct queued *queued,
+                               struct reply *reply)
+{
+    struct server *server = client->server;
+    if (permissions_refuse_queued_command(server, client, queued, reply))
+        return;
+    struct call call = {
+        .argv = queued->argv,
+        .argc = queued->argc,
+        .command = queued->command,
+        .table = server->table,
+        .reply = *reply,
+        .database = client->database,
+        .now_ms = (int64_t)(server->now.wall_us / 1000),
+        .now_us = (int64_t)server->now.wall_us,
+        .client = client,
+        .in_transaction = true,
+    };
+    queued->command->function(&call);
+}
+
+/* Writes the reply of EXEC: the elements from the leader, and between them the replies of the
+ * commands that run on this node. These commands run only now, when the leader has executed and
+ * committed the others. Returns false if the transaction was not executed. */
+static bool merge_transaction(struct client *client, struct bytes from_leader, struct reply *reply)
+{
+    const struct request *request = &client->request;
+    size_t count, at = resp_array_head_size(from_leader, &count);
+    if (at == 0)
+        return false;
+    reply_array(reply, (size_t)request->queue_count);
+    for (int i = 0; i < request->queue_count; i++) {
+        const struct queued *queued = &request->queue[i];
+        struct bytes rest = bytes_of(from_leader.data + at, from_leader.size - at);
+        bool is_here = runs_on_this_node(request, queued->command);
+        size_t size = is_here ? 0 : resp_reply_size(rest);
+        buf_append(reply->out, bytes_of(rest.data, size));
+        at += size;
+        if (is_here)
+            run_queued_command(client, queued, reply);
+        else if (size == 0)
+            reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
+    }
+    return true;
+}
+
+static bool is_watch(const struct command *command)
+{
+    return strcmp(command->name, "watch") == 0;
+}
+
+/* Completes the request for which the client waits. */
+static void complete_request(struct client *client, const struct home_answer *answer)
+{
+    struct request *request = &client->request;
+    ASSERT(client->request_state == REQUEST_WAITING && client->awaited_number == answer->number);
+    client->awaited_number = 0;
+    if (client->gather_end != 0 && continue_gathering(client, answer))
+        return;
+    struct reply reply = client_begin_delayed_reply(client);
+    if (client->gather_end != 0) {
+        client->gather_end = 0;
+        gather_finish(&client->gather, &reply);
+        client_finish_delayed_reply(client);
+        return;
+    }
+    bool is_merged = request->queue != NULL && answer->result == HOME_ANSWERED &&
+                     merge_transaction(client, answer->reply, &reply);
+    if (!is_merged && !server_stop_withholds_reply(client, answer->reply))
+        buf_append(reply.out, reply_of_answer(answer));
+    if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
+        client->database = (int)answer->database;
+    if (request->queue != NULL) {
+        client_discard_transaction(client);
+        request->queue = NULL;
+    } else if (is_watch(request->command) && !answer->has_failed && client->watch == 0) {
+        client->watch = answer->watch;
+        client->watch_shard = client->forward_shard;
+    }
+    client_finish_delayed_reply(client);
+}
+
+static void handle_answer(struct client *client, const struct home_answer *answer)
+{
+    if (!NODE_MUTANT(replicas_ignore_leader_replies))
+        client->request.leader_reply_us = client->server->now.boot_us;
+    if (answer->index != 0)
+        client->written_shards |= 1ULL << (answer->shard % 64);
+    if (answer->number == client->awaited_number) {
+        complete_request(client, answer);
+        return;
+    }
+    bool is_repeated = output_awaits_repeated_replies(&client->output);
+    if (answer->has_failed)
+        order_note_error(client, reply_of_answer(answer),
+                         is_repeated && output_mutes_repeated_replies(&client->output));
+    if (client->is_closing_soon)
+        return;
+    if (is_repeated)
+        (void)output_add_repeated_reply(&client->output, reply_of_answer(answer));
+    else
+        append_reply(client, reply_of_answer(answer));
+    client_handle_output_change(client);
+    if (!client->is_closing_soon)
+        forwarding_release(client);
+}
+
+void forwarding_handle_answers(struct server *server)
+{
+    struct forwarding *forwarding = &server->forwarding;
+    struct home_answer answer;
+    bool has_answers = false;
+    while (forwarding->home != NULL && home_next_answer(forwarding->home, &answer)) {
+        struct client *client = client_find(server, answer.client);
+        has_answers = true;
+        if (client != NULL)
+            handle_answer(client, &answer);
+    }
+    if (has_answers && forwarding->is_full)
+        release_all_clients(forwarding);
+}
+
+void forwarding_forget_client(struct client *client)
+{
+    if (client->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
+        home_forget_client(client->home, client->id);
+    if (client->awaited_number != 0)
+        client->request_state = REQUEST_NONE;
+    client->forwarded = 0;
+    client->awaited_number = 0;
+}

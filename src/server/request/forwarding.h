@@ -1,0 +1,85 @@
+/* Sends requests of this node's clients to the leaders of other shards, and passes the replies to
+ * the clients. forward/home.h keeps the requests and ensures that each of them takes effect once.
+ *
+ * exec returns a request whose shard another node leads with EXEC_REDIRECT_LEADER. Without
+ * forwarding, the client receives a redirect. With forwarding, the request is sent to the leader in
+ * one of two ways:
+ *
+ *   - Simple commands are sent without waiting for earlier replies, so that a pipeline needs one
+ *     round trip. client->forwarded counts them. The home returns their answers in order.
+ *   - For all other requests (transactions, blocking commands, WATCH …) the client waits, as for a
+ *     command that exec has suspended.
+ *
+ * Replies to a client are sent in the order of its requests. So while client->forwarded is not 0,
+ * any request that is not sent in the first way is *held*: it stays parsed, but is not executed. A
+ * request is also held if replies of earlier requests wait at the gate of a lost leadership. These
+ * requests may have to be executed again, and must then come first. server/session/order.h has
+ * further reasons to hold a request. */
+#pragma once
+
+#include "server/frontend.h"
+
+/* The error for a culprit (forward/notice.h). Clients repeat no request with this code. */
+#define FORWARDING_ABORTED                                                                         \
+    "ABORTED A node crashed or was busy for too long with this request, so it is not repeated; "   \
+    "nothing was changed"
+
+struct home;
+
+struct forwarding {
+    struct home *home; /* NULL: requests are not forwarded */
+    struct list held;  /* clients whose next request is held */
+    /* The home accepts no requests. All held clients try again when it has returned an answer. */
+    bool is_full;
+};
+
+/* Returns whether a request with this redirect is forwarded. Otherwise the client receives an error
+ * with the redirect: if there is no home, or if the client has declared that it follows redirects
+ * (CLIENT CAPA) and the leader is known. */
+bool forwarding_applies(const struct client *client, const struct exec_redirect *redirect);
+
+/* Returns whether the client's next request must be held. The caller has checked that the client
+ * has `home` set. `command` is NULL if the command is unknown. */
+bool forwarding_must_hold(const struct client *client, const struct command *command);
+
+/* Holds the parsed request of the client. Discards its reply if it has begun. */
+void forwarding_hold(struct client *client);
+
+/* Lets a held client continue. No effect on other clients. */
+void forwarding_release(struct client *client);
+
+/* Sends the request behind other forwarded requests of the client (client->forwarded > 0).
+ * forwarding_must_hold has returned false for it. */
+void forwarding_send_next(struct client *client);
+
+/* Sends a request that exec has returned because another node leads its shard. */
+void forwarding_send_returned(struct client *client);
+
+/* Sends a command of server/ that another node must execute: WATCH, WAIT or WAITAOF. The function
+ * of the command calls this instead of writing a reply. */
+void forwarding_send_local_command(struct client *client, uint32_t shard);
+
+/* Finds a shard that the client has written to and that another node leads. WAIT is then sent to
+ * that node. Returns false if there is none. */
+bool forwarding_find_written_shard(const struct client *client, uint32_t *shard);
+
+/* To be called for an executed request. If an earlier write of the client in the same shard still
+ * waits for its log entry, the reply waits for this entry, too, unless it waits for a later one
+ * already. The entry is stored in *gate. If it is lost, both requests are executed again. Otherwise
+ * the reply would be older than the effect of the write before it. */
+void forwarding_order_behind_writes(struct client *client, struct exec_gate *gate);
+
+/* Keeps the executed request until its gates are open (output_finish_reply). `database` was
+ * selected before the request. May take the memory of the arguments, so that the input is empty
+ * afterwards. */
+void forwarding_keep_request(struct client *client, int database);
+
+/* Executes requests again whose replies were lost with a leadership. To be called in each turn
+ * while output.unsent_repeats is not 0. */
+void forwarding_repeat_requests(struct client *client);
+
+/* Passes the answers of the home to the clients. */
+void forwarding_handle_answers(struct server *server);
+
+/* To be called when the client disconnects. */
+void forwarding_forget_client(struct client *client);

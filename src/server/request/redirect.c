@@ -1,0 +1,50 @@
+#include "server/request/redirect.h"
+
+#include <stdio.h>
+
+#include "commands/call.h"
+#include "keyspace/slot.h"
+#include "server/state.h"
+
+/* Returns true if the client is redirected by MOVED, which contains a slot, and false if by
+ * REDIRECT. */
+static bool uses_slots(const struct client *client)
+{
+    return client == NULL || client->server->config->cluster_enabled || !client->follows_redirects;
+}
+
+static void write_redirect_to_leader(const struct exec_redirect *redirect,
+                                     const struct client *client, struct reply *reply)
+{
+    uint16_t port = 0;
+    if (client != NULL && server_client_has_tls(client) && client->server->tls_port_fn != NULL)
+        port = client->server->tls_port_fn(client->server->tls_port_ctx, redirect->shard);
+    const char *colon = strrchr(redirect->leader, ':');
+    char code[sizeof("MOVED 16383")] = "REDIRECT";
+    if (uses_slots(client))
+        (void)snprintf(code, sizeof(code), "MOVED %u", redirect->slot % SLOT_COUNT);
+    if (port == 0 || colon == NULL)
+        reply_error(reply, "%s %s", code, redirect->leader);
+    else
+        reply_error(reply, "%s %.*s:%u", code, (int)(colon - redirect->leader), redirect->leader,
+                    port);
+}
+
+void redirect_write_error(const struct exec_redirect *redirect, const struct client *client,
+                          struct reply *reply)
+{
+    switch (redirect->reason) {
+    case EXEC_REDIRECT_LEADER:
+        if (redirect->leader[0] != 0)
+            write_redirect_to_leader(redirect, client, reply);
+        else
+            reply_error(reply, "CLUSTERDOWN The shard of slot %u has no leader", redirect->slot);
+        return;
+    case EXEC_REDIRECT_CROSS_SLOT:
+        reply_error(reply, CALL_CROSS_SLOT);
+        return;
+    case EXEC_REDIRECT_NONE:
+        break;
+    }
+    UNREACHABLE();
+}

@@ -1,0 +1,56 @@
+/* Checks of requests before they are executed. The order of the checks and the error texts are
+ * those of Redis. */
+#pragma once
+
+#include "codec/resp_reply.h"
+#include "acl/selector.h"
+#include "server/session/session.h"
+
+enum refusal_reason {
+    REFUSAL_NONE,
+    REFUSAL_UNKNOWN_COMMAND,
+    REFUSAL_UNKNOWN_SUBCOMMAND,
+    REFUSAL_ARITY,
+    REFUSAL_DEBUG,       /* enable-debug-command does not allow DEBUG */
+    REFUSAL_STALE_USERS, /* this node may not know the present users (stale_users.h) */
+    REFUSAL_AUTH,        /* the client is not authenticated */
+    REFUSAL_NO_CLUSTER,  /* the command needs cluster-enabled */
+    REFUSAL_NO_MULTI,    /* the command is not allowed in a transaction */
+    REFUSAL_LONG_KEY,    /* a key is longer than OBJECT_KEY_MAX */
+    REFUSAL_ACL,         /* the user lacks a permission */
+    REFUSAL_MEMORY,      /* the data have reached their limit (only in MULTI) */
+    REFUSAL_REPLICAS,    /* min-replicas-to-write is not met (only in MULTI) */
+    REFUSAL_BUSY,        /* a script blocks the only shard */
+    REFUSAL_ONCE,        /* ONCE cannot execute this command */
+    REFUSAL_ONCE_QUEUE,  /* ONCE cannot execute a command of this transaction */
+    REFUSAL_EMPTY_TOKEN, /* of ONCE */
+    REFUSAL_LONG_TOKEN,  /* of ONCE: longer than ONCE_TOKEN_MAX */
+    REFUSAL_SUBSCRIBED,  /* a RESP2 client with subscriptions may send only few commands */
+    REFUSAL_MONITOR,     /* a client with MONITOR may not read or write keys, nor publish */
+};
+
+struct refusal {
+    const struct command *command;   /* NULL: not found */
+    const struct command *container; /* the container command, or NULL */
+    enum refusal_reason reason;
+    /* For REFUSAL_ACL: the denied command. It may also be the ONCE in front of the request, or a
+     * command of its transaction. */
+    struct acl_request denied;
+    enum acl_denial denial; /* For REFUSAL_ACL: the missing permission. */
+    int position;           /* For REFUSAL_ACL: the position of the argument that was denied. */
+};
+
+/* Returns whether the client's request must be refused, and sets the reason. */
+bool refusal_is_needed(struct refusal *refusal, const struct client *client);
+
+/* Writes the error reply. If the client has an open transaction, aborts it, so that EXEC will
+ * return an error. If the refused command is EXEC itself, the transaction ends. */
+void refusal_reply(const struct refusal *refusal, struct client *client, struct reply *reply);
+
+/* Checks the login and the permissions for a request that has waited in exec. If the request is not
+ * permitted any more, logs the denial, appends the error with its code, and returns true. */
+bool refusal_append_lost_permission(struct client *client, struct buf *out);
+
+/* Appends the full name of a command, such as "config|get", or just "get" if container is NULL. */
+void refusal_append_command_name(const struct command *command, const struct command *container,
+                                 struct buf *out);

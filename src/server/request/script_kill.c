@@ -1,0 +1,147 @@
+#include "server/request/script_kill.h"
+
+#include "base/mem.h"
+#include "codec/fields.h"
+#include "forward/home.h"
+#include "server/request/script_wait.h"
+#include "server/state.h"
+
+struct script_kill {
+    struct list link; /* script_kills.waiting */
+    uint64_t number;
+    bool is_function;
+    enum exec_kill result;              /* the largest result so far */
+    uint64_t nodes[EXCHANGE_LINKS_MAX]; /* the nodes that have not answered yet */
+    size_t node_count;
+};
+
+void server_register_kill_sender(struct server *server, server_send_fn *send, void *ctx)
+{
+    ASSERT(server->script_kills.send == NULL);
+    server->script_kills.send = send;
+    server->script_kills.ctx = ctx;
+}
+
+/* A leader may fail after it has ended a script, and before the home has received the error. So
+ * each home also makes sure that it does not send its scripts to the next leader. */
+static enum exec_kill kill_on_this_node(struct server *server, bool is_function)
+{
+    if (server->forwarding.home != NULL)
+        home_stop_repeating_scripts(server->forwarding.home);
+    return exec_kill_script(server->exec, is_function);
+}
+
+static void send_to_nodes(struct server *server, struct script_kill *kill)
+{
+    const struct script_kills *kills = &server->script_kills;
+    const struct exchange *exchange = &server->pubsub.exchange;
+    struct buf message = {0};
+    put_u64(&message, kill->number);
+    put_u8(&message, kill->is_function);
+    for (size_t i = 0; i < exchange->link_count && kills->send != NULL; i++) {
+        uint64_t node = exchange->links[i]->node;
+        /* If the link is full, the node counts as one that does not answer. */
+        (void)kills->send(kills->ctx, node, buf_bytes(&message));
+        kill->nodes[kill->node_count++] = node;
+    }
+    buf_free(&message);
+}
+
+void script_kill_execute(struct call *c, bool is_function)
+{
+    struct server *server = c->client->server;
+    struct script_kill *kill = mem_zero(sizeof(*kill));
+    kill->number = ++server->script_kills.last_number;
+    kill->is_function = is_function;
+    kill->result = kill_on_this_node(server, is_function);
+    list_init(&kill->link);
+    send_to_nodes(server, kill);
+    if (kill->node_count > 0 && !c->in_transaction) {
+        list_push_back(&server->script_kills.waiting, &kill->link);
+        script_wait_for_kill(c, kill);
+        return;
+    }
+    kill->node_count = 0;
+    const char *error = script_kill_error(server, kill);
+    if (error != NULL)
+        call_error(c, "%s", error);
+    else
+        reply_ok(&c->reply);
+    script_kill_free(kill);
+}
+
+void server_receive_kill(struct server *server, struct bytes message, struct buf *answer)
+{
+    struct fields fields = fields_of(message);
+    put_u64(answer, read_u64(&fields));
+    uint8_t is_function = read_u8(&fields);
+    bool is_valid = !fields.is_short && fields.rest.size == 0 && is_function <= 1;
+    put_u8(answer, (uint8_t)(is_valid ? kill_on_this_node(server, is_function) : EXEC_KILL_NONE));
+}
+
+static void add_answer(struct script_kill *kill, uint64_t node, enum exec_kill result)
+{
+    kill->result = result > kill->result ? result : kill->result;
+    for (size_t i = 0; i < kill->node_count; i++) {
+        if (kill->nodes[i] == node)
+            kill->nodes[i] = kill->nodes[--kill->node_count];
+    }
+}
+
+void server_receive_kill_answer(struct server *server, uint64_t node, struct bytes answer)
+{
+    struct fields fields = fields_of(answer);
+    uint64_t number = read_u64(&fields);
+    uint8_t result = read_u8(&fields);
+    if (fields.is_short || fields.rest.size > 0 || result > EXEC_KILL_DONE)
+        return;
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &server->script_kills.waiting)
+    {
+        struct script_kill *kill = CONTAINER_OF(at, struct script_kill, link);
+        if (kill->number == number)
+            add_answer(kill, node, (enum exec_kill)result);
+    }
+}
+
+bool script_kill_is_answered(const struct server *server, const struct script_kill *kill)
+{
+    const struct exchange *exchange = &server->pubsub.exchange;
+    for (size_t i = 0; i < kill->node_count; i++) {
+        for (size_t link = 0; link < exchange->link_count; link++) {
+            if (exchange->links[link]->node == kill->nodes[i])
+                return false;
+        }
+    }
+    return true;
+}
+
+bool script_kill_has_succeeded(const struct script_kill *kill)
+{
+    return kill->result == EXEC_KILL_DONE;
+}
+
+const char *script_kill_error(const struct server *server, const struct script_kill *kill)
+{
+    switch (kill->result) {
+    case EXEC_KILL_DONE:
+        return NULL;
+    case EXEC_KILL_NONE:
+        return script_kill_is_answered(server, kill)
+                   ? "NOTBUSY No scripts in execution right now."
+                   : "TRYAGAIN A node has not answered; the other nodes execute no script";
+    case EXEC_KILL_REFUSED:
+        return "UNKILLABLE Sorry the script already executed write commands against the dataset. "
+               "You can either wait the script termination or kill the server in a hard way using "
+               "the SHUTDOWN NOSAVE command.";
+    case EXEC_KILL_OTHER:
+        return kill->is_function ? EXEC_BUSY_SCRIPT : EXEC_BUSY_FUNCTION;
+    }
+    UNREACHABLE();
+}
+
+void script_kill_free(struct script_kill *kill)
+{
+    list_remove(&kill->link);
+    mem_free(kill);
+}

@@ -1,0 +1,104 @@
+/* Maintenance every 100 ms: frees unused buffers and those of idle clients, closes clients that
+ * have timed out, and samples the statistics. The lists of clients are ordered by time. So only
+ * clients whose time has come are visited, and the cost does not depend on the number of clients.
+ */
+#include "server/session/client_texts.h"
+#include "server/request/pause.h"
+#include "server/state.h"
+
+static struct client *first_client(struct list *list)
+{
+    return list_is_empty(list) ? NULL : CONTAINER_OF(list->next, struct client, age_link);
+}
+
+/* Returns whether the client waits for a reply. Such a client is not idle. */
+static bool waits_for_reply(const struct client *client)
+{
+    return client->request_state != REQUEST_NONE || client_unsent_size(client) > 0 ||
+           client->forwarded > 0 || output_is_gated(&client->output);
+}
+
+static void move_client_to_list(struct list *list, struct client *client)
+{
+    list_remove(&client->age_link);
+    list_push_back(list, &client->age_link);
+}
+
+static void free_idle_buffers(struct server *server)
+{
+    for (int i = 0; i < SWEEP_CLIENTS_MAX; i++) {
+        struct client *client = first_client(&server->active);
+        if (client == NULL || client->last_active_us + IDLE_AFTER_US > server->now.boot_us)
+            return;
+        if (waits_for_reply(client)) {
+            client->last_active_us = server->now.boot_us;
+            move_client_to_list(&server->active, client);
+            continue;
+        }
+        client_free_idle_buffers(client);
+        if (pubsub_is_subscribed(client))
+            list_remove(&client->age_link); /* `timeout` does not apply to subscribers */
+        else
+            move_client_to_list(&server->idle, client);
+    }
+}
+
+static void close_timed_out_clients(struct server *server)
+{
+    uint64_t timeout_us = (uint64_t)server->config->timeout * 1000000;
+    for (int i = 0; i < SWEEP_CLIENTS_MAX && timeout_us > 0; i++) {
+        struct client *client = first_client(&server->idle);
+        if (client == NULL || client->last_active_us + timeout_us > server->now.boot_us)
+            return;
+        server->stats.timeout_closes++;
+        list_remove(&client->age_link); /* the next client becomes the first of the list */
+        client_close_soon(client);
+    }
+}
+
+static void close_clients_over_soft_limit(struct server *server)
+{
+    struct list *node, *after;
+    LIST_FOR_EACH(node, after, &server->over_soft)
+    {
+        struct client *client = CONTAINER_OF(node, struct client, soft_link);
+        uint64_t limit_us = (uint64_t)client_output_limit(client)->soft_seconds * 1000000;
+        if (client->over_soft_us + limit_us > server->now.boot_us)
+            continue; /* later clients may have a shorter limit */
+        server->stats.output_limit_closes++;
+        client_log_close_reason(
+            client, LOG_LEVEL_WARNING,
+            "its unsent replies exceed the soft client-output-buffer-limit for too "
+            "long");
+        client_close_soon(client);
+    }
+}
+
+void server_collect_io_counters(struct server *server)
+{
+    if (server->io == NULL)
+        return;
+    struct io_counters more = io_threads_collect_counters(server->io);
+    struct stats *stats = &server->stats;
+    stats->reads += more.reads;
+    stats->writes += more.writes;
+    stats->threaded_reads += more.reads;
+    stats->threaded_writes += more.writes;
+    stats->bytes_in += more.bytes_in;
+    stats->bytes_out += more.bytes_out;
+}
+
+void server_run_maintenance(struct server *server)
+{
+    if (server_is_paused(server) && server->now.boot_us >= server->pause.until_us)
+        pause_end(server);
+    if (server->now.boot_us < server->next_sweep_us)
+        return;
+    server->next_sweep_us = server->now.boot_us + SWEEP_EVERY_US;
+    server_collect_io_counters(server);
+    stats_add_sample(&server->stats, server->now.boot_us);
+    free_idle_buffers(server);
+    buf_pool_trim(&server->pool);
+    close_timed_out_clients(server);
+    close_clients_over_soft_limit(server);
+}

@@ -1,0 +1,123 @@
+#include "server/resp/parse.h"
+
+#include "server/state.h"
+
+/* So many requests are parsed before the first of them is executed. With more, the processor's
+ * cache would lose keys before their requests are executed. */
+enum { REQUESTS_AHEAD = 32 };
+
+static enum input_err parse_input(struct client *client)
+{
+    const struct server *server = client->server;
+    struct input_rules rules = {.limits = server->limits,
+                                .is_trusted = client->is_authenticated || client->proxy != NULL ||
+                                              users_is_login_optional(server)};
+    return input_parse(&client->input, &rules);
+}
+
+/* Finds the command of a request. If the client repeats the previous command, its name is not
+ * looked up again. */
+static void look_up_command(struct client *client, struct input_request *request,
+                            const struct bytes *argv, int argc)
+{
+    ASSERT(argc > 0);
+    struct server *server = client->server;
+    struct command_cache *cache = &client->cache;
+    struct bytes name = argv[0];
+    request->is_looked_up = true;
+    request->container = NULL;
+    request->command = cache->command;
+    request->stats = cache->stats;
+    if (name.size == cache->name_size && memcmp(name.data, cache->name, name.size) == 0)
+        return;
+    request->command = command_table_resolve(server->table, argv, argc, &request->container);
+    request->stats = NULL;
+    if (request->command == NULL)
+        return;
+    request->stats =
+        stats_find_or_add_command(&server->stats, request->command, request->container);
+    if (request->container == NULL && request->command->subcommands == NULL && name.size > 0 &&
+        name.size <= CLIENT_NAME_CACHE_SIZE) {
+        memcpy(cache->name, name.data, name.size);
+        cache->name_size = (uint8_t)name.size;
+        cache->command = request->command;
+        cache->stats = request->stats;
+    }
+}
+
+/* Returns the argument that is the first key of the request, or NULL if it is not found at once. */
+static const struct bytes *find_first_key(const struct input_request *request,
+                                          const struct bytes *argv)
+{
+    const struct command *command = request->command;
+    if (command == NULL || (command->runs & RUN_LOCAL) != 0 ||
+        command->key_specs[0].begin != KEY_BEGIN_INDEX)
+        return NULL;
+    const struct key_spec *spec = &command->key_specs[0];
+    uint32_t position = (uint32_t)spec->begin_index;
+    if (spec->find == KEY_FIND_KEYNUM)
+        position += (uint32_t)spec->first_key;
+    return position < request->argc && !request->has_large_argument ? &argv[position] : NULL;
+}
+
+/* Looks up the commands of the parsed requests, and begins to fetch their places in the hash table.
+ * Returns the number of requests. */
+static uint32_t prepare_requests(struct client *client)
+{
+    struct input *input = &client->input;
+    for (uint32_t i = input->next; i < input->count; i++) {
+        struct input_request *request = &input->requests[i];
+        const struct bytes *argv = input->args + request->first_arg;
+        if (request->is_looked_up)
+            continue;
+        look_up_command(client, request, argv, (int)request->argc);
+        const struct bytes *key = find_first_key(request, argv);
+        if (key != NULL)
+            exec_prefetch_table(client->server->exec, client->database, *key, &request->hashed);
+    }
+    return input->count - input->next;
+}
+
+static void prefetch_objects(struct client *client)
+{
+    const struct input *input = &client->input;
+    for (uint32_t i = input->next; i < input->count; i++) {
+        if (input->requests[i].hashed.key.data != NULL)
+            exec_prefetch_object(client->server->exec, client->database,
+                                 &input->requests[i].hashed);
+    }
+}
+
+enum input_err parse_requests_of_client(struct client *client)
+{
+    ASSERT(client->request_state == REQUEST_NONE);
+    enum input_err err = parse_input(client);
+    if (err == INPUT_OK && !input_current(&client->input)->is_looked_up &&
+        prepare_requests(client) > 1)
+        prefetch_objects(client);
+    return err;
+}
+
+void parse_find_inner_command(struct client *client)
+{
+    ASSERT(client->request_state == REQUEST_READY);
+    look_up_command(client, input_current(&client->input), client->request.argv,
+                    client->request.argc);
+}
+
+size_t parse_requests_of_clients(struct list *clients)
+{
+    ASSERT(!list_is_empty(clients));
+    size_t client_count = 0;
+    uint32_t request_count = 0;
+    struct list *end = clients->next;
+    for (; end != clients && request_count < REQUESTS_AHEAD; end = end->next) {
+        struct client *client = CONTAINER_OF(end, struct client, run_link);
+        client_count++;
+        if (client->request_state == REQUEST_NONE && parse_input(client) == INPUT_OK)
+            request_count += prepare_requests(client);
+    }
+    for (struct list *at = clients->next; at != end && request_count > 1; at = at->next)
+        prefetch_objects(CONTAINER_OF(at, struct client, run_link));
+    return client_count;
+}

@@ -1,0 +1,29 @@
+/* Names are words of printable ASCII characters, as in Redis. */
+#include "server/session/client_names.h"
+
+#include "server/session/session.h"
+
+bool client_names_is_valid(struct bytes text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] < '!' || text.data[i] > '~')
+            return false;
+    }
+    return true;
+}
+
+bool client_names_check(struct call *c, struct bytes name)
+{
+    if (client_names_is_valid(name))
+        return true;
+    call_error(c, "ERR Client names cannot contain spaces, newlines or special characters.");
+    return false;
+}
+
+bool client_names_set(struct call *c, struct bytes name)
+{
+    if (!client_names_check(c, name))
+        return false;
+    client_set_text(&c->client->name, name);
+    return true;
+}

@@ -1,0 +1,180 @@
+#include "server/session/order.h"
+
+#include "base/mutants.h"
+#include "server/session/client_texts.h"
+#include "server/state.h"
+
+/* ---- kinds of requests ---- */
+
+/* Returns whether the command has an effect that is not part of a log entry. */
+static bool acts_outside_of_log(const struct command *command)
+{
+    return (command->runs & (RUN_LOCAL | RUN_EXTERNAL)) != 0 &&
+           (command->runs & RUN_UNORDERED) == 0;
+}
+
+/* The messages of a transaction wait for its log entry, so they do not count. */
+static bool acts_at_once(const struct command *command)
+{
+    return acts_outside_of_log(command) && !command_publishes(command);
+}
+
+static bool may_publish(const struct command *command)
+{
+    return command_publishes(command) || (command->runs & RUN_SCRIPT) != 0;
+}
+
+static bool has_command(const struct request *request, bool (*matches)(const struct command *))
+{
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++) {
+        if (matches(request->queue[i].command))
+            return true;
+    }
+    return request->queue == NULL && matches(request->command);
+}
+
+static bool publishes_events(const struct server *server)
+{
+    return config_has_event_class(server->config, 'K') ||
+           config_has_event_class(server->config, 'E');
+}
+
+/* ---- holding requests ---- */
+
+/* Returns whether the message of a PUBLISH can wait in the queue of a shard, so that a pipeline of
+ * writes and messages needs only one commit. Only a single node cannot lose the entry. */
+static bool can_queue_message(const struct client *client)
+{
+    const struct exec *exec = client->server->exec;
+    return client->order.newest.index != 0 && !client->order.has_other_shards &&
+           exec_is_single_node(exec) && exec_can_queue_message(exec, client->order.newest);
+}
+
+bool order_holds_local_command(const struct client *client, const struct command *command)
+{
+    ASSERT(output_is_gated(&client->output));
+    if (command_publishes(command))
+        return !can_queue_message(client) && !NODE_MUTANT(messages_overtake_writes);
+    return acts_outside_of_log(command);
+}
+
+static bool could_reorder_messages(const struct client *client)
+{
+    const struct server *server = client->server;
+    return !topics_is_empty(&server->pubsub.topics) && !NODE_MUTANT(shards_reorder_messages) &&
+           (client->order.has_queued_messages || publishes_events(server) ||
+            has_command(&client->request, may_publish));
+}
+
+/* Without forwarding nothing is executed again: the client gets an error for a lost write. */
+static bool could_repeat_requests(const struct client *client)
+{
+    return client->home != NULL && !exec_is_single_node(client->server->exec) &&
+           !NODE_MUTANT(shards_reorder_writes);
+}
+
+bool order_holds_request(const struct client *client)
+{
+    const struct order *order = &client->order;
+    const struct exec *exec = client->server->exec;
+    uint32_t shard;
+    ASSERT(output_is_gated(&client->output));
+    if (order->newest.index == 0)
+        return false;
+    if (has_command(&client->request, acts_at_once))
+        return true;
+    if (!could_repeat_requests(client) && !could_reorder_messages(client))
+        return false;
+    return order->has_other_shards || !exec_find_shard(exec, &client->request, &shard) ||
+           shard != order->newest.shard;
+}
+
+bool order_awaits_messages(struct client *client)
+{
+    struct order *order = &client->order;
+    const struct exchange *exchange = &client->server->pubsub.exchange;
+    if (!order->has_sent_messages || NODE_MUTANT(forwarded_requests_overtake_messages))
+        return false;
+    if (order->message_epoch == 0)
+        order->message_epoch = exchange->epoch;
+    order->has_sent_messages = !exchange_messages_have_arrived(exchange, order->message_epoch);
+    if (!order->has_sent_messages)
+        order->message_epoch = 0;
+    return order->has_sent_messages;
+}
+
+void order_release_clients(struct server *server)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &server->forwarding.held)
+    {
+        struct client *client = CONTAINER_OF(at, struct client, run_link);
+        if (client->order.message_epoch != 0 && !order_awaits_messages(client))
+            forwarding_release(client);
+    }
+}
+
+/* ---- completed requests ---- */
+
+static void note_sent_messages(struct order *order)
+{
+    order->has_sent_messages = true;
+    order->message_epoch = 0;
+}
+
+void order_note_gates(struct client *client, const struct exec_gate *gates, int gate_count)
+{
+    struct order *order = &client->order;
+    if (!output_is_gated(&client->output)) {
+        order->newest.index = 0;
+        order->has_other_shards = order->has_queued_messages = false;
+    }
+    for (int i = 0; i < gate_count; i++) {
+        const struct exec_gate *gate = &gates[i], *newest = &order->newest;
+        order->has_other_shards |= newest->index != 0 && gate->shard != newest->shard;
+        if (gate->shard != newest->shard || gate->term != newest->term ||
+            gate->index > newest->index)
+            order->newest = *gate;
+    }
+    if (client->server->pubsub.exchange.link_count > 0 && publishes_events(client->server))
+        note_sent_messages(order);
+}
+
+void order_note_messages(struct client *client)
+{
+    client->order.has_queued_messages = true;
+    note_sent_messages(&client->order);
+}
+
+static bool has_code(struct bytes reply, const char *code)
+{
+    size_t size = strlen(code);
+    return reply.size >= size && memcmp(reply.data, code, size) == 0;
+}
+
+void order_note_error(struct client *client, struct bytes reply, bool is_muted)
+{
+    bool lacks_leader = has_code(reply, "-CLUSTERDOWN ") || has_code(reply, "-INDETERMINATE ") ||
+                        has_code(reply, "-TRYAGAIN ") || has_code(reply, "-ABORTED ");
+    /* A client that receives a redirect sends the write to the leader itself. */
+    bool is_redirect = has_code(reply, "-MOVED ") || has_code(reply, "-REDIRECT ");
+    if (lacks_leader || (is_redirect && is_muted))
+        order_note_failed_write(client, is_muted);
+}
+
+void order_note_failed_write(struct client *client, bool is_muted)
+{
+    if (client->proxy != NULL || client->is_closing_soon)
+        return; /* The home of a proxy receives the error. */
+    if (!is_muted) {
+        client->order.has_failed_write =
+            input_size(&client->input) > 0 && !NODE_MUTANT(messages_follow_failed_writes);
+        return;
+    }
+    if (NODE_MUTANT(failed_muted_writes_are_hidden))
+        return;
+    client_log_close_reason(client, LOG_LEVEL_NOTICE,
+                            "a write without a reply (CLIENT REPLY) may not have taken effect, "
+                            "because the leader of its shard has changed or is missing");
+    client_close_soon(client);
+}

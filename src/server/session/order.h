@@ -1,0 +1,71 @@
+/* Makes the requests of a connection take effect in the order in which it has sent them: writes,
+ * messages, keyspace events, and commands such as CLIENT KILL.
+ *
+ * A request is executed without waiting for the log entries of earlier requests, so a pipeline
+ * needs only one commit. The log of a shard keeps the order of its requests. If the next request
+ * could overtake an earlier one in another way, it is *held* (forwarding_hold) until the replies of
+ * the earlier requests have passed their gates:
+ *
+ *   - A command that acts outside of the log: PUBLISH, MIGRATE, and all other commands of server/
+ *     without the flag RUN_UNORDERED.
+ *   - A request for another shard, if this node forwards requests. The earlier request may be lost
+ *     with the leadership, and would then be executed again after the later one.
+ *   - A request for another shard, if one of the two requests may cause messages or events and any
+ *     client has subscribed. The entries of different shards are applied in any order.
+ *
+ * A single node need not hold writes. exec proposes the changes of a request in the turn in which
+ * it ends, even if a later run on its shard is suspended, and the entries of a turn are in one
+ * batch of the log. So a crash cannot lose a write and keep a later one.
+ *
+ * Messages of two nodes reach a third node over different links. So a request is also held before
+ * it is forwarded, until the messages that the connection has caused on this node have arrived.
+ * server/proxy/proxy.c delays the result of a forwarded request in the same way. */
+#pragma once
+
+#include "exec/exec.h"
+
+struct server;
+
+/* The state of one client. All zero is valid. */
+struct order {
+    /* The next three fields describe the replies that wait at gates, if there are any. */
+    struct exec_gate newest; /* the newest entry of the shard that was used last; index 0: none */
+    bool has_other_shards;   /* Replies also wait for entries of other shards. */
+    bool has_queued_messages;
+    /* Requests have caused messages or events that may not have reached the other nodes yet. They
+     * were sent up to message_epoch (pubsub/exchange.h); 0: the epoch is not known yet. */
+    bool has_sent_messages;
+    uint64_t message_epoch;
+    /* A write has failed for lack of a leader, and requests that were received before this failure
+     * are not executed yet. */
+    bool has_failed_write;
+};
+
+/* Return whether the client's request must be held. order_holds_local_command is for the commands
+ * that server/ executes, and order_holds_request for a request that is about to be passed to exec.
+ * REQUIRES: output_is_gated. */
+bool order_holds_local_command(const struct client *client, const struct command *command);
+bool order_holds_request(const struct client *client);
+
+/* Returns whether the client's request must be held before it is sent to another node, because
+ * messages of the client are on their way. REQUIRES: no reply of the client waits at a gate. */
+bool order_awaits_messages(struct client *client);
+
+/* Lets the held clients continue whose messages have arrived. To be called in each turn. */
+void order_release_clients(struct server *server);
+
+/* To be called for a request with gates, before output_finish_reply. */
+void order_note_gates(struct client *client, const struct exec_gate *gates, int gate_count);
+
+/* To be called after a request has published messages, or has queued them until its gate opens.
+ * Must follow order_note_gates. */
+void order_note_messages(struct client *client);
+
+/* To be called when a request of the client has failed with this reply. If the reason is a missing
+ * or lost leader, has the effect of order_note_failed_write. */
+void order_note_error(struct client *client, struct bytes reply, bool is_muted);
+
+/* To be called when a write was not executed for lack of a leader, or nobody knows whether it was.
+ * If its reply is muted, closes the connection: the client would take the next reply as a proof
+ * that the write has taken effect. Otherwise sets has_failed_write. */
+void order_note_failed_write(struct client *client, bool is_muted);

@@ -1,0 +1,287 @@
+#include "server/session/stale_users.h"
+
+#include "base/mutants.h"
+#include "keyspace/records.h"
+#include "server/push/monitor.h"
+#include "server/session/login.h"
+#include "server/state.h"
+#include "server/commands/transaction_commands.h"
+
+enum {
+    /* Users that were last confirmed this long ago are stale. An election takes much less time. */
+    AGE_MAX_US = 5 * 1000 * 1000,
+    /* Users are old for this long before they are stale, so the node can give up its shards. */
+    WARNING_US = 3 * 1000 * 1000,
+    /* Users are confirmed every second. After this time, a confirmation is missing. */
+    OVERDUE_US = 1500 * 1000,
+    /* A waiting request may become one for another node at any time, so it is checked this often.
+     */
+    RETRY_EVERY_US = 100 * 1000,
+    /* A node that does not lag confirms its users within this time after it has found a leader. */
+    CONFIRM_MAX_US = 1000 * 1000,
+};
+
+/* ---- whether the users are stale ---- */
+
+void server_doubt_users(struct server *server, struct records *unapplied)
+{
+    ASSERT(server->client_count == 0);
+    server->stale_users.are_stale = !NODE_MUTANT(replicas_answer_at_once);
+    users_apply_records(server);
+    const struct record *record;
+    while ((record = records_take_next_change(unapplied)) != NULL) {
+        struct account *account = record_kind(record) == RECORD_USER
+                                      ? users_find(server, buf_bytes(&record->name))
+                                      : NULL;
+        if (account != NULL)
+            account->has_unapplied_record = true;
+    }
+}
+
+void server_confirm_users(struct server *server, uint64_t time_us, bool has_leader)
+{
+    struct stale_users *stale = &server->stale_users;
+    if (time_us > stale->confirmed_us)
+        stale->confirmed_us = time_us;
+    if (!stale->are_stale || !stale->has_leader)
+        stale->leader_since_us = server->now.boot_us;
+    stale->has_leader = has_leader;
+}
+
+/* An operator who accepts older data from replicas also accepts older users. */
+static bool are_stale_at(const struct server *server, uint64_t time_us)
+{
+    const struct stale_users *stale = &server->stale_users;
+    uint64_t replica_us = (uint64_t)server->config->replica_staleness_max_ms * 1000;
+    uint64_t age_max_us = replica_us > AGE_MAX_US ? replica_us : AGE_MAX_US;
+    return stale->confirmed_us == 0 ? stale->are_stale : time_us > stale->confirmed_us + age_max_us;
+}
+
+bool server_has_old_users(const struct server *server)
+{
+    return are_stale_at(server, server->now.boot_us + WARNING_US);
+}
+
+static bool has_timeout_passed(const struct server *server, uint64_t since_us)
+{
+    return server->now.boot_us >= since_us + (uint64_t)server->config->forward_timeout_ms * 1000;
+}
+
+static void retry_waiting_requests(struct server *server)
+{
+    struct stale_users *stale = &server->stale_users;
+    stale->retry_us = server->now.boot_us + RETRY_EVERY_US;
+    while (!list_is_empty(&stale->waiting))
+        client_make_runnable(CONTAINER_OF(stale->waiting.next, struct client, run_link));
+}
+
+static void end_staleness(struct server *server)
+{
+    struct stale_users *stale = &server->stale_users;
+    if (stale->is_logged)
+        log_write(server->log, LOG_LEVEL_NOTICE,
+                  "ACL: the users of this node are up to date again");
+    stale->are_stale = stale->is_logged = false;
+    stale->since_us = 0;
+    for (size_t i = 0; i < server->users.count; i++)
+        server->users.accounts[i]->has_unapplied_record = false;
+    retry_waiting_requests(server);
+    sessions_confirm_logins(server);
+}
+
+static void continue_staleness(struct server *server)
+{
+    struct stale_users *stale = &server->stale_users;
+    if (stale->since_us == 0) {
+        stale->are_stale = true;
+        stale->since_us = stale->leader_since_us = server->now.boot_us;
+        sessions_doubt_new_logins(server);
+    }
+    if (server->now.boot_us >= stale->retry_us)
+        retry_waiting_requests(server);
+    if (stale->is_logged || !has_timeout_passed(server, stale->since_us))
+        return;
+    stale->is_logged = true;
+    log_write(server->log, LOG_LEVEL_WARNING,
+              "ACL: this node is not up to date with shard 0, so its users may be stale. Until it "
+              "has caught up, only users of the configuration can log in, to examine the node");
+}
+
+void stale_users_update(struct server *server)
+{
+    struct stale_users *stale = &server->stale_users;
+    if (are_stale_at(server, server->now.boot_us)) {
+        continue_staleness(server);
+    } else if (stale->are_stale) {
+        end_staleness(server);
+    } else if (stale->doubted_us != 0 && stale->confirmed_us >= stale->doubted_us) {
+        stale->doubted_us = 0;
+        sessions_confirm_logins(server);
+    }
+}
+
+bool stale_users_doubt_login(struct server *server)
+{
+    struct stale_users *stale = &server->stale_users;
+    if (stale->are_stale)
+        return true;
+    if (stale->confirmed_us == 0 || server->now.boot_us <= stale->confirmed_us + OVERDUE_US)
+        return false;
+    stale->doubted_us = server->now.boot_us;
+    return true;
+}
+
+/* ---- requests ---- */
+
+/* Requests wait at the beginning of the time with stale users. Later they wait only while there is
+ * a leader with which this node may catch up. */
+static bool may_wait(const struct client *client)
+{
+    const struct server *server = client->server;
+    return !has_timeout_passed(server, server->stale_users.since_us) ||
+           (server->stale_users.has_leader && !has_timeout_passed(server, client->arrived_us));
+}
+
+/* Returns whether the requests of a READONLY client wait, because the replica can probably answer
+ * them in a moment. A client that is redirected might not use this replica again for long. */
+static bool expects_replica_read(const struct client *client)
+{
+    const struct stale_users *stale = &client->server->stale_users;
+    return client->is_readonly && stale->has_leader && may_wait(client) &&
+           client->server->now.boot_us < stale->leader_since_us + CONFIRM_MAX_US;
+}
+
+static bool is_only_configured(const struct account *account)
+{
+    return account->is_configured && !account->is_overridden && !account->has_unapplied_record;
+}
+
+static bool is_login(const struct client *client, const struct command *command)
+{
+    return strcmp(command->name, "auth") == 0 ||
+           (strcmp(command->name, "hello") == 0 && client->request.argc > 2);
+}
+
+/* Returns whether the command shows users, or what other clients do with keys. */
+static bool shows_users_or_keys(const struct command *command, const struct command *container)
+{
+    return command->function == monitor_command || command->function == client_tracking ||
+           (container != NULL && strcmp(container->name, "acl") == 0);
+}
+
+/* Returns whether the command uses nothing that belongs to the cluster. SCRIPT KILL is included,
+ * because a script that reads the replica may be the reason why the node applies no entries. */
+static bool is_harmless(const struct command *command, const struct command *container)
+{
+    if ((command->runs & RUN_LOCAL) == 0 || (command->flags & CMD_ADMIN) != 0 ||
+        shows_users_or_keys(command, container))
+        return false;
+    if ((command->flags & CMD_PUBSUB) != 0)
+        return strstr(command->name, "unsubscribe") != NULL;
+    return command->group != GROUP_SCRIPTING || (command->flags & CMD_ALLOW_BUSY) != 0;
+}
+
+static bool is_local_administration(const struct client *client, const struct command *command)
+{
+    return (command->flags & CMD_ADMIN) != 0 &&
+           !shows_users_or_keys(command, client->last_container) &&
+           is_only_configured(client->account) && (!client->has_socket || client->conn.is_loopback);
+}
+
+/* The home executes the local commands of a forwarded transaction itself. */
+static bool are_local_commands_harmless(const struct server *server, const struct request *request)
+{
+    for (int i = 0; i < request->queue_count; i++) {
+        const struct queued *queued = &request->queue[i];
+        const struct command *container;
+        (void)command_table_resolve(server->table, queued->argv, queued->argc, &container);
+        if ((queued->command->runs & RUN_LOCAL) != 0 && !is_harmless(queued->command, container))
+            return false;
+    }
+    return true;
+}
+
+static bool leads_any_shard(const struct exec *exec)
+{
+    for (uint32_t shard = 0; shard < exec_shard_count(exec); shard++) {
+        if (exec_leads_shard(exec, shard))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether exec returns the request at once, because another node must execute it. */
+static bool is_for_other_node(const struct client *client, const struct command *command)
+{
+    const struct server *server = client->server;
+    struct request request = {
+        .command = command, .argv = client->request.argv, .argc = client->request.argc};
+    uint32_t shard;
+    if ((command->runs & RUN_QUEUE) != 0) {
+        request.queue = transaction_finish_queue(client->transaction);
+        request.queue_count = client->transaction->count;
+    }
+    /* The transaction of a client that watches keys on this node runs in the shard of these keys.
+     */
+    if (request.queue != NULL && !list_is_empty(&client->watches.watches))
+        return false;
+    if ((command->runs & RUN_LOCAL) != 0 || !are_local_commands_harmless(server, &request))
+        return false;
+    if (!exec_find_shard(server->exec, &request, &shard))
+        return (command->runs & RUN_ALL_SHARDS) != 0 && client->home != NULL &&
+               !leads_any_shard(server->exec);
+    return !exec_leads_shard(server->exec, shard) &&
+           (client->home != NULL || !exec_shard_waits_for_leader(server->exec, shard));
+}
+
+/* Returns whether the command is queued, or is an EXEC that only returns an error. */
+static bool executes_nothing(const struct client *client, const struct command *command)
+{
+    if ((command->runs & RUN_QUEUE) != 0)
+        return !transaction_can_run(client);
+    return client->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0;
+}
+
+bool stale_users_prevent_request(const struct client *client, const struct command *command)
+{
+    ASSERT(client->server->stale_users.are_stale);
+    if (executes_nothing(client, command))
+        return false;
+    /* The users of the home may be stale, too, and it cannot check the commands of a script.
+     * Blocked requests need no check, because no write that could wake them is executed. */
+    if (client->proxy != NULL)
+        return !is_harmless(command, client->last_container);
+    if (is_login(client, command))
+        return may_wait(client);
+    if (!client->is_authenticated && client->account->has_unapplied_record)
+        return strcmp(command->name, "quit") != 0;
+    if (!client->is_authenticated && !users_is_login_optional(client->server))
+        return false; /* The request gets the error NOAUTH. */
+    bool has_unconfirmed_password = client->is_login_unconfirmed && client->is_authenticated;
+    if (is_harmless(command, client->last_container))
+        return false;
+    if (!has_unconfirmed_password && is_for_other_node(client, command))
+        return expects_replica_read(client);
+    return !is_local_administration(client, command) || may_wait(client);
+}
+
+bool stale_users_delay_request(struct client *client)
+{
+    ASSERT(client->request_state == REQUEST_READY);
+    struct server *server = client->server;
+    /* A single node only has to replay its log, and requests for its shards always wait for this.
+     */
+    bool waits_for_replay =
+        (client->last_command->runs & RUN_LOCAL) == 0 && exec_is_single_node(server->exec);
+    if (!may_wait(client) && !waits_for_replay)
+        return false;
+    list_remove(&client->run_link);
+    list_push_back(&server->stale_users.waiting, &client->run_link);
+    return true;
+}
+
+bool stale_users_prevent_login(const struct server *server, struct bytes name)
+{
+    const struct account *account = users_find(server, name);
+    return server->stale_users.are_stale && (account == NULL || !is_only_configured(account));
+}

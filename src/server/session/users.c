@@ -1,0 +1,499 @@
+#include "server/session/users.h"
+
+#include <errno.h>
+
+#include "acl/file.h"
+#include "acl/log.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "exec/records/script_changes.h"
+#include "keyspace/records.h"
+#include "os/text_file.h"
+#include "server/session/session.h"
+#include "server/session/client_texts.h"
+#include "server/request/refusal.h"
+#include "server/session/login.h"
+#include "server/state.h"
+
+const char users_deleted[] = "deleted";
+
+#define DEFAULT_NAME  BYTES_LITERAL("default")
+#define DEFAULT_RULES "on nopass ~* &* +@all"
+
+static void add_to_acl_log(struct client *client, struct acl_event *event)
+{
+    struct buf info = {0};
+    client_append_line(client, &info);
+    event->client = buf_bytes(&info);
+    event->now_ms = client->server->now.wall_us / 1000;
+    acl_log_add(client->server->users.log, event, (size_t)client->server->config->acllog_max_len);
+    buf_free(&info);
+}
+
+/* ---- accounts ---- */
+
+/* Returns the position of the name in the sorted list, or the position where it must be
+ * inserted. */
+static size_t find_account_position(const struct users *users, struct bytes name, bool *is_there)
+{
+    size_t from = 0, to = users->count;
+    while (from < to) {
+        size_t middle = (from + to) / 2;
+        int order = bytes_compare(buf_bytes(&users->accounts[middle]->name), name);
+        if (order == 0) {
+            *is_there = true;
+            return middle;
+        }
+        if (order < 0)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    *is_there = false;
+    return from;
+}
+
+static struct account *find_or_add_account(struct users *users, struct bytes name)
+{
+    bool is_there;
+    size_t at = find_account_position(users, name, &is_there);
+    if (is_there)
+        return users->accounts[at];
+    struct account *account = mem_zero(sizeof(*account));
+    buf_append(&account->name, name);
+    users->accounts = mem_realloc(users->accounts, (users->count + 1) * sizeof(struct account *));
+    memmove(users->accounts + at + 1, users->accounts + at,
+            (users->count - at) * sizeof(struct account *));
+    users->accounts[at] = account;
+    users->count++;
+    return account;
+}
+
+static void account_free(struct account *account)
+{
+    ASSERT(account->clients == 0);
+    if (account->exists)
+        acl_user_fini(&account->user);
+    buf_free(&account->name);
+    buf_free(&account->configured);
+    mem_free(account);
+}
+
+struct account *users_find(const struct server *server, struct bytes name)
+{
+    bool is_there;
+    size_t at = find_account_position(&server->users, name, &is_there);
+    struct account *account = is_there ? server->users.accounts[at] : NULL;
+    return account != NULL && account->exists ? account : NULL;
+}
+
+/* ---- applying the rules of a user ---- */
+
+static bool new_users_have_all_channels(const struct server *server)
+{
+    return server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
+}
+
+/* Returns a hash of the permissions of the user, without its passwords. The result is never 0. */
+static uint64_t hash_permissions(const struct acl_user *user)
+{
+    uint64_t hash = 0;
+    struct buf rules = {0};
+    for (size_t i = 0; i < user->selector_count; i++) {
+        buf_clear(&rules);
+        acl_selector_append_rules(&user->selectors[i], true, &rules);
+        hash = hash_bytes(buf_bytes(&rules), hash);
+    }
+    buf_free(&rules);
+    return hash | 1;
+}
+
+/* Replaces the user of the account by *user, whose content then belongs to the account. user NULL:
+ * deletes the user. */
+static void replace_user(struct account *account, struct acl_user *user)
+{
+    account->change.is_changed = true;
+    account->change.is_deleted |= user == NULL;
+    account->change.has_lost_password |=
+        account->exists && (user == NULL || !acl_user_accepts_logins_of(user, &account->user));
+    if (account->exists)
+        acl_user_fini(&account->user);
+    account->exists = user != NULL;
+    if (user != NULL)
+        account->user = *user;
+    account->is_unrestricted = user != NULL && acl_user_is_unrestricted(&account->user);
+    if (user != NULL)
+        account->digest = account->is_unrestricted ? 0 : hash_permissions(user);
+}
+
+/* Sets the rules of a user. If a record contains a rule that this version does not know, that rule
+ * and all later ones are omitted. */
+static void set_user_rules(struct server *server, struct account *account, struct bytes rules)
+{
+    struct acl_user user;
+    struct bytes bad;
+    enum acl_err err;
+    acl_user_init(&user, server->users.catalogue, false);
+    if (!acl_user_apply_rules(&user, server->users.catalogue, rules, false, &bad, &err)) {
+        log_write(server->log, LOG_LEVEL_WARNING,
+                  "ACL user %.*s: rule '%.*s' and all rules after it are ignored: %s",
+                  (int)account->name.size, (const char *)account->name.data, (int)bad.size,
+                  (const char *)bad.data, acl_err_text(err));
+    }
+    replace_user(account, &user);
+}
+
+static bool has_requirepass(const struct server *server)
+{
+    return server->config->requirepass[0] != '\0';
+}
+
+/* The default user can always log in with requirepass, even if its record has other passwords. */
+static void add_configured_password(struct server *server)
+{
+    struct account *account = server->users.standard;
+    struct buf rule = {0};
+    if (!has_requirepass(server) || !account->exists)
+        return;
+    buf_append_u8(&rule, '>');
+    buf_append_string(&rule, server->config->requirepass);
+    enum acl_err err =
+        acl_user_apply_rule(&account->user, server->users.catalogue, buf_bytes(&rule), false);
+    ASSERT(err == ACL_OK);
+    buf_free(&rule);
+}
+
+void users_apply_requirepass(struct server *server)
+{
+    struct buf *known = &server->users.password;
+    struct bytes password = bytes_of_string(server->config->requirepass);
+    if (bytes_equal(buf_bytes(known), password))
+        return;
+    buf_clear(known);
+    buf_append(known, password);
+    struct account *account = server->users.standard;
+    enum acl_err err = acl_user_apply_rule(
+        &account->user, server->users.catalogue,
+        bytes_of_string(has_requirepass(server) ? "resetpass" : "nopass"), false);
+    ASSERT(err == ACL_OK);
+    add_configured_password(server);
+}
+
+/* Returns NULL in tests without exec/. */
+static struct records *get_records(const struct server *server)
+{
+    return server->exec == NULL ? NULL : exec_records(server->exec);
+}
+
+bool users_is_standard_user_stored(const struct server *server)
+{
+    const struct records *records = get_records(server);
+    struct bytes data;
+    return records != NULL && records_find(records, RECORD_USER, DEFAULT_NAME, &data);
+}
+
+/* Logs that the record of a user replaces its configuration. Otherwise an operator who edits the
+ * configuration would not notice that this has no effect. */
+static void log_override(struct server *server, struct account *account)
+{
+    if (!account->is_configured || account->is_override_logged)
+        return;
+    account->is_override_logged = true;
+    log_write(server->log, LOG_LEVEL_NOTICE,
+              "ACL user %.*s: the rules and passwords of ACL SETUSER replace those of the "
+              "configuration (user, aclfile, requirepass), also after a restart",
+              (int)account->name.size, (const char *)account->name.data);
+}
+
+static void apply_user_record(struct server *server, const struct record *record)
+{
+    struct users *users = &server->users;
+    struct account *account = find_or_add_account(users, buf_bytes(&record->name));
+    struct bytes data = buf_bytes(&record->data);
+    account->is_overridden = record->exists && !bytes_equal(data, buf_bytes(&account->configured));
+    if (account->is_overridden)
+        log_override(server, account);
+    if (record->exists && !bytes_equal(data, bytes_of_string(users_deleted)))
+        set_user_rules(server, account, data);
+    else if (!record->exists && account->is_configured)
+        set_user_rules(server, account, buf_bytes(&account->configured));
+    else
+        replace_user(account, NULL);
+    if (!record->exists && account == users->standard)
+        add_configured_password(server);
+    /* This node has not seen all states of the user, for instance because it has received a
+     * snapshot. So the user may have been deleted and created again with another password. */
+    if (record->change_count > 1 && account->change.has_lost_password && account != users->standard)
+        account->change.is_deleted = true;
+}
+
+void users_apply_records(struct server *server)
+{
+    struct records *records = get_records(server);
+    const struct record *record;
+    bool has_changed = false, has_changed_user = false, has_new_library = false;
+    while (records != NULL && (record = records_take_next_change(records)) != NULL) {
+        has_changed = true;
+        if (record_kind(record) == RECORD_USER)
+            apply_user_record(server, record);
+        has_changed_user |= record_kind(record) == RECORD_USER;
+        has_new_library |= record_kind(record) == RECORD_LIBRARY;
+        exec_apply_script_record(server->exec, record);
+    }
+    if (has_changed_user)
+        sessions_apply_user_changes(server);
+    if (records != NULL)
+        exec_update_script_changes(server->exec);
+    if (has_new_library)
+        exec_update_libraries(server->exec);
+    if (!has_changed)
+        return;
+    exec_announce_record_change(server->exec);
+    exchange_report_applied_index(&server->pubsub.exchange, records_applied_index(records));
+}
+
+/* ---- users of the configuration ---- */
+
+static bool add_configured_user(struct server *server, struct bytes name, struct bytes rules,
+                                struct buf *error)
+{
+    struct users *users = &server->users;
+    struct acl_user user;
+    struct bytes bad;
+    enum acl_err err;
+    acl_user_init(&user, users->catalogue, new_users_have_all_channels(server));
+    bool is_good = acl_user_apply_rules(&user, users->catalogue, rules,
+                                        new_users_have_all_channels(server), &bad, &err);
+    if (!is_good) {
+        buf_printf(error, "user %.*s: '%.*s': %s", (int)name.size, (const char *)name.data,
+                   (int)bad.size, (const char *)bad.data, acl_err_text(err));
+        acl_user_fini(&user);
+        return false;
+    }
+    struct account *account = find_or_add_account(users, name);
+    account->is_configured = true;
+    buf_clear(&account->configured);
+    acl_user_append_rules(&user, true, &account->configured);
+    replace_user(account, &user);
+    account->change = (struct account_change){0}; /* No client is connected yet. */
+    return true;
+}
+
+/* Parses a `user` line, such as "alice on +@all". */
+static bool add_user_from_line(struct server *server, struct bytes line, struct buf *error)
+{
+    const uint8_t *blank = line.size == 0 ? NULL : memchr(line.data, ' ', line.size);
+    size_t size = blank == NULL ? line.size : (size_t)(blank - line.data);
+    return add_configured_user(server, bytes_of(line.data, size),
+                               bytes_of(line.data + size, line.size - size), error);
+}
+
+static bool load_acl_file(struct server *server, struct buf *error)
+{
+    const char *path = server->config->aclfile;
+    struct buf text = {0}, why = {0};
+    bool is_good = text_file_read(path, &text);
+    if (!is_good)
+        buf_printf(error, "aclfile: %s: %s", path, strerror(errno));
+    struct bytes rest = buf_bytes(&text), line;
+    int number = 0;
+    while (is_good && acl_next_line(&rest, &line, &number)) {
+        is_good = add_user_from_line(server, line, &why);
+        if (!is_good)
+            buf_printf(error, "%s:%d: %.*s", path, number, (int)why.size, (const char *)why.data);
+    }
+    buf_free(&why);
+    buf_free(&text);
+    return is_good;
+}
+
+bool users_create_configured(struct server *server, struct buf *error)
+{
+    ASSERT(server->client_count == 0);
+    const struct config *config = server->config;
+    bool has_file = config->aclfile[0] != '\0';
+    if (has_file && config->users.count > 0) {
+        buf_append_string(error,
+                          "user: users are in the aclfile; remove these lines or the aclfile");
+        return false;
+    }
+    for (size_t i = 0; i < config->users.count; i++) {
+        if (!add_user_from_line(server, bytes_of_string(config->users.items[i]), error))
+            return false;
+    }
+    if (has_file && !load_acl_file(server, error))
+        return false;
+    add_configured_password(server);
+    return true;
+}
+
+/* ---- start and end of the server ---- */
+
+void users_init(struct server *server)
+{
+    struct users *users = &server->users;
+    struct buf error = {0};
+    users->catalogue = acl_catalogue_new(command_table_before_renames(server->table));
+    users->log = acl_log_new();
+    bool is_good =
+        add_configured_user(server, DEFAULT_NAME, bytes_of_string(DEFAULT_RULES), &error);
+    ASSERT(is_good);
+    users->standard = users_find(server, DEFAULT_NAME);
+}
+
+void users_fini(struct server *server)
+{
+    struct users *users = &server->users;
+    for (size_t i = 0; i < users->count; i++)
+        account_free(users->accounts[i]);
+    mem_free(users->accounts);
+    buf_free(&users->password);
+    buf_free(&users->denial_text);
+    acl_log_free(users->log);
+    acl_catalogue_free(users->catalogue);
+}
+
+/* ---- login and permission checks ---- */
+
+void users_set_client_account(struct client *client, struct account *account)
+{
+    if (client->account != NULL) {
+        ASSERT(client->account->clients > 0);
+        client->account->clients--;
+    }
+    client->account = account;
+    if (account != NULL)
+        account->clients++;
+}
+
+bool users_is_login_optional(const struct server *server)
+{
+    const struct account *standard = server->users.standard;
+    return standard->user.is_on && standard->user.has_no_password;
+}
+
+struct account *users_authenticate(struct client *client, struct bytes name, struct bytes password)
+{
+    struct server *server = client->server;
+    struct account *account = users_find(server, name);
+    /* The check of an unknown user takes as long as that of an existing one, so attackers cannot
+     * find out which users exist. */
+    const struct acl_user *user = account != NULL ? &account->user : &server->users.standard->user;
+    bool is_right = acl_user_has_password(user, password);
+    if (account != NULL && is_right && user->is_on)
+        return account;
+    server->stats.wrong_passwords++;
+    struct acl_event event = {.denial = ACL_DENIED_AUTH,
+                              .context = "toplevel",
+                              .object = client->request.argv[0],
+                              .user = name};
+    add_to_acl_log(client, &event);
+    return NULL;
+}
+
+enum acl_denial users_check_permission(const struct client *client,
+                                       const struct acl_request *request, int *position)
+{
+    const struct account *account = client->account;
+    *position = 0;
+    if (account == NULL || account->is_unrestricted)
+        return ACL_PERMITTED;
+    if (!account->exists)
+        return ACL_DENIED_COMMAND;
+    return acl_user_check_request(&account->user, client->server->users.catalogue, request,
+                                  position);
+}
+
+enum acl_denial users_check_queued_command(const struct client *client, const struct queued *queued,
+                                           struct acl_request *request, int *position)
+{
+    *request = (struct acl_request){queued->command, NULL, queued->argv, queued->argc};
+    enum acl_denial denial = users_check_permission(client, request, position);
+    if (denial != ACL_PERMITTED) /* Only the texts need the container. */
+        (void)command_table_resolve(client->server->table, queued->argv, queued->argc,
+                                    &request->container);
+    return denial;
+}
+
+bool users_may_read_key(const struct client *client, struct bytes key)
+{
+    const struct account *account = client->account;
+    if (!account->exists || !(client->is_authenticated || users_is_login_optional(client->server)))
+        return false;
+    return account->is_unrestricted || acl_user_permits_reading(&account->user, key);
+}
+
+void users_log_denial(struct client *client, const struct acl_request *request,
+                      enum acl_denial denial, int position, const char *context)
+{
+    struct users *users = &client->server->users;
+    struct buf name = {0};
+    ASSERT(denial != ACL_PERMITTED && denial != ACL_DENIED_AUTH);
+    if (denial == ACL_DENIED_SORT_BY || denial == ACL_DENIED_SORT_GET)
+        return; /* Redis does not log these denials either. */
+    refusal_append_command_name(request->command, request->container, &name);
+    struct acl_event event = {
+        .denial = denial,
+        .context = context,
+        .object = denial == ACL_DENIED_COMMAND ? buf_bytes(&name) : request->argv[position],
+        .user = buf_bytes(&client->account->name),
+    };
+    users->denied_commands += denial == ACL_DENIED_COMMAND;
+    users->denied_keys += denial == ACL_DENIED_KEY;
+    users->denied_channels += denial == ACL_DENIED_CHANNEL;
+    add_to_acl_log(client, &event);
+    buf_free(&name);
+}
+
+void users_append_denial_text(struct bytes user, const struct acl_request *request,
+                              enum acl_denial denial, int position, bool is_verbose,
+                              struct buf *out)
+{
+    ASSERT(denial != ACL_PERMITTED && denial != ACL_DENIED_AUTH);
+    const char *what = denial == ACL_DENIED_KEY ? "key" : "channel";
+    if (denial == ACL_DENIED_SORT_BY || denial == ACL_DENIED_SORT_GET) {
+        buf_printf(out, "%s option of SORT denied due to insufficient ACL permissions.",
+                   denial == ACL_DENIED_SORT_BY ? "BY" : "GET");
+        return;
+    }
+    if (denial == ACL_DENIED_COMMAND) {
+        buf_printf(out, "User %.*s has no permissions to run the '", (int)user.size,
+                   (const char *)user.data);
+        refusal_append_command_name(request->command, request->container, out);
+        buf_append_string(out, "' command");
+    } else if (is_verbose) {
+        struct bytes object = request->argv[position];
+        buf_printf(out, "User %.*s has no permissions to access the '%.*s' %s", (int)user.size,
+                   (const char *)user.data, (int)object.size, (const char *)object.data, what);
+    } else {
+        buf_printf(out, "No permissions to access a %s", what);
+    }
+}
+
+/* ---- functions for ACL SETUSER ---- */
+
+bool users_append_newest_rules(const struct server *server, struct bytes name, struct buf *out)
+{
+    struct bytes data;
+    bool is_there;
+    size_t at = find_account_position(&server->users, name, &is_there);
+    const struct account *account = is_there ? server->users.accounts[at] : NULL;
+    bool has_record = records_find(exec_records(server->exec), RECORD_USER, name, &data);
+    if (has_record && bytes_equal(data, bytes_of_string(users_deleted)))
+        return false;
+    if (has_record)
+        buf_append(out, data);
+    else if (account != NULL && account->is_configured && account->exists)
+        acl_user_append_rules(&account->user, true,
+                              out); /* including the password of requirepass */
+    else
+        return false;
+    return true;
+}
+
+bool users_is_configured(const struct server *server, struct bytes name)
+{
+    bool is_there;
+    size_t at = find_account_position(&server->users, name, &is_there);
+    return is_there && server->users.accounts[at]->is_configured;
+}

@@ -1,0 +1,234 @@
+/* Flushes rows to LevelDB. A flush passes through these states:
+ *
+ *     IDLE --(a flush is due)--> FROZEN --(the WAL has synced the entries)--> RUNNING --> IDLE
+ *
+ * Freezing separates the rows of the flush from the rows of later entries, which continue to
+ * collect in the row buffer. A failed flush keeps its rows frozen in the store, and the next flush
+ * writes the same rows again (L2).
+ *
+ * The jobs of a shard share the workers with those of other shards. job.kind contains the shard's
+ * number, so the loop can give a completed job back to its shard. */
+#include "shard/fsm.h"
+
+#include "base/mutants.h"
+
+enum store_err fsm_open(struct fsm *fsm, const struct store_options *options, struct buf *error)
+{
+    *fsm = (struct fsm){.shard = options->shard};
+    return store_open(&fsm->store, options, error);
+}
+
+/* Closes the store. A frozen flush that has not been submitted is cancelled: its entries are in the
+ * WAL, and the next start replays them. */
+void fsm_close(struct fsm *fsm)
+{
+    ASSERT(!fsm_is_busy(fsm));
+    if (fsm->flush_state == FSM_FLUSH_FROZEN) {
+        fsm->flush.err = STORE_IO; /* the flush did not run: the WAL still has the entries */
+        (void)store_flush_end(fsm->store, &fsm->flush);
+    }
+    store_flush_fini(&fsm->flush);
+    store_free(fsm->store);
+    fsm->store = NULL;
+}
+
+bool fsm_is_busy(const struct fsm *fsm)
+{
+    return fsm->flush_state == FSM_FLUSH_RUNNING || fsm->work != NULL || fsm->snapshot_jobs > 0 ||
+           fsm->is_preparing;
+}
+
+bool fsm_is_flushed(const struct fsm *fsm)
+{
+    ASSERT(store_flushed(fsm->store).applied_index <= store_applied(fsm->store).applied_index);
+    return store_flushed(fsm->store).applied_index == store_applied(fsm->store).applied_index;
+}
+
+void fsm_apply(struct fsm *fsm, struct entry *entry, uint64_t now_ms)
+{
+    ASSERT(entry->index == store_applied(fsm->store).applied_index + 1);
+    store_apply(fsm->store, entry);
+    if (fsm->oldest_ms == 0)
+        fsm->oldest_ms = now_ms;
+}
+
+static int make_job_kind(const struct fsm *fsm, enum fsm_job kind)
+{
+    ASSERT(fsm->shard <= INT32_MAX >> FSM_JOB_SHARD_SHIFT);
+    return (int)kind | (int)(fsm->shard << FSM_JOB_SHARD_SHIFT);
+}
+
+bool fsm_prepare_entry(struct fsm *fsm, struct entry *entry, struct worker *worker)
+{
+    ASSERT(entry->index == store_applied(fsm->store).applied_index + 1);
+    if (fsm->is_preparing || worker_is_full(worker))
+        return !fsm->is_preparing;
+    struct job *job = store_prepare_large_entry(fsm->store, entry);
+    if (job == NULL)
+        return true;
+    job->kind = make_job_kind(fsm, FSM_JOB_PREPARE);
+    fsm->is_preparing = worker_submit(worker, job);
+    ASSERT(fsm->is_preparing);
+    return false;
+}
+
+/* Returns whether a flush should start. If no entry was applied since the last flush, only two
+ * things may remain to be written: the deletes of a sweep, and the rows of a failed flush.
+ * store_flush_is_due reports both. */
+static bool flush_is_due(const struct fsm *fsm, const struct fsm_flush_policy *policy,
+                         uint64_t now_ms)
+{
+    if (store_flush_is_due(fsm->store, policy->bytes_max))
+        return true;
+    if (fsm_is_flushed(fsm))
+        return false;
+    if (policy->rows_max != 0 && store_buffered_rows(fsm->store) >= policy->rows_max)
+        return true;
+    return policy->is_wanted || (fsm->oldest_ms != 0 && now_ms - fsm->oldest_ms >= policy->age_ms);
+}
+
+static void freeze_rows_when_due(struct fsm *fsm, const struct fsm_flush_policy *policy,
+                                 uint64_t now_ms)
+{
+    ASSERT(fsm->flush_state == FSM_FLUSH_IDLE);
+    if (!flush_is_due(fsm, policy, now_ms) || !store_flush_begin(fsm->store, &fsm->flush))
+        return;
+    fsm->flush.job.kind = make_job_kind(fsm, FSM_JOB_FLUSH);
+    fsm->flush_state = FSM_FLUSH_FROZEN;
+    fsm->frozen_ms = fsm->oldest_ms;
+    fsm->oldest_ms = 0;
+}
+
+/* Submits the frozen flush if the WAL of this node has synced its entries (L2). Without this
+ * condition, a crash could leave rows in LevelDB whose entries are lost in the log. Another leader
+ * could then replace these entries. */
+static void submit_flush_when_synced(struct fsm *fsm, uint64_t wal_synced_index,
+                                     struct worker *worker)
+{
+    ASSERT(fsm->flush_state == FSM_FLUSH_FROZEN);
+    ASSERT(fsm->flush.applied_index <= store_applied(fsm->store).applied_index);
+    if (fsm->flush.applied_index > wal_synced_index && !NODE_MUTANT(flush_ahead_of_log))
+        return;
+    if (worker_submit(worker, &fsm->flush.job))
+        fsm->flush_state = FSM_FLUSH_RUNNING;
+}
+
+/* Submits a maintenance job if the store has one. Such a job opens LevelDB again after an error,
+ * moves the rows of a large flush to tables, or reads the rows that a sweep will delete. */
+static void submit_maintenance(struct fsm *fsm, uint64_t now_ms, struct worker *worker)
+{
+    ASSERT(fsm->work == NULL);
+    fsm->work = store_maintenance_begin(fsm->store, now_ms);
+    if (fsm->work == NULL)
+        return;
+    fsm->work->kind = make_job_kind(fsm, FSM_JOB_WORK);
+    bool submitted = worker_submit(worker, fsm->work);
+    ASSERT(submitted); /* the queue has room for two jobs of each shard */
+}
+
+/* Continues the flush and the maintenance of the store. The rows are frozen before the flush is
+ * submitted. So if the WAL has already synced the entries, both happen in the same turn. */
+bool fsm_submit_due_jobs(struct fsm *fsm, const struct fsm_flush_policy *policy, uint64_t now_ms,
+                         uint64_t wal_synced_index, struct worker *worker)
+{
+    store_set_lacks_room(fsm->store, policy->lacks_room);
+    if (policy->is_last)
+        store_prepare_close(fsm->store);
+    if (fsm->flush_state == FSM_FLUSH_IDLE)
+        freeze_rows_when_due(fsm, policy, now_ms);
+    if (fsm->flush_state == FSM_FLUSH_FROZEN)
+        submit_flush_when_synced(fsm, wal_synced_index, worker);
+    if (fsm->work == NULL)
+        submit_maintenance(fsm, now_ms, worker);
+    return fsm->flush_state == FSM_FLUSH_FROZEN;
+}
+
+bool fsm_submit_export_read(struct fsm *fsm, struct store_export *export, size_t bytes_max,
+                            struct worker *readers)
+{
+    if (!store_export_prepare_read(export, bytes_max))
+        return false;
+    export->job.kind = make_job_kind(fsm, FSM_JOB_EXPORT);
+    if (!worker_submit(readers, &export->job)) {
+        /* The job did not run: the export is at the same position as before. */
+        (void)store_export_finish_read(export);
+        return false;
+    }
+    fsm->snapshot_jobs++;
+    return true;
+}
+
+/* Submits the next job of an import. The import writes the next generation, while reads and flushes
+ * continue to use the current one. */
+void fsm_submit_import_job(struct fsm *fsm, struct store_import *import, struct worker *worker)
+{
+    ASSERT(import->is_busy);
+    import->job.kind = make_job_kind(fsm, FSM_JOB_IMPORT);
+    bool submitted = worker_submit(worker, &import->job);
+    ASSERT(submitted); /* the queue has room for three jobs of each shard */
+    fsm->snapshot_jobs++;
+}
+
+/* Replaces the rows of the store by the imported rows. No row has to be flushed afterwards, because
+ * the imported rows include all applied entries. */
+bool fsm_import_adopt(struct fsm *fsm, struct store_import *import)
+{
+    if (!store_import_adopt(fsm->store, import))
+        return false;
+    ASSERT(fsm->flush_state == FSM_FLUSH_IDLE && fsm_is_flushed(fsm));
+    fsm->oldest_ms = 0;
+    return true;
+}
+
+static void finish_snapshot_job(struct fsm *fsm, struct job *job, int kind)
+{
+    ASSERT(fsm->snapshot_jobs > 0);
+    fsm->snapshot_jobs--;
+    if (kind == FSM_JOB_EXPORT)
+        (void)store_export_finish_read(CONTAINER_OF(job, struct store_export, job));
+    else
+        (void)store_import_end_job(fsm->store, CONTAINER_OF(job, struct store_import, job));
+}
+
+static bool finish_flush(struct fsm *fsm, struct buf *error)
+{
+    ASSERT(fsm->flush_state == FSM_FLUSH_RUNNING);
+    fsm->flush_state = FSM_FLUSH_IDLE;
+    enum store_err err = store_flush_end(fsm->store, &fsm->flush);
+    /* The rows of a failed flush still have to be written, so their age counts even if no further
+     * entry is applied. Entries that were applied since the first attempt also still wait: a
+     * repeated flush writes only the rows of the first attempt. */
+    bool rows_remain = err != STORE_OK || (!fsm_is_flushed(fsm) && fsm->oldest_ms == 0);
+    if (rows_remain)
+        fsm->oldest_ms = fsm->frozen_ms;
+    fsm->frozen_ms = 0;
+    if (err == STORE_OK) {
+        ASSERT(store_flushed(fsm->store).applied_index == fsm->flush.applied_index);
+        return true;
+    }
+    buf_append(error, buf_bytes(&fsm->flush.error));
+    return false;
+}
+
+/* Handles a completed job. The jobs of all shards share one queue, so the caller has found this
+ * shard by the upper bits of job->kind. */
+bool fsm_end_job(struct fsm *fsm, struct job *job, struct buf *error)
+{
+    ASSERT(fsm_is_busy(fsm));
+    int kind = job->kind & ((1 << FSM_JOB_SHARD_SHIFT) - 1);
+    if (kind == FSM_JOB_FLUSH)
+        return finish_flush(fsm, error);
+    if (kind == FSM_JOB_EXPORT || kind == FSM_JOB_IMPORT) {
+        finish_snapshot_job(fsm, job, kind);
+        return false;
+    }
+    if (kind == FSM_JOB_PREPARE) {
+        fsm->is_preparing = false;
+        store_end_preparation(fsm->store, job);
+        return false;
+    }
+    ASSERT(kind == FSM_JOB_WORK && job == fsm->work);
+    fsm->work = NULL;
+    store_maintenance_end(fsm->store, job);
+    return false;
+}

@@ -1,0 +1,370 @@
+/* Consumer groups of streams, their consumers and their pending entries. Groups and consumers are
+ * in arrays sorted by name. A pending entry is in the map of its group and in the map of its
+ * consumer, if it has one. stream_pending_insert and stream_pending_remove keep both maps
+ * consistent. */
+#include "base/mem.h"
+#include "types/stream/stream_internal.h"
+
+static void consumer_free(struct stream_consumer *consumer)
+{
+    id_map_fini(&consumer->pending);
+    buf_free(&consumer->name);
+    mem_free(consumer);
+}
+
+static void group_free(struct stream_group *group)
+{
+    for (uint32_t i = 0; i < group->consumer_count; i++)
+        consumer_free(group->consumers[i]);
+    mem_free(group->consumers);
+    id_map_fini(&group->pending);
+    stream_idle_free(group);
+    buf_free(&group->name);
+    mem_free(group);
+}
+
+void stream_groups_free(struct stream *stream)
+{
+    for (uint32_t i = 0; i < stream->group_count; i++)
+        group_free(stream->groups[i]);
+    mem_free(stream->groups);
+}
+
+/* ---- finding groups and consumers ---- */
+
+/* Returns the index of the group with this name. If there is none, sets *exists to false and
+ * returns the index at which a group with this name must be inserted. */
+static uint32_t group_index(const struct stream *stream, struct bytes name, bool *exists)
+{
+    uint32_t from = 0, to = stream->group_count;
+    while (from < to) {
+        uint32_t middle = from + (to - from) / 2;
+        if (bytes_compare(buf_bytes(&stream->groups[middle]->name), name) < 0)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    *exists =
+        from < stream->group_count && bytes_equal(buf_bytes(&stream->groups[from]->name), name);
+    return from;
+}
+
+static uint32_t consumer_index(const struct stream_group *group, struct bytes name, bool *exists)
+{
+    uint32_t from = 0, to = group->consumer_count;
+    while (from < to) {
+        uint32_t middle = from + (to - from) / 2;
+        if (bytes_compare(buf_bytes(&group->consumers[middle]->name), name) < 0)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    *exists =
+        from < group->consumer_count && bytes_equal(buf_bytes(&group->consumers[from]->name), name);
+    return from;
+}
+
+struct stream_group *stream_group_at(const struct value *value, uint32_t index)
+{
+    ASSERT(index < as_stream(value)->group_count);
+    return as_stream(value)->groups[index];
+}
+
+struct stream_group *stream_group_find(const struct value *value, struct bytes name)
+{
+    const struct stream *stream = as_stream(value);
+    bool exists;
+    uint32_t at = group_index(stream, name, &exists);
+    return exists ? stream->groups[at] : NULL;
+}
+
+struct stream_group *stream_group_by_number(const struct stream *stream, uint32_t number)
+{
+    for (uint32_t i = 0; i < stream->group_count; i++) {
+        if (stream->groups[i]->number == number)
+            return stream->groups[i];
+    }
+    return NULL;
+}
+
+struct stream_consumer *stream_consumer_find(const struct stream_group *group, struct bytes name)
+{
+    bool exists;
+    uint32_t at = consumer_index(group, name, &exists);
+    return exists ? group->consumers[at] : NULL;
+}
+
+struct stream_consumer *stream_consumer_by_number(const struct stream_group *group, uint32_t number)
+{
+    for (uint32_t i = 0; i < group->consumer_count; i++) {
+        if (group->consumers[i]->number == number)
+            return group->consumers[i];
+    }
+    return NULL;
+}
+
+static size_t group_memory(const struct stream_group *group)
+{
+    return mem_size(group) + mem_size(group->name.data) + mem_size(group->consumers) +
+           stream_idle_memory(group);
+}
+
+static size_t consumer_memory(const struct stream_consumer *consumer)
+{
+    return mem_size(consumer) + mem_size(consumer->name.data);
+}
+
+/* Removes the pending entries of the group that are in the map. */
+static void remove_all_pending(struct edit *edit, struct stream_group *group,
+                               const struct id_map *map)
+{
+    while (map->count > 0) {
+        struct stream_id id;
+        memcpy(&id, id_map_at(map, id_map_last(map)), sizeof(id));
+        (void)stream_pending_remove(edit, group, id);
+    }
+}
+
+/* ---- groups ---- */
+
+struct stream_group *stream_group_insert(struct stream *stream, uint32_t number, struct bytes name)
+{
+    bool exists;
+    uint32_t at = group_index(stream, name, &exists);
+    ASSERT(!exists);
+    if (stream->group_count == stream->group_capacity) {
+        size_t before = mem_size(stream->groups);
+        stream->group_capacity = stream->group_capacity == 0 ? 2 : 2 * stream->group_capacity;
+        stream->groups =
+            mem_realloc(stream->groups, stream->group_capacity * sizeof(struct stream_group *));
+        stream->groups_memory += mem_size(stream->groups) - before;
+    }
+    struct stream_group *group = mem_zero(sizeof(*group));
+    group->number = number;
+    group->entries_read = STREAM_READ_UNKNOWN;
+    buf_append(&group->name, name);
+    id_map_init(&group->pending, sizeof(struct stream_pending));
+    memmove(stream->groups + at + 1, stream->groups + at,
+            (stream->group_count - at) * sizeof(struct stream_group *));
+    stream->groups[at] = group;
+    stream->group_count++;
+    stream->groups_memory += group_memory(group);
+    return group;
+}
+
+struct stream_group *stream_group_add(struct edit *edit, struct bytes name, struct stream_id last,
+                                      int64_t entries_read)
+{
+    struct stream *stream = as_stream(edit->value);
+    struct stream_group *group = stream_group_insert(stream, stream->first_unused++, name);
+    group->last_id = last;
+    group->entries_read = entries_read;
+    stream_put_group(edit, group);
+    return group;
+}
+
+void stream_group_remove(struct edit *edit, struct stream_group *group)
+{
+    struct stream *stream = as_stream(edit->value);
+    while (group->consumer_count > 0)
+        stream_consumer_remove(edit, group, group->consumers[group->consumer_count - 1]);
+    remove_all_pending(edit, group, &group->pending);
+    stream_delete_group(edit, group);
+    bool exists;
+    uint32_t at = group_index(stream, buf_bytes(&group->name), &exists);
+    stream->group_count--;
+    memmove(stream->groups + at, stream->groups + at + 1,
+            (stream->group_count - at) * sizeof(struct stream_group *));
+    stream->groups_memory -= group_memory(group);
+    stream->maps_memory -= group->pending.memory;
+    group_free(group);
+}
+
+void stream_group_write_row(struct edit *edit, struct stream_group *group)
+{
+    stream_put_group(edit, group);
+}
+
+/* ---- consumers ---- */
+
+struct stream_consumer *stream_consumer_insert(struct stream *stream, struct stream_group *group,
+                                               uint32_t number, struct bytes name)
+{
+    bool exists;
+    uint32_t at = consumer_index(group, name, &exists);
+    ASSERT(!exists);
+    if (group->consumer_count == group->consumer_capacity) {
+        stream->groups_memory -= group_memory(group);
+        group->consumer_capacity = group->consumer_capacity == 0 ? 2 : 2 * group->consumer_capacity;
+        group->consumers = mem_realloc(group->consumers,
+                                       group->consumer_capacity * sizeof(struct stream_consumer *));
+        stream->groups_memory += group_memory(group);
+    }
+    struct stream_consumer *consumer = mem_zero(sizeof(*consumer));
+    consumer->number = number;
+    consumer->active_ms = -1;
+    buf_append(&consumer->name, name);
+    id_map_init(&consumer->pending, sizeof(struct stream_id));
+    memmove(group->consumers + at + 1, group->consumers + at,
+            (group->consumer_count - at) * sizeof(struct stream_consumer *));
+    group->consumers[at] = consumer;
+    group->consumer_count++;
+    stream->groups_memory += consumer_memory(consumer);
+    return consumer;
+}
+
+struct stream_consumer *stream_consumer_add(struct edit *edit, struct stream_group *group,
+                                            struct bytes name, int64_t now_ms)
+{
+    struct stream *stream = as_stream(edit->value);
+    struct stream_consumer *consumer =
+        stream_consumer_insert(stream, group, stream->first_unused++, name);
+    consumer->seen_ms = now_ms;
+    stream_put_consumer(edit, group, consumer);
+    return consumer;
+}
+
+void stream_consumer_remove(struct edit *edit, struct stream_group *group,
+                            struct stream_consumer *consumer)
+{
+    struct stream *stream = as_stream(edit->value);
+    remove_all_pending(edit, group, &consumer->pending);
+    stream_delete_consumer(edit, group, consumer);
+    bool exists;
+    uint32_t at = consumer_index(group, buf_bytes(&consumer->name), &exists);
+    group->consumer_count--;
+    memmove(group->consumers + at, group->consumers + at + 1,
+            (group->consumer_count - at) * sizeof(struct stream_consumer *));
+    stream->groups_memory -= consumer_memory(consumer);
+    stream->maps_memory -= consumer->pending.memory;
+    consumer_free(consumer);
+}
+
+void stream_consumer_write_row(struct edit *edit, struct stream_group *group,
+                               struct stream_consumer *consumer)
+{
+    stream_put_consumer(edit, group, consumer);
+}
+
+/* ---- pending entries ---- */
+
+struct stream_pending *stream_pending_find(const struct stream_group *group, struct stream_id id)
+{
+    return id_map_find(&group->pending, id);
+}
+
+/* Does nothing if the number is 0, because released entries are in no map of a consumer. */
+static void remove_from_consumer(struct stream *stream, const struct stream_group *group,
+                                 uint32_t number, struct stream_id id)
+{
+    if (number == 0)
+        return;
+    struct stream_consumer *consumer = stream_consumer_by_number(group, number);
+    stream->maps_memory -= consumer->pending.memory;
+    bool existed = id_map_remove(&consumer->pending, id);
+    ASSERT(existed);
+    stream->maps_memory += consumer->pending.memory;
+}
+
+static void add_to_consumer(struct stream *stream, struct stream_consumer *consumer,
+                            struct stream_id id)
+{
+    bool is_new;
+    stream->maps_memory -= consumer->pending.memory;
+    (void)id_map_put(&consumer->pending, id, &is_new);
+    ASSERT(is_new);
+    stream->maps_memory += consumer->pending.memory;
+}
+
+/* Adds a pending entry, or transfers it to this consumer, without writing its row. Returns true if
+ * the entry was not pending in this group before. */
+bool stream_pending_insert(struct stream *stream, struct stream_group *group,
+                           struct stream_consumer *consumer, struct stream_id id,
+                           int64_t delivered_ms, uint64_t times)
+{
+    ASSERT(group != NULL && (consumer == NULL || consumer->number != 0));
+    uint32_t number = consumer == NULL ? 0 : consumer->number;
+    bool is_new;
+    stream->maps_memory -= group->pending.memory;
+    struct stream_pending *pending = id_map_put(&group->pending, id, &is_new);
+    stream->maps_memory += group->pending.memory;
+    if (!is_new && pending->consumer != number)
+        remove_from_consumer(stream, group, pending->consumer, id);
+    if (consumer != NULL && (is_new || pending->consumer != number))
+        add_to_consumer(stream, consumer, id);
+    pending->consumer = number;
+    pending->delivered_ms = delivered_ms;
+    pending->times = times < STREAM_TIMES_MAX ? times : STREAM_TIMES_MAX;
+    stream_idle_add(stream, group, pending);
+    return is_new;
+}
+
+void stream_pending_put(struct edit *edit, struct stream_group *group,
+                        struct stream_consumer *consumer, struct stream_id id, int64_t delivered_ms,
+                        uint64_t times)
+{
+    struct stream *stream = as_stream(edit->value);
+    (void)stream_pending_insert(stream, group, consumer, id, delivered_ms, times);
+    stream_put_pending(edit, group, stream_pending_find(group, id));
+}
+
+bool stream_pending_remove(struct edit *edit, struct stream_group *group, struct stream_id id)
+{
+    struct stream *stream = as_stream(edit->value);
+    const struct stream_pending *pending = stream_pending_find(group, id);
+    if (pending == NULL)
+        return false;
+    remove_from_consumer(stream, group, pending->consumer, id);
+    stream->maps_memory -= group->pending.memory;
+    (void)id_map_remove(&group->pending, id);
+    stream->maps_memory += group->pending.memory;
+    stream_delete_pending(edit, group, id);
+    return true;
+}
+
+bool stream_entry_is_acked(const struct value *value, struct stream_id id)
+{
+    const struct stream *stream = as_stream(value);
+    for (uint32_t i = 0; i < stream->group_count; i++) {
+        const struct stream_group *group = stream->groups[i];
+        if (stream_id_compare(group->last_id, id) < 0 || stream_pending_find(group, id) != NULL)
+            return false;
+    }
+    return true;
+}
+
+uint32_t stream_remove_references(struct edit *edit, struct stream_id id)
+{
+    const struct stream *stream = as_stream(edit->value);
+    uint32_t dropped = 0;
+    for (uint32_t i = 0; i < stream->group_count; i++)
+        dropped += stream_pending_remove(edit, stream->groups[i], id);
+    return dropped;
+}
+
+/* ---- counts ---- */
+
+uint32_t stream_count_consumers(const struct stream *stream)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < stream->group_count; i++)
+        count += stream->groups[i]->consumer_count;
+    return count;
+}
+
+uint64_t stream_count_pending(const struct stream *stream)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < stream->group_count; i++)
+        count += stream->groups[i]->pending.count;
+    return count;
+}
+
+uint64_t stream_count_released(const struct stream_group *group)
+{
+    uint64_t count = group->pending.count;
+    for (uint32_t i = 0; i < group->consumer_count; i++)
+        count -= group->consumers[i]->pending.count;
+    ASSERT(count <= group->pending.count);
+    return count;
+}

@@ -1,0 +1,224 @@
+/* Strings with a separate buffer (struct string_raw), and the chunk rows of long strings. See
+ * string.h. */
+#include "types/string/string.h"
+
+#include "base/endian.h"
+#include "base/mem.h"
+#include "base/number.h"
+#include "codec/rows.h"
+
+enum {
+    ELEMENT_KEY_SIZE = 13, /* 'E' object:be64 chunk:be32, store/FORMAT.md */
+    WORD_BITS = 64,
+    /* If the buffer must grow and the write leaves a gap of at least this size after the old end,
+     * the new buffer consists of new pages, which the kernel fills with zeros. */
+    LARGE_GAP_SIZE = 1 << 20,
+};
+
+struct bytes string_value(const struct object *object, char *scratch)
+{
+    ASSERT(object->type == TYPE_STRING && object->state == OBJECT_LOADED);
+    if (object->encoding == ENCODING_EMBEDDED)
+        return bytes_of(object_tail_const(object), object->value_size);
+    if (object->encoding == ENCODING_INT) {
+        int64_t value;
+        memcpy(&value, object_tail_const(object), sizeof(value));
+        return bytes_of(scratch, number_format_i64(scratch, value));
+    }
+    ASSERT(object->encoding == ENCODING_RAW);
+    const struct string_raw *raw = object_tail_pointer(object);
+    return bytes_of(raw->data, raw->size);
+}
+
+bool string_to_int(const struct object *object, int64_t *value)
+{
+    if (object->encoding == ENCODING_INT) {
+        memcpy(value, object_tail_const(object), sizeof(*value));
+        return true;
+    }
+    char scratch[STRING_INT_TEXT_MAX];
+    return number_parse_i64(string_value(object, scratch), value);
+}
+
+struct string_raw *string_raw_new(struct bytes value, size_t capacity)
+{
+    ASSERT(capacity >= value.size && capacity <= UINT32_MAX);
+    struct string_raw *raw = mem_zero(sizeof(*raw));
+    raw->capacity = (uint32_t)(capacity > 0 ? capacity : 1);
+    raw->data = value.size > 0 ? mem_alloc(raw->capacity) : mem_zero(raw->capacity);
+    raw->size = (uint32_t)value.size;
+    if (value.size > 0)
+        memcpy(raw->data, value.data, value.size);
+    return raw;
+}
+
+void string_raw_free(struct string_raw *raw)
+{
+    if (raw == NULL)
+        return;
+    mem_free(raw->data);
+    mem_free(raw->dirty);
+    mem_free(raw);
+}
+
+static uint32_t count_chunks(size_t size)
+{
+    return (uint32_t)((size + STRING_CHUNK_SIZE - 1) / STRING_CHUNK_SIZE);
+}
+
+/* Moves the value to a new buffer, whose pages the kernel fills with zeros when they are first
+ * used. A write far beyond the end is therefore fast: the pages of the gap are never accessed. */
+static void move_to_fresh_pages(struct string_raw *raw)
+{
+    uint8_t *data = mem_zero(raw->capacity);
+    memcpy(data, raw->data, raw->size);
+    mem_free(raw->data);
+    raw->data = data;
+}
+
+/* Enlarges the value to `size` bytes. Fills the bytes from the old end to `offset` with zeros; the
+ * caller writes the bytes after `offset`. */
+static void enlarge_value(struct string_raw *raw, size_t offset, size_t size)
+{
+    ASSERT(size <= UINT32_MAX);
+    size_t gap = offset > raw->size ? offset - raw->size : 0;
+    bool is_fresh = false;
+    if (size > raw->capacity) {
+        /* Doubling the capacity makes an append O(1) on average. From 1 MiB on, the capacity grows
+         * by a quarter only, to waste less memory. */
+        size_t spare = size < (1 << 20) ? size : size / 4;
+        size_t capacity = size + spare;
+        raw->capacity = (uint32_t)(capacity > UINT32_MAX ? UINT32_MAX : capacity);
+        is_fresh = gap >= LARGE_GAP_SIZE;
+        if (is_fresh)
+            move_to_fresh_pages(raw);
+        else
+            raw->data = mem_realloc(raw->data, raw->capacity);
+    }
+    if (!is_fresh)
+        memset(raw->data + raw->size, 0, gap);
+    raw->size = (uint32_t)size;
+}
+
+static void reserve_dirty_bits(struct string_raw *raw, uint32_t chunks)
+{
+    uint32_t words = (chunks + WORD_BITS - 1) / WORD_BITS;
+    if (words <= raw->dirty_words)
+        return;
+    raw->dirty = mem_realloc(raw->dirty, words * sizeof(uint64_t));
+    memset(raw->dirty + raw->dirty_words, 0, (words - raw->dirty_words) * sizeof(uint64_t));
+    raw->dirty_words = words;
+}
+
+void string_raw_mark_dirty(struct string_raw *raw, size_t from, size_t to)
+{
+    ASSERT(from <= to && to <= raw->size);
+    if (from == to)
+        return;
+    uint32_t last = (uint32_t)((to - 1) / STRING_CHUNK_SIZE);
+    reserve_dirty_bits(raw, last + 1);
+    for (uint32_t chunk = (uint32_t)(from / STRING_CHUNK_SIZE); chunk <= last; chunk++)
+        raw->dirty[chunk / WORD_BITS] |= 1ULL << (chunk % WORD_BITS);
+}
+
+/* Records the gap that a write beyond the end fills with zeros, from gap_from to gap_to - 1. If a
+ * later write overlaps this gap, clears the record. */
+static void remember_gap(struct string_raw *raw, size_t offset, size_t end)
+{
+    if (offset > raw->size) {
+        raw->gap_from = raw->size;
+        raw->gap_to = (uint32_t)offset;
+    } else if (offset < raw->gap_to && end > raw->gap_from) {
+        raw->gap_from = raw->gap_to = 0;
+    }
+}
+
+void string_raw_write(struct string_raw *raw, size_t offset, struct bytes bytes)
+{
+    ASSERT(offset <= OBJECT_STRING_MAX && bytes.size <= OBJECT_STRING_MAX - offset);
+    ASSERT(raw->data != NULL);
+    size_t end = offset + bytes.size;
+    size_t changed_from = offset < raw->size ? offset : raw->size;
+    remember_gap(raw, offset, end);
+    if (end > raw->size)
+        enlarge_value(raw, offset, end);
+    memcpy(raw->data + offset, bytes.data, bytes.size);
+    string_raw_mark_dirty(raw, changed_from, end);
+}
+
+void string_raw_clear_dirty(struct string_raw *raw)
+{
+    mem_free(raw->dirty);
+    raw->dirty = NULL;
+    raw->dirty_words = 0;
+    raw->gap_from = raw->gap_to = 0;
+}
+
+static void encode_chunk_key(uint8_t key[ELEMENT_KEY_SIZE], uint64_t object_id, uint32_t chunk)
+{
+    key[0] = 'E';
+    put_be64(key + 1, object_id);
+    put_be32(key + 9, chunk);
+}
+
+static bool has_only_zeros(const struct string_raw *raw, size_t from, size_t size)
+{
+    const uint8_t *bytes = raw->data + from;
+    if (from >= raw->gap_from && from + size <= raw->gap_to)
+        return true;
+    return bytes[0] == 0 && memcmp(bytes, bytes + 1, size - 1) == 0;
+}
+
+static void append_chunk_row(const struct string_raw *raw, uint32_t chunk, struct buf *rows)
+{
+    size_t from = (size_t)chunk * STRING_CHUNK_SIZE;
+    size_t size = raw->size - from < STRING_CHUNK_SIZE ? raw->size - from : STRING_CHUNK_SIZE;
+    uint8_t key[ELEMENT_KEY_SIZE];
+    encode_chunk_key(key, raw->object_id, chunk);
+    if (!has_only_zeros(raw, from, size))
+        rows_append(rows, ROW_PUT, bytes_of(key, sizeof(key)), bytes_of(raw->data + from, size));
+    else if (from < raw->logged_size)
+        rows_append(rows, ROW_DELETE, bytes_of(key, sizeof(key)), bytes_of(NULL, 0));
+}
+
+void string_raw_append_changed_chunks(struct string_raw *raw, struct buf *rows)
+{
+    ASSERT(raw->object_id != 0 && raw->data != NULL && raw->size >= raw->logged_size);
+    /* If the value was not chunked before, logged_size is 0, and all its chunks are written. */
+    string_raw_mark_dirty(raw, raw->logged_size, raw->size);
+    for (uint32_t word = 0; word < raw->dirty_words; word++) {
+        for (uint64_t bits = raw->dirty[word]; bits != 0; bits &= bits - 1)
+            append_chunk_row(raw, word * WORD_BITS + (uint32_t)__builtin_ctzll(bits), rows);
+    }
+    raw->logged_size = raw->size;
+    string_raw_clear_dirty(raw);
+}
+
+void string_raw_append_deletes(uint64_t object_id, uint32_t logged_size, struct buf *rows)
+{
+    ASSERT(object_id != 0);
+    uint8_t key[ELEMENT_KEY_SIZE];
+    for (uint32_t chunk = 0; chunk < count_chunks(logged_size); chunk++) {
+        encode_chunk_key(key, object_id, chunk);
+        rows_append(rows, ROW_DELETE, bytes_of(key, sizeof(key)), bytes_of(NULL, 0));
+    }
+}
+
+bool string_raw_load_chunk(struct string_raw *raw, struct bytes element, struct bytes value)
+{
+    if (element.size != sizeof(uint32_t))
+        return false;
+    uint64_t from = (uint64_t)get_be32(element.data) * STRING_CHUNK_SIZE;
+    if (from >= raw->size || value.size > raw->size - from || value.size > STRING_CHUNK_SIZE)
+        return false;
+    bool is_last = raw->size - from <= STRING_CHUNK_SIZE;
+    if (value.size != (is_last ? raw->size - from : STRING_CHUNK_SIZE))
+        return false;
+    memcpy(raw->data + from, value.data, value.size);
+    return true;
+}
+
+size_t string_raw_memory(const struct string_raw *raw)
+{
+    return mem_size(raw) + mem_size(raw->data) + mem_size(raw->dirty);
+}
