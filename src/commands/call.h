@@ -22,7 +22,7 @@
 
 struct hot;
 struct keyspace;
-struct client;
+struct session;
 struct call_env;
 struct command_table;
 
@@ -113,7 +113,7 @@ struct call {
     const struct type_env *types; /* NULL if the command runs without a shard */
     struct hot *hot;           /* hot memory of the shard; NULL for RUN_LOCAL and RUN_ALL_SHARDS */
     struct keyspace *keyspace; /* the keyspace of `database` */
-    struct client *client;     /* the connection; only used by connection-local commands */
+    struct session *session;   /* the connection; only used by connection-local commands */
     struct call_env *env;      /* provided by exec/ */
     /* Log index of the newest unapplied change that the reply depends on; see hot.h. */
     uint64_t gate;

@@ -15,7 +15,7 @@
 
 struct call;
 struct exec;
-struct client;
+struct session;
 struct records;
 struct run;
 
@@ -126,7 +126,7 @@ struct request {
     const struct bytes *argv;
     int argc;
     int database; /* EXEC updates this field if a queued SELECT changes the database. */
-    struct client *client;
+    struct session *session;
     bool keeps_access;          /* CLIENT NO-TOUCH is on */
     struct reply reply;         /* exec appends the reply here. */
     const struct queued *queue; /* the queued commands of an EXEC; NULL for other commands */
@@ -184,7 +184,7 @@ struct request {
 /* The result of one command inside a transaction or a script, for statistics. Commands that a
  * script was not allowed to run are reported, too. */
 struct exec_inner {
-    struct client *client;
+    struct session *session;
     struct exec_gate gate; /* the log entry with the command's changes; index 0: none */
     struct exec_gate seen; /* the newest entry that the command may have read; index 0: none */
     const struct command *command; /* NULL: the script called an unknown command. */
@@ -213,19 +213,19 @@ struct exec_callbacks {
      * if the command is permitted. The text is valid until the next call. With is_question the
      * script only queries the permission, and a denial is not logged. If the function pointer is
      * NULL, every command is permitted. */
-    const char *(*denial)(void *context, struct client *client, const struct command *command,
+    const char *(*denial)(void *context, struct session *session, const struct command *command,
                           const struct command *container, const struct bytes *argv, int argc,
                           bool is_question);
     /* Checks the permissions for the client's request again, after the request has waited. Returns
      * the error or NULL, like `denial`. NULL: every request is permitted. */
-    const char *(*check_again)(void *context, struct client *client);
+    const char *(*check_again)(void *context, struct session *session);
     /* Returns whether the client's user may not run this command of a transaction. It then logs the
      * denial and writes the error to `reply`, unless `reply` is NULL. NULL: all are permitted. */
-    bool (*refuse_queued)(void *context, struct client *client, const struct queued *queued,
+    bool (*refuse_queued)(void *context, struct session *session, const struct queued *queued,
                           struct reply *reply);
     /* Returns a hash of the permissions of the client's user, which is the same on all nodes; 0:
      * the user may do everything. NULL: always 0. */
-    uint64_t (*permissions_digest)(void *context, const struct client *client);
+    uint64_t (*permissions_digest)(void *context, const struct session *session);
     struct stopwatch *stopwatch;
     /* Publishes a keyspace event whose change is committed; NULL: events are not published. */
     void (*event)(void *context, int database, const char *event, struct bytes key);
@@ -238,7 +238,7 @@ struct exec_callbacks {
     /* Called when a forwarded request (request.origin) is blocked for the first time and has stored
      * a state in request.block_state. The state depends on the log entry `gate`; index 0: on
      * none. */
-    void (*blocked)(void *context, struct client *client, const struct exec_gate *gate);
+    void (*blocked)(void *context, struct session *session, const struct exec_gate *gate);
     /* Called after exec_track_changes when an applied entry has changed the key. `key` is NULL if
      * any key may have changed. */
     void (*changed)(void *context, uint32_t shard, uint64_t index, const struct bytes *key);

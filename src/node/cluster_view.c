@@ -202,9 +202,9 @@ static uint64_t epoch_of_node(const struct node *node, uint64_t id)
 static uint16_t port_for_client(const struct node *node, const struct call *c,
                                 const struct member *member)
 {
-    ASSERT(c->client != NULL);
+    ASSERT(c->session != NULL);
     uint16_t port = 0;
-    if (server_client_has_tls(c->client))
+    if (server_client_has_tls(c->session))
         port = membership_tls_port(node->membership, member->node);
     return port != 0 ? port : member->port;
 }

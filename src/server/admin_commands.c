@@ -13,7 +13,7 @@
 static void admin_info(struct call *c)
 {
     struct buf text = {0};
-    info_write(&c->client->server->info, c->argv + 1, c->argc - 1, &text);
+    info_write(&c->session->server->info, c->argv + 1, c->argc - 1, &text);
     reply_verbatim(&c->reply, "txt", buf_bytes(&text));
     buf_free(&text);
 }
@@ -69,7 +69,7 @@ static bool parse_shutdown_options(struct call *c, struct shutdown_words *words)
  * words are accepted because existing scripts use them. */
 static void admin_shutdown(struct call *c)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     struct shutdown_words words;
     if (!parse_shutdown_options(c, &words)) {
         call_error_syntax(c);
@@ -84,12 +84,12 @@ static void admin_shutdown(struct call *c)
         reply_ok(&c->reply);
         return;
     }
-    ASSERT(c->client->request_state == REQUEST_READY);
+    ASSERT(c->session->request_state == REQUEST_READY);
     server->shutdown.is_requested = true;
     server->shutdown.is_now |= words.is_now;
-    c->client->request_state = REQUEST_WAITING;
-    list_remove(&c->client->run_link);
-    list_push_back(&server->stopping, &c->client->run_link);
+    c->session->request_state = REQUEST_WAITING;
+    list_remove(&c->session->run_link);
+    list_push_back(&server->stopping, &c->session->run_link);
 }
 
 static const struct argument info_arguments[] = {

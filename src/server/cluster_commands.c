@@ -63,7 +63,7 @@ static void reply_redirect_if_any(struct call *c, struct exec_redirect redirect)
 {
     if (redirect.reason == EXEC_REDIRECT_NONE)
         return;
-    redirect_write_error(&redirect, c->client, &c->reply);
+    redirect_write_error(&redirect, c->session, &c->reply);
     c->has_failed = true;
 }
 
@@ -158,12 +158,12 @@ static void cluster_help(struct call *c)
  * node without cluster-enabled, it returns the error of Redis. */
 static void set_readonly(struct call *c, bool is_readonly)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     if (!server->config->cluster_enabled && exec_is_single_node(server->exec)) {
         call_error(c, "ERR This instance has cluster support disabled");
         return;
     }
-    c->client->is_readonly = is_readonly;
+    c->session->is_readonly = is_readonly;
     reply_ok(&c->reply);
 }
 

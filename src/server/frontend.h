@@ -25,7 +25,7 @@
 #include "server/stats/latency_monitor.h"
 
 struct server;
-struct client;
+struct session;
 
 enum {
     SERVER_REQUESTS_PER_TURN = 1024,
@@ -106,32 +106,32 @@ int64_t server_max_sleep_us(const struct server *server);
 
 /* Creates a client without a socket for the simulator and tests. Its requests are executed like
  * those of connections. The caller owns the client, and frees it with server_client_free. */
-struct client *server_client_new(struct server *server);
-void server_client_free(struct client *client);
+struct session *server_client_new(struct server *server);
+void server_client_free(struct session *session);
 
 /* For simulators that check what this node itself replies: no request of the client is forwarded.
  */
-void server_client_disable_forwarding(struct client *client);
+void server_client_disable_forwarding(struct session *session);
 
 /* Copies bytes to the client's input. Returns false and copies nothing while the server would not
  * read from a socket: the client has a waiting request or too much unsent output. */
-MUST_USE bool server_client_add_input(struct client *client, struct bytes bytes);
+MUST_USE bool server_client_add_input(struct session *session, struct bytes bytes);
 
 /* Ends the input. Complete requests are still executed, then the client is closed. */
-void server_client_end_input(struct client *client);
+void server_client_end_input(struct session *session);
 
 /* Removes the output that may be sent now from the client, and appends it to `out`. Returns its
  * size. */
-size_t server_client_read_output(struct client *client, struct buf *out);
+size_t server_client_read_output(struct session *session, struct buf *out);
 
 /* Returns whether the server has closed the client (QUIT, protocol error, CLIENT KILL). */
-bool server_client_is_closed(const struct client *client);
+bool server_client_is_closed(const struct session *session);
 
 /* Returns whether the connection of the client is encrypted. */
-bool server_client_has_tls(const struct client *client);
+bool server_client_has_tls(const struct session *session);
 
 /* Returns the bytes of unsent output, including replies that wait at gates. */
-size_t server_client_unsent_size(const struct client *client);
+size_t server_client_unsent_size(const struct session *session);
 
 /* Exchanges published messages with other nodes (pubsub/exchange.h).
  *

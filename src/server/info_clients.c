@@ -68,23 +68,24 @@ static uint64_t count_distinct_hashes(struct buf *hashes)
     return different;
 }
 
-static void add_client_to_sums(struct client_sums *sums, const struct client *client)
+static void add_client_to_sums(struct client_sums *sums, const struct session *session)
 {
-    uint64_t unsent = client_unsent_size(client);
-    if (client->input.bytes.size > sums->input_max)
-        sums->input_max = client->input.bytes.size;
+    uint64_t unsent = session_unsent_size(session);
+    if (session->input.bytes.size > sums->input_max)
+        sums->input_max = session->input.bytes.size;
     if (unsent > sums->output_max)
         sums->output_max = unsent;
-    sums->watching += !list_is_empty(&client->watches.watches);
-    sums->paused += client->is_paused;
-    sums->subscribed += pubsub_is_subscribed(client);
-    if (client->request_state != REQUEST_WAITING)
+    sums->watching += !list_is_empty(&session->watches.watches);
+    sums->paused += session->is_paused;
+    sums->subscribed += pubsub_is_subscribed(session);
+    if (session->request_state != REQUEST_WAITING)
         return;
-    bool is_blocked = client->wait == NULL && exec_is_blocked(&client->request);
-    sums->with_timeout += client->wait != NULL ? wait_has_deadline(client)
-                                               : is_blocked && exec_has_deadline(&client->request);
+    bool is_blocked = session->wait == NULL && exec_is_blocked(&session->request);
+    sums->with_timeout += session->wait != NULL
+                              ? wait_has_deadline(session)
+                              : is_blocked && exec_has_deadline(&session->request);
     if (is_blocked)
-        add_awaited_keys(sums, &client->request);
+        add_awaited_keys(sums, &session->request);
 }
 
 void info_clients_append_section(struct buf *out, void *ctx)
@@ -93,7 +94,7 @@ void info_clients_append_section(struct buf *out, void *ctx)
     struct client_sums sums = {0};
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->clients)
-    add_client_to_sums(&sums, CONTAINER_OF(node, struct client, all_link));
+    add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
     uint64_t blocked = exec_blocked_count(server->exec) + server->wait_count + sums.paused;
     buf_printf(out,
                "connected_clients:%zu\r\ncluster_connections:0\r\nmaxclients:%lld\r\n"
@@ -115,6 +116,6 @@ uint64_t info_clients_memory(const struct server *server)
     uint64_t memory = 0;
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->clients)
-    memory += client_memory(CONTAINER_OF(node, struct client, all_link));
+    memory += session_memory(CONTAINER_OF(node, struct session, all_link));
     return memory;
 }

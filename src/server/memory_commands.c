@@ -95,7 +95,7 @@ static void add_allocator(struct fields *fields, const struct memory_figures *fi
 
 static void memory_stats(struct call *c)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     struct memory_figures figures = info_measure_memory(server);
     size_t mark = reply_defer(&c->reply);
     struct fields fields = {.reply = &c->reply};
@@ -156,7 +156,7 @@ static void append_problems(struct server *server, const struct memory_figures *
 
 static void memory_doctor(struct call *c)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     struct memory_figures figures = info_measure_memory(server);
     struct buf text = {0};
     if (figures.peak >= SMALL_BYTES)

@@ -14,7 +14,7 @@ void server_register_admin_function(struct server *server, admin_fn *fn, void *c
 
 void admin_execute(struct call *c, enum admin_request what)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     if (server->admin_fn == NULL)
         call_error(c, "ERR this command is not available in this process");
     else

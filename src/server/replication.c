@@ -61,7 +61,7 @@ static const char *master_link_state(const struct replication *replication)
 void replication_reply_role(struct call *c)
 {
     struct replication replication;
-    describe_replication(c->client->server, &replication);
+    describe_replication(c->session->server, &replication);
     if (!replication.is_replica) {
         reply_master(&c->reply, &replication);
         return;

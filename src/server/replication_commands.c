@@ -12,7 +12,7 @@
  * servers whose role they do not know. */
 static void replicaof(struct call *c)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     if (server->config->cluster_enabled)
         call_error(c, "ERR REPLICAOF not allowed in cluster mode.");
     else if (!call_is_word(c, 1, "no") || !call_is_word(c, 2, "one"))
@@ -26,7 +26,7 @@ static void replicaof(struct call *c)
 
 static void failover(struct call *c)
 {
-    if (c->client->server->config->cluster_enabled)
+    if (c->session->server->config->cluster_enabled)
         call_error(c, "ERR FAILOVER not allowed in cluster mode.");
     else
         admin_execute(c, ADMIN_FAILOVER);

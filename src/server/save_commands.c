@@ -30,14 +30,14 @@ static void begin_saving(struct server *server)
 static void reply_to_savers(struct server *server, const char *error)
 {
     while (!list_is_empty(&server->savers)) {
-        struct client *client = CONTAINER_OF(server->savers.next, struct client, run_link);
-        list_remove(&client->run_link);
-        struct reply reply = client_begin_delayed_reply(client);
+        struct session *session = CONTAINER_OF(server->savers.next, struct session, run_link);
+        list_remove(&session->run_link);
+        struct reply reply = session_begin_delayed_reply(session);
         if (error != NULL)
             reply_error(&reply, "%s", error);
         else
             reply_ok(&reply);
-        client_finish_delayed_reply(client);
+        session_finish_delayed_reply(session);
     }
 }
 
@@ -64,13 +64,14 @@ void saving_check_waiting_clients(struct server *server)
 /* Other clients are served while this client waits. In Redis, SAVE blocks the whole server. */
 static void save(struct call *c)
 {
-    struct client *client = c->client;
-    struct server *server = client->server;
-    ASSERT(client->request_state == REQUEST_READY);
+    struct session *session = c->session;
+    struct server *server = session->server;
+    ASSERT(session->request_state == REQUEST_READY);
     begin_saving(server);
-    client->request_state = REQUEST_WAITING;
-    list_remove(&client->run_link);
-    list_push_back(server->saves_again ? &server->late_savers : &server->savers, &client->run_link);
+    session->request_state = REQUEST_WAITING;
+    list_remove(&session->run_link);
+    list_push_back(server->saves_again ? &server->late_savers : &server->savers,
+                   &session->run_link);
 }
 
 static void save_in_background(struct call *c)
@@ -79,19 +80,19 @@ static void save_in_background(struct call *c)
         call_error_syntax(c);
         return;
     }
-    begin_saving(c->client->server);
+    begin_saving(c->session->server);
     reply_simple(&c->reply, "Background saving started");
 }
 
 static void rewrite_log(struct call *c)
 {
-    begin_saving(c->client->server);
+    begin_saving(c->session->server);
     reply_simple(&c->reply, "Background append only file rewriting started");
 }
 
 static void last_save(struct call *c)
 {
-    const struct saving *saving = &c->client->server->saving;
+    const struct saving *saving = &c->session->server->saving;
     reply_int(&c->reply, saving->saved_until_s == NULL
                              ? c->now_ms / 1000
                              : (int64_t)saving->saved_until_s(saving->ctx));

@@ -106,14 +106,14 @@ void server_free(struct server *server)
         return;
     server_stop_listening(server);
     while (!list_is_empty(&server->clients)) {
-        struct client *client = CONTAINER_OF(server->clients.next, struct client, all_link);
-        ASSERT(!client->is_owned); /* server_client_free must be called before */
-        client_free(client);
+        struct session *session = CONTAINER_OF(server->clients.next, struct session, all_link);
+        ASSERT(!session->is_owned); /* server_client_free must be called before */
+        session_free(session);
     }
     proxies_free(server);
     ASSERT(server->client_count == 0 && server->wait_count == 0);
     while (!list_is_empty(&server->orphans))
-        client_free_disconnected(CONTAINER_OF(server->orphans.next, struct client, all_link));
+        session_free_disconnected(CONTAINER_OF(server->orphans.next, struct session, all_link));
     handshakes_close_all(server);
     io_threads_free(server->io);
     tls_free(server->tls);
@@ -245,18 +245,18 @@ static void accept_tls_connections(struct server *server, struct listener *liste
 static void handle_client_event(const struct net_event *event)
 {
     struct conn *conn = CONTAINER_OF(event->source, struct conn, source);
-    struct client *client = CONTAINER_OF(conn, struct client, conn);
-    if (client->is_closing_soon)
+    struct session *session = CONTAINER_OF(conn, struct session, conn);
+    if (session->is_closing_soon)
         return;
     bool can_write = (event->what & conn_write_event(conn)) != 0;
     if ((event->what & conn_read_event(conn)) != 0)
-        client_read(client);
+        client_read(session);
     else if ((event->what & (NET_BROKEN | NET_HANGUP)) != 0)
-        client_handle_broken_connection(client);
+        client_handle_broken_connection(session);
     if (can_write) {
-        client->is_write_blocked = false;
-        client_update_socket_events(client);
-        client_handle_output_change(client);
+        session->is_write_blocked = false;
+        client_update_socket_events(session);
+        session_handle_output_change(session);
     }
 }
 
@@ -265,7 +265,7 @@ static void handle_reports(struct server *server)
 {
     struct io_report report;
     while (io_threads_next_report(server->io, &report))
-        client_handle_report(report.client, report.events);
+        client_handle_report(report.session, report.events);
 }
 
 /* Reads from the clients, frees closed clients, and then accepts new connections. In this order,
@@ -319,7 +319,7 @@ static void complete_finished_requests(struct server *server)
         struct request *request = exec_next_finished_request(server->exec);
         if (request == NULL)
             return;
-        client_complete_request(request->client);
+        session_complete_request(request->session);
     }
 }
 
@@ -347,9 +347,9 @@ void server_execute(struct server *server, struct turn_time now)
          * parsed ahead. */
         size_t parsed = parse_requests_of_clients(&batch);
         for (; parsed > 0 && !list_is_empty(&batch); parsed--) {
-            struct client *client = CONTAINER_OF(batch.next, struct client, run_link);
-            list_remove(&client->run_link);
-            client_execute_requests(client);
+            struct session *session = CONTAINER_OF(batch.next, struct session, run_link);
+            list_remove(&session->run_link);
+            client_execute_requests(session);
         }
     }
     complete_finished_requests(server); /* requests that waited for a key, which has just changed */
@@ -358,21 +358,21 @@ void server_execute(struct server *server, struct turn_time now)
     pubsub_send_to_nodes(server);
 }
 
-static void check_gates(struct client *client)
+static void check_gates(struct session *session)
 {
-    struct output *output = &client->output;
-    bool has_changed = output_check_gates(output, client->server->exec);
+    struct output *output = &session->output;
+    bool has_changed = output_check_gates(output, session->server->exec);
     if (output->failed_write != OUTPUT_NO_FAILURE)
-        order_note_failed_write(client, output->failed_write == OUTPUT_MUTED_FAILURE);
+        order_note_failed_write(session, output->failed_write == OUTPUT_MUTED_FAILURE);
     output->failed_write = OUTPUT_NO_FAILURE;
-    if (client->is_closing_soon)
+    if (session->is_closing_soon)
         return;
     if (has_changed)
-        client_handle_output_change(client);
+        session_handle_output_change(session);
     if (output->unsent_repeats > 0)
-        forwarding_repeat_requests(client);
+        forwarding_repeat_requests(session);
     if (!output_is_gated(output))
-        forwarding_release(client);
+        forwarding_release(session);
 }
 
 void server_handle_applied_entries(struct server *server)
@@ -388,7 +388,7 @@ void server_handle_applied_entries(struct server *server)
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->gated)
     {
-        check_gates(CONTAINER_OF(node, struct client, gate_link));
+        check_gates(CONTAINER_OF(node, struct session, gate_link));
     }
     order_release_clients(server);
     proxies_send_results(server);
@@ -400,9 +400,9 @@ void server_write(struct server *server)
     struct list batch;
     move_all_elements(&server->writable, &batch);
     while (!list_is_empty(&batch)) {
-        struct client *client = CONTAINER_OF(batch.next, struct client, write_link);
-        list_remove(&client->write_link);
-        client_write(client);
+        struct session *session = CONTAINER_OF(batch.next, struct session, write_link);
+        list_remove(&session->write_link);
+        client_write(session);
     }
     /* The reply to a change of users may just have been sent. The next turn accepts connections and
      * delivers messages of other nodes before it executes requests. */
@@ -415,12 +415,12 @@ void server_write(struct server *server)
 void server_close_marked_clients(struct server *server)
 {
     while (!list_is_empty(&server->closing)) {
-        struct client *client = CONTAINER_OF(server->closing.next, struct client, closing_link);
-        ASSERT(client->is_closing_soon && !client->is_closed);
-        if (client->is_owned)
-            client_disconnect(client);
+        struct session *session = CONTAINER_OF(server->closing.next, struct session, closing_link);
+        ASSERT(session->is_closing_soon && !session->is_closed);
+        if (session->is_owned)
+            session_disconnect(session);
         else
-            client_free(client);
+            session_free(session);
     }
 }
 
@@ -467,73 +467,73 @@ int64_t server_max_sleep_us(const struct server *server)
     return due_us <= server->now.boot_us ? 0 : (int64_t)(due_us - server->now.boot_us);
 }
 
-struct client *server_client_new(struct server *server)
+struct session *server_client_new(struct server *server)
 {
-    struct client *client = client_new(server);
-    client->is_owned = true;
-    return client;
+    struct session *session = session_new(server);
+    session->is_owned = true;
+    return session;
 }
 
-void server_client_free(struct client *client)
+void server_client_free(struct session *session)
 {
-    ASSERT(client->is_owned);
-    client_free(client);
+    ASSERT(session->is_owned);
+    session_free(session);
 }
 
-void server_client_disable_forwarding(struct client *client)
+void server_client_disable_forwarding(struct session *session)
 {
-    ASSERT(client->is_owned && client->forwarded == 0 && client->awaited_number == 0);
-    client->home = NULL;
-    client->output.keeps_requests = false;
+    ASSERT(session->is_owned && session->forwarded == 0 && session->awaited_number == 0);
+    session->home = NULL;
+    session->output.keeps_requests = false;
 }
 
-bool server_client_add_input(struct client *client, struct bytes bytes)
+bool server_client_add_input(struct session *session, struct bytes bytes)
 {
-    ASSERT(client->is_owned && !client->has_socket);
-    if (!client_may_execute_request(client) || client->is_input_ended ||
-        client->request_state != REQUEST_NONE)
+    ASSERT(session->is_owned && !session->has_socket);
+    if (!session_may_execute_request(session) || session->is_input_ended ||
+        session->request_state != REQUEST_NONE)
         return false;
-    input_move_to_front(&client->input);
-    buf_append(&client->input.bytes, bytes);
-    client->server->stats.bytes_in += bytes.size;
-    if (!client_close_if_query_too_big(client))
-        client_make_runnable(client);
+    input_move_to_front(&session->input);
+    buf_append(&session->input.bytes, bytes);
+    session->server->stats.bytes_in += bytes.size;
+    if (!client_close_if_query_too_big(session))
+        session_make_runnable(session);
     return true;
 }
 
-void server_client_end_input(struct client *client)
+void server_client_end_input(struct session *session)
 {
-    ASSERT(client->is_owned && !client->has_socket);
-    client->is_input_ended = true;
-    client_make_runnable(client);
+    ASSERT(session->is_owned && !session->has_socket);
+    session->is_input_ended = true;
+    session_make_runnable(session);
 }
 
-size_t server_client_read_output(struct client *client, struct buf *out)
+size_t server_client_read_output(struct session *session, struct buf *out)
 {
-    ASSERT(client->is_owned && !client->has_socket);
+    ASSERT(session->is_owned && !session->has_socket);
     size_t before = out->size;
-    for (struct bytes bytes; (bytes = output_sendable_bytes(&client->output)).size > 0;) {
+    for (struct bytes bytes; (bytes = output_sendable_bytes(&session->output)).size > 0;) {
         buf_append(out, bytes);
-        output_remove_sent(&client->output, bytes.size);
+        output_remove_sent(&session->output, bytes.size);
     }
-    client->server->stats.bytes_out += out->size - before;
-    client_handle_output_change(client);
+    session->server->stats.bytes_out += out->size - before;
+    session_handle_output_change(session);
     return out->size - before;
 }
 
-bool server_client_is_closed(const struct client *client)
+bool server_client_is_closed(const struct session *session)
 {
-    return client->is_closed || client->is_closing_soon;
+    return session->is_closed || session->is_closing_soon;
 }
 
-bool server_client_has_tls(const struct client *client)
+bool server_client_has_tls(const struct session *session)
 {
-    return client->has_socket && client->conn.session != NULL;
+    return session->has_socket && session->conn.session != NULL;
 }
 
-size_t server_client_unsent_size(const struct client *client)
+size_t server_client_unsent_size(const struct session *session)
 {
-    return client_unsent_size(client);
+    return session_unsent_size(session);
 }
 
 void server_add_info_function(struct server *server, const char *section, info_fn *fn, void *ctx)
@@ -572,9 +572,9 @@ void server_cancel_shutdown(struct server *server)
 {
     server->shutdown = (struct server_shutdown){0};
     while (!list_is_empty(&server->stopping)) {
-        struct client *client = CONTAINER_OF(server->stopping.next, struct client, run_link);
-        list_remove(&client->run_link);
-        client_fail_waiting_request(client, "ERR Errors trying to SHUTDOWN. Check logs.");
+        struct session *session = CONTAINER_OF(server->stopping.next, struct session, run_link);
+        list_remove(&session->run_link);
+        session_fail_waiting_request(session, "ERR Errors trying to SHUTDOWN. Check logs.");
     }
 }
 

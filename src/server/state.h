@@ -161,7 +161,7 @@ void server_stop_listening(struct server *server); /* closes the listening socke
 /* Returns whether this reply of a leader only confirms that a blocked request has ended because
  * this node stops. The client is then closed without a reply, like one that is blocked on this
  * node. */
-bool server_stop_withholds_reply(const struct client *client, struct bytes reply);
+bool server_stop_withholds_reply(const struct session *session, struct bytes reply);
 
 /* Closes the listening sockets and opens those of the current configuration. On failure returns
  * false with the reason in *error, and no socket is open. */

@@ -8,55 +8,56 @@
 /* A leader has this long to report whether a forwarded request is still blocked. */
 enum { UNBLOCK_WAIT_US = 1000000 };
 
-static bool waits_in_command(const struct client *client, const char *name)
+static bool waits_in_command(const struct session *session, const char *name)
 {
-    return client->request_state == REQUEST_WAITING &&
-           strcmp(client->request.command->name, name) == 0;
+    return session->request_state == REQUEST_WAITING &&
+           strcmp(session->request.command->name, name) == 0;
 }
 
 /* Returns whether the waiting request may never be answered. SAVE would wait for the last flush. */
-static bool waits_without_end(const struct client *client)
+static bool waits_without_end(const struct session *session)
 {
-    const struct server *server = client->server;
-    if (client->awaited_number != 0 && server->now.boot_us - server->stopping_us < UNBLOCK_WAIT_US)
+    const struct server *server = session->server;
+    if (session->awaited_number != 0 && server->now.boot_us - server->stopping_us < UNBLOCK_WAIT_US)
         return false;
-    return client_is_blocked(client) || client->request.is_culprit ||
-           waits_in_command(client, "save");
+    return session_is_blocked(session) || session->request.is_culprit ||
+           waits_in_command(session, "save");
 }
 
 /* Returns whether a request that has begun has no reply yet that may be sent. */
-static bool awaits_reply(const struct client *client)
+static bool awaits_reply(const struct session *session)
 {
-    return (client->request_state == REQUEST_WAITING && !waits_without_end(client)) ||
-           client->forwarded > 0 || output_is_gated(&client->output);
+    return (session->request_state == REQUEST_WAITING && !waits_without_end(session)) ||
+           session->forwarded > 0 || output_is_gated(&session->output);
 }
 
-static void begin_closing(struct client *client)
+static void begin_closing(struct session *session)
 {
-    client->is_paused = client->is_held = false;
-    client_close_after_output(client);
+    session->is_paused = session->is_held = false;
+    session_close_after_output(session);
 }
 
 /* A forwarded BLPOP may have taken an element whose reply is on its way. So the leader decides
  * whether the request is still blocked (server_stop_withholds_reply). */
-static void unblock_at_leader(struct client *client)
+static void unblock_at_leader(struct session *session)
 {
-    if ((client->awaited_number != 0 && client_is_blocked(client)) ||
-        output_awaits_repeated_replies(&client->output))
-        home_unblock(client->home, client->id, true);
+    if ((session->awaited_number != 0 && session_is_blocked(session)) ||
+        output_awaits_repeated_replies(&session->output))
+        home_unblock(session->home, session->id, true);
 }
 
 /* Closes the client after the replies that may be sent now. A request that still waits is cancelled
  * at once, so that it takes no element whose reply nobody would receive. */
-static void finish_closing(struct client *client)
+static void finish_closing(struct session *session)
 {
-    bool has_open_requests = client->request_state == REQUEST_WAITING || awaits_reply(client);
-    if (has_open_requests && output_sendable_bytes(&client->output).size > 0 && client->has_socket)
-        client_write(client);
+    bool has_open_requests = session->request_state == REQUEST_WAITING || awaits_reply(session);
+    if (has_open_requests && output_sendable_bytes(&session->output).size > 0 &&
+        session->has_socket)
+        client_write(session);
     if (has_open_requests)
-        client_close_soon(client);
+        session_close_soon(session);
     else
-        client_handle_output_change(client);
+        session_handle_output_change(session);
 }
 
 bool server_close_connections(struct server *server, bool may_wait)
@@ -69,24 +70,24 @@ bool server_close_connections(struct server *server, bool may_wait)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &server->clients)
     {
-        struct client *client = CONTAINER_OF(at, struct client, all_link);
-        if (client->is_closing_soon || waits_in_command(client, "shutdown"))
+        struct session *session = CONTAINER_OF(at, struct session, all_link);
+        if (session->is_closing_soon || waits_in_command(session, "shutdown"))
             continue;
-        if (!client->is_closing)
-            begin_closing(client);
-        unblock_at_leader(client);
-        if (may_wait && awaits_reply(client))
+        if (!session->is_closing)
+            begin_closing(session);
+        unblock_at_leader(session);
+        if (may_wait && awaits_reply(session))
             is_done = false;
-        else if (!client->is_closing_soon)
-            finish_closing(client);
+        else if (!session->is_closing_soon)
+            finish_closing(session);
     }
     server_write(server);
     return is_done;
 }
 
-bool server_stop_withholds_reply(const struct client *client, struct bytes reply)
+bool server_stop_withholds_reply(const struct session *session, struct bytes reply)
 {
     struct bytes code = BYTES_LITERAL("-UNBLOCKED ");
-    return client->server->stopping_us != 0 && reply.size > code.size &&
+    return session->server->stopping_us != 0 && reply.size > code.size &&
            memcmp(reply.data, code.data, code.size) == 0;
 }

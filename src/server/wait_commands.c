@@ -17,7 +17,7 @@
 
 struct wait {
     struct list link; /* server->waits */
-    struct client *client;
+    struct session *session;
     struct durable_point point;
     bool has_local_count;   /* WAITAOF also replies with the number of local disks. */
     bool is_sync_requested; /* a sync of the log was requested */
@@ -52,42 +52,42 @@ static bool has_enough_copies(const struct wait *wait, struct durable_state stat
            (int64_t)state.others >= wait->others;
 }
 
-void wait_free(struct client *client)
+void wait_free(struct session *session)
 {
-    struct wait *wait = client->wait;
+    struct wait *wait = session->wait;
     if (wait == NULL)
         return;
-    ASSERT(client->server->wait_count > 0);
+    ASSERT(session->server->wait_count > 0);
     list_remove(&wait->link);
-    client->server->wait_count--;
+    session->server->wait_count--;
     mem_free(wait->point.indexes);
     mem_free(wait);
-    client->wait = NULL;
+    session->wait = NULL;
 }
 
-static void end_wait(struct client *client, const char *error)
+static void end_wait(struct session *session, const char *error)
 {
-    ASSERT(client->wait != NULL);
-    struct wait *wait = client->wait;
-    struct reply reply = client_begin_delayed_reply(client);
+    ASSERT(session->wait != NULL);
+    struct wait *wait = session->wait;
+    struct reply reply = session_begin_delayed_reply(session);
     if (error != NULL)
         reply_error(&reply, "%s", error);
     else
-        write_reply(&reply, wait, query_durable_state(client->server, &wait->point));
-    wait_free(client);
-    client_finish_delayed_reply(client);
+        write_reply(&reply, wait, query_durable_state(session->server, &wait->point));
+    wait_free(session);
+    session_finish_delayed_reply(session);
 }
 
-bool wait_has_deadline(const struct client *client)
+bool wait_has_deadline(const struct session *session)
 {
-    return client->wait->deadline_us != UINT64_MAX;
+    return session->wait->deadline_us != UINT64_MAX;
 }
 
-bool wait_unblock(struct client *client, const char *error)
+bool wait_unblock(struct session *session, const char *error)
 {
-    if (client->wait == NULL)
+    if (session->wait == NULL)
         return false;
-    end_wait(client, error);
+    end_wait(session, error);
     return true;
 }
 
@@ -120,16 +120,16 @@ static bool must_reply_now(struct server *server, struct wait *wait, bool *has_m
 
 /* Another node now leads a shard that the client has written to. If this node forwards requests,
  * the new leader continues the wait. */
-static void move_wait(struct client *client)
+static void move_wait(struct session *session)
 {
     uint32_t shard;
-    if (client->home == NULL || !forwarding_find_written_shard(client, &shard)) {
-        end_wait(client, MOVED_TEXT);
+    if (session->home == NULL || !forwarding_find_written_shard(session, &shard)) {
+        end_wait(session, MOVED_TEXT);
         return;
     }
-    wait_free(client);
-    client->request_state = REQUEST_READY;
-    forwarding_send_local_command(client, shard);
+    wait_free(session);
+    session->request_state = REQUEST_READY;
+    forwarding_send_local_command(session, shard);
 }
 
 void wait_check_waiting_clients(struct server *server)
@@ -140,13 +140,13 @@ void wait_check_waiting_clients(struct server *server)
     LIST_FOR_EACH(at, after, &server->waits)
     {
         struct wait *wait = CONTAINER_OF(at, struct wait, link);
-        if (wait->client->is_closing_soon)
+        if (wait->session->is_closing_soon)
             continue;
         bool has_moved;
         if (must_reply_now(server, wait, &has_moved))
-            end_wait(wait->client, NULL);
+            end_wait(wait->session, NULL);
         else if (has_moved)
-            move_wait(wait->client);
+            move_wait(wait->session);
         else if (wait->deadline_us < server->wait_deadline_us)
             server->wait_deadline_us = wait->deadline_us;
     }
@@ -159,7 +159,7 @@ static bool parse_timeout(struct call *c, int position, uint64_t *deadline_us)
     if (!call_parse_timeout_ms(c, position, &timeout_ms))
         return false;
     /* The client may have waited at another leader before. */
-    uint64_t now_us = c->client->server->now.boot_us, waited_us = c->client->request.waited_us;
+    uint64_t now_us = c->session->server->now.boot_us, waited_us = c->session->request.waited_us;
     now_us -= waited_us < now_us ? waited_us : now_us;
     if (timeout_ms == 0 || (uint64_t)timeout_ms >= (UINT64_MAX - now_us) / 1000)
         *deadline_us = UINT64_MAX;
@@ -175,31 +175,31 @@ static bool parse_timeout(struct call *c, int position, uint64_t *deadline_us)
  * present numbers. They do not include the writes of the transaction itself. */
 static void begin_wait(struct call *c, struct wait wait)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     uint32_t shard;
-    if (!c->in_transaction && c->client->home != NULL &&
-        forwarding_find_written_shard(c->client, &shard)) {
-        forwarding_send_local_command(c->client, shard);
+    if (!c->in_transaction && c->session->home != NULL &&
+        forwarding_find_written_shard(c->session, &shard)) {
+        forwarding_send_local_command(c->session, shard);
         return;
     }
-    uint64_t written = c->in_transaction ? UINT64_MAX : c->client->written_shards;
+    uint64_t written = c->in_transaction ? UINT64_MAX : c->session->written_shards;
     if (server->durability.capture != NULL)
-        server->durability.capture(server->durability.ctx, c->client->created_us, written,
+        server->durability.capture(server->durability.ctx, c->session->created_us, written,
                                    &wait.point);
     if (c->in_transaction) {
         write_reply(&c->reply, &wait, query_durable_state(server, &wait.point));
         mem_free(wait.point.indexes);
         return;
     }
-    ASSERT(c->client->wait == NULL && c->client->request_state == REQUEST_READY);
-    wait.client = c->client;
-    c->client->wait = mem_alloc(sizeof(wait));
-    *c->client->wait = wait;
-    list_init(&c->client->wait->link);
-    list_push_back(&server->waits, &c->client->wait->link);
+    ASSERT(c->session->wait == NULL && c->session->request_state == REQUEST_READY);
+    wait.session = c->session;
+    c->session->wait = mem_alloc(sizeof(wait));
+    *c->session->wait = wait;
+    list_init(&c->session->wait->link);
+    list_push_back(&server->waits, &c->session->wait->link);
     server->wait_count++;
-    c->client->request_state = REQUEST_WAITING;
-    list_remove(&c->client->run_link);
+    c->session->request_state = REQUEST_WAITING;
+    list_remove(&c->session->run_link);
 }
 
 static void execute_wait(struct call *c)
@@ -218,7 +218,7 @@ static void execute_waitaof(struct call *c)
         call_error(c, "ERR value is out of range, value must between 0 and 1");
         return;
     }
-    if (wait.locals > 0 && c->client->server->config->memory_only) {
+    if (wait.locals > 0 && c->session->server->config->memory_only) {
         call_error(c,
                    "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
         return;

@@ -3,7 +3,7 @@
 
 #include "commands/command.h"
 
-struct client;
+struct session;
 struct server;
 
 extern const struct command wait_commands[];
@@ -13,11 +13,11 @@ extern const struct command wait_commands[];
 void wait_check_waiting_clients(struct server *server);
 
 /* Returns whether the client's WAIT or WAITAOF has a timeout. client->wait must not be NULL. */
-bool wait_has_deadline(const struct client *client);
+bool wait_has_deadline(const struct session *session);
 
 /* CLIENT UNBLOCK: completes the command like a timeout, or with the error if it is not NULL.
  * Returns false if the client does not wait in WAIT or WAITAOF. */
-bool wait_unblock(struct client *client, const char *error);
+bool wait_unblock(struct session *session, const char *error);
 
 /* Frees client->wait, if there is one. */
-void wait_free(struct client *client);
+void wait_free(struct session *session);

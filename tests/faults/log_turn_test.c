@@ -33,7 +33,7 @@ static int count_answered_turns(enum config_appendfsync appendfsync)
     /* No flush may happen, because its snapshot mark would have to be synced. */
     machine->config.flush_age_ms = NEVER_MS;
     settle(box);
-    struct client *client = server_client_new(machine->node->server);
+    struct session *client = server_client_new(machine->node->server);
     struct buf replies = {0};
     int answered = 0;
     machine->holds_wal = true;

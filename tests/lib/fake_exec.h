@@ -205,7 +205,7 @@ static inline void fake_run_queued(struct exec *exec, struct request *request,
                         .reply = request->reply,
                         .database = request->database,
                         .in_transaction = true,
-                        .client = request->client};
+                        .session = request->session};
     queued->command->function(&call);
     request->database = call.database;
 }
@@ -213,7 +213,7 @@ static inline void fake_run_queued(struct exec *exec, struct request *request,
 static inline void fake_account(const struct exec *exec, const struct request *request,
                                 const struct queued *queued)
 {
-    struct exec_inner inner = {.client = request->client,
+    struct exec_inner inner = {.session = request->session,
                                .command = queued->command,
                                .argv = queued->argv,
                                .argc = queued->argc,

@@ -77,13 +77,13 @@ static inline void box_sleep(struct box *box, uint64_t ms)
     box_turn(box);
 }
 
-static inline void box_feed(struct client *client, const char *text)
+static inline void box_feed(struct session *client, const char *text)
 {
     assert_true(server_client_add_input(client, bytes_of_string(text)));
 }
 
 /* Returns the output that may be sent to the client now, as a string. */
-static inline const char *box_take(struct box *box, struct client *client)
+static inline const char *box_take(struct box *box, struct session *client)
 {
     buf_clear(&box->taken);
     (void)server_client_read_output(client, &box->taken);
@@ -92,7 +92,7 @@ static inline const char *box_take(struct box *box, struct client *client)
 }
 
 /* Sends a request, commits everything, and returns the reply. */
-static inline const char *box_ask(struct box *box, struct client *client, const char *text)
+static inline const char *box_ask(struct box *box, struct session *client, const char *text)
 {
     box_feed(client, text);
     bool is_held;
@@ -111,7 +111,7 @@ static inline const char *box_ask(struct box *box, struct client *client, const 
 /* The fixture of most tests: a server and one client. */
 struct fixture {
     struct box box;
-    struct client *client;
+    struct session *client;
 };
 
 static inline int open_fixture(void **state)

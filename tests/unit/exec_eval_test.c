@@ -80,7 +80,7 @@ struct ledger {
 };
 
 /* The user of this test may run everything but GET. */
-static const char *deny_get(void *context, struct client *client, const struct command *command,
+static const char *deny_get(void *context, struct session *client, const struct command *command,
                             const struct command *container, const struct bytes *argv, int argc,
                             bool is_question)
 {

@@ -208,7 +208,7 @@ static void acl_has_one_user_and_the_categories(void **state)
 static void the_node_executes_shutdown(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     assert_false(server_get_pending_shutdown(f->box.server).is_requested);
     EXPECT(f, "shutdown nosave force\r\nping\r\n", "");
     assert_true(server_get_pending_shutdown(f->box.server).is_requested);
@@ -228,7 +228,7 @@ static void the_node_executes_shutdown(void **state)
 static void shutdown_can_be_aborted_by_another(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     BOX_EXPECT(&f->box, other, "shutdown abort\r\n", "-ERR No shutdown in progress.\r\n");
     BOX_EXPECT(&f->box, other, "shutdown save nosave\r\n", "-ERR syntax error\r\n");
     BOX_EXPECT(&f->box, other, "shutdown abort now\r\n", "-ERR syntax error\r\n");
@@ -244,7 +244,7 @@ static void shutdown_can_be_aborted_by_another(void **state)
 static void a_client_may_disconnect_during_its_shutdown(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     BOX_EXPECT(&f->box, other, "shutdown\r\n", "");
     server_client_free(other);
     assert_int_equal(f->box.exec->cancels, 0);
@@ -364,7 +364,7 @@ static void a_later_save_does_not_delay_an_earlier_one(void **state)
     server_register_saving_functions(
         f->box.server,
         (struct saving){&saving, begin_fake_save, is_fake_save_active, fake_saved_until_s});
-    struct client *later = server_client_new(f->box.server);
+    struct session *later = server_client_new(f->box.server);
     EXPECT(f, "save\r\n", "");
     BOX_EXPECT(&f->box, later, "save\r\n", "");
     assert_int_equal(saving.begun, 1);

@@ -43,7 +43,7 @@ static void list_has_every_client_with_the_fields_that_tools_read(void **state)
         " oll=0 ",        " omem=",      " tot-mem=",  " events=",    " cmd=client|list ",
         " user=default ", " redir=-1 ",  " resp=2 ",   " lib-name= ", " lib-ver=\n",
     };
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     (void)box_ask(&f->box, f->client, "client setname me\r\nselect 2\r\n");
     const char *answer = box_ask(&f->box, f->client, "client list\r\n");
     assert_int_equal(count_lines(answer), 2);
@@ -57,7 +57,7 @@ static void list_has_every_client_with_the_fields_that_tools_read(void **state)
 static void list_filters_by_type_and_id(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     assert_int_equal(count_lines(box_ask(&f->box, f->client, "client list id 2 77 1\r\n")), 2);
     assert_int_equal(count_lines(box_ask(&f->box, f->client, "client list id 2\r\n")), 1);
     assert_int_equal(count_lines(box_ask(&f->box, f->client, "client list type normal\r\n")), 2);
@@ -73,8 +73,8 @@ static void list_filters_by_type_and_id(void **state)
 static void kill_by_id_closes_that_client_only(void **state)
 {
     struct fixture *f = *state;
-    struct client *second = server_client_new(f->box.server);
-    struct client *third = server_client_new(f->box.server);
+    struct session *second = server_client_new(f->box.server);
+    struct session *third = server_client_new(f->box.server);
     EXPECT(f, "client kill id 2\r\n", ":1\r\n");
     assert_true(server_client_is_closed(second));
     assert_false(server_client_is_closed(third));
@@ -87,7 +87,7 @@ static void kill_by_id_closes_that_client_only(void **state)
 static void kill_excludes_the_caller_by_default(void **state)
 {
     struct fixture *f = *state;
-    struct client *second = server_client_new(f->box.server);
+    struct session *second = server_client_new(f->box.server);
     EXPECT(f, "client kill type normal\r\n", ":1\r\n");
     assert_true(server_client_is_closed(second));
     assert_false(server_client_is_closed(f->client));
@@ -120,7 +120,7 @@ static void kill_refuses_unknown_options(void **state)
 static void a_killed_client_s_waiting_request_is_cancelled(void **state)
 {
     struct fixture *f = *state;
-    struct client *second = server_client_new(f->box.server);
+    struct session *second = server_client_new(f->box.server);
     box_feed(second, "waitset a 1\r\nset b 1\r\n");
     box_turn(&f->box);
     EXPECT(f, "client kill id 2\r\n", ":1\r\n");
@@ -152,7 +152,7 @@ static void skip_suppresses_one_reply(void **state)
 static void a_pause_delays_writes_but_not_reads(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "client pause 1000 write\r\n", "+OK\r\n");
     BOX_EXPECT(&f->box, other, "get a\r\nset a 1\r\nget a\r\n", "$-1\r\n");
     EXPECT(f, "get a\r\n", "$-1\r\n");
@@ -168,7 +168,7 @@ static void a_pause_delays_writes_but_not_reads(void **state)
 static void a_pause_of_all_delays_all_commands(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "client pause 500\r\n", "+OK\r\n");
     BOX_EXPECT(&f->box, other, "ping\r\n", "");
     box_sleep(&f->box, 500);
@@ -179,7 +179,7 @@ static void a_pause_of_all_delays_all_commands(void **state)
 static void unpause_ends_a_pause_of_writes(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "client pause 100000 write\r\n", "+OK\r\n");
     BOX_EXPECT(&f->box, other, "multi\r\nset a 1\r\n", "+OK\r\n");
     EXPECT(f, "client unpause\r\n", "+OK\r\n");
@@ -191,7 +191,7 @@ static void unpause_ends_a_pause_of_writes(void **state)
 static void a_client_may_disconnect_during_a_pause(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "client pause 100 write\r\n", "+OK\r\n");
     BOX_EXPECT(&f->box, other, "set a 1\r\n", "");
     server_client_free(other);
@@ -224,7 +224,7 @@ static void unblock_without_a_blocked_client_returns_0(void **state)
 static void a_blocked_client_is_unblocked_once_by_its_id(void **state)
 {
     struct fixture *f = *state;
-    struct client *second = server_client_new(f->box.server);
+    struct session *second = server_client_new(f->box.server);
     box_feed(second, "waitset a 1\r\nget a\r\n");
     box_turn(&f->box);
     assert_non_null(

@@ -116,7 +116,7 @@ static void the_cached_command_is_never_a_wrong_one(void **state)
 static void select_changes_the_database_of_this_client_only(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "set a 1\r\nselect 15\r\nget a\r\nset a 2\r\n", "+OK\r\n+OK\r\n$-1\r\n+OK\r\n");
     BOX_EXPECT(&f->box, other, "get a\r\n", "$1\r\n1\r\n");
     EXPECT(f, "select 16\r\n", "-ERR DB index is out of range\r\n");
@@ -171,7 +171,7 @@ static void without_the_password_only_a_few_commands_run(void **state)
     struct fixture *f = *state;
     set_password(f, "secret");
     EXPECT(f, "get a\r\n", "$-1\r\n"); /* existing connections remain authenticated */
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     struct box *box = &f->box;
     BOX_EXPECT(box, other, "get a\r\n", "-NOAUTH Authentication required.\r\n");
     BOX_EXPECT(box, other, "multi\r\n", "-NOAUTH Authentication required.\r\n");
@@ -206,7 +206,7 @@ static void before_authentication_the_size_of_requests_is_limited(void **state)
 {
     struct fixture *f = *state;
     set_password(f, "secret");
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     const char *answer = box_ask(&f->box, other, "*11\r\n");
     assert_string_equal(answer, "-ERR Protocol error: unauthenticated multibulk length\r\n");
     server_client_free(other);
@@ -257,7 +257,7 @@ static void debug_needs_enable_debug_command(void **state)
 static void a_waiting_request_delays_only_its_own_client(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "set a 1\r\nwaitset a 2\r\nget a\r\nping\r\n", "+OK\r\n");
     BOX_EXPECT(&f->box, other, "get a\r\n", "$1\r\n1\r\n");
     assert_false(server_client_add_input(f->client, BYTES_LITERAL("get a\r\n")));
@@ -272,7 +272,7 @@ static void a_waiting_request_delays_only_its_own_client(void **state)
 static void a_waiting_request_is_cancelled_when_its_client_disconnects(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     box_feed(other, "waitset a 2\r\n");
     box_turn(&f->box);
     server_client_free(other);
@@ -285,7 +285,7 @@ static void a_waiting_request_is_cancelled_when_its_client_disconnects(void **st
 static void a_request_that_cannot_be_cancelled_outlives_its_client(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     box_feed(other, "waitset a 2\r\n");
     box_turn(&f->box);
     f->box.exec->keeps_runs = true;
@@ -299,7 +299,7 @@ static void a_request_that_cannot_be_cancelled_outlives_its_client(void **state)
 static void no_reply_is_sent_before_its_entry_is_committed(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     box_feed(f->client, "ping\r\nset a 1\r\nping\r\n");
     box_turn(&f->box);
     assert_string_equal(box_take(&f->box, f->client), "+PONG\r\n");
@@ -318,7 +318,7 @@ static void no_reply_is_sent_before_its_entry_is_committed(void **state)
 static void the_loop_may_wait_for_the_log_while_all_clients_write(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     box_sleep(&f->box, 200);
     box_feed(f->client, "set a 1\r\n");
     box_feed(other, "set b 1\r\n");
@@ -342,7 +342,7 @@ static void the_loop_may_wait_for_the_log_while_all_clients_write(void **state)
 static void the_loop_does_not_wait_for_the_log_after_many_writes(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     box_sleep(&f->box, 200);
     for (int i = 0; i < 64; i++)
         box_feed(other, "set b 1\r\n");

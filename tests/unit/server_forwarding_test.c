@@ -8,7 +8,7 @@
 struct remote {
     struct box box;
     struct home *home;
-    struct client *client;
+    struct session *client;
 };
 
 static int open_remote(void **state)
@@ -367,7 +367,7 @@ static void a_read_behind_a_replaced_write_is_sent_again_with_it(void **state)
 {
     struct remote *r = *state;
     size_t from = 0;
-    struct client *other = server_client_new(r->box.server);
+    struct session *other = server_client_new(r->box.server);
     r->box.exec->elsewhere = NULL;
     box_feed(other, "SET h old\r\n");
     box_turn(&r->box);
@@ -404,7 +404,7 @@ static void a_replaced_transaction_is_repeated_as_a_whole(void **state)
 static void all_clients_wait_while_the_home_is_full(void **state)
 {
     struct remote *r = *state;
-    struct client *other = server_client_new(r->box.server);
+    struct session *other = server_client_new(r->box.server);
     feed(r, "GET a\r\n");
     r->home->refuses = true;
     box_feed(other, "GET b\r\n");
@@ -424,8 +424,8 @@ static void all_clients_wait_while_the_home_is_full(void **state)
 static void a_held_request_runs_once_although_the_client_was_stalled(void **state)
 {
     struct remote *r = *state;
-    struct client *other = server_client_new(r->box.server);
-    struct client *third = server_client_new(r->box.server);
+    struct session *other = server_client_new(r->box.server);
+    struct session *third = server_client_new(r->box.server);
     struct buf message = {0};
     memset(buf_extend(&message, SERVER_OUTPUT_STALL_BYTES + 1), 'm', SERVER_OUTPUT_STALL_BYTES + 1);
     feed(r, "GET a\r\n");
@@ -434,7 +434,7 @@ static void a_held_request_runs_once_although_the_client_was_stalled(void **stat
     box_turn(&r->box);
     box_feed(other, "PING\r\n");
     box_turn(&r->box);
-    client_push_message(other, buf_bytes(&message), NULL);
+    session_push_message(other, buf_bytes(&message), NULL);
     assert_int_equal(strlen(box_take(&r->box, other)), message.size);
     r->home->refuses = false;
     (void)fake_home_answer(r->home, "$-1\r\n");
@@ -468,7 +468,7 @@ static void a_command_for_another_node_waits_for_replies_of_this_node(void **sta
 static void an_aborted_request_of_a_disconnected_client_publishes_nothing(void **state)
 {
     struct remote *r = *state;
-    struct client *other = server_client_new(r->box.server);
+    struct session *other = server_client_new(r->box.server);
     r->box.exec->elsewhere = NULL;
     r->box.exec->keeps_runs = true;
     feed(r, "SUBSCRIBE news\r\n");
@@ -510,7 +510,7 @@ static void large_replies_reduce_the_number_of_requests_under_way(void **state)
 static void a_client_that_disconnects_is_forgotten(void **state)
 {
     struct remote *r = *state;
-    struct client *other = server_client_new(r->box.server);
+    struct session *other = server_client_new(r->box.server);
     uint64_t id = other->id;
     box_feed(other, "MULTI\r\nSET a 1\r\nEXEC\r\n");
     box_turn(&r->box);

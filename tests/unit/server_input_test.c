@@ -128,7 +128,7 @@ static void append_long_set(struct buf *out)
     buf_append_string(out, "\r\n");
 }
 
-static const char *ask_all(struct fixture *f, struct client *client, struct buf *requests)
+static const char *ask_all(struct fixture *f, struct session *client, struct buf *requests)
 {
     buf_append_u8(requests, 0);
     const char *answer = box_ask(&f->box, client, (const char *)requests->data);
@@ -140,7 +140,7 @@ static void a_request_behind_auth_has_the_limits_of_the_user(void **state)
 {
     struct fixture *f = *state;
     EXPECT(f, "config set requirepass secret\r\n", "+OK\r\n");
-    struct client *client = server_client_new(f->box.server);
+    struct session *client = server_client_new(f->box.server);
     struct buf requests = {0};
     buf_append_string(&requests, "*2\r\n$4\r\nauth\r\n$6\r\nsecret\r\n");
     append_long_set(&requests);

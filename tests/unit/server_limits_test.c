@@ -1,7 +1,7 @@
 /* Tests for limits: requests per turn, unsent output, buffers, idle clients, protocol errors. */
 #include "server_box.h"
 
-static void feed_repeated(struct client *client, const char *text, int count)
+static void feed_repeated(struct session *client, const char *text, int count)
 {
     struct buf all = {0};
     for (int i = 0; i < count; i++)
@@ -34,7 +34,7 @@ static void a_turn_executes_at_most_1024_requests_of_a_client(void **state)
 static void clients_take_turns(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     feed_repeated(f->client, "incr a\r\n", 10 * SERVER_REQUESTS_PER_TURN);
     box_feed(other, "get a\r\n");
     box_turn(&f->box);
@@ -209,7 +209,7 @@ static void a_protocol_error_is_reported_after_the_replies_before_it(void **stat
 
 static void expect_protocol_error(struct fixture *f, const char *text, const char *answer)
 {
-    struct client *client = server_client_new(f->box.server);
+    struct session *client = server_client_new(f->box.server);
     BOX_EXPECT(&f->box, client, text, answer);
     assert_true(server_client_is_closed(client));
     server_client_free(client);
@@ -227,7 +227,7 @@ static void protocol_errors_have_redis_s_texts(void **state)
     expect_protocol_error(f, "*1\r\n$1048577\r\n", "-ERR Protocol error: invalid bulk length\r\n");
     expect_protocol_error(f, "set a \"b\r\n",
                           "-ERR Protocol error: unbalanced quotes in request\r\n");
-    struct client *client = server_client_new(f->box.server);
+    struct session *client = server_client_new(f->box.server);
     BOX_EXPECT(&f->box, client, "*1\r\n$1048576\r\n", "");
     assert_false(server_client_is_closed(client));
     server_client_free(client);
@@ -256,7 +256,7 @@ static void a_client_without_pipelines_keeps_no_buffers(void **state)
 {
     struct fixture *f = *state;
     enum { OTHERS = 50 };
-    struct client *others[OTHERS];
+    struct session *others[OTHERS];
     uint64_t alone = clients_memory(f);
     for (int i = 0; i < OTHERS; i++) {
         others[i] = server_client_new(f->box.server);
@@ -270,7 +270,7 @@ static void a_client_without_pipelines_keeps_no_buffers(void **state)
 static void a_pipelining_client_keeps_its_buffers_until_it_idles(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     uint64_t alone = clients_memory(f);
     feed_repeated(other, "ping\r\n", 5000);
     for (int i = 0; i < 5; i++)
@@ -329,7 +329,7 @@ static void an_incomplete_request_survives_idling(void **state)
 static void idle_clients_are_closed_after_timeout_and_not_before(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "config set timeout 10\r\n", "+OK\r\n");
     BOX_EXPECT(&f->box, other, "ping\r\n", "+PONG\r\n");
     for (int i = 0; i < 98; i++) {

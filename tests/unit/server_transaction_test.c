@@ -74,7 +74,7 @@ static void multi_and_watch_inside_a_transaction_do_not_abort_it(void **state)
 static void a_watched_key_that_changed_makes_exec_nil(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "watch a b\r\nmulti\r\nset c 1\r\n", "+OK\r\n+OK\r\n+QUEUED\r\n");
     BOX_EXPECT(&f->box, other, "set b 9\r\n", "+OK\r\n");
     EXPECT(f, "exec\r\nget c\r\n", "*-1\r\n$-1\r\n");
@@ -87,7 +87,7 @@ static void a_watched_key_that_changed_makes_exec_nil(void **state)
 static void a_watched_key_that_did_not_change_lets_exec_run(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     EXPECT(f, "watch a\r\nselect 1\r\nmulti\r\nincr c\r\n", "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n");
     BOX_EXPECT(&f->box, other, "select 1\r\nset a 9\r\n",
                "+OK\r\n+OK\r\n"); /* The changed key is in another database. */
@@ -108,7 +108,7 @@ static void unwatch_and_discard_delete_the_watches(void **state)
 static void watches_are_deleted_when_the_client_disconnects(void **state)
 {
     struct fixture *f = *state;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     BOX_EXPECT(&f->box, other, "watch a b c\r\nmulti\r\nset x 1\r\n", "+OK\r\n+OK\r\n+QUEUED\r\n");
     assert_false(list_is_empty(&f->box.exec->watches));
     server_client_free(other);
@@ -222,7 +222,7 @@ static void a_redirected_watch_watches_nothing(void **state)
     EXPECT(f, "watch a\r\n", "-" MOVED "\r\n");
     assert_true(list_is_empty(&f->box.exec->watches));
     f->box.exec->elsewhere = NULL;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     BOX_EXPECT(&f->box, other, "set a 9\r\n", "+OK\r\n");
     EXPECT(f, "multi\r\nset b 1\r\nexec\r\n", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
     server_client_free(other);
@@ -235,7 +235,7 @@ static void a_redirected_watch_keeps_earlier_watches(void **state)
     f->box.exec->elsewhere = "host:1";
     EXPECT(f, "watch b\r\n", "-" MOVED "\r\n");
     f->box.exec->elsewhere = NULL;
-    struct client *other = server_client_new(f->box.server);
+    struct session *other = server_client_new(f->box.server);
     BOX_EXPECT(&f->box, other, "set a 9\r\n", "+OK\r\n");
     EXPECT(f, "multi\r\nset c 1\r\nexec\r\n", "+OK\r\n+QUEUED\r\n*-1\r\n");
     server_client_free(other);

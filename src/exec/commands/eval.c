@@ -101,7 +101,7 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
     if ((command->flags & CMD_NOSCRIPT) != 0)
         return "ERR This Redis command is not allowed from script";
     if (exec->callbacks.denial != NULL)
-        denial = exec->callbacks.denial(exec->callbacks.context, evaluation->call->client, command,
+        denial = exec->callbacks.denial(exec->callbacks.context, evaluation->call->session, command,
                                         container, argv, argc, false);
     if (denial != NULL)
         return denial;
@@ -151,7 +151,7 @@ static void report_refused_command(const struct evaluation *evaluation,
     ASSERT(refusal[0] != 0 && !evaluation->call->in_script);
     const struct exec_callbacks *callbacks = &evaluation->run->exec->callbacks;
     struct exec_inner inner = {
-        .client = evaluation->call->client,
+        .session = evaluation->call->session,
         .command = command,
         .container = container,
         .is_refused = true,
@@ -249,8 +249,8 @@ static int check_permission_for_script(struct script_run *script, const struct b
     if (command == NULL || !command_arity_fits(command, argc))
         return -1;
     return callbacks->denial == NULL ||
-           callbacks->denial(callbacks->context, evaluation->call->client, command, container, argv,
-                             argc, true) == NULL;
+           callbacks->denial(callbacks->context, evaluation->call->session, command, container,
+                             argv, argc, true) == NULL;
 }
 
 static const struct script_host host = {call_command_for_script, suspend_long_script,

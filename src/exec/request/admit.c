@@ -530,7 +530,7 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
     if (request->wait.stage == STAGE_NEW || request->wait.block.is_timed_out ||
         callbacks->check_again == NULL)
         return NULL;
-    return callbacks->check_again(callbacks->context, request->client);
+    return callbacks->check_again(callbacks->context, request->session);
 }
 
 struct admission exec_admit(struct exec *exec, struct request *request, struct route route)

@@ -154,7 +154,7 @@ static void note_block_state(struct exec_shard *es, struct request *request, con
     struct exec_gate *gate = &request->wait.block.state_gate;
     *gate = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c->gate};
     if (request->origin != NULL && callbacks->blocked != NULL)
-        callbacks->blocked(callbacks->context, request->client, gate);
+        callbacks->blocked(callbacks->context, request->session, gate);
 }
 
 /* Deletes the state if it depends on changes that are not committed. If they are lost with the

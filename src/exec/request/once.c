@@ -51,7 +51,7 @@ static uint64_t digest_permissions(const struct exec *exec, const struct request
     const struct exec_callbacks *callbacks = &exec->callbacks;
     if (callbacks->permissions_digest == NULL || !exec_request_runs_scripts(request))
         return 0;
-    return callbacks->permissions_digest(callbacks->context, request->client);
+    return callbacks->permissions_digest(callbacks->context, request->session);
 }
 
 static void digest_request(const struct exec *exec, const struct request *request, uint8_t *digest)

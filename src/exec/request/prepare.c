@@ -36,7 +36,7 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
     c->now_us = (int64_t)now_us;
     c->is_replica = request->wait.reads_replica;
     c->random = prng_next(&exec->prng);
-    c->client = request->client;
+    c->session = request->session;
     c->keeps_access = request->keeps_access;
     c->env = &exec->env;
     c->entry_size_max = exec->limits.entry_size_max;

@@ -41,7 +41,7 @@ static void report_inner_command(const struct run *run, const struct command *co
     const struct buf *out = c->reply.out;
     bool has_failed = out->size > reply_begin && out->data[reply_begin] == '-';
     struct exec_inner inner = {
-        .client = c->client,
+        .session = c->session,
         .command = c->command,
         .container = container,
         .argv = c->argv,
@@ -71,7 +71,7 @@ static void report_script(const struct run *run)
     const struct call *c = &run->call;
     const struct exec_callbacks *callbacks = &run->exec->callbacks;
     ASSERT((c->command->runs & RUN_SCRIPT) != 0);
-    struct exec_inner inner = {.client = c->client,
+    struct exec_inner inner = {.session = c->session,
                                .command = c->command,
                                .argv = c->argv,
                                .argc = c->argc,
@@ -159,7 +159,8 @@ static int find_end_of_permitted_commands(const struct run *run, int from)
     const struct exec_callbacks *callbacks = &run->exec->callbacks;
     const struct request *request = run->request;
     for (int i = from; i < request->queue_count && callbacks->refuse_queued != NULL; i++) {
-        if (callbacks->refuse_queued(callbacks->context, request->client, &request->queue[i], NULL))
+        if (callbacks->refuse_queued(callbacks->context, request->session, &request->queue[i],
+                                     NULL))
             return i;
         if ((request->queue[i].command->flags & CMD_NO_AUTH) != 0)
             return i + 1;
@@ -180,7 +181,7 @@ static void run_queued_commands(struct run *run)
         if (i < permitted_end)
             run_queued_command(run, &request->queue[i]);
         else
-            (void)callbacks->refuse_queued(callbacks->context, request->client, &request->queue[i],
+            (void)callbacks->refuse_queued(callbacks->context, request->session, &request->queue[i],
                                            &run->call.reply);
     }
 }

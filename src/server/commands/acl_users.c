@@ -37,7 +37,7 @@ static bool copy_next_rule(const struct call *c, int *at, struct buf *rule)
  * error reply and returns false. The rules before it have been applied then. */
 static bool apply_rules(struct call *c, struct acl_user *user)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     bool has_all_channels = server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
     struct buf rule = {0};
     bool is_good = true;
@@ -93,7 +93,7 @@ void acl_setuser(struct call *c)
         call_error(c, "ERR Usernames can't contain spaces or null characters");
         return;
     }
-    load_newest_rules(c->client->server, c->argv[2], &user);
+    load_newest_rules(c->session->server, c->argv[2], &user);
     bool is_good = apply_rules(c, &user);
     if (is_good) {
         acl_user_append_rules(&user, true, &rules);
@@ -112,7 +112,7 @@ void acl_setuser(struct call *c)
 static bool delete_user(struct call *c, struct bytes name)
 {
     ASSERT(!c->has_failed);
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     struct buf rules = {0};
     struct bytes data;
     bool exists = users_append_newest_rules(server, name, &rules);
@@ -164,7 +164,7 @@ static void reply_selector(struct call *c, const struct acl_selector *selector)
 
 void acl_getuser(struct call *c)
 {
-    const struct account *account = users_find(c->client->server, c->argv[2]);
+    const struct account *account = users_find(c->session->server, c->argv[2]);
     if (account == NULL) {
         reply_null(&c->reply);
         return;
@@ -204,7 +204,7 @@ static void append_user_line(const struct account *account, struct buf *out)
 
 static void reply_users(struct call *c, bool has_rules)
 {
-    const struct users *users = &c->client->server->users;
+    const struct users *users = &c->session->server->users;
     size_t mark = reply_defer(&c->reply), count = 0;
     for (size_t i = 0; i < users->count; i++) {
         const struct account *account = users->accounts[i];
@@ -237,7 +237,7 @@ void acl_users(struct call *c)
 static bool check_dry_run(struct call *c, const struct account *account,
                           struct acl_request *request)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     request->command =
         command_table_resolve(server->table, request->argv, request->argc, &request->container);
     if (request->command == NULL) {
@@ -263,7 +263,7 @@ static bool check_dry_run(struct call *c, const struct account *account,
 
 void acl_dryrun(struct call *c)
 {
-    const struct account *account = users_find(c->client->server, c->argv[2]);
+    const struct account *account = users_find(c->session->server, c->argv[2]);
     struct acl_request request = {.argv = c->argv + 3, .argc = c->argc - 3};
     if (account == NULL) {
         call_error(c, "ERR User '%.*s' not found", (int)c->argv[2].size,
@@ -286,7 +286,7 @@ void acl_dryrun(struct call *c)
 /* Returns whether the configuration has an aclfile. If not, writes the error reply. */
 static bool require_acl_file(struct call *c)
 {
-    if (c->client->server->config->aclfile[0] != '\0')
+    if (c->session->server->config->aclfile[0] != '\0')
         return true;
     call_error(c, "ERR This Redis instance is not configured to use an ACL file. You may want to "
                   "specify users via the ACL SETUSER command and then issue a CONFIG REWRITE "
@@ -368,14 +368,14 @@ static void write_user_record(struct call *c, struct bytes name, const struct ac
  * user, this user gets its initial rules. */
 static void replace_all_users(struct call *c, const struct file_users *found)
 {
-    const struct users *users = &c->client->server->users;
+    const struct users *users = &c->session->server->users;
     for (size_t i = 0; i < users->count && !c->has_failed; i++) {
         const struct account *account = users->accounts[i];
         if (account != users->standard && !is_user_in_file(found, buf_bytes(&account->name)))
             (void)delete_user(c, buf_bytes(&account->name));
     }
     /* A user whose record is not applied yet has no account. */
-    const struct records *records = exec_records(c->client->server->exec);
+    const struct records *records = exec_records(c->session->server->exec);
     const struct record *record = NULL;
     while (!c->has_failed && (record = records_next(records, RECORD_USER, record)) != NULL) {
         struct bytes name = buf_bytes(&record->name);
@@ -399,7 +399,7 @@ static void replace_all_users(struct call *c, const struct file_users *found)
 
 void acl_load(struct call *c)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     struct buf text = {0}, error = {0};
     struct file_users found = {0};
     if (!require_acl_file(c))
@@ -424,7 +424,7 @@ void acl_load(struct call *c)
 
 void acl_save(struct call *c)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     struct buf text = {0};
     if (!require_acl_file(c))
         return;

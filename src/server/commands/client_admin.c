@@ -8,9 +8,9 @@
 #include "server/state.h"
 #include "server/wait_commands.h"
 
-static void append_client(const struct client *client, struct buf *out)
+static void append_client(const struct session *session, struct buf *out)
 {
-    client_append_line(client, out);
+    client_append_line(session, out);
     buf_append_u8(out, '\n');
 }
 
@@ -20,9 +20,9 @@ static bool append_clients_by_id(struct call *c, struct buf *out)
         int64_t id;
         if (!call_parse_int_range(c, i, INT64_MIN, INT64_MAX, &id, "ERR Invalid client ID"))
             return false;
-        const struct client *client = client_find(c->client->server, (uint64_t)id);
-        if (client != NULL)
-            append_client(client, out);
+        const struct session *session = session_find(c->session->server, (uint64_t)id);
+        if (session != NULL)
+            append_client(session, out);
     }
     return true;
 }
@@ -43,11 +43,11 @@ static bool append_matching_clients(struct call *c, struct buf *out)
     if (filter == NULL)
         return false;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->client->server->clients)
+    LIST_FOR_EACH(node, after, &c->session->server->clients)
     {
-        const struct client *client = CONTAINER_OF(node, struct client, all_link);
-        if (client_filter_matches(filter, client))
-            append_client(client, out);
+        const struct session *session = CONTAINER_OF(node, struct session, all_link);
+        if (client_filter_matches(filter, session))
+            append_client(session, out);
     }
     client_filter_free(filter);
     return true;
@@ -65,12 +65,12 @@ void client_admin_list(struct call *c)
 }
 
 /* Closes the connection of the client. If it is the caller itself, it first receives its reply. */
-static void kill_client(struct client *client, const struct client *caller)
+static void kill_client(struct session *session, const struct session *caller)
 {
-    if (client == caller)
-        client_close_after_output(client);
+    if (session == caller)
+        session_close_after_output(session);
     else
-        client_close_soon(client);
+        session_close_soon(session);
 }
 
 /* CLIENT KILL address, or CLIENT KILL filter value …. By default, the first form can also close the
@@ -82,18 +82,18 @@ void client_admin_kill(struct call *c)
     if (filter == NULL)
         return;
     int64_t killed = 0;
-    struct client *caller = NULL;
+    struct session *caller = NULL;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->client->server->clients)
+    LIST_FOR_EACH(node, after, &c->session->server->clients)
     {
-        struct client *client = CONTAINER_OF(node, struct client, all_link);
-        if (!client_filter_matches(filter, client))
+        struct session *session = CONTAINER_OF(node, struct session, all_link);
+        if (!client_filter_matches(filter, session))
             continue;
         killed++;
-        if (client == c->client)
-            caller = client;
+        if (session == c->session)
+            caller = session;
         else
-            kill_client(client, c->client);
+            kill_client(session, c->session);
     }
     client_filter_free(filter);
     if (c->argc > 3)
@@ -103,12 +103,12 @@ void client_admin_kill(struct call *c)
     else
         call_error(c, "ERR No such client");
     if (caller != NULL)
-        kill_client(caller, c->client);
+        kill_client(caller, c->session);
 }
 
 void client_admin_pause(struct call *c)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     bool is_all = true;
     int64_t timeout_ms;
     if (c->argc > 4) {
@@ -131,25 +131,25 @@ void client_admin_pause(struct call *c)
 
 void client_admin_unpause(struct call *c)
 {
-    pause_end(c->client->server);
+    pause_end(c->session->server);
     reply_ok(&c->reply);
 }
 
 static bool unblock_client(struct server *server, int64_t id, const char *error)
 {
-    struct client *client = client_find(server, (uint64_t)id);
+    struct session *session = session_find(server, (uint64_t)id);
     /* A blocking command whose element was lost with the leadership waits at the next leader. */
-    if (client != NULL && output_awaits_repeated_replies(&client->output))
-        return home_unblock(client->home, client->id, error != NULL);
-    if (client == NULL || client->request_state != REQUEST_WAITING)
+    if (session != NULL && output_awaits_repeated_replies(&session->output))
+        return home_unblock(session->home, session->id, error != NULL);
+    if (session == NULL || session->request_state != REQUEST_WAITING)
         return false;
-    if (client->awaited_number != 0) {
-        if (client_is_blocked(client))
-            home_unblock(client->home, client->id, error != NULL);
-        return client_is_blocked(client);
+    if (session->awaited_number != 0) {
+        if (session_is_blocked(session))
+            home_unblock(session->home, session->id, error != NULL);
+        return session_is_blocked(session);
     }
-    return wait_unblock(client, error) ||
-           exec_unblock_request(server->exec, &client->request, error);
+    return wait_unblock(session, error) ||
+           exec_unblock_request(server->exec, &session->request, error);
 }
 
 void client_admin_unblock(struct call *c)
@@ -167,5 +167,5 @@ void client_admin_unblock(struct call *c)
         return;
     bool is_error = c->argc == 4 && call_is_word(c, 3, "error");
     const char *error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
-    reply_int(&c->reply, unblock_client(c->client->server, id, error));
+    reply_int(&c->reply, unblock_client(c->session->server, id, error));
 }

@@ -11,15 +11,15 @@
 
 static void client_id(struct call *c)
 {
-    reply_int(&c->reply, (int64_t)c->client->id);
+    reply_int(&c->reply, (int64_t)c->session->id);
 }
 
 static void client_getname(struct call *c)
 {
-    if (c->client->name == NULL)
+    if (c->session->name == NULL)
         reply_null(&c->reply);
     else
-        reply_bulk_string(&c->reply, c->client->name);
+        reply_bulk_string(&c->reply, c->session->name);
 }
 
 static void client_setname(struct call *c)
@@ -30,7 +30,7 @@ static void client_setname(struct call *c)
 
 static void client_setinfo(struct call *c)
 {
-    struct client *client = c->client;
+    struct session *session = c->session;
     bool is_name = call_is_word(c, 2, "lib-name");
     if (!is_name && !call_is_word(c, 2, "lib-ver")) {
         call_error(c, "ERR Unrecognized option '%.*s'", (int)c->argv[2].size,
@@ -42,7 +42,7 @@ static void client_setinfo(struct call *c)
                    (int)c->argv[2].size, (const char *)c->argv[2].data);
         return;
     }
-    client_set_text(is_name ? &client->lib_name : &client->lib_version, c->argv[3]);
+    session_set_text(is_name ? &session->lib_name : &session->lib_version, c->argv[3]);
     reply_ok(&c->reply);
 }
 
@@ -52,7 +52,7 @@ static void client_capa(struct call *c)
 {
     for (int i = 2; i < c->argc; i++) {
         if (call_is_word(c, i, "redirect"))
-            c->client->follows_redirects = true;
+            c->session->follows_redirects = true;
     }
     reply_ok(&c->reply);
 }
@@ -60,7 +60,7 @@ static void client_capa(struct call *c)
 static void client_info(struct call *c)
 {
     struct buf line = {0};
-    client_append_line(c->client, &line);
+    client_append_line(c->session, &line);
     buf_append_u8(&line, '\n');
     reply_verbatim(&c->reply, "txt", buf_bytes(&line));
     buf_free(&line);
@@ -71,15 +71,15 @@ static void client_info(struct call *c)
  * mode then applies to the whole reply of EXEC. */
 static void client_reply(struct call *c)
 {
-    struct client *client = c->client;
+    struct session *session = c->session;
     bool is_on = call_is_word(c, 2, "on");
     if (is_on) {
-        client->reply_mode = REPLY_ON;
+        session->reply_mode = REPLY_ON;
     } else if (call_is_word(c, 2, "off")) {
-        client->reply_mode = REPLY_OFF;
+        session->reply_mode = REPLY_OFF;
     } else if (call_is_word(c, 2, "skip")) {
-        if (client->reply_mode != REPLY_OFF)
-            client->reply_mode = REPLY_SKIP_NEXT;
+        if (session->reply_mode != REPLY_OFF)
+            session->reply_mode = REPLY_SKIP_NEXT;
     } else {
         call_error_syntax(c);
     }
@@ -99,14 +99,14 @@ static void set_flag_from_argument(struct call *c, bool *is_on)
 
 static void client_no_evict(struct call *c)
 {
-    set_flag_from_argument(c, &c->client->is_no_evict);
+    set_flag_from_argument(c, &c->session->is_no_evict);
 }
 
 static void client_no_touch(struct call *c)
 {
-    set_flag_from_argument(c, &c->client->request.keeps_access);
+    set_flag_from_argument(c, &c->session->request.keeps_access);
     /* Commands that follow in the same transaction read this copy of the flag. */
-    c->keeps_access = c->client->request.keeps_access;
+    c->keeps_access = c->session->request.keeps_access;
 }
 
 static void client_help(struct call *c)

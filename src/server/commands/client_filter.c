@@ -47,7 +47,7 @@ struct condition {
 };
 
 struct client_filter {
-    const struct client *caller;
+    const struct session *caller;
     struct condition conditions[FILTER_KINDS][2]; /* the second one is that of "NOT-" */
 };
 
@@ -111,7 +111,7 @@ static void check_type(struct call *c, struct bytes text)
 
 static void parse_database(struct call *c, const char *name, struct condition *condition)
 {
-    int64_t count = c->client->server->config->databases;
+    int64_t count = c->session->server->config->databases;
     if (!number_parse_i64(condition->text, &condition->number))
         call_error(c, "ERR %s is not an integer or out of range", name);
     else if (condition->number < 0 || condition->number >= count)
@@ -151,7 +151,7 @@ static void parse_condition(struct call *c, int *at, struct client_filter *filte
         parse_ids(c, at, condition);
     else if (kind == FILTER_TYPE)
         check_type(c, text);
-    else if (kind == FILTER_USER && users_find(c->client->server, text) == NULL)
+    else if (kind == FILTER_USER && users_find(c->session->server, text) == NULL)
         call_error(c, "ERR No such user '%.*s'", (int)text.size, (const char *)text.data);
     else if (kind == FILTER_DB)
         parse_database(c, is_negated ? "NOT-DB" : "DB", condition);
@@ -172,7 +172,7 @@ static int compare_ids(const void *a, const void *b)
 struct client_filter *client_filter_parse(struct call *c, bool skips_me)
 {
     struct client_filter *filter = mem_zero(sizeof(*filter));
-    filter->caller = c->client;
+    filter->caller = c->session;
     filter->conditions[FILTER_SKIPME][0] =
         (struct condition){.is_set = skips_me, .text = BYTES_LITERAL("yes")};
     for (int at = 2; at < c->argc && !c->has_failed; at++)
@@ -213,13 +213,13 @@ static bool is_text(const char *own, struct bytes text)
     return own != NULL && bytes_equal(bytes_of_string(own), text);
 }
 
-static bool has_address(const struct client *client, enum filter_kind kind, struct bytes text)
+static bool has_address(const struct session *session, enum filter_kind kind, struct bytes text)
 {
     char own[NET_ADDRESS_TEXT_SIZE];
     if (kind == FILTER_LADDR)
-        client_format_local_address(client, own);
+        session_format_local_address(session, own);
     else
-        client_format_peer_address(client, own);
+        session_format_peer_address(session, own);
     const char *colon = strrchr(own, ':');
     if (kind != FILTER_IP || colon == NULL)
         return is_text(own, text);
@@ -227,62 +227,63 @@ static bool has_address(const struct client *client, enum filter_kind kind, stru
     return bytes_equal(bytes_of(own + brackets, (size_t)(colon - own) - 2 * brackets), text);
 }
 
-static bool has_flags(const struct client *client, struct bytes letters)
+static bool has_flags(const struct session *session, struct bytes letters)
 {
     struct buf own = {0};
-    client_append_flags(client, &own);
+    client_append_flags(session, &own);
     bool has_all = has_letters(buf_bytes(&own), letters);
     buf_free(&own);
     return has_all;
 }
 
-static bool meets_condition(const struct client_filter *filter, const struct client *client,
+static bool meets_condition(const struct client_filter *filter, const struct session *session,
                             enum filter_kind kind, const struct condition *condition)
 {
     struct bytes text = condition->text;
     switch (kind) {
     case FILTER_ID:
-        return bsearch(&client->id, condition->ids.data, condition->ids.size / sizeof(uint64_t),
+        return bsearch(&session->id, condition->ids.data, condition->ids.size / sizeof(uint64_t),
                        sizeof(uint64_t), compare_ids) != NULL;
     case FILTER_TYPE: /* No client is a master or replica: other nodes connect to another port. */
-        return bytes_is_word(text, pubsub_is_subscribed(client) ? "pubsub" : "normal");
+        return bytes_is_word(text, pubsub_is_subscribed(session) ? "pubsub" : "normal");
     case FILTER_USER:
-        return bytes_equal(buf_bytes(&client->account->name), text);
+        return bytes_equal(buf_bytes(&session->account->name), text);
     case FILTER_ADDR:
     case FILTER_LADDR:
     case FILTER_IP:
-        return has_address(client, kind, text);
+        return has_address(session, kind, text);
     case FILTER_NAME:
-        return is_text(client->name, text);
+        return is_text(session->name, text);
     case FILTER_LIB_NAME:
-        return is_text(client->lib_name, text);
+        return is_text(session->lib_name, text);
     case FILTER_LIB_VER:
-        return is_text(client->lib_version, text);
+        return is_text(session->lib_version, text);
     case FILTER_DB:
-        return client->database == condition->number;
+        return session->database == condition->number;
     case FILTER_FLAGS:
-        return has_flags(client, text);
+        return has_flags(session, text);
     case FILTER_CAPA:
-        return text.size == 0 || client->follows_redirects;
+        return text.size == 0 || session->follows_redirects;
     case FILTER_MAXAGE:
-        return client_seconds_since(client, client->created_us) >= (uint64_t)condition->number;
+        return client_seconds_since(session, session->created_us) >= (uint64_t)condition->number;
     case FILTER_IDLE:
-        return client_seconds_since(client, client->last_active_us) >= (uint64_t)condition->number;
+        return client_seconds_since(session, session->last_active_us) >=
+               (uint64_t)condition->number;
     case FILTER_SKIPME:
-        return client != filter->caller || bytes_is_word(text, "no");
+        return session != filter->caller || bytes_is_word(text, "no");
     }
     UNREACHABLE();
 }
 
-bool client_filter_matches(const struct client_filter *filter, const struct client *client)
+bool client_filter_matches(const struct client_filter *filter, const struct session *session)
 {
     for (int kind = 0; kind < FILTER_KINDS; kind++) {
         for (int is_negated = 0; is_negated < 2; is_negated++) {
             const struct condition *condition = &filter->conditions[kind][is_negated];
             if (condition->is_set &&
-                meets_condition(filter, client, (enum filter_kind)kind, condition) == is_negated)
+                meets_condition(filter, session, (enum filter_kind)kind, condition) == is_negated)
                 return false;
         }
     }
-    return !client->is_closing_soon;
+    return !session->is_closing_soon;
 }

@@ -19,4 +19,4 @@ void client_filter_free(struct client_filter *filter);
 /* Returns whether the argument is the name of a filter. */
 bool client_filter_is_name(struct bytes word);
 
-bool client_filter_matches(const struct client_filter *filter, const struct client *client);
+bool client_filter_matches(const struct client_filter *filter, const struct session *session);

@@ -12,7 +12,7 @@
 
 static void config_get_matching(struct call *c)
 {
-    const struct config *config = c->client->server->config;
+    const struct config *config = c->session->server->config;
     size_t cursor = 0, count = 0;
     const char *name;
     struct buf value = {0};
@@ -33,9 +33,9 @@ static void apply_keepalive(const struct server *server)
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->clients)
     {
-        struct client *client = CONTAINER_OF(node, struct client, all_link);
-        if (client->has_socket)
-            conn_set_keepalive(&client->conn, (uint32_t)server->config->tcp_keepalive);
+        struct session *session = CONTAINER_OF(node, struct session, all_link);
+        if (session->has_socket)
+            conn_set_keepalive(&session->conn, (uint32_t)server->config->tcp_keepalive);
     }
 }
 
@@ -73,7 +73,7 @@ static int find_tls_directive(const struct call *c)
  * change. With port 0, the log has the number of tls-port. */
 static bool may_set_port(const struct call *c, struct buf *error)
 {
-    const struct config *config = c->client->server->config;
+    const struct config *config = c->session->server->config;
     const char *name =
         config->port == 0 && find_directive(c, "tls-port") >= 0 ? "tls-port" : "port";
     if (config->cluster_secret[0] == '\0' || find_directive(c, name) < 0)
@@ -90,7 +90,7 @@ static bool may_set_port(const struct call *c, struct buf *error)
  * passwords would be valid again. */
 static bool may_set_password(const struct call *c, struct buf *error)
 {
-    if (find_directive(c, "requirepass") < 0 || !users_is_standard_user_stored(c->client->server))
+    if (find_directive(c, "requirepass") < 0 || !users_is_standard_user_stored(c->session->server))
         return true;
     write_config_set_error(
         error, "requirepass",
@@ -105,7 +105,7 @@ static bool load_certificates(const struct call *c, struct buf *error)
 {
     int at = find_tls_directive(c);
     struct buf why = {0};
-    bool is_loaded = at < 0 || tls_settings_load(c->client->server, &why);
+    bool is_loaded = at < 0 || tls_settings_load(c->session->server, &why);
     if (!is_loaded)
         buf_printf(error, SET_FAILED "Unable to update TLS configuration: %.*s",
                    (int)c->argv[at].size, (const char *)c->argv[at].data, (int)why.size,
@@ -118,7 +118,7 @@ static bool load_certificates(const struct call *c, struct buf *error)
 static bool reopen_listeners(const struct call *c, struct buf *error)
 {
     static const char *const names[] = {"port", "tls-port", "bind"};
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     const char *why, *name = NULL;
     for (size_t i = 0; i < COUNT_OF(names) && name == NULL; i++)
         name = find_directive(c, names[i]) >= 0 ? names[i] : NULL;
@@ -135,7 +135,7 @@ static bool reopen_listeners(const struct call *c, struct buf *error)
 /* Restores the configuration after new values could not be applied. */
 static void restore_config(const struct call *c, const struct config *before)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     const char *why;
     config_copy_directives(server->config, before, c->argv + 2, (size_t)(c->argc - 2) / 2);
     if (server->is_listening || server->loop == NULL)
@@ -154,7 +154,7 @@ static void restore_config(const struct call *c, const struct config *before)
 static bool set_directives(struct call *c, struct buf *error)
 {
     ASSERT(c->argc % 2 == 0);
-    struct config *config = c->client->server->config;
+    struct config *config = c->session->server->config;
     const struct bytes *pairs = c->argv + 2;
     size_t count = (size_t)(c->argc - 2) / 2;
     struct config before;
@@ -174,7 +174,7 @@ static bool set_directives(struct call *c, struct buf *error)
  * already logged. */
 static void log_ignored_directives(const struct call *c)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     struct buf notes = {0};
     config_append_ignored_notes(server->config, c->argv + 2, (size_t)(c->argc - 2) / 2, &notes);
     for (struct bytes rest = buf_bytes(&notes); rest.size > 0;) {
@@ -190,7 +190,7 @@ static void log_ignored_directives(const struct call *c)
 
 static void config_set_pairs(struct call *c)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     int64_t keepalive = server->config->tcp_keepalive;
     struct buf error = {0};
     if (c->argc % 2 != 0) {
@@ -211,17 +211,17 @@ static void config_set_pairs(struct call *c)
 
 static void config_resetstat(struct call *c)
 {
-    server_collect_io_counters(c->client->server); /* earlier reads and writes do not count */
-    stats_reset(&c->client->server->stats);
-    exec_reset_counters(c->client->server->exec);
-    c->client->server->memory_peak = 0;
+    server_collect_io_counters(c->session->server); /* earlier reads and writes do not count */
+    stats_reset(&c->session->server->stats);
+    exec_reset_counters(c->session->server->exec);
+    c->session->server->memory_peak = 0;
     reply_ok(&c->reply);
 }
 
 static void config_rewrite_file(struct call *c)
 {
     struct buf error = {0};
-    if (config_rewrite(c->client->server->config, &error) == CONFIG_OK)
+    if (config_rewrite(c->session->server->config, &error) == CONFIG_OK)
         reply_ok(&c->reply);
     else
         call_error(c, "%.*s", (int)error.size, (const char *)error.data);

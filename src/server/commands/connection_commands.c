@@ -14,7 +14,7 @@ static void connection_ping(struct call *c)
 {
     if (c->argc > 2) {
         call_error(c, "ERR wrong number of arguments for 'ping' command");
-    } else if (pubsub_is_subscribed(c->client) && c->client->protocol == 2) {
+    } else if (pubsub_is_subscribed(c->session) && c->session->protocol == 2) {
         pubsub_reply_pong(c);
     } else if (c->argc == 2) {
         reply_bulk(&c->reply, c->argv[1]);
@@ -37,7 +37,7 @@ static void connection_select(struct call *c)
         call_error(c, "ERR value is out of range, value must between -2147483648 and 2147483647");
         return;
     }
-    if (database < 0 || database >= c->client->server->config->databases) {
+    if (database < 0 || database >= c->session->server->config->databases) {
         call_error(c, "ERR DB index is out of range");
         return;
     }
@@ -48,12 +48,12 @@ static void connection_select(struct call *c)
 void connection_quit(struct call *c)
 {
     reply_ok(&c->reply);
-    client_close_after_output(c->client);
+    session_close_after_output(c->session);
 }
 
 void connection_reset(struct call *c)
 {
-    client_reset_session(c->client);
+    session_reset(c->session);
     c->database = 0;
     c->reply.protocol = 2;
     reply_simple(&c->reply, "RESET");
@@ -61,17 +61,17 @@ void connection_reset(struct call *c)
 
 static bool authenticate(struct call *c, struct bytes user, struct bytes password)
 {
-    struct client *client = c->client;
-    if (stale_users_prevent_login(client->server, user)) {
+    struct session *session = c->session;
+    if (stale_users_prevent_login(session->server, user)) {
         call_error(c, STALE_USERS_ERROR);
         return false;
     }
-    struct account *account = users_authenticate(client, user, password);
+    struct account *account = users_authenticate(session, user, password);
     if (account == NULL) {
         call_error(c, "WRONGPASS invalid username-password pair or user is disabled.");
         return false;
     }
-    sessions_log_in(client, account);
+    sessions_log_in(session, account);
     return true;
 }
 
@@ -81,7 +81,7 @@ static void connection_auth(struct call *c)
         call_error_syntax(c);
         return;
     }
-    if (c->argc == 2 && c->client->server->users.standard->user.has_no_password) {
+    if (c->argc == 2 && c->session->server->users.standard->user.has_no_password) {
         call_error(c, "ERR AUTH <password> called without any password configured for the default "
                       "user. Are you sure your configuration is correct?");
         return;
@@ -142,26 +142,26 @@ static void reply_hello(struct call *c)
     reply_bulk_string(&c->reply, "proto");
     reply_int(&c->reply, c->reply.protocol);
     reply_bulk_string(&c->reply, "id");
-    reply_int(&c->reply, (int64_t)c->client->id);
+    reply_int(&c->reply, (int64_t)c->session->id);
     reply_bulk_string(&c->reply, "mode");
     reply_bulk_string(&c->reply,
-                      c->client->server->config->cluster_enabled ? "cluster" : "standalone");
+                      c->session->server->config->cluster_enabled ? "cluster" : "standalone");
     reply_bulk_string(&c->reply, "role");
-    reply_bulk_string(&c->reply, replication_is_replica(c->client->server) ? "replica" : "master");
+    reply_bulk_string(&c->reply, replication_is_replica(c->session->server) ? "replica" : "master");
     reply_bulk_string(&c->reply, "modules");
     reply_array(&c->reply, 0);
 }
 
 static void connection_hello(struct call *c)
 {
-    struct client *client = c->client;
+    struct session *session = c->session;
     struct hello_options options;
     if (!parse_hello(c, &options))
         return;
     if (options.auth_at > 0 &&
         !authenticate(c, c->argv[options.auth_at], c->argv[options.auth_at + 1]))
         return;
-    if (!client->is_authenticated && !users_is_login_optional(client->server)) {
+    if (!session->is_authenticated && !users_is_login_optional(session->server)) {
         call_error(c,
                    "NOAUTH HELLO must be called with the client already authenticated, otherwise "
                    "the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the "
@@ -171,7 +171,7 @@ static void connection_hello(struct call *c)
     if (options.name_at > 0 && !client_names_set(c, c->argv[options.name_at]))
         return;
     if (options.protocol > 0)
-        c->reply.protocol = client->protocol = (uint8_t)options.protocol;
+        c->reply.protocol = session->protocol = (uint8_t)options.protocol;
     reply_hello(c);
 }
 

@@ -24,7 +24,7 @@ enum {
 
 static struct exec *exec_of(const struct call *c)
 {
-    return c->client->server->exec;
+    return c->session->server->exec;
 }
 
 static const struct records *records_of(const struct call *c)
@@ -438,7 +438,7 @@ struct function_counts function_count_all(const struct server *server)
 
 static void function_stats(struct call *c)
 {
-    struct function_counts counts = function_count_all(c->client->server);
+    struct function_counts counts = function_count_all(c->session->server);
     reply_map(&c->reply, 2);
     reply_bulk_string(&c->reply, "running_script");
     reply_running_function(c);

@@ -10,13 +10,13 @@
 
 static struct latency_monitor *monitor_of(const struct call *c)
 {
-    return &c->client->server->latency;
+    return &c->session->server->latency;
 }
 
 static void latency_doctor(struct call *c)
 {
     struct buf text = {0};
-    latency_append_report(monitor_of(c), c->client->server->config->latency_monitor_threshold_ms,
+    latency_append_report(monitor_of(c), c->session->server->config->latency_monitor_threshold_ms,
                           &text);
     reply_verbatim(&c->reply, "txt", buf_bytes(&text));
     buf_free(&text);
@@ -125,7 +125,7 @@ static size_t reply_histograms(struct call *c, const struct bytes *name)
 {
     size_t count = 0;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->client->server->stats.commands_used)
+    LIST_FOR_EACH(node, after, &c->session->server->stats.commands_used)
     {
         const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         if (entry->latency == NULL || (name != NULL && !is_name_of_command(*name, entry)))

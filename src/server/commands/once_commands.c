@@ -6,19 +6,19 @@
 #include "server/state.h"
 #include "server/session/transaction.h"
 
-bool once_ends_transaction(const struct client *client)
+bool once_ends_transaction(const struct session *session)
 {
-    const struct request *request = &client->request;
-    if (client->transaction == NULL || request->argc != ONCE_ARGUMENTS + 1)
+    const struct request *request = &session->request;
+    if (session->transaction == NULL || request->argc != ONCE_ARGUMENTS + 1)
         return false;
     const struct command *inner =
-        command_table_find(client->server->table, request->argv[ONCE_ARGUMENTS]);
+        command_table_find(session->server->table, request->argv[ONCE_ARGUMENTS]);
     return inner != NULL && (inner->runs & RUN_QUEUE) != 0;
 }
 
-void once_unwrap_request(struct client *client)
+void once_unwrap_request(struct session *session)
 {
-    struct request *request = &client->request;
+    struct request *request = &session->request;
     ASSERT(request->argc >= ONCE_ARGUMENTS + 1 && request->token == NULL);
     request->token = &request->argv[1];
     request->argv += ONCE_ARGUMENTS;

@@ -3,18 +3,18 @@
 
 #include "commands/command.h"
 
-struct client;
+struct session;
 struct transaction;
 
 extern const struct command once_commands[];
 
 /* Returns whether the request is ONCE token EXEC inside MULTI. Such a request is checked only after
  * once_unwrap_request, because a refused EXEC must discard the transaction. */
-bool once_ends_transaction(const struct client *client);
+bool once_ends_transaction(const struct session *session);
 
 /* Makes the command inside of ONCE the client's request, with the token. To be called when the
  * request itself is permitted. */
-void once_unwrap_request(struct client *client);
+void once_unwrap_request(struct session *session);
 
 /* Returns whether a request with a token may execute this command. It must use the keys of one
  * shard, because the reply is stored there. */

@@ -29,9 +29,9 @@ static void reply_subscription(struct call *c, const char *word, enum topic_kind
                                const struct bytes *name)
 {
     uint32_t count = kind == TOPIC_SHARD_CHANNEL
-                         ? pubsub_subscription_count(c->client, kind)
-                         : pubsub_subscription_count(c->client, TOPIC_CHANNEL) +
-                               pubsub_subscription_count(c->client, TOPIC_PATTERN);
+                         ? pubsub_subscription_count(c->session, kind)
+                         : pubsub_subscription_count(c->session, TOPIC_CHANNEL) +
+                               pubsub_subscription_count(c->session, TOPIC_PATTERN);
     reply_push(&c->reply, 3);
     reply_bulk_string(&c->reply, word);
     if (name == NULL)
@@ -42,33 +42,33 @@ static void reply_subscription(struct call *c, const char *word, enum topic_kind
 }
 
 /* Activates the subscriptions that the request has created. */
-static void activate_subscriptions(struct client *client, enum topic_kind kind)
+static void activate_subscriptions(struct session *session, enum topic_kind kind)
 {
-    const struct topics *topics = &client->server->pubsub.topics;
-    for (int i = 1; i < client->request.argc; i++) {
+    const struct topics *topics = &session->server->pubsub.topics;
+    for (int i = 1; i < session->request.argc; i++) {
         struct subscription *own = subscriber_find_subscription(
-            topics, pubsub_find_or_add_subscriber(client), kind, client->request.argv[i]);
+            topics, pubsub_find_or_add_subscriber(session), kind, session->request.argv[i]);
         if (own != NULL)
             subscription_activate(own);
     }
 }
 
-static void complete_subscribe(struct client *client)
+static void complete_subscribe(struct session *session)
 {
-    activate_subscriptions(client, TOPIC_CHANNEL);
-    client_finish_delayed_reply(client);
+    activate_subscriptions(session, TOPIC_CHANNEL);
+    session_finish_delayed_reply(session);
 }
 
-static void complete_psubscribe(struct client *client)
+static void complete_psubscribe(struct session *session)
 {
-    activate_subscriptions(client, TOPIC_PATTERN);
-    client_finish_delayed_reply(client);
+    activate_subscriptions(session, TOPIC_PATTERN);
+    session_finish_delayed_reply(session);
 }
 
-static void complete_ssubscribe(struct client *client)
+static void complete_ssubscribe(struct session *session)
 {
-    activate_subscriptions(client, TOPIC_SHARD_CHANNEL);
-    client_finish_delayed_reply(client);
+    activate_subscriptions(session, TOPIC_SHARD_CHANNEL);
+    session_finish_delayed_reply(session);
 }
 
 /* Creates the subscriptions and writes the reply. The reply is sent when the other nodes have
@@ -81,13 +81,13 @@ static void subscribe(struct call *c, enum topic_kind kind)
         [TOPIC_PATTERN] = complete_psubscribe,
         [TOPIC_SHARD_CHANNEL] = complete_ssubscribe,
     };
-    struct client *client = c->client;
-    struct topics *topics = &client->server->pubsub.topics;
+    struct session *session = c->session;
+    struct topics *topics = &session->server->pubsub.topics;
     bool is_new = false;
     for (int i = 1; i < c->argc; i++) {
         struct subscription *own =
-            topics_subscribe(topics, pubsub_find_or_add_subscriber(client), kind, c->argv[i]);
-        own->creator = client->account;
+            topics_subscribe(topics, pubsub_find_or_add_subscriber(session), kind, c->argv[i]);
+        own->creator = session->account;
         is_new |= !own->is_active;
         if (c->in_transaction)
             subscription_activate(own);
@@ -95,37 +95,37 @@ static void subscribe(struct call *c, enum topic_kind kind)
     }
     if (c->in_transaction)
         return;
-    client->is_reply_push = true;
-    if (!is_new || !pubsub_wait_for_nodes(client, ends[kind]))
-        activate_subscriptions(client, kind);
+    session->is_reply_push = true;
+    if (!is_new || !pubsub_wait_for_nodes(session, ends[kind]))
+        activate_subscriptions(session, kind);
 }
 
 static void unsubscribe_one(struct call *c, enum topic_kind kind, struct bytes name)
 {
-    struct topics *topics = &c->client->server->pubsub.topics;
+    struct topics *topics = &c->session->server->pubsub.topics;
     struct subscription *own =
-        subscriber_find_subscription(topics, pubsub_find_or_add_subscriber(c->client), kind, name);
+        subscriber_find_subscription(topics, pubsub_find_or_add_subscriber(c->session), kind, name);
     if (own != NULL)
         topics_unsubscribe(topics, own);
     reply_subscription(c, words[kind].unsubscribe, kind, &name);
 }
 
-void pubsub_end_subscription(struct client *client, struct subscription *subscription)
+void pubsub_end_subscription(struct session *session, struct subscription *subscription)
 {
     enum topic_kind kind = subscription->topic->kind;
     struct buf name = {0}, message = {0};
-    struct call c = {.client = client, .reply = {.out = &message, .protocol = client->protocol}};
+    struct call c = {.session = session, .reply = {.out = &message, .protocol = session->protocol}};
     buf_append(&name, topic_name(subscription->topic)); /* The topic may be freed. */
     unsubscribe_one(&c, kind, buf_bytes(&name));
-    output_push(&client->output, buf_bytes(&message), NULL);
+    output_push(&session->output, buf_bytes(&message), NULL);
     buf_free(&name);
     buf_free(&message);
 }
 
 static void unsubscribe_all(struct call *c, enum topic_kind kind)
 {
-    struct topics *topics = &c->client->server->pubsub.topics;
-    struct list *own = &pubsub_find_or_add_subscriber(c->client)->topics[kind];
+    struct topics *topics = &c->session->server->pubsub.topics;
+    struct list *own = &pubsub_find_or_add_subscriber(c->session)->topics[kind];
     if (list_is_empty(own))
         reply_subscription(c, words[kind].unsubscribe, kind, NULL);
     struct buf name = {0};
@@ -145,16 +145,16 @@ static void unsubscribe_all(struct call *c, enum topic_kind kind)
  * does not count this client on any node. */
 static void unsubscribe(struct call *c, enum topic_kind kind)
 {
-    uint64_t before = pubsub_find_or_add_subscriber(c->client)->by_name.count;
+    uint64_t before = pubsub_find_or_add_subscriber(c->session)->by_name.count;
     for (int i = 1; i < c->argc; i++)
         unsubscribe_one(c, kind, c->argv[i]);
     if (c->argc == 1)
         unsubscribe_all(c, kind);
     if (c->in_transaction)
         return;
-    c->client->is_reply_push = true;
-    if (pubsub_find_or_add_subscriber(c->client)->by_name.count < before)
-        (void)pubsub_wait_for_nodes(c->client, client_finish_delayed_reply);
+    c->session->is_reply_push = true;
+    if (pubsub_find_or_add_subscriber(c->session)->by_name.count < before)
+        (void)pubsub_wait_for_nodes(c->session, session_finish_delayed_reply);
 }
 
 static void subscribe_channels(struct call *c)
@@ -175,7 +175,7 @@ static void subscribe_shard_channels(struct call *c)
         call_error(c, "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
         return;
     }
-    for (int i = 2; i < c->argc && c->client->server->config->cluster_enabled; i++) {
+    for (int i = 2; i < c->argc && c->session->server->config->cluster_enabled; i++) {
         if (slot_of_key(c->argv[i]) != slot_of_key(c->argv[1])) {
             call_error(c, CALL_CROSS_SLOT);
             return;
@@ -226,11 +226,11 @@ void pubsub_reply_pong(struct call *c)
 static void publish(struct call *c, enum topic_kind kind)
 {
     struct exec_message message = {(int)kind, c->argv[1], c->argv[2]};
-    if (!c->in_transaction && c->client->order.has_failed_write)
+    if (!c->in_transaction && c->session->order.has_failed_write)
         call_error(c, "TRYAGAIN An earlier request of this pipeline has failed for lack of a "
                       "leader; the message was not published");
     else
-        reply_int(&c->reply, pubsub_publish_in_order(c->client, &message, c->in_transaction));
+        reply_int(&c->reply, pubsub_publish_in_order(c->session, &message, c->in_transaction));
 }
 
 static void publish_to_channel(struct call *c)
@@ -260,7 +260,7 @@ static int64_t subscriber_count(const struct server *server, const struct topic 
 
 static void reply_channels(struct call *c, enum topic_kind kind)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     const struct list *all = &server->pubsub.topics.all[kind];
     size_t mark = reply_defer(&c->reply), count = 0;
     for (const struct list *at = all->next; at != all; at = at->next) {
@@ -277,7 +277,7 @@ static void reply_channels(struct call *c, enum topic_kind kind)
 /* Replies with names and numbers in one array. RESP3 has maps, but Redis does not use one here. */
 static void reply_subscriber_counts(struct call *c, enum topic_kind kind)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     reply_array(&c->reply, 2 * ((size_t)c->argc - 2));
     for (int i = 2; i < c->argc; i++) {
         reply_bulk(&c->reply, c->argv[i]);
@@ -321,7 +321,7 @@ static void pubsub_shardnumsub(struct call *c)
 /* PUBSUB NUMPAT. As in Redis, returns the number of distinct patterns, not of their subscribers. */
 static void pubsub_numpat(struct call *c)
 {
-    const struct server *server = c->client->server;
+    const struct server *server = c->session->server;
     const struct list *all = &server->pubsub.topics.all[TOPIC_PATTERN];
     int64_t count = 0;
     for (const struct list *at = all->next; at != all; at = at->next)

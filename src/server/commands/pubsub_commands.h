@@ -3,7 +3,7 @@
 
 #include "commands/command.h"
 
-struct client;
+struct session;
 struct subscription;
 
 extern const struct command pubsub_commands[];
@@ -16,4 +16,4 @@ void pubsub_reply_pong(struct call *c);
 
 /* Ends a subscription during another request of the client. The client receives the same message as
  * for UNSUBSCRIBE. */
-void pubsub_end_subscription(struct client *client, struct subscription *subscription);
+void pubsub_end_subscription(struct session *session, struct subscription *subscription);

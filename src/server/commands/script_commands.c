@@ -13,7 +13,7 @@
 
 static struct exec *exec_of(const struct call *c)
 {
-    return c->client->server->exec;
+    return c->session->server->exec;
 }
 
 static void reply_sha(struct server *server, const struct bytes *argv, int argc,
@@ -48,7 +48,7 @@ static void change_scripts(struct call *c, enum script_change_kind kind, struct 
     if (error != NULL)
         call_error(c, "%s", error);
     else if (change == NULL)
-        finish(c->client->server, c->argv, c->argc, &c->reply);
+        finish(c->session->server, c->argv, c->argc, &c->reply);
     else
         script_wait_for_change(c, change, finish);
 }
@@ -74,7 +74,7 @@ static void script_exists(struct call *c)
     if (has_pending && !c->in_transaction)
         script_wait_for_scripts(c, reply_which_scripts_exist);
     else
-        reply_which_scripts_exist(c->client->server, c->argv, c->argc, &c->reply);
+        reply_which_scripts_exist(c->session->server, c->argv, c->argc, &c->reply);
 }
 
 static void script_flush_all(struct call *c)

@@ -22,7 +22,8 @@ static void slowlog_get(struct call *c)
     if (c->argc == 3 && !call_parse_int_range(c, 2, -1, INT64_MAX, &max,
                                               "ERR count should be greater than or equal to -1"))
         return;
-    slowlog_reply_entries(&c->client->server->slowlog, &c->reply, max < 0 ? SIZE_MAX : (size_t)max);
+    slowlog_reply_entries(&c->session->server->slowlog, &c->reply,
+                          max < 0 ? SIZE_MAX : (size_t)max);
 }
 
 /* ---- COMMANDLOG ---- */
@@ -30,7 +31,7 @@ static void slowlog_get(struct call *c)
 /* Returns the log that the argument names. Replies an error and returns NULL if there is none. */
 static struct slowlog *find_log(struct call *c, int at)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     if (call_is_word(c, at, "slow"))
         return &server->slowlog;
     if (call_is_word(c, at, "large-request"))
@@ -88,12 +89,12 @@ static void commandlog_help(struct call *c)
 
 static void slowlog_len(struct call *c)
 {
-    reply_int(&c->reply, (int64_t)c->client->server->slowlog.count);
+    reply_int(&c->reply, (int64_t)c->session->server->slowlog.count);
 }
 
 static void slowlog_reset_all(struct call *c)
 {
-    slowlog_reset(&c->client->server->slowlog);
+    slowlog_reset(&c->session->server->slowlog);
     reply_ok(&c->reply);
 }
 

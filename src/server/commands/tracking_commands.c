@@ -20,7 +20,7 @@ static bool parse_redirect(struct call *c, int position, struct client_tracking 
     if (!call_parse_int(c, position, &id))
         return false;
     wanted->redirect = (uint64_t)id;
-    if (tracking_find_receiver(c->client->server, wanted->redirect) != NULL)
+    if (tracking_find_receiver(c->session->server, wanted->redirect) != NULL)
         return true;
     call_error(c, "ERR The client ID you want redirect to does not exist");
     return false;
@@ -59,7 +59,7 @@ static bool parse_options(struct call *c, struct tracking_options *options)
  * client. If not, writes the error reply. */
 static bool check_options(struct call *c, const struct tracking_options *options)
 {
-    const struct client_tracking *wanted = &options->wanted, *now = c->client->tracking;
+    const struct client_tracking *wanted = &options->wanted, *now = c->session->tracking;
     const char *error = NULL;
     if (options->prefix_count + (now == NULL ? 0 : now->prefix_count) > PREFIXES_MAX)
         error = "ERR a client can have at most 256 prefixes";
@@ -105,7 +105,7 @@ static bool check_prefixes(struct call *c, const struct tracking_options *option
     for (int i = 0; i < options->prefix_count; i++) {
         struct bytes text = c->argv[options->prefixes[i]], other;
         const struct list *at = NULL;
-        while (tracking_next_prefix(c->client, &at, &other)) {
+        while (tracking_next_prefix(c->session, &at, &other)) {
             if (refuse_overlap(c, text, "an existing", other))
                 return false;
         }
@@ -128,23 +128,23 @@ void client_tracking(struct call *c)
     if (!parse_options(c, &options))
         return;
     if (!is_on) {
-        tracking_stop(c->client);
+        tracking_stop(c->session);
         reply_ok(&c->reply);
         return;
     }
     if (!check_options(c, &options) || !check_prefixes(c, &options))
         return;
-    tracking_start(c->client, &options.wanted);
+    tracking_start(c->session, &options.wanted);
     for (int i = 0; i < options.prefix_count; i++)
-        tracking_add_prefix(c->client, c->argv[options.prefixes[i]]);
+        tracking_add_prefix(c->session, c->argv[options.prefixes[i]]);
     if (options.wanted.is_broadcast && options.prefix_count == 0)
-        tracking_add_prefix(c->client, BYTES_LITERAL(""));
+        tracking_add_prefix(c->session, BYTES_LITERAL(""));
     reply_ok(&c->reply);
 }
 
 void client_caching(struct call *c)
 {
-    struct client_tracking *tracking = c->client->tracking;
+    struct client_tracking *tracking = c->session->tracking;
     bool is_yes = call_is_word(c, 2, "yes");
     if (tracking == NULL) {
         call_error(c, "ERR CLIENT CACHING can be called only when the client is in tracking mode "
@@ -165,7 +165,7 @@ void client_caching(struct call *c)
 
 void client_getredir(struct call *c)
 {
-    const struct client_tracking *tracking = c->client->tracking;
+    const struct client_tracking *tracking = c->session->tracking;
     reply_int(&c->reply, tracking == NULL ? -1 : (int64_t)tracking->redirect);
 }
 
@@ -197,14 +197,14 @@ static size_t reply_tracking_flags(struct call *c, const struct client_tracking 
 
 void client_trackinginfo(struct call *c)
 {
-    const struct client *client = c->client;
+    const struct session *session = c->session;
     reply_map(&c->reply, 3);
     reply_bulk_string(&c->reply, "flags");
     size_t mark = reply_defer(&c->reply), count = 1;
-    if (client->tracking == NULL)
+    if (session->tracking == NULL)
         reply_bulk_string(&c->reply, "off");
     else
-        count = reply_tracking_flags(c, client->tracking);
+        count = reply_tracking_flags(c, session->tracking);
     reply_defer_set(&c->reply, mark, count);
     reply_bulk_string(&c->reply, "redirect");
     client_getredir(c);
@@ -212,7 +212,7 @@ void client_trackinginfo(struct call *c)
     mark = reply_defer(&c->reply);
     const struct list *at = NULL;
     struct bytes text;
-    for (count = 0; tracking_next_prefix(client, &at, &text); count++)
+    for (count = 0; tracking_next_prefix(session, &at, &text); count++)
         reply_bulk(&c->reply, text);
     reply_defer_array(&c->reply, mark, count);
 }

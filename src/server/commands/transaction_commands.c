@@ -8,37 +8,37 @@
 
 static void transaction_multi(struct call *c)
 {
-    if (c->client->transaction != NULL) {
+    if (c->session->transaction != NULL) {
         call_error(c, "ERR MULTI calls can not be nested");
         return;
     }
-    c->client->transaction = transaction_new();
+    c->session->transaction = transaction_new();
     reply_ok(&c->reply);
 }
 
-bool transaction_can_run(const struct client *client)
+bool transaction_can_run(const struct session *session)
 {
-    return client->transaction != NULL && !client->transaction->is_aborted;
+    return session->transaction != NULL && !session->transaction->is_aborted;
 }
 
 static void transaction_exec(struct call *c)
 {
-    ASSERT(!transaction_can_run(c->client));
-    if (c->client->transaction == NULL) {
+    ASSERT(!transaction_can_run(c->session));
+    if (c->session->transaction == NULL) {
         call_error(c, "ERR EXEC without MULTI");
         return;
     }
     call_error(c, "EXECABORT Transaction discarded because of previous errors.");
-    client_discard_transaction(c->client);
+    session_discard_transaction(c->session);
 }
 
 static void transaction_discard(struct call *c)
 {
-    if (c->client->transaction == NULL) {
+    if (c->session->transaction == NULL) {
         call_error(c, "ERR DISCARD without MULTI");
         return;
     }
-    client_discard_transaction(c->client);
+    session_discard_transaction(c->session);
     reply_ok(&c->reply);
 }
 
@@ -48,45 +48,45 @@ static void transaction_discard(struct call *c)
  * any case. */
 static void watch_at_leader(struct call *c, const struct exec_redirect *redirect)
 {
-    struct client *client = c->client;
-    bool has_one_shard = exec_shard_count(client->server->exec) == 1;
-    if (!list_is_empty(&client->watches.watches) && (has_one_shard || client->watches.is_dirty)) {
-        client->watches.is_dirty = true;
+    struct session *session = c->session;
+    bool has_one_shard = exec_shard_count(session->server->exec) == 1;
+    if (!list_is_empty(&session->watches.watches) && (has_one_shard || session->watches.is_dirty)) {
+        session->watches.is_dirty = true;
         reply_ok(&c->reply);
-    } else if (!list_is_empty(&client->watches.watches) ||
-               (client->watch != 0 && redirect->shard != client->watch_shard)) {
+    } else if (!list_is_empty(&session->watches.watches) ||
+               (session->watch != 0 && redirect->shard != session->watch_shard)) {
         call_error(c, CALL_CROSS_SLOT);
     } else {
-        forwarding_send_local_command(client, redirect->shard);
+        forwarding_send_local_command(session, redirect->shard);
     }
 }
 
 static void transaction_watch(struct call *c)
 {
     ASSERT(!c->in_transaction);
-    struct client *client = c->client;
-    if (client->transaction != NULL) {
+    struct session *session = c->session;
+    if (session->transaction != NULL) {
         call_error(c, "ERR WATCH inside MULTI is not allowed");
         return;
     }
     /* Only a leader compares its changes with the watched keys. Without forwarding, a READONLY
      * client may watch keys on a replica, because it cannot write there. */
-    bool accepts_replica = client->is_readonly && client->home == NULL;
+    bool accepts_replica = session->is_readonly && session->home == NULL;
     struct exec_redirect redirect =
-        exec_find_redirect(client->server->exec, c->command, c->argv, c->argc, accepts_replica);
+        exec_find_redirect(session->server->exec, c->command, c->argv, c->argc, accepts_replica);
     bool is_forwarded =
-        redirect.reason != EXEC_REDIRECT_NONE && forwarding_applies(client, &redirect);
-    if (is_forwarded || client->watch != 0) {
+        redirect.reason != EXEC_REDIRECT_NONE && forwarding_applies(session, &redirect);
+    if (is_forwarded || session->watch != 0) {
         watch_at_leader(c, &redirect);
         return;
     }
     if (redirect.reason != EXEC_REDIRECT_NONE) {
-        redirect_write_error(&redirect, client, &c->reply);
+        redirect_write_error(&redirect, session, &c->reply);
         c->has_failed = true;
         return;
     }
     for (int i = 1; i < c->argc; i++)
-        exec_watch_key(client->server->exec, &client->watches, c->database, c->argv[i]);
+        exec_watch_key(session->server->exec, &session->watches, c->database, c->argv[i]);
     reply_ok(&c->reply);
 }
 
@@ -94,9 +94,9 @@ static void transaction_watch(struct call *c)
  * it executes the first command. */
 static void transaction_unwatch(struct call *c)
 {
-    exec_unwatch_all(c->client->server->exec, &c->client->watches);
+    exec_unwatch_all(c->session->server->exec, &c->session->watches);
     if (!c->in_transaction)
-        c->client->watch = 0;
+        c->session->watch = 0;
     reply_ok(&c->reply);
 }
 

@@ -3,10 +3,10 @@
 
 #include "commands/command.h"
 
-struct client;
+struct session;
 
 extern const struct command transaction_commands[];
 
 /* Returns whether EXEC can execute the client's transaction. It cannot if the client has not sent
  * MULTI, or if the transaction is aborted. */
-bool transaction_can_run(const struct client *client);
+bool transaction_can_run(const struct session *session);

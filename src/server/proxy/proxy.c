@@ -17,7 +17,7 @@ struct proxy {
     bool unblocks_with_error;
     struct list blocked_link;    /* proxies->blocked */
     struct exec_gate block_gate; /* the state of the blocked request depends on this entry */
-    struct client *client;
+    struct session *session;
     struct serving_client *served;
     struct exec_origin origin; /* of the running request */
     uint32_t replies_left;     /* number of replies until the running request is complete */
@@ -59,22 +59,22 @@ void server_set_serving(struct server *server, struct serving *serving)
 static struct proxy *proxy_new(struct server *server, struct serving_client *served)
 {
     struct proxy *proxy = mem_zero(sizeof(*proxy));
-    struct client *client = client_new(server);
+    struct session *session = session_new(server);
     list_init(&proxy->link);
     list_init(&proxy->gated_link);
     list_init(&proxy->unblock_link);
     list_init(&proxy->blocked_link);
     list_init(&proxy->results);
-    proxy->client = client;
+    proxy->session = session;
     proxy->served = served;
-    client->proxy = proxy;
-    client->is_owned = true;
-    client->request.origin = &proxy->origin;
-    client->home = NULL; /* A leader forwards nothing. The home sends lost requests again. */
-    client->output.keeps_requests = false;
-    client->written_shards = UINT64_MAX; /* WAIT waits for the writes of all clients */
-    list_remove(&client->all_link);
-    list_remove(&client->run_link);
+    session->proxy = proxy;
+    session->is_owned = true;
+    session->request.origin = &proxy->origin;
+    session->home = NULL; /* A leader forwards nothing. The home sends lost requests again. */
+    session->output.keeps_requests = false;
+    session->written_shards = UINT64_MAX; /* WAIT waits for the writes of all clients */
+    list_remove(&session->all_link);
+    list_remove(&session->run_link);
     server->client_count--;
     server->stats.connections--;
     *serving_executor_data(served) = proxy;
@@ -99,8 +99,8 @@ static void end_proxy(struct server *server, struct proxy *proxy)
     list_remove(&proxy->blocked_link);
     while (!list_is_empty(&proxy->results))
         free_result(CONTAINER_OF(proxy->results.next, struct gated_result, link));
-    server->client_count++; /* client_disconnect subtracts it again */
-    client_disconnect(proxy->client);
+    server->client_count++; /* session_disconnect subtracts it again */
+    session_disconnect(proxy->session);
 }
 
 static void free_proxy(struct server *server, struct proxy *proxy)
@@ -108,7 +108,7 @@ static void free_proxy(struct server *server, struct proxy *proxy)
     list_remove(&proxy->link);
     *serving_executor_data(proxy->served) = NULL;
     serving_release_client(server->proxies.serving, proxy->served);
-    server_client_free(proxy->client);
+    server_client_free(proxy->session);
     mem_free(proxy);
 }
 
@@ -122,7 +122,7 @@ void proxies_end_dropped(struct server *server)
     LIST_FOR_EACH(at, after, &server->proxies.ending)
     {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, link);
-        if (proxy->client->request_state != REQUEST_WAITING)
+        if (proxy->session->request_state != REQUEST_WAITING)
             free_proxy(server, proxy);
     }
 }
@@ -137,14 +137,14 @@ void proxies_free(struct server *server)
     proxies_end_dropped(server);
     while (!list_is_empty(&proxies->ending)) {
         struct proxy *proxy = CONTAINER_OF(proxies->ending.next, struct proxy, link);
-        client_handle_completed_orphan(proxy->client);
+        session_handle_completed_orphan(proxy->session);
         free_proxy(server, proxy);
     }
 }
 
-void proxy_format_address(const struct client *client, char text[static NET_ADDRESS_TEXT_SIZE])
+void proxy_format_address(const struct session *session, char text[static NET_ADDRESS_TEXT_SIZE])
 {
-    memcpy(text, client->proxy->address, sizeof(client->proxy->address));
+    memcpy(text, session->proxy->address, sizeof(session->proxy->address));
 }
 
 /* ---- starting a request ---- */
@@ -167,31 +167,31 @@ static bool ends_watches(const struct forward_received *request)
  * exist on this node. */
 static bool set_session(struct proxy *proxy, const struct forward_received *request)
 {
-    struct client *client = proxy->client;
-    client->protocol = request->protocol;
-    client->is_authenticated = (request->flags & FORWARD_HAS_NO_LOGIN) == 0;
-    client->database = (int)request->database;
-    client->request.keeps_access = (request->flags & FORWARD_KEEPS_ACCESS) != 0;
-    client->request.waited_us = request->waited_us;
-    buf_clear(&client->request.block_state);
-    buf_append(&client->request.block_state, request->block_state);
-    client->request.only_shard =
+    struct session *session = proxy->session;
+    session->protocol = request->protocol;
+    session->is_authenticated = (request->flags & FORWARD_HAS_NO_LOGIN) == 0;
+    session->database = (int)request->database;
+    session->request.keeps_access = (request->flags & FORWARD_KEEPS_ACCESS) != 0;
+    session->request.waited_us = request->waited_us;
+    buf_clear(&session->request.block_state);
+    buf_append(&session->request.block_state, request->block_state);
+    session->request.only_shard =
         (request->flags & FORWARD_ONE_SHARD) != 0 ? serving_identity(proxy->served).shard + 1 : 0;
     size_t address_size = request->address.size < sizeof(proxy->address)
                               ? request->address.size
                               : sizeof(proxy->address) - 1;
     memcpy(proxy->address, request->address.data, address_size);
     proxy->address[address_size] = 0;
-    if (!bytes_equal(bytes_of_string(client->name == NULL ? "" : client->name), request->name))
-        client_set_text(&client->name, request->name);
+    if (!bytes_equal(bytes_of_string(session->name == NULL ? "" : session->name), request->name))
+        session_set_text(&session->name, request->name);
     if (ends_watches(request))
-        client_discard_transaction(client);
-    if (!client->account->exists ||
-        !bytes_equal(buf_bytes(&client->account->name), request->user)) {
-        struct account *account = users_find(client->server, request->user);
+        session_discard_transaction(session);
+    if (!session->account->exists ||
+        !bytes_equal(buf_bytes(&session->account->name), request->user)) {
+        struct account *account = users_find(session->server, request->user);
         if (account == NULL)
             return false;
-        users_set_client_account(client, account);
+        users_set_client_account(session, account);
     }
     return true;
 }
@@ -212,7 +212,7 @@ static void start_request(struct server *server, const struct serving_task *task
     struct proxy *proxy = *serving_executor_data(task->client);
     if (proxy == NULL)
         proxy = proxy_new(server, task->client);
-    struct client *client = proxy->client;
+    struct session *session = proxy->session;
     if (task->request.database >= (uint32_t)server->config->databases ||
         !set_session(proxy, &task->request)) {
         refuse_request(server, task);
@@ -228,15 +228,15 @@ static void start_request(struct server *server, const struct serving_task *task
         .is_suspect = (task->request.flags & FORWARD_IS_SUSPECT) != 0,
     };
     proxy->replies_left = task->request.request_count;
-    input_move_to_front(&client->input);
-    buf_append(&client->input.bytes, task->request.input);
+    input_move_to_front(&session->input);
+    buf_append(&session->input.bytes, task->request.input);
     server->stats.bytes_in += task->request.input.size;
-    if (!client_may_execute_request(client)) {
-        client_make_runnable(client);
+    if (!session_may_execute_request(session)) {
+        session_make_runnable(session);
         return;
     }
-    list_remove(&client->run_link);
-    client_execute_requests(client);
+    list_remove(&session->run_link);
+    client_execute_requests(session);
 }
 
 /* Unblocks the requests that CLIENT UNBLOCK has named. Those that are not blocked yet, for instance
@@ -247,11 +247,11 @@ static void unblock_requests(struct server *server)
     LIST_FOR_EACH(at, after, &server->proxies.unblocking)
     {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, unblock_link);
-        struct client *client = proxy->client;
+        struct session *session = proxy->session;
         const char *error =
             proxy->unblocks_with_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
-        if (client->request_state != REQUEST_WAITING || wait_unblock(client, error) ||
-            exec_unblock_request(server->exec, &client->request, error))
+        if (session->request_state != REQUEST_WAITING || wait_unblock(session, error) ||
+            exec_unblock_request(server->exec, &session->request, error))
             list_remove(at);
     }
 }
@@ -274,13 +274,13 @@ void proxies_execute_requests(struct server *server)
 
 /* ---- blocked requests ---- */
 
-void proxy_handle_block(struct client *client, const struct exec_gate *gate)
+void proxy_handle_block(struct session *session, const struct exec_gate *gate)
 {
-    struct proxy *proxy = client->proxy;
-    ASSERT(client->request_state == REQUEST_WAITING && client->request.block_state.size > 0);
+    struct proxy *proxy = session->proxy;
+    ASSERT(session->request_state == REQUEST_WAITING && session->request.block_state.size > 0);
     proxy->block_gate = *gate;
     list_remove(&proxy->blocked_link);
-    list_push_back(&client->server->proxies.blocked, &proxy->blocked_link);
+    list_push_back(&session->server->proxies.blocked, &proxy->blocked_link);
 }
 
 /* Sends the states of the blocked requests to their homes. A state that depends on changes which
@@ -294,7 +294,7 @@ static void report_blocked_requests(struct server *server)
         if (proxy->block_gate.index != 0 && !exec_gate_is_open(server->exec, proxy->block_gate))
             continue;
         /* Without a state, the request is complete already. */
-        struct bytes state = buf_bytes(&proxy->client->request.block_state);
+        struct bytes state = buf_bytes(&proxy->session->request.block_state);
         if (state.size > 0)
             serving_report_block(server->proxies.serving, proxy->served, proxy->origin.number,
                                  state);
@@ -306,12 +306,12 @@ static void report_blocked_requests(struct server *server)
 
 /* A transaction that is executed again may contain SUBSCRIBE or CLIENT REPLY OFF. These commands
  * belong to the connection of the client, not to the proxy. */
-static void end_session(struct client *client)
+static void end_session(struct session *session)
 {
-    pubsub_unsubscribe_all(client);
-    tracking_stop(client);
-    client->reply_mode = REPLY_ON;
-    client->is_readonly = false;
+    pubsub_unsubscribe_all(session);
+    tracking_stop(session);
+    session->reply_mode = REPLY_ON;
+    session->is_readonly = false;
 }
 
 /* Keeps the result until its gates are open, and until all earlier results are sent. */
@@ -324,29 +324,29 @@ static void keep_result(struct proxy *proxy, const struct serving_result *result
     gated->result = *result;
     buf_append(&gated->reply, result->reply);
     gated->has_messages =
-        proxy->client->order.has_sent_messages && !NODE_MUTANT(results_overtake_messages);
-    proxy->client->order.has_sent_messages = false;
+        proxy->session->order.has_sent_messages && !NODE_MUTANT(results_overtake_messages);
+    proxy->session->order.has_sent_messages = false;
     gated->gate_count = gate_count;
     if (gate_count > 0)
         memcpy(gated->gates, gates, (size_t)gate_count * sizeof(gates[0]));
     list_push_back(&proxy->results, &gated->link);
     if (list_is_empty(&proxy->gated_link))
-        list_push_back(&proxy->client->server->proxies.gated, &proxy->gated_link);
+        list_push_back(&proxy->session->server->proxies.gated, &proxy->gated_link);
 }
 
-void proxy_finish_request(struct client *client, const struct exec_gate *gates, int gate_count)
+void proxy_finish_request(struct session *session, const struct exec_gate *gates, int gate_count)
 {
-    struct proxy *proxy = client->proxy;
-    struct serving *serving = client->server->proxies.serving;
-    struct bytes reply = output_get_unfinished_reply(&client->output);
-    if (output_is_truncated(&client->output))
+    struct proxy *proxy = session->proxy;
+    struct serving *serving = session->server->proxies.serving;
+    struct bytes reply = output_get_unfinished_reply(&session->output);
+    if (output_is_truncated(&session->output))
         reply = bytes_of_string(SERVING_LARGE_REPLY);
     list_remove(&proxy->blocked_link);
     if (proxy->replies_left > 0 && --proxy->replies_left == 0) {
         struct serving_result result = {
             .reply = reply,
             .has_failed = reply.size > 0 && reply.data[0] == '-',
-            .database = (uint32_t)client->database,
+            .database = (uint32_t)session->database,
             .is_recorded = proxy->origin.is_recorded,
         };
         uint32_t shard = serving_identity(proxy->served).shard;
@@ -358,30 +358,30 @@ void proxy_finish_request(struct client *client, const struct exec_gate *gates, 
             }
         }
         serving_finish_request(serving, proxy->served, &result);
-        if (gate_count > 0 || client->order.has_sent_messages || !list_is_empty(&proxy->results))
+        if (gate_count > 0 || session->order.has_sent_messages || !list_is_empty(&proxy->results))
             keep_result(proxy, &result, gates, gate_count);
         else
             serving_answer(serving, proxy->served, proxy->origin.number, &result);
-        end_session(client);
+        end_session(session);
     }
-    output_clear_unfinished_reply(&client->output);
+    output_clear_unfinished_reply(&session->output);
 }
 
-void proxy_handle_missing_request(struct client *client)
+void proxy_handle_missing_request(struct session *session)
 {
-    ASSERT(client->request_state == REQUEST_NONE);
-    if (client->proxy->replies_left == 0)
+    ASSERT(session->request_state == REQUEST_NONE);
+    if (session->proxy->replies_left == 0)
         return;
-    struct reply reply = output_begin_reply(&client->output, client->protocol, 0);
+    struct reply reply = output_begin_reply(&session->output, session->protocol, 0);
     reply_error(&reply, "ERR %s",
-                client->has_bad_input ? client->input.parser.error
-                                      : "Protocol error: the forwarded request is incomplete");
-    input_free(&client->input);
-    client->has_bad_input = false;
-    client_discard_transaction(client);
-    client->proxy->replies_left = 1;
-    proxy_finish_request(client, NULL, 0);
-    output_finish_reply(&client->output, NULL, 0);
+                session->has_bad_input ? session->input.parser.error
+                                       : "Protocol error: the forwarded request is incomplete");
+    input_free(&session->input);
+    session->has_bad_input = false;
+    session_discard_transaction(session);
+    session->proxy->replies_left = 1;
+    proxy_finish_request(session, NULL, 0);
+    output_finish_reply(&session->output, NULL, 0);
 }
 
 /* The errors for a transaction that has shown changes of another shard, which were lost. */

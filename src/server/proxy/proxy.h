@@ -5,7 +5,7 @@
  *
  * Proxies are not on server->clients, and no list or number of clients includes them. The home has
  * the connection, so only the home closes it: for `timeout`, CLIENT KILL, a limit or a deleted
- * user. A proxy ends when forward/serving.h drops its client, and never by client_close_soon. */
+ * user. A proxy ends when forward/serving.h drops its client, and never by session_close_soon. */
 #pragma once
 
 #include "net/address.h"
@@ -37,16 +37,16 @@ void proxies_send_results(struct server *server);
 
 /* To be called when the proxy has completed a request, while its reply is still open. Takes over
  * the reply. */
-void proxy_finish_request(struct client *client, const struct exec_gate *gates, int gate_count);
+void proxy_finish_request(struct session *session, const struct exec_gate *gates, int gate_count);
 
 /* To be called when the request of the proxy is blocked, and its home must have the state of the
  * request (request.block_state). The state depends on the log entry `gate`; index 0: on none. */
-void proxy_handle_block(struct client *client, const struct exec_gate *gate);
+void proxy_handle_block(struct session *session, const struct exec_gate *gate);
 
 /* To be called when the input of the proxy contains no further request. If replies are missing,
  * this node has refused the input, for instance because it has a lower proto-max-bulk-len than the
  * home. The error is then the reply. */
-void proxy_handle_missing_request(struct client *client);
+void proxy_handle_missing_request(struct session *session);
 
 /* Writes the address of the represented client. */
-void proxy_format_address(const struct client *client, char text[static NET_ADDRESS_TEXT_SIZE]);
+void proxy_format_address(const struct session *session, char text[static NET_ADDRESS_TEXT_SIZE]);

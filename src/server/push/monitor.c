@@ -8,7 +8,7 @@ void monitor_show_command(struct server *server, const struct exec_inner *shown)
 {
     struct buf line = {0};
     char peer[NET_ADDRESS_TEXT_SIZE];
-    client_format_peer_address(shown->client, peer);
+    session_format_peer_address(shown->session, peer);
     buf_printf(&line, "+%llu.%06llu [%d %s]", (unsigned long long)(server->now.wall_us / 1000000),
                (unsigned long long)(server->now.wall_us % 1000000), shown->database,
                shown->in_script ? "lua" : peer);
@@ -20,18 +20,18 @@ void monitor_show_command(struct server *server, const struct exec_inner *shown)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &server->monitors)
     {
-        struct client *monitor = CONTAINER_OF(at, struct client, monitor_link);
+        struct session *monitor = CONTAINER_OF(at, struct session, monitor_link);
         bool is_muted = monitor->reply_mode == REPLY_OFF || monitor->reply_mode == REPLY_SKIP;
         if (!is_muted && !monitor->is_closing_soon && !monitor->is_closing)
-            client_push_message(monitor, buf_bytes(&line),
-                                shown->seen.index == 0 ? NULL : &shown->seen);
+            session_push_message(monitor, buf_bytes(&line),
+                                 shown->seen.index == 0 ? NULL : &shown->seen);
     }
     buf_free(&line);
 }
 
-void monitor_stop(struct client *client)
+void monitor_stop(struct session *session)
 {
-    list_remove(&client->monitor_link);
+    list_remove(&session->monitor_link);
 }
 
 void monitor_command(struct call *c)
@@ -40,7 +40,7 @@ void monitor_command(struct call *c)
         call_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
         return;
     }
-    if (list_is_empty(&c->client->monitor_link))
-        list_push_back(&c->client->server->monitors, &c->client->monitor_link);
+    if (list_is_empty(&c->session->monitor_link))
+        list_push_back(&c->session->server->monitors, &c->session->monitor_link);
     reply_ok(&c->reply);
 }

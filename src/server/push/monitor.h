@@ -12,6 +12,6 @@ struct exec_inner;
  * `seen` of the command (L1). */
 void monitor_show_command(struct server *server, const struct exec_inner *shown);
 
-void monitor_stop(struct client *client); /* does nothing for other clients */
+void monitor_stop(struct session *session); /* does nothing for other clients */
 
 void monitor_command(struct call *c);

@@ -20,7 +20,7 @@ enum {
 
 struct confirmation {
     struct list link; /* list pubsub->confirming */
-    struct client *client;
+    struct session *session;
     /* If subscriptions have changed: the epoch (pubsub/exchange.h) that all nodes must receive. */
     uint64_t epoch;
     /* If records have changed: the log entry that all nodes must apply. Otherwise its index is
@@ -63,15 +63,15 @@ static void deliver_to_subscribers(const struct topic *topic, struct item *item)
     LIST_FOR_EACH(at, after, &topic->subscribers)
     {
         const struct subscription *own = CONTAINER_OF(at, struct subscription, by_topic);
-        struct client *client = own->subscriber->owner;
-        if (!own->is_active || client->is_closing || client->is_closing_soon)
+        struct session *session = own->subscriber->owner;
+        if (!own->is_active || session->is_closing || session->is_closing_soon)
             continue;
-        output_push(&client->output, format_message(item, client->protocol), NULL);
+        output_push(&session->output, format_message(item, session->protocol), NULL);
         /* client_write checks the output of a client that it will write to in this turn. So this is
          * done here only for the first message, and if the unsent messages are large. */
-        if (list_is_empty(&client->write_link) ||
-            output_unsent_size(&client->output) > OUTPUT_KEPT_MAX)
-            client_handle_output_change(client);
+        if (list_is_empty(&session->write_link) ||
+            output_unsent_size(&session->output) > OUTPUT_KEPT_MAX)
+            session_handle_output_change(session);
     }
     buf_free(&item->forms[0]);
     buf_free(&item->forms[1]);
@@ -154,15 +154,15 @@ static void deliver_message_from_node(void *ctx, enum topic_kind kind, struct by
 
 /* ---- messages that wait for a log entry ---- */
 
-int64_t pubsub_publish_in_order(struct client *client, const struct exec_message *message,
+int64_t pubsub_publish_in_order(struct session *session, const struct exec_message *message,
                                 bool in_transaction)
 {
-    struct server *server = client->server;
+    struct server *server = session->server;
     enum topic_kind kind = (enum topic_kind)message->kind;
     if (!in_transaction)
-        order_note_messages(client);
+        order_note_messages(session);
     if (!in_transaction &&
-        (!output_is_gated(&client->output) || NODE_MUTANT(messages_overtake_writes)))
+        (!output_is_gated(&session->output) || NODE_MUTANT(messages_overtake_writes)))
         return pubsub_publish(server, kind, message->channel, message->text);
     struct receivers receivers = {0};
     find_receivers(server, kind, message->channel, message->text, &receivers, false);
@@ -171,9 +171,9 @@ int64_t pubsub_publish_in_order(struct client *client, const struct exec_message
     if (receivers.count == 0)
         return 0;
     if (in_transaction)
-        exec_store_message(&client->request, message);
+        exec_store_message(&session->request, message);
     else
-        exec_queue_message(server->exec, client->order.newest, message);
+        exec_queue_message(server->exec, session->order.newest, message);
     return receivers.count;
 }
 
@@ -184,41 +184,41 @@ void pubsub_publish_committed(void *context, const struct exec_message *message)
 
 /* ---- requests that wait for other nodes ---- */
 
-static struct confirmation *begin_confirmation(struct client *client, confirmation_fn *complete)
+static struct confirmation *begin_confirmation(struct session *session, confirmation_fn *complete)
 {
-    struct pubsub *pubsub = &client->server->pubsub;
-    ASSERT(client->confirmation == NULL && client->wait == NULL && !client->is_closed);
+    struct pubsub *pubsub = &session->server->pubsub;
+    ASSERT(session->confirmation == NULL && session->wait == NULL && !session->is_closed);
     struct confirmation *confirmation = mem_zero(sizeof(*confirmation));
-    confirmation->client = client;
-    confirmation->deadline_us = client->server->now.boot_us + CONFIRM_MAX_US;
+    confirmation->session = session;
+    confirmation->deadline_us = session->server->now.boot_us + CONFIRM_MAX_US;
     confirmation->complete = complete;
     list_init(&confirmation->link);
     list_push_back(&pubsub->confirming, &confirmation->link);
-    client->confirmation = confirmation;
-    client->request_state = REQUEST_WAITING;
-    list_remove(&client->run_link);
+    session->confirmation = confirmation;
+    session->request_state = REQUEST_WAITING;
+    list_remove(&session->run_link);
     return confirmation;
 }
 
-bool pubsub_wait_for_nodes(struct client *client, confirmation_fn *complete)
+bool pubsub_wait_for_nodes(struct session *session, confirmation_fn *complete)
 {
-    const struct exchange *exchange = &client->server->pubsub.exchange;
+    const struct exchange *exchange = &session->server->pubsub.exchange;
     if (exchange_epoch_is_confirmed(exchange, exchange->epoch))
         return false;
-    begin_confirmation(client, complete)->epoch = exchange->epoch;
+    begin_confirmation(session, complete)->epoch = exchange->epoch;
     return true;
 }
 
-static void complete_record_change(struct client *client)
+static void complete_record_change(struct session *session)
 {
-    client_complete_confirmed_request(client);
+    session_complete_confirmed_request(session);
 }
 
-void pubsub_wait_for_record_change(struct client *client, struct exec_gate gate)
+void pubsub_wait_for_record_change(struct session *session, struct exec_gate gate)
 {
     ASSERT(gate.index > 0);
-    begin_confirmation(client, complete_record_change)->gate = gate;
-    client->confirmed_gate = gate;
+    begin_confirmation(session, complete_record_change)->gate = gate;
+    session->confirmed_gate = gate;
 }
 
 static bool is_confirmed(const struct server *server, const struct confirmation *confirmation)
@@ -230,14 +230,14 @@ static bool is_confirmed(const struct server *server, const struct confirmation 
            exchange_all_nodes_have_applied(exchange, confirmation->gate.index);
 }
 
-void pubsub_free_confirmation(struct client *client)
+void pubsub_free_confirmation(struct session *session)
 {
-    struct confirmation *confirmation = client->confirmation;
+    struct confirmation *confirmation = session->confirmation;
     if (confirmation == NULL)
         return;
     list_remove(&confirmation->link);
     mem_free(confirmation);
-    client->confirmation = NULL;
+    session->confirmation = NULL;
 }
 
 /* Completes the requests that the other nodes have confirmed or whose deadline has passed. The list
@@ -251,11 +251,11 @@ static void complete_confirmed_requests(struct server *server)
         pubsub->confirm_by_us = first->deadline_us;
         if (!is_confirmed(server, first) && server->now.boot_us < first->deadline_us)
             return;
-        struct client *client = first->client;
-        ASSERT(client->request_state == REQUEST_WAITING);
+        struct session *session = first->session;
+        ASSERT(session->request_state == REQUEST_WAITING);
         confirmation_fn *complete = first->complete;
-        pubsub_free_confirmation(client);
-        complete(client);
+        pubsub_free_confirmation(session);
+        complete(session);
     }
     pubsub->confirm_by_us = UINT64_MAX;
 }
@@ -279,48 +279,48 @@ void pubsub_handle_applied_entries(struct server *server)
 
 /* ---- subscriptions of a client ---- */
 
-struct subscriber *pubsub_find_or_add_subscriber(struct client *client)
+struct subscriber *pubsub_find_or_add_subscriber(struct session *session)
 {
-    if (client->subscriber == NULL) {
-        client->subscriber = mem_alloc(sizeof(*client->subscriber));
-        subscriber_init(client->subscriber, client);
+    if (session->subscriber == NULL) {
+        session->subscriber = mem_alloc(sizeof(*session->subscriber));
+        subscriber_init(session->subscriber, session);
     }
-    return client->subscriber;
+    return session->subscriber;
 }
 
-void pubsub_free_subscriber(struct client *client)
+void pubsub_free_subscriber(struct session *session)
 {
-    if (client->subscriber == NULL)
+    if (session->subscriber == NULL)
         return;
-    subscriber_fini(client->subscriber);
-    mem_free(client->subscriber);
-    client->subscriber = NULL;
+    subscriber_fini(session->subscriber);
+    mem_free(session->subscriber);
+    session->subscriber = NULL;
 }
 
-bool pubsub_is_subscribed(const struct client *client)
+bool pubsub_is_subscribed(const struct session *session)
 {
-    return client->subscriber != NULL && client->subscriber->by_name.count > 0;
+    return session->subscriber != NULL && session->subscriber->by_name.count > 0;
 }
 
-uint32_t pubsub_subscription_count(const struct client *client, enum topic_kind kind)
+uint32_t pubsub_subscription_count(const struct session *session, enum topic_kind kind)
 {
-    return client->subscriber == NULL ? 0 : client->subscriber->counts[kind];
+    return session->subscriber == NULL ? 0 : session->subscriber->counts[kind];
 }
 
-size_t pubsub_memory(const struct client *client)
+size_t pubsub_memory(const struct session *session)
 {
-    size_t size = client->request.unpublished.capacity;
-    if (client->subscriber != NULL)
-        size += sizeof(*client->subscriber) +
-                client->subscriber->by_name.count * sizeof(struct subscription);
+    size_t size = session->request.unpublished.capacity;
+    if (session->subscriber != NULL)
+        size += sizeof(*session->subscriber) +
+                session->subscriber->by_name.count * sizeof(struct subscription);
     return size;
 }
 
-void pubsub_unsubscribe_all(struct client *client)
+void pubsub_unsubscribe_all(struct session *session)
 {
-    struct topics *topics = &client->server->pubsub.topics;
-    for (int kind = 0; kind < TOPIC_KINDS && client->subscriber != NULL; kind++) {
-        struct list *own = &client->subscriber->topics[kind];
+    struct topics *topics = &session->server->pubsub.topics;
+    for (int kind = 0; kind < TOPIC_KINDS && session->subscriber != NULL; kind++) {
+        struct list *own = &session->subscriber->topics[kind];
         while (!list_is_empty(own))
             topics_unsubscribe(topics, CONTAINER_OF(own->next, struct subscription, by_subscriber));
     }

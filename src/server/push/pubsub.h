@@ -27,7 +27,7 @@ int64_t pubsub_publish(struct server *server, enum topic_kind kind, struct bytes
 
 /* Like pubsub_publish, for the client's PUBLISH or SPUBLISH. The message waits for the changes of
  * its transaction or script, and for the earlier writes of the client (L1). */
-int64_t pubsub_publish_in_order(struct client *client, const struct exec_message *message,
+int64_t pubsub_publish_in_order(struct session *session, const struct exec_message *message,
                                 bool in_transaction);
 
 /* The function for exec_callbacks.message. `context` is the server. */
@@ -35,25 +35,25 @@ void pubsub_publish_committed(void *context, const struct exec_message *message)
 
 /* pubsub_find_or_add_subscriber returns the struct with the client's subscriptions, and creates it
  * at the first call. pubsub_free_subscriber frees it; all subscriptions must have ended before. */
-struct subscriber *pubsub_find_or_add_subscriber(struct client *client);
-void pubsub_free_subscriber(struct client *client);
+struct subscriber *pubsub_find_or_add_subscriber(struct session *session);
+void pubsub_free_subscriber(struct session *session);
 
 /* Ends all subscriptions of the client. */
-void pubsub_unsubscribe_all(struct client *client);
+void pubsub_unsubscribe_all(struct session *session);
 
 /* Frees client->confirmation, if there is one. */
-void pubsub_free_confirmation(struct client *client);
+void pubsub_free_confirmation(struct session *session);
 
 /* Delays the completion of a request until the other nodes have received the changed subscriptions,
  * but for at most one second. Returns false if there is no node to wait for. Returns true if the
  * request must wait: `complete` is called later, and must complete it. */
-typedef void confirmation_fn(struct client *client);
-bool pubsub_wait_for_nodes(struct client *client, confirmation_fn *complete);
+typedef void confirmation_fn(struct session *session);
+bool pubsub_wait_for_nodes(struct session *session, confirmation_fn *complete);
 
 /* Delays the completion of a request that has changed records, such as ACL SETUSER, until the
  * change is applied, and until all linked nodes use the new records, but for at most one second.
- * `gate` is the log entry with the change. client_complete_confirmed_request is called later. */
-void pubsub_wait_for_record_change(struct client *client, struct exec_gate gate);
+ * `gate` is the log entry with the change. session_complete_confirmed_request is called later. */
+void pubsub_wait_for_record_change(struct session *session, struct exec_gate gate);
 
 /* Both functions are called in each turn. pubsub_send_to_nodes sends the new messages and changed
  * subscriptions to the other nodes, after requests were executed. pubsub_handle_applied_entries
@@ -64,8 +64,8 @@ void pubsub_handle_applied_entries(struct server *server);
 
 /* Returns whether the client has subscriptions. With RESP2, such a client may send only few
  * commands. */
-bool pubsub_is_subscribed(const struct client *client);
+bool pubsub_is_subscribed(const struct session *session);
 /* Returns the client's number of subscriptions of this kind. */
-uint32_t pubsub_subscription_count(const struct client *client, enum topic_kind kind);
+uint32_t pubsub_subscription_count(const struct session *session, enum topic_kind kind);
 /* Returns the memory of the client's subscriptions and stored messages in bytes. */
-size_t pubsub_memory(const struct client *client);
+size_t pubsub_memory(const struct session *session);

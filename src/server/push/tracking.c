@@ -104,49 +104,49 @@ static void remove_id(struct client_ids *clients, uint64_t id)
 
 /* ---- messages ---- */
 
-struct client *tracking_find_receiver(const struct server *server, uint64_t id)
+struct session *tracking_find_receiver(const struct server *server, uint64_t id)
 {
-    struct client *client = client_find(server, id);
-    return client == NULL || client->is_closing ? NULL : client;
+    struct session *session = session_find(server, id);
+    return session == NULL || session->is_closing ? NULL : session;
 }
 
 /* Sends an invalidation message to the client. If the client's current request has read keys, the
  * message is stored in tracking->held until the reply is complete. */
-static void send_or_delay_message(struct client *client, struct bytes message)
+static void send_or_delay_message(struct session *session, struct bytes message)
 {
-    if (client->tracking != NULL && client->tracking->has_read &&
+    if (session->tracking != NULL && session->tracking->has_read &&
         !NODE_MUTANT(invalidations_overtake_replies)) {
-        buf_append(&client->tracking->held, message);
+        buf_append(&session->tracking->held, message);
         return;
     }
-    client_push_message(client, message, NULL);
+    session_push_message(session, message, NULL);
 }
 
 /* Reports to the client that its option REDIRECT names a client that has disconnected. */
-static void report_broken_redirect(struct client *client)
+static void report_broken_redirect(struct session *session)
 {
-    ASSERT(client->tracking->redirect != 0);
+    ASSERT(session->tracking->redirect != 0);
     struct buf out = {0};
-    struct reply reply = {.out = &out, .protocol = client->protocol};
-    client->tracking->is_redirect_broken = true;
-    if (client->protocol < 3)
+    struct reply reply = {.out = &out, .protocol = session->protocol};
+    session->tracking->is_redirect_broken = true;
+    if (session->protocol < 3)
         return;
     reply_push(&reply, 2);
     reply_bulk_string(&reply, "tracking-redir-broken");
-    reply_int(&reply, (int64_t)client->tracking->redirect);
-    send_or_delay_message(client, buf_bytes(&out));
+    reply_int(&reply, (int64_t)session->tracking->redirect);
+    send_or_delay_message(session, buf_bytes(&out));
     buf_free(&out);
 }
 
 /* Returns whether an invalidation message for the client may contain the name of the key. The user
  * of the client must be permitted to read the key, and so must the user who receives the message.
  */
-static bool may_name_key(const struct client *client, struct bytes key)
+static bool may_name_key(const struct session *session, struct bytes key)
 {
-    uint64_t redirect = client->tracking->redirect;
-    const struct client *receiver =
-        redirect == 0 ? NULL : tracking_find_receiver(client->server, redirect);
-    return users_may_read_key(client, key) &&
+    uint64_t redirect = session->tracking->redirect;
+    const struct session *receiver =
+        redirect == 0 ? NULL : tracking_find_receiver(session->server, redirect);
+    return users_may_read_key(session, key) &&
            (receiver == NULL || users_may_read_key(receiver, key));
 }
 
@@ -154,15 +154,15 @@ static bool may_name_key(const struct client *client, struct bytes key)
  * `write_keys` writes the array of invalid keys, or a null if all keys are invalid. RESP2 has no
  * push messages, so a RESP2 client receives the message only if it has subscriptions: as a message
  * of the channel __redis__:invalidate. */
-static void send_invalidation(struct client *client,
+static void send_invalidation(struct session *session,
                               void (*write_keys)(struct reply *reply, const void *ctx),
                               const void *ctx)
 {
-    struct client *receiver = client;
-    if (client->tracking->redirect != 0) {
-        receiver = tracking_find_receiver(client->server, client->tracking->redirect);
+    struct session *receiver = session;
+    if (session->tracking->redirect != 0) {
+        receiver = tracking_find_receiver(session->server, session->tracking->redirect);
         if (receiver == NULL) {
-            report_broken_redirect(client);
+            report_broken_redirect(session);
             return;
         }
     }
@@ -171,7 +171,7 @@ static void send_invalidation(struct client *client,
     if (receiver->protocol == 3) {
         reply_push(&reply, 2);
         reply_bulk_string(&reply, "invalidate");
-    } else if (client->tracking->redirect != 0 && pubsub_is_subscribed(receiver)) {
+    } else if (session->tracking->redirect != 0 && pubsub_is_subscribed(receiver)) {
         reply_push(&reply, 3);
         reply_bulk_string(&reply, "message");
         reply_bulk_string(&reply, "__redis__:invalidate");
@@ -250,13 +250,13 @@ static void invalidate_key(struct server *server, struct tracked_key *key, uint6
     struct bytes name = bytes_of(key->name, key->name_size);
     bool keeps_writer = false;
     for (size_t i = 0; i < key->clients.count; i++) {
-        struct client *client = tracking_find_receiver(server, key->clients.ids[i]);
-        if (client == NULL || client->tracking == NULL || client->tracking->is_broadcast)
+        struct session *session = tracking_find_receiver(server, key->clients.ids[i]);
+        if (session == NULL || session->tracking == NULL || session->tracking->is_broadcast)
             continue;
-        if (client->tracking->is_noloop && client->id == writer)
+        if (session->tracking->is_noloop && session->id == writer)
             keeps_writer = true;
         else
-            send_invalidation(client, may_name_key(client, name) ? write_one_key : write_null,
+            send_invalidation(session, may_name_key(session, name) ? write_one_key : write_null,
                               &name);
     }
     if (!keeps_writer) {
@@ -274,9 +274,9 @@ static void remove_closed_clients(struct server *server, struct tracked_key *key
 {
     size_t kept = 0;
     for (size_t i = 0; i < key->clients.count; i++) {
-        const struct client *client = tracking_find_receiver(server, key->clients.ids[i]);
-        if (client != NULL && client->tracking != NULL)
-            key->clients.ids[kept++] = client->id;
+        const struct session *session = tracking_find_receiver(server, key->clients.ids[i]);
+        if (session != NULL && session->tracking != NULL)
+            key->clients.ids[kept++] = session->id;
     }
     server->tracking.items -= key->clients.count - kept;
     key->clients.count = kept;
@@ -303,10 +303,10 @@ static bool remove_keys_above_limit(struct server *server, int count_max)
 
 /* Records that the client has read the key. The client then receives a message when the key
  * changes. */
-static void record_reader_of_key(struct client *client, struct bytes name)
+static void record_reader_of_key(struct session *session, struct bytes name)
 {
-    ASSERT(client->tracking != NULL && !client->tracking->is_broadcast);
-    struct server *server = client->server;
+    ASSERT(session->tracking != NULL && !session->tracking->is_broadcast);
+    struct server *server = session->server;
     struct tracking *tracking = &server->tracking;
     struct tracked_key *key = find_tracked_key(tracking, name);
     if (key == NULL) {
@@ -320,7 +320,7 @@ static void record_reader_of_key(struct client *client, struct bytes name)
     }
     if (key->clients.count > 2 * tracking->clients)
         remove_closed_clients(server, key);
-    tracking->items += add_id(&key->clients, client->id);
+    tracking->items += add_id(&key->clients, session->id);
     (void)remove_keys_above_limit(server, 1);
 }
 
@@ -341,21 +341,21 @@ static struct tracked_write *find_tracked_write(const struct tracking *tracking,
 
 /* Records that the client has changed the key by the log entry of the gate. If another key has the
  * same hash, the writer becomes unknown, so that no client misses a message. */
-static void record_writer_of_key(struct client *client, struct exec_gate gate, struct bytes key,
+static void record_writer_of_key(struct session *session, struct exec_gate gate, struct bytes key,
                                  bool in_script)
 {
     ASSERT(gate.index > 0);
-    struct tracking *tracking = &client->server->tracking;
+    struct tracking *tracking = &session->server->tracking;
     uint64_t hash = hash_tracked_write(tracking, gate.shard, gate.index, key);
     struct tracked_write *write = find_tracked_write(tracking, hash);
     if (write != NULL) {
-        write->writer = write->writer == client->id ? client->id : 0;
+        write->writer = write->writer == session->id ? session->id : 0;
         write->is_by_script |= in_script;
         return;
     }
     write = mem_zero(sizeof(*write));
     write->gate = gate;
-    write->writer = client->id;
+    write->writer = session->id;
     write->is_by_script = in_script;
     tracking->new_writes++;
     list_init(&write->link);
@@ -405,55 +405,55 @@ static bool must_record_read_keys(const struct client_tracking *tracking,
                                  : true;
 }
 
-static void record_command(struct client *client, const struct command *command,
+static void record_command(struct session *session, const struct command *command,
                            const struct bytes *argv, int argc, const struct exec_gate *gate,
                            bool in_script)
 {
-    bool reads = must_record_read_keys(client->tracking, command);
-    bool writes = client->server->tracking.noloop_clients > 0 && gate != NULL &&
+    bool reads = must_record_read_keys(session->tracking, command);
+    bool writes = session->server->tracking.noloop_clients > 0 && gate != NULL &&
                   (command->flags & CMD_WRITE) != 0;
     if (!reads && !writes)
         return;
     struct command_key_list list;
     command_key_list_init(&list, command, argv, argc);
     if (reads && list.count > 0)
-        client->tracking->has_read = true;
+        session->tracking->has_read = true;
     for (int i = 0; i < list.count; i++) {
         if ((list.keys[i].flags & KEY_NOT_KEY) != 0)
             continue;
         if (reads)
-            record_reader_of_key(client, argv[list.keys[i].position]);
+            record_reader_of_key(session, argv[list.keys[i].position]);
         if (writes)
-            record_writer_of_key(client, *gate, argv[list.keys[i].position], in_script);
+            record_writer_of_key(session, *gate, argv[list.keys[i].position], in_script);
     }
     command_key_list_fini(&list);
 }
 
-void tracking_record_command(struct client *client, const struct command *command,
+void tracking_record_command(struct session *session, const struct command *command,
                              const struct bytes *argv, int argc, const struct exec_gate *gate)
 {
-    record_command(client, command, argv, argc, gate, false);
+    record_command(session, command, argv, argc, gate, false);
 }
 
 void tracking_record_inner_command(const struct exec_inner *inner)
 {
-    record_command(inner->client, inner->command, inner->argv, inner->argc,
+    record_command(inner->session, inner->command, inner->argv, inner->argc,
                    inner->gate.index == 0 ? NULL : &inner->gate, inner->in_script);
 }
 
-void tracking_end_request(struct client *client)
+void tracking_end_request(struct session *session)
 {
-    const struct command *command = client->request.command;
+    const struct command *command = session->request.command;
     bool is_caching = command != NULL && command->function == client_caching;
-    struct client_tracking *tracking = client->tracking;
-    if (client->transaction == NULL && !is_caching)
+    struct client_tracking *tracking = session->tracking;
+    if (session->transaction == NULL && !is_caching)
         tracking->is_caching_set = false;
     tracking->has_read = false;
     if (tracking->held.size == 0)
         return;
     struct buf held = tracking->held;
     tracking->held = (struct buf){0};
-    send_or_delay_message(client, buf_bytes(&held));
+    send_or_delay_message(session, buf_bytes(&held));
     buf_free(&held);
 }
 
@@ -491,9 +491,9 @@ static void invalidate_all(struct server *server)
     tracking->epoch++;
     LIST_FOR_EACH(at, after, &server->clients)
     {
-        struct client *client = CONTAINER_OF(at, struct client, all_link);
-        if (client->tracking != NULL && !client->is_closing_soon && !client->is_closing)
-            send_invalidation(client, write_null, NULL);
+        struct session *session = CONTAINER_OF(at, struct session, all_link);
+        if (session->tracking != NULL && !session->is_closing_soon && !session->is_closing)
+            send_invalidation(session, write_null, NULL);
     }
 }
 
@@ -532,7 +532,7 @@ static void write_changed_keys(struct reply *reply, const void *ctx)
 
 /* Sends the changed keys of the prefix that the user of the client may read. If the receiver of
  * REDIRECT may not read one of them, the message invalidates all keys. */
-static void send_broadcast(struct client *client, const struct tracked_prefix *prefix)
+static void send_broadcast(struct session *session, const struct tracked_prefix *prefix)
 {
     struct broadcast broadcast = {0};
     struct reply names = {.out = &broadcast.names, .protocol = 2};
@@ -542,15 +542,15 @@ static void send_broadcast(struct client *client, const struct tracked_prefix *p
         memcpy(&key, prefix->changed.data + at, sizeof(key));
         struct bytes name = bytes_of(prefix->changed.data + at + sizeof(key), key.name_size);
         at += sizeof(key) + key.name_size;
-        if ((client->tracking->is_noloop && key.writer == client->id) ||
-            !users_may_read_key(client, name))
+        if ((session->tracking->is_noloop && key.writer == session->id) ||
+            !users_may_read_key(session, name))
             continue;
-        may_name_all = client->tracking->redirect == 0 || may_name_key(client, name);
+        may_name_all = session->tracking->redirect == 0 || may_name_key(session, name);
         reply_bulk(&names, name);
         broadcast.count++;
     }
     if (broadcast.count > 0)
-        send_invalidation(client, may_name_all ? write_changed_keys : write_null, &broadcast);
+        send_invalidation(session, may_name_all ? write_changed_keys : write_null, &broadcast);
     buf_free(&broadcast.names);
 }
 
@@ -611,9 +611,9 @@ void tracking_send_broadcasts(struct server *server)
         struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
         merge_changed_keys(prefix);
         for (size_t i = 0; i < prefix->clients.count && prefix->changed_count > 0; i++) {
-            struct client *client = tracking_find_receiver(server, prefix->clients.ids[i]);
-            if (client != NULL && client->tracking != NULL)
-                send_broadcast(client, prefix);
+            struct session *session = tracking_find_receiver(server, prefix->clients.ids[i]);
+            if (session != NULL && session->tracking != NULL)
+                send_broadcast(session, prefix);
         }
         buf_free(&prefix->changed);
         prefix->changed_count = 0;
@@ -633,10 +633,10 @@ static struct tracked_prefix *find_prefix(const struct tracking *tracking, struc
     return NULL;
 }
 
-void tracking_add_prefix(struct client *client, struct bytes text)
+void tracking_add_prefix(struct session *session, struct bytes text)
 {
-    ASSERT(client->tracking != NULL && client->tracking->is_broadcast);
-    struct tracking *tracking = &client->server->tracking;
+    ASSERT(session->tracking != NULL && session->tracking->is_broadcast);
+    struct tracking *tracking = &session->server->tracking;
     struct tracked_prefix *prefix = find_prefix(tracking, text);
     if (prefix == NULL) {
         prefix = mem_zero(sizeof(*prefix));
@@ -645,16 +645,16 @@ void tracking_add_prefix(struct client *client, struct bytes text)
         list_push_back(&tracking->prefixes, &prefix->link);
         tracking->prefix_count++;
     }
-    client->tracking->prefix_count += add_id(&prefix->clients, client->id);
+    session->tracking->prefix_count += add_id(&prefix->clients, session->id);
 }
 
-bool tracking_next_prefix(const struct client *client, const struct list **at, struct bytes *text)
+bool tracking_next_prefix(const struct session *session, const struct list **at, struct bytes *text)
 {
-    const struct list *all = &client->server->tracking.prefixes;
+    const struct list *all = &session->server->tracking.prefixes;
     for (*at = *at == NULL ? all->next : (*at)->next; *at != all; *at = (*at)->next) {
         const struct tracked_prefix *prefix = CONTAINER_OF(*at, struct tracked_prefix, link);
         *text = buf_bytes(&prefix->text);
-        if (has_id(&prefix->clients, client->id))
+        if (has_id(&prefix->clients, session->id))
             return true;
     }
     return false;
@@ -671,14 +671,14 @@ static void free_prefix(struct tracking *tracking, struct tracked_prefix *prefix
     mem_free(prefix);
 }
 
-static void remove_client_from_prefixes(struct client *client)
+static void remove_client_from_prefixes(struct session *session)
 {
-    struct tracking *tracking = &client->server->tracking;
+    struct tracking *tracking = &session->server->tracking;
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &tracking->prefixes)
     {
         struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
-        remove_id(&prefix->clients, client->id);
+        remove_id(&prefix->clients, session->id);
         if (prefix->clients.count == 0)
             free_prefix(tracking, prefix);
     }
@@ -686,37 +686,37 @@ static void remove_client_from_prefixes(struct client *client)
 
 /* ---- turning tracking on and off ---- */
 
-void tracking_stop(struct client *client)
+void tracking_stop(struct session *session)
 {
-    struct tracking *tracking = &client->server->tracking;
-    if (client->tracking == NULL)
+    struct tracking *tracking = &session->server->tracking;
+    if (session->tracking == NULL)
         return;
-    remove_client_from_prefixes(client);
+    remove_client_from_prefixes(session);
     ASSERT(tracking->clients > 0);
-    ASSERT(tracking->noloop_clients >= client->tracking->is_noloop);
+    ASSERT(tracking->noloop_clients >= session->tracking->is_noloop);
     tracking->clients--;
-    tracking->noloop_clients -= client->tracking->is_noloop;
-    buf_free(&client->tracking->held);
-    mem_free(client->tracking);
-    client->tracking = NULL;
+    tracking->noloop_clients -= session->tracking->is_noloop;
+    buf_free(&session->tracking->held);
+    mem_free(session->tracking);
+    session->tracking = NULL;
     if (tracking->clients > 0)
         return;
     tracking->epoch++; /* No client needs the recorded keys any more. */
-    exec_track_changes(client->server->exec, false);
+    exec_track_changes(session->server->exec, false);
 }
 
-void tracking_start(struct client *client, const struct client_tracking *wanted)
+void tracking_start(struct session *session, const struct client_tracking *wanted)
 {
     ASSERT(!wanted->is_optin || !wanted->is_optout);
-    struct tracking *tracking = &client->server->tracking;
-    if (client->tracking == NULL) {
-        client->tracking = mem_zero(sizeof(*client->tracking));
+    struct tracking *tracking = &session->server->tracking;
+    if (session->tracking == NULL) {
+        session->tracking = mem_zero(sizeof(*session->tracking));
         tracking->clients++;
-        exec_track_changes(client->server->exec, true);
+        exec_track_changes(session->server->exec, true);
     }
     tracking->noloop_clients += wanted->is_noloop;
-    tracking->noloop_clients -= client->tracking->is_noloop;
-    struct client_tracking *now = client->tracking;
+    tracking->noloop_clients -= session->tracking->is_noloop;
+    struct client_tracking *now = session->tracking;
     now->is_broadcast = wanted->is_broadcast;
     now->is_optin = wanted->is_optin;
     now->is_optout = wanted->is_optout;

@@ -57,13 +57,13 @@ void tracking_fini(struct server *server);
 /* These functions record which keys a command has read or changed. They are called after each
  * command; the second one after those of transactions and scripts. `gate` is the log entry with the
  * changes; NULL: there are none. */
-void tracking_record_command(struct client *client, const struct command *command,
+void tracking_record_command(struct session *session, const struct command *command,
                              const struct bytes *argv, int argc, const struct exec_gate *gate);
 void tracking_record_inner_command(const struct exec_inner *inner);
 
 /* To be called when the reply of the current request is complete. Sends the messages that had to
  * wait for this reply, and ends the effect of CLIENT CACHING. client->tracking must not be NULL. */
-void tracking_end_request(struct client *client);
+void tracking_end_request(struct session *session);
 
 /* Sends a message to the clients that have read the key, because an applied log entry has changed
  * it. exec calls this function (exec_callbacks.changed). `context` is the struct server. key NULL:
@@ -76,20 +76,21 @@ void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
 void tracking_send_broadcasts(struct server *server);
 
 /* Turns CLIENT TRACKING off for the client. No effect if it is already off. */
-void tracking_stop(struct client *client);
+void tracking_stop(struct session *session);
 
 /* ---- for tracking_commands.c ---- */
 
 /* Returns the client with this id, or NULL if it does not exist or is being closed. */
-struct client *tracking_find_receiver(const struct server *server, uint64_t id);
+struct session *tracking_find_receiver(const struct server *server, uint64_t id);
 
 /* Turns on tracking with the wanted options, or changes the options if it is already on. */
-void tracking_start(struct client *client, const struct client_tracking *wanted);
+void tracking_start(struct session *session, const struct client_tracking *wanted);
 
-void tracking_add_prefix(struct client *client, struct bytes text); /* only with BCAST */
+void tracking_add_prefix(struct session *session, struct bytes text); /* only with BCAST */
 
 /* Finds the next prefix of the client. *at is NULL for the first one. Returns false at the end. */
-bool tracking_next_prefix(const struct client *client, const struct list **at, struct bytes *text);
+bool tracking_next_prefix(const struct session *session, const struct list **at,
+                          struct bytes *text);
 
 /* The subcommands TRACKING, TRACKINGINFO, CACHING and GETREDIR of CLIENT. */
 void client_tracking(struct call *c);

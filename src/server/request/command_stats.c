@@ -125,7 +125,7 @@ struct log_limit {
 };
 
 /* Adds the command to the log if `amount`, which is a duration or a size, reaches the limit. */
-static void log_if_above(const struct client *client, struct log_limit limit,
+static void log_if_above(const struct session *session, struct log_limit limit,
                          const struct command *command, const struct bytes *argv, int argc,
                          uint64_t amount)
 {
@@ -137,14 +137,14 @@ static void log_if_above(const struct client *client, struct log_limit limit,
     memcpy(shown, argv, (size_t)shown_count * sizeof(*shown));
     redact_secrets(command, shown, shown_count);
     char peer[NET_ADDRESS_TEXT_SIZE];
-    client_format_peer_address(client, peer);
+    session_format_peer_address(session, peer);
     struct slowlog_event event = {
-        .wall_us = client->server->now.wall_us,
+        .wall_us = session->server->now.wall_us,
         .amount = amount,
         .argv = shown,
         .argc = argc,
         .peer = peer,
-        .client_name = client->name,
+        .client_name = session->name,
     };
     slowlog_add(limit.log, &event, (size_t)limit.max_len);
 }
@@ -170,23 +170,23 @@ static bool is_shown_to_monitors(const struct server *server, const struct comma
            (command->flags & (CMD_SKIP_MONITOR | CMD_ADMIN)) == 0;
 }
 
-void account_show_request(struct client *client, const struct command *command)
+void account_show_request(struct session *session, const struct command *command)
 {
-    struct exec_inner inner = {.client = client,
+    struct exec_inner inner = {.session = session,
                                .command = command,
-                               .argv = client->request.argv,
-                               .argc = client->request.argc,
-                               .database = client->database};
-    show_to_monitors(client->server, &inner);
-    client->is_request_shown = true;
+                               .argv = session->request.argv,
+                               .argc = session->request.argc,
+                               .database = session->database};
+    show_to_monitors(session->server, &inner);
+    session->is_request_shown = true;
 }
 
 /* ---- statistics of each command ---- */
 
-static void record_execution(const struct client *client, struct command_stats *entry,
+static void record_execution(const struct session *session, struct command_stats *entry,
                              const struct bytes *argv, int argc, uint64_t busy_us)
 {
-    struct server *server = client->server;
+    struct server *server = session->server;
     server->stats.commands++;
     entry->calls++;
     if (server->stopwatch.measure_us == NULL)
@@ -199,44 +199,45 @@ static void record_execution(const struct client *client, struct command_stats *
     server_record_delay(server, is_fast ? LATENCY_FAST_COMMAND : LATENCY_COMMAND, busy_us);
     struct log_limit limit = {&server->slowlog, config->slowlog_log_slower_than_us,
                               config->slowlog_max_len};
-    log_if_above(client, limit, entry->command, argv, argc, busy_us);
+    log_if_above(session, limit, entry->command, argv, argc, busy_us);
 }
 
-static void record_request_size(const struct client *client, const struct command *command,
+static void record_request_size(const struct session *session, const struct command *command,
                                 const struct bytes *argv, int argc, size_t size)
 {
-    struct server *server = client->server;
+    struct server *server = session->server;
     struct log_limit limit = {&server->large_requests, server->config->large_request_bytes,
                               server->config->large_request_max_len};
-    log_if_above(client, limit, command, argv, argc, size);
+    log_if_above(session, limit, command, argv, argc, size);
 }
 
 /* Records the sizes of the request and of its reply. The reply of EXEC counts as a whole. */
-static void record_sizes(const struct client *client)
+static void record_sizes(const struct session *session)
 {
-    struct server *server = client->server;
-    const struct request *request = &client->request;
-    const struct command *command = client->request_stats->command;
-    record_request_size(client, command, request->argv, request->argc,
-                        input_current(&client->input)->size);
-    if (client->is_closed)
+    struct server *server = session->server;
+    const struct request *request = &session->request;
+    const struct command *command = session->request_stats->command;
+    record_request_size(session, command, request->argv, request->argc,
+                        input_current(&session->input)->size);
+    if (session->is_closed)
         return;
     struct log_limit limit = {&server->large_replies, server->config->large_reply_bytes,
                               server->config->large_reply_max_len};
-    log_if_above(client, limit, command, request->argv, request->argc,
-                 output_get_unfinished_reply(&client->output).size);
+    log_if_above(session, limit, command, request->argv, request->argc,
+                 output_get_unfinished_reply(&session->output).size);
 }
 
-void account_record_request(struct client *client)
+void account_record_request(struct session *session)
 {
-    ASSERT(client->request_stats != NULL);
-    const struct request *request = &client->request;
-    client->server->stats.commands_us += request->busy_us;
-    const struct command *command = client->request_stats->command;
-    if (!client->is_request_shown && is_shown_to_monitors(client->server, command))
-        account_show_request(client, command);
-    record_execution(client, client->request_stats, request->argv, request->argc, request->busy_us);
-    record_sizes(client);
+    ASSERT(session->request_stats != NULL);
+    const struct request *request = &session->request;
+    session->server->stats.commands_us += request->busy_us;
+    const struct command *command = session->request_stats->command;
+    if (!session->is_request_shown && is_shown_to_monitors(session->server, command))
+        account_show_request(session, command);
+    record_execution(session, session->request_stats, request->argv, request->argc,
+                     request->busy_us);
+    record_sizes(session);
 }
 
 static size_t size_of_arguments(const struct bytes *argv, int argc)
@@ -263,19 +264,19 @@ static void record_inner_command(void *context, const struct exec_inner *inner)
     if (((struct server *)context)->tracking.clients > 0)
         tracking_record_inner_command(inner);
     entry->failed += inner->has_failed;
-    if (is_shown_to_monitors(inner->client->server, inner->command))
+    if (is_shown_to_monitors(inner->session->server, inner->command))
         show_to_monitors(context, inner);
-    record_execution(inner->client, entry, inner->argv, inner->argc, inner->busy_us);
+    record_execution(inner->session, entry, inner->argv, inner->argc, inner->busy_us);
     if (!inner->in_script)
-        record_request_size(inner->client, inner->command, inner->argv, inner->argc,
+        record_request_size(inner->session, inner->command, inner->argv, inner->argc,
                             size_of_arguments(inner->argv, inner->argc));
 }
 
-static void report_blocked_request(void *context, struct client *client,
+static void report_blocked_request(void *context, struct session *session,
                                    const struct exec_gate *gate)
 {
     (void)context;
-    proxy_handle_block(client, gate);
+    proxy_handle_block(session, gate);
 }
 
 void account_init(struct server *server)

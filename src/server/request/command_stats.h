@@ -4,7 +4,7 @@
 
 #include "commands/command.h"
 
-struct client;
+struct session;
 struct queued;
 struct server;
 
@@ -14,12 +14,12 @@ void account_init(struct server *server);
 
 /* Records the client's request, which is complete and took request.busy_us. Must be called before
  * output_finish_reply. */
-void account_record_request(struct client *client);
+void account_record_request(struct session *session);
 
 /* Shows the client's request to MONITOR before it is complete. To be called for scripts before they
  * run, and for a blocking command when it begins to wait. All other commands are shown by
  * account_record_request. */
-void account_show_request(struct client *client, const struct command *command);
+void account_show_request(struct session *session, const struct command *command);
 
 /* Writes a command for the log: shortened, in printable characters, and without passwords. Of an
  * unknown command (command->command NULL), only the name is written. Allocates no memory, so a

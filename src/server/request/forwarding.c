@@ -35,11 +35,11 @@ void server_set_home(struct server *server, struct home *home)
     exec_enable_forwarding(server->exec);
 }
 
-bool forwarding_applies(const struct client *client, const struct exec_redirect *redirect)
+bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect)
 {
-    if (client->home == NULL || redirect->reason != EXEC_REDIRECT_LEADER)
+    if (session->home == NULL || redirect->reason != EXEC_REDIRECT_LEADER)
         return false;
-    return !client->follows_redirects || redirect->leader[0] == 0 ||
+    return !session->follows_redirects || redirect->leader[0] == 0 ||
            redirect->shard == (uint32_t)EXEC_ALL_SHARDS;
 }
 
@@ -47,70 +47,70 @@ bool forwarding_applies(const struct client *client, const struct exec_redirect 
 
 /* Returns whether the command can be sent without waiting for its reply. Its reply must not change
  * the state of the connection, and nothing may need its arguments later. */
-static bool is_independent(const struct client *client, const struct command *command)
+static bool is_independent(const struct session *session, const struct command *command)
 {
     const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_RECORDS | RUN_EXTERNAL;
-    return client->transaction == NULL && (command->runs & special) == 0 &&
-           (command->flags & CMD_BLOCKING) == 0 && client->reply_mode == REPLY_ON &&
-           client->tracking == NULL && !client->is_readonly;
+    return session->transaction == NULL && (command->runs & special) == 0 &&
+           (command->flags & CMD_BLOCKING) == 0 && session->reply_mode == REPLY_ON &&
+           session->tracking == NULL && !session->is_readonly;
 }
 
 /* Returns whether the request can be sent behind other forwarded requests. */
-static bool can_follow(const struct client *client, const struct command *command)
+static bool can_follow(const struct session *session, const struct command *command)
 {
-    struct refusal refusal = {.command = command, .container = client->last_container};
-    struct request request = client->request;
+    struct refusal refusal = {.command = command, .container = session->last_container};
+    struct request request = session->request;
     uint32_t shard;
     request.command = command;
-    return command != NULL && is_independent(client, command) &&
-           !refusal_is_needed(&refusal, client) &&
-           exec_find_shard(client->server->exec, &request, &shard) &&
-           client->forwarded < client->forward_window && home_accepts(client->home, client->id);
+    return command != NULL && is_independent(session, command) &&
+           !refusal_is_needed(&refusal, session) &&
+           exec_find_shard(session->server->exec, &request, &shard) &&
+           session->forwarded < session->forward_window && home_accepts(session->home, session->id);
 }
 
 /* Returns whether a reply still waits for its log entry. If the entry was lost with the leadership,
  * the request is executed again, and later requests of the client must not overtake it. */
-static bool may_have_lost_replies(const struct client *client)
+static bool may_have_lost_replies(const struct session *session)
 {
-    return output_is_gated(&client->output) && !NODE_MUTANT(requests_overtake_lost_writes);
+    return output_is_gated(&session->output) && !NODE_MUTANT(requests_overtake_lost_writes);
 }
 
-bool forwarding_must_hold(const struct client *client, const struct command *command)
+bool forwarding_must_hold(const struct session *session, const struct command *command)
 {
-    const struct server *server = client->server;
-    ASSERT(client->home != NULL && client->request_state == REQUEST_READY);
-    if (client->forwarded > 0)
-        return !can_follow(client, command);
+    const struct server *server = session->server;
+    ASSERT(session->home != NULL && session->request_state == REQUEST_READY);
+    if (session->forwarded > 0)
+        return !can_follow(session, command);
     if (server->forwarding.is_full)
         return true;
-    return may_have_lost_replies(client) &&
-           client->lost_leaderships != exec_lost_leaderships(server->exec);
+    return may_have_lost_replies(session) &&
+           session->lost_leaderships != exec_lost_leaderships(server->exec);
 }
 
-void forwarding_hold(struct client *client)
+void forwarding_hold(struct session *session)
 {
-    ASSERT(client->request_state == REQUEST_READY);
-    if (client->output.is_reply_open) {
-        output_clear_unfinished_reply(&client->output);
-        output_finish_reply(&client->output, NULL, 0);
+    ASSERT(session->request_state == REQUEST_READY);
+    if (session->output.is_reply_open) {
+        output_clear_unfinished_reply(&session->output);
+        output_finish_reply(&session->output, NULL, 0);
     }
-    client->request.queue = NULL;
-    client->is_held = true;
-    list_remove(&client->run_link);
-    list_push_back(&client->server->forwarding.held, &client->run_link);
+    session->request.queue = NULL;
+    session->is_held = true;
+    list_remove(&session->run_link);
+    list_push_back(&session->server->forwarding.held, &session->run_link);
 }
 
-void forwarding_release(struct client *client)
+void forwarding_release(struct session *session)
 {
-    if (client->is_held)
-        client_make_runnable(client);
+    if (session->is_held)
+        session_make_runnable(session);
 }
 
 static void release_all_clients(struct forwarding *forwarding)
 {
     forwarding->is_full = false;
     while (!list_is_empty(&forwarding->held))
-        forwarding_release(CONTAINER_OF(forwarding->held.next, struct client, run_link));
+        forwarding_release(CONTAINER_OF(forwarding->held.next, struct session, run_link));
 }
 
 /* ---- sending ---- */
@@ -156,16 +156,16 @@ static struct forward_command *describe_queue(const struct request *request, int
 }
 
 /* Adds the properties of the client, and passes the request to the home. */
-static uint64_t send_for_client(struct client *client, uint32_t shard,
+static uint64_t send_for_client(struct session *session, uint32_t shard,
                                 struct forward_request *request)
 {
-    if (client->forward_address == NULL) { /* a system call returns the address */
-        client->forward_address = mem_alloc(NET_ADDRESS_TEXT_SIZE);
-        client_format_peer_address(client, client->forward_address);
+    if (session->forward_address == NULL) { /* a system call returns the address */
+        session->forward_address = mem_alloc(NET_ADDRESS_TEXT_SIZE);
+        session_format_peer_address(session, session->forward_address);
     }
-    request->address = bytes_of_string(client->forward_address);
-    request->name = client->name == NULL ? (struct bytes){0} : bytes_of_string(client->name);
-    return home_send(client->home, shard, client->id, request);
+    request->address = bytes_of_string(session->forward_address);
+    request->name = session->name == NULL ? (struct bytes){0} : bytes_of_string(session->name);
+    return home_send(session->home, shard, session->id, request);
 }
 
 /* MIGRATE is not allowed in transactions. */
@@ -195,205 +195,205 @@ static bool runs_script(const struct request *request)
 }
 
 /* Sends the client's request. Returns its number. */
-static uint64_t send_request(struct client *client, uint32_t shard)
+static uint64_t send_request(struct session *session, uint32_t shard)
 {
-    const struct request *request = &client->request;
+    const struct request *request = &session->request;
     struct forward_command only = {request->argv, request->argc};
     bool is_transaction = request->queue != NULL;
     int count = 1;
     struct forward_command *commands = is_transaction ? describe_queue(request, &count) : &only;
     bool only_reads = (request->command->runs & RUN_LOCAL) == 0 &&
-                      exec_request_only_reads(client->server->exec, request);
+                      exec_request_only_reads(session->server->exec, request);
     struct forward_request out = {
         .flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                            (is_transaction ? FORWARD_IS_TRANSACTION : 0) |
                            (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
-                           (client->watch != 0 ? FORWARD_HAS_WATCHES : 0) |
-                           (client->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
-                           (client->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
+                           (session->watch != 0 ? FORWARD_HAS_WATCHES : 0) |
+                           (session->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
+                           (session->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                            (changes_other_servers(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
         .runs_script = runs_script(request),
-        .protocol = client->protocol,
-        .database = (uint32_t)client->database,
-        .watch = client->watch,
+        .protocol = session->protocol,
+        .database = (uint32_t)session->database,
+        .watch = session->watch,
         .may_block = may_block(request->command),
-        .waited_us = client->server->now.boot_us - client->arrived_us,
-        .user = buf_bytes(&client->account->name),
+        .waited_us = session->server->now.boot_us - session->arrived_us,
+        .user = buf_bytes(&session->account->name),
         .block_state = buf_bytes(&request->block_state),
         .token = request->token == NULL ? (struct bytes){0} : *request->token,
         .commands = commands,
         .command_count = count,
     };
-    uint64_t number = send_for_client(client, shard, &out);
+    uint64_t number = send_for_client(session, shard, &out);
     if (is_transaction)
         mem_free(commands);
     return number;
 }
 
 /* Sends the request, and lets the client continue with the next one. */
-static void send_without_waiting(struct client *client, uint32_t shard)
+static void send_without_waiting(struct session *session, uint32_t shard)
 {
-    if (client->forwarded == 0 && client->forward_window == 0)
-        client->forward_window = WINDOW_START;
-    (void)send_request(client, shard);
-    client->forwarded++;
-    client_finish_forwarded_request(client);
+    if (session->forwarded == 0 && session->forward_window == 0)
+        session->forward_window = WINDOW_START;
+    (void)send_request(session, shard);
+    session->forwarded++;
+    session_finish_forwarded_request(session);
 }
 
 /* Records which keys the request reads, if the client uses CLIENT TRACKING. The keys are recorded
  * before the leader reads them. Messages about them wait until the reply is complete. So the client
  * is informed about each change that its reply does not contain. */
-static void track_keys(struct client *client)
+static void track_keys(struct session *session)
 {
-    const struct request *request = &client->request;
-    if (client->tracking == NULL || NODE_MUTANT(forwarded_reads_are_not_tracked))
+    const struct request *request = &session->request;
+    if (session->tracking == NULL || NODE_MUTANT(forwarded_reads_are_not_tracked))
         return;
     if (request->queue == NULL)
-        tracking_record_command(client, request->command, request->argv, request->argc, NULL);
+        tracking_record_command(session, request->command, request->argv, request->argc, NULL);
     for (int i = 0; i < request->queue_count && request->queue != NULL; i++)
-        tracking_record_command(client, request->queue[i].command, request->queue[i].argv,
+        tracking_record_command(session, request->queue[i].command, request->queue[i].argv,
                                 request->queue[i].argc, NULL);
 }
 
 /* Sends the request. The client waits for the answer. */
-static void send_and_wait(struct client *client, uint32_t shard)
+static void send_and_wait(struct session *session, uint32_t shard)
 {
-    ASSERT(client->forwarded == 0 && client->awaited_number == 0);
-    track_keys(client);
-    client->request_state = REQUEST_WAITING;
-    list_remove(&client->run_link);
-    client->forward_shard = shard;
-    client->awaited_number = send_request(client, shard);
+    ASSERT(session->forwarded == 0 && session->awaited_number == 0);
+    track_keys(session);
+    session->request_state = REQUEST_WAITING;
+    list_remove(&session->run_link);
+    session->forward_shard = shard;
+    session->awaited_number = send_request(session, shard);
 }
 
 /* Returns whether the home accepts a request of the client. If not, all clients of this node wait
  * until it does. */
-static bool has_room(struct client *client)
+static bool has_room(struct session *session)
 {
-    if (home_accepts(client->home, client->id))
+    if (home_accepts(session->home, session->id))
         return true;
-    client->server->forwarding.is_full = true;
+    session->server->forwarding.is_full = true;
     return false;
 }
 
-void forwarding_send_next(struct client *client)
+void forwarding_send_next(struct session *session)
 {
     uint32_t shard;
-    bool has_shard = exec_find_shard(client->server->exec, &client->request, &shard);
-    ASSERT(has_shard && client->forwarded > 0);
-    send_without_waiting(client, shard);
+    bool has_shard = exec_find_shard(session->server->exec, &session->request, &shard);
+    ASSERT(has_shard && session->forwarded > 0);
+    send_without_waiting(session, shard);
 }
 
 /* Sends a command for the whole database to the leader of each shard, one after the other. Each
  * leader executes it only for that shard. SCAN reads only the shard of its cursor. */
-static void begin_gathering(struct client *client)
+static void begin_gathering(struct session *session)
 {
-    const struct request *request = &client->request;
-    const struct exec *exec = client->server->exec;
+    const struct request *request = &session->request;
+    const struct exec *exec = session->server->exec;
     bool is_scan = strcmp(request->command->name, "scan") == 0;
     uint32_t first = is_scan ? exec_shard_of_cursor(exec, request->argv[1]) : 0;
-    client->gather_end = is_scan ? first + 1 : exec_shard_count(exec);
-    send_and_wait(client, first);
+    session->gather_end = is_scan ? first + 1 : exec_shard_count(exec);
+    send_and_wait(session, first);
 }
 
 /* Adds the reply of a shard, and sends the command to the next one. Returns false if the result is
  * complete. */
-static bool continue_gathering(struct client *client, const struct home_answer *answer)
+static bool continue_gathering(struct session *session, const struct home_answer *answer)
 {
-    bool is_complete = gather_add(&client->gather, reply_of_answer(answer)) ||
-                       client->forward_shard + 1 == client->gather_end;
+    bool is_complete = gather_add(&session->gather, reply_of_answer(answer)) ||
+                       session->forward_shard + 1 == session->gather_end;
     if (is_complete)
         return false;
-    send_and_wait(client, client->forward_shard + 1);
+    send_and_wait(session, session->forward_shard + 1);
     return true;
 }
 
 /* The client watches keys that this node led at that time. Their changes since then are unknown, so
  * EXEC fails. The transaction may have begun before the leadership was lost. Then the watches have
  * ended, but request->watches is still set. */
-static bool has_lost_watches(const struct client *client)
+static bool has_lost_watches(const struct session *session)
 {
-    return client->request.queue != NULL && client->request.watches != NULL &&
+    return session->request.queue != NULL && session->request.watches != NULL &&
            !NODE_MUTANT(returned_transactions_ignore_watches);
 }
 
-static void fail_transaction(struct client *client)
+static void fail_transaction(struct session *session)
 {
-    client->request_state = REQUEST_WAITING;
-    struct reply reply = client_begin_delayed_reply(client);
+    session->request_state = REQUEST_WAITING;
+    struct reply reply = session_begin_delayed_reply(session);
     reply_null_array(&reply);
-    client_discard_transaction(client);
-    client->request.queue = NULL;
-    client_finish_delayed_reply(client);
+    session_discard_transaction(session);
+    session->request.queue = NULL;
+    session_finish_delayed_reply(session);
 }
 
-void forwarding_send_returned(struct client *client)
+void forwarding_send_returned(struct session *session)
 {
-    struct request *request = &client->request;
+    struct request *request = &session->request;
     uint32_t shard = request->redirect.shard;
-    ASSERT(client->request_state == REQUEST_WAITING && client->forwarded == 0);
-    client->request_state = REQUEST_READY;
-    output_clear_unfinished_reply(&client->output);
-    if (has_lost_watches(client)) {
-        fail_transaction(client);
+    ASSERT(session->request_state == REQUEST_WAITING && session->forwarded == 0);
+    session->request_state = REQUEST_READY;
+    output_clear_unfinished_reply(&session->output);
+    if (has_lost_watches(session)) {
+        fail_transaction(session);
         return;
     }
-    if (may_have_lost_replies(client) || order_awaits_messages(client) || !has_room(client)) {
-        forwarding_hold(client);
+    if (may_have_lost_replies(session) || order_awaits_messages(session) || !has_room(session)) {
+        forwarding_hold(session);
         return;
     }
     if (shard == (uint32_t)EXEC_ALL_SHARDS)
-        begin_gathering(client);
-    else if (request->queue == NULL && is_independent(client, request->command))
-        send_without_waiting(client, shard);
+        begin_gathering(session);
+    else if (request->queue == NULL && is_independent(session, request->command))
+        send_without_waiting(session, shard);
     else
-        send_and_wait(client, shard);
+        send_and_wait(session, shard);
 }
 
-void forwarding_send_local_command(struct client *client, uint32_t shard)
+void forwarding_send_local_command(struct session *session, uint32_t shard)
 {
-    ASSERT(client->request_state == REQUEST_READY);
-    if (output_is_gated(&client->output) || order_awaits_messages(client) || !has_room(client))
-        forwarding_hold(client);
+    ASSERT(session->request_state == REQUEST_READY);
+    if (output_is_gated(&session->output) || order_awaits_messages(session) || !has_room(session))
+        forwarding_hold(session);
     else
-        send_and_wait(client, shard);
+        send_and_wait(session, shard);
 }
 
-bool forwarding_find_written_shard(const struct client *client, uint32_t *shard)
+bool forwarding_find_written_shard(const struct session *session, uint32_t *shard)
 {
-    const struct exec *exec = client->server->exec;
+    const struct exec *exec = session->server->exec;
     uint32_t count = exec_shard_count(exec);
     for (*shard = 0; *shard < count; (*shard)++) {
-        if ((client->written_shards >> (*shard % 64) & 1) != 0 && !exec_leads_shard(exec, *shard) &&
-            !NODE_MUTANT(waits_ignore_written_shards))
+        if ((session->written_shards >> (*shard % 64) & 1) != 0 &&
+            !exec_leads_shard(exec, *shard) && !NODE_MUTANT(waits_ignore_written_shards))
             return true;
     }
     *shard = 0;
-    return client->written_shards == 0 && !exec_leads_shard(exec, 0);
+    return session->written_shards == 0 && !exec_leads_shard(exec, 0);
 }
 
 /* ---- executing requests again ---- */
 
 /* Returns the buffer with the arguments of a large request if it has nothing else. Copying such a
  * request would stop the loop, and take the same memory again. */
-static struct buf *find_large_arguments(struct client *client)
+static struct buf *find_large_arguments(struct session *session)
 {
-    const struct request *request = &client->request;
+    const struct request *request = &session->request;
     if (request->queue != NULL)
-        return client->transaction->bytes.size >= COPIED_MAX ? &client->transaction->bytes : NULL;
-    struct input *input = &client->input;
+        return session->transaction->bytes.size >= COPIED_MAX ? &session->transaction->bytes : NULL;
+    struct input *input = &session->input;
     size_t size = input_current(input)->size;
     return input_size(input) == size && size >= COPIED_MAX ? &input->bytes : NULL;
 }
 
-void forwarding_order_behind_writes(struct client *client, struct exec_gate *gate)
+void forwarding_order_behind_writes(struct session *session, struct exec_gate *gate)
 {
-    struct request *request = &client->request;
+    struct request *request = &session->request;
     const struct exec_gate *own = request->gate_count == 0 ? NULL : &request->gates[0];
     uint32_t shard = own == NULL ? 0 : own->shard;
-    if (!output_is_gated(&client->output) || request->gate_count > 1 ||
-        (own == NULL && !exec_find_shard(client->server->exec, request, &shard)) ||
-        !output_find_gate(&client->output, shard, gate))
+    if (!output_is_gated(&session->output) || request->gate_count > 1 ||
+        (own == NULL && !exec_find_shard(session->server->exec, request, &shard)) ||
+        !output_find_gate(&session->output, shard, gate))
         return;
     if (own != NULL && (own->term != gate->term || own->index >= gate->index))
         return;
@@ -414,11 +414,11 @@ static bool has_changed_this_node(const struct request *request)
     return false;
 }
 
-void forwarding_keep_request(struct client *client, int database)
+void forwarding_keep_request(struct session *session, int database)
 {
-    const struct request *request = &client->request;
+    const struct request *request = &session->request;
     const struct exec_gate *gate = &request->gates[0];
-    ASSERT(client->output.keeps_requests && request->gate_count > 0);
+    ASSERT(session->output.keeps_requests && request->gate_count > 0);
     /* FORWARD_HAS_WATCHES without a number: EXEC replies nil, because nobody knows whether the
      * watched keys have changed. */
     bool has_watches = request->queue != NULL && request->watches != NULL &&
@@ -426,24 +426,24 @@ void forwarding_keep_request(struct client *client, int database)
     /* A write that has changed nothing can have an effect when it is executed again. */
     bool is_sent_once = has_changed_this_node(request);
     bool only_reads =
-        gate->is_read && !is_sent_once && exec_request_only_reads(client->server->exec, request);
+        gate->is_read && !is_sent_once && exec_request_only_reads(session->server->exec, request);
     uint8_t flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                               (request->queue != NULL ? FORWARD_IS_TRANSACTION : 0) |
                               (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
-                              (client->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
+                              (session->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                               (has_watches ? FORWARD_HAS_WATCHES : 0) |
                               (is_sent_once ? FORWARD_IS_SENT_ONCE : 0));
     struct kept_options options = {.database = database,
-                                   .arrived_us = client->arrived_us,
+                                   .arrived_us = session->arrived_us,
                                    .shard = gate->shard,
                                    .flags = flags,
-                                   .user = &client->account->name,
-                                   .arguments = find_large_arguments(client)};
-    kept_requests_add(&client->output.kept, request, &options);
-    client->output.begins_barrier = (request->command->flags & CMD_BLOCKING) != 0;
-    if (options.arguments == &client->input.bytes)
-        client->input.head = input_current(&client->input)->size = 0;
-    client->lost_leaderships = exec_lost_leaderships(client->server->exec);
+                                   .user = &session->account->name,
+                                   .arguments = find_large_arguments(session)};
+    kept_requests_add(&session->output.kept, request, &options);
+    session->output.begins_barrier = (request->command->flags & CMD_BLOCKING) != 0;
+    if (options.arguments == &session->input.bytes)
+        session->input.head = input_current(&session->input)->size = 0;
+    session->lost_leaderships = exec_lost_leaderships(session->server->exec);
 }
 
 static void set_properties_of_repeat(const struct server *server, struct kept_request *kept)
@@ -462,14 +462,14 @@ static void set_properties_of_repeat(const struct server *server, struct kept_re
     request->waited_us = server->now.boot_us - kept->arrived_us;
 }
 
-void forwarding_repeat_requests(struct client *client)
+void forwarding_repeat_requests(struct session *session)
 {
-    struct output *output = &client->output;
-    while (output->unsent_repeats > 0 && home_accepts(client->home, client->id)) {
+    struct output *output = &session->output;
+    while (output->unsent_repeats > 0 && home_accepts(session->home, session->id)) {
         struct kept_request kept;
         kept_requests_read_first(&output->kept, &kept);
-        set_properties_of_repeat(client->server, &kept);
-        (void)send_for_client(client, kept.shard, &kept.request);
+        set_properties_of_repeat(session->server, &kept);
+        (void)send_for_client(session, kept.shard, &kept.request);
         kept_request_free(&kept);
         kept_requests_remove(&output->kept, 1);
         output->unsent_repeats--;
@@ -479,34 +479,34 @@ void forwarding_repeat_requests(struct client *client)
 /* ---- answers ---- */
 
 /* Adapts the number of requests that may be under way to the size of the replies. */
-static void adapt_window(struct client *client, size_t reply_size)
+static void adapt_window(struct session *session, size_t reply_size)
 {
     size_t fitting = SERVER_OUTPUT_STALL_BYTES / (reply_size + 1) + 1;
-    if (client->forward_window < WINDOW_MAX)
-        client->forward_window++;
-    if (client->forward_window > fitting)
-        client->forward_window = (uint32_t)fitting;
+    if (session->forward_window < WINDOW_MAX)
+        session->forward_window++;
+    if (session->forward_window > fitting)
+        session->forward_window = (uint32_t)fitting;
 }
 
-static void append_reply(struct client *client, struct bytes reply)
+static void append_reply(struct session *session, struct bytes reply)
 {
-    ASSERT(client->forwarded > 0 && !client->output.is_reply_open);
+    ASSERT(session->forwarded > 0 && !session->output.is_reply_open);
     if (reply.size > 0 && reply.data[0] == '-')
-        stats_count_error(&client->server->stats, bytes_of(reply.data + 1, reply.size - 1));
-    buf_append(output_begin_raw_reply(&client->output), reply);
-    output_finish_reply(&client->output, NULL, 0);
-    client->forwarded--;
-    adapt_window(client, reply.size);
-    if (client->forwarded == 0 && (client->is_input_ended || client->has_bad_input))
-        client_make_runnable(client); /* closes the client if there is no further request */
+        stats_count_error(&session->server->stats, bytes_of(reply.data + 1, reply.size - 1));
+    buf_append(output_begin_raw_reply(&session->output), reply);
+    output_finish_reply(&session->output, NULL, 0);
+    session->forwarded--;
+    adapt_window(session, reply.size);
+    if (session->forwarded == 0 && (session->is_input_ended || session->has_bad_input))
+        session_make_runnable(session); /* closes the client if there is no further request */
 }
 
 /* Executes a command of a forwarded transaction on this node. */
-static void run_queued_command(struct client *client, const struct queued *queued,
+static void run_queued_command(struct session *session, const struct queued *queued,
                                struct reply *reply)
 {
-    struct server *server = client->server;
-    if (permissions_refuse_queued_command(server, client, queued, reply))
+    struct server *server = session->server;
+    if (permissions_refuse_queued_command(server, session, queued, reply))
         return;
     struct call call = {
         .argv = queued->argv,
@@ -514,10 +514,10 @@ static void run_queued_command(struct client *client, const struct queued *queue
         .command = queued->command,
         .table = server->table,
         .reply = *reply,
-        .database = client->database,
+        .database = session->database,
         .now_ms = (int64_t)(server->now.wall_us / 1000),
         .now_us = (int64_t)server->now.wall_us,
-        .client = client,
+        .session = session,
         .in_transaction = true,
     };
     queued->command->function(&call);
@@ -526,9 +526,10 @@ static void run_queued_command(struct client *client, const struct queued *queue
 /* Writes the reply of EXEC: the elements from the leader, and between them the replies of the
  * commands that run on this node. These commands run only now, when the leader has executed and
  * committed the others. Returns false if the transaction was not executed. */
-static bool merge_transaction(struct client *client, struct bytes from_leader, struct reply *reply)
+static bool merge_transaction(struct session *session, struct bytes from_leader,
+                              struct reply *reply)
 {
-    const struct request *request = &client->request;
+    const struct request *request = &session->request;
     size_t count, at = resp_array_head_size(from_leader, &count);
     if (at == 0)
         return false;
@@ -541,7 +542,7 @@ static bool merge_transaction(struct client *client, struct bytes from_leader, s
         buf_append(reply->out, bytes_of(rest.data, size));
         at += size;
         if (is_here)
-            run_queued_command(client, queued, reply);
+            run_queued_command(session, queued, reply);
         else if (size == 0)
             reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
     }
@@ -554,59 +555,59 @@ static bool is_watch(const struct command *command)
 }
 
 /* Completes the request for which the client waits. */
-static void complete_request(struct client *client, const struct home_answer *answer)
+static void complete_request(struct session *session, const struct home_answer *answer)
 {
-    struct request *request = &client->request;
-    ASSERT(client->request_state == REQUEST_WAITING && client->awaited_number == answer->number);
-    client->awaited_number = 0;
-    if (client->gather_end != 0 && continue_gathering(client, answer))
+    struct request *request = &session->request;
+    ASSERT(session->request_state == REQUEST_WAITING && session->awaited_number == answer->number);
+    session->awaited_number = 0;
+    if (session->gather_end != 0 && continue_gathering(session, answer))
         return;
-    struct reply reply = client_begin_delayed_reply(client);
-    if (client->gather_end != 0) {
-        client->gather_end = 0;
-        gather_finish(&client->gather, &reply);
-        client_finish_delayed_reply(client);
+    struct reply reply = session_begin_delayed_reply(session);
+    if (session->gather_end != 0) {
+        session->gather_end = 0;
+        gather_finish(&session->gather, &reply);
+        session_finish_delayed_reply(session);
         return;
     }
     bool is_merged = request->queue != NULL && answer->result == HOME_ANSWERED &&
-                     merge_transaction(client, answer->reply, &reply);
-    if (!is_merged && !server_stop_withholds_reply(client, answer->reply))
+                     merge_transaction(session, answer->reply, &reply);
+    if (!is_merged && !server_stop_withholds_reply(session, answer->reply))
         buf_append(reply.out, reply_of_answer(answer));
     if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
-        client->database = (int)answer->database;
+        session->database = (int)answer->database;
     if (request->queue != NULL) {
-        client_discard_transaction(client);
+        session_discard_transaction(session);
         request->queue = NULL;
-    } else if (is_watch(request->command) && !answer->has_failed && client->watch == 0) {
-        client->watch = answer->watch;
-        client->watch_shard = client->forward_shard;
+    } else if (is_watch(request->command) && !answer->has_failed && session->watch == 0) {
+        session->watch = answer->watch;
+        session->watch_shard = session->forward_shard;
     }
-    client_finish_delayed_reply(client);
+    session_finish_delayed_reply(session);
 }
 
-static void handle_answer(struct client *client, const struct home_answer *answer)
+static void handle_answer(struct session *session, const struct home_answer *answer)
 {
     if (!NODE_MUTANT(replicas_ignore_leader_replies))
-        client->request.leader_reply_us = client->server->now.boot_us;
+        session->request.leader_reply_us = session->server->now.boot_us;
     if (answer->index != 0)
-        client->written_shards |= 1ULL << (answer->shard % 64);
-    if (answer->number == client->awaited_number) {
-        complete_request(client, answer);
+        session->written_shards |= 1ULL << (answer->shard % 64);
+    if (answer->number == session->awaited_number) {
+        complete_request(session, answer);
         return;
     }
-    bool is_repeated = output_awaits_repeated_replies(&client->output);
+    bool is_repeated = output_awaits_repeated_replies(&session->output);
     if (answer->has_failed)
-        order_note_error(client, reply_of_answer(answer),
-                         is_repeated && output_mutes_repeated_replies(&client->output));
-    if (client->is_closing_soon)
+        order_note_error(session, reply_of_answer(answer),
+                         is_repeated && output_mutes_repeated_replies(&session->output));
+    if (session->is_closing_soon)
         return;
     if (is_repeated)
-        (void)output_add_repeated_reply(&client->output, reply_of_answer(answer));
+        (void)output_add_repeated_reply(&session->output, reply_of_answer(answer));
     else
-        append_reply(client, reply_of_answer(answer));
-    client_handle_output_change(client);
-    if (!client->is_closing_soon)
-        forwarding_release(client);
+        append_reply(session, reply_of_answer(answer));
+    session_handle_output_change(session);
+    if (!session->is_closing_soon)
+        forwarding_release(session);
 }
 
 void forwarding_handle_answers(struct server *server)
@@ -615,21 +616,21 @@ void forwarding_handle_answers(struct server *server)
     struct home_answer answer;
     bool has_answers = false;
     while (forwarding->home != NULL && home_next_answer(forwarding->home, &answer)) {
-        struct client *client = client_find(server, answer.client);
+        struct session *session = session_find(server, answer.client);
         has_answers = true;
-        if (client != NULL)
-            handle_answer(client, &answer);
+        if (session != NULL)
+            handle_answer(session, &answer);
     }
     if (has_answers && forwarding->is_full)
         release_all_clients(forwarding);
 }
 
-void forwarding_forget_client(struct client *client)
+void forwarding_forget_client(struct session *session)
 {
-    if (client->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
-        home_forget_client(client->home, client->id);
-    if (client->awaited_number != 0)
-        client->request_state = REQUEST_NONE;
-    client->forwarded = 0;
-    client->awaited_number = 0;
+    if (session->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
+        home_forget_client(session->home, session->id);
+    if (session->awaited_number != 0)
+        session->request_state = REQUEST_NONE;
+    session->forwarded = 0;
+    session->awaited_number = 0;
 }

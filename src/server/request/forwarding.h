@@ -36,50 +36,50 @@ struct forwarding {
 /* Returns whether a request with this redirect is forwarded. Otherwise the client receives an error
  * with the redirect: if there is no home, or if the client has declared that it follows redirects
  * (CLIENT CAPA) and the leader is known. */
-bool forwarding_applies(const struct client *client, const struct exec_redirect *redirect);
+bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect);
 
 /* Returns whether the client's next request must be held. The caller has checked that the client
  * has `home` set. `command` is NULL if the command is unknown. */
-bool forwarding_must_hold(const struct client *client, const struct command *command);
+bool forwarding_must_hold(const struct session *session, const struct command *command);
 
 /* Holds the parsed request of the client. Discards its reply if it has begun. */
-void forwarding_hold(struct client *client);
+void forwarding_hold(struct session *session);
 
 /* Lets a held client continue. No effect on other clients. */
-void forwarding_release(struct client *client);
+void forwarding_release(struct session *session);
 
 /* Sends the request behind other forwarded requests of the client (client->forwarded > 0).
  * forwarding_must_hold has returned false for it. */
-void forwarding_send_next(struct client *client);
+void forwarding_send_next(struct session *session);
 
 /* Sends a request that exec has returned because another node leads its shard. */
-void forwarding_send_returned(struct client *client);
+void forwarding_send_returned(struct session *session);
 
 /* Sends a command of server/ that another node must execute: WATCH, WAIT or WAITAOF. The function
  * of the command calls this instead of writing a reply. */
-void forwarding_send_local_command(struct client *client, uint32_t shard);
+void forwarding_send_local_command(struct session *session, uint32_t shard);
 
 /* Finds a shard that the client has written to and that another node leads. WAIT is then sent to
  * that node. Returns false if there is none. */
-bool forwarding_find_written_shard(const struct client *client, uint32_t *shard);
+bool forwarding_find_written_shard(const struct session *session, uint32_t *shard);
 
 /* To be called for an executed request. If an earlier write of the client in the same shard still
  * waits for its log entry, the reply waits for this entry, too, unless it waits for a later one
  * already. The entry is stored in *gate. If it is lost, both requests are executed again. Otherwise
  * the reply would be older than the effect of the write before it. */
-void forwarding_order_behind_writes(struct client *client, struct exec_gate *gate);
+void forwarding_order_behind_writes(struct session *session, struct exec_gate *gate);
 
 /* Keeps the executed request until its gates are open (output_finish_reply). `database` was
  * selected before the request. May take the memory of the arguments, so that the input is empty
  * afterwards. */
-void forwarding_keep_request(struct client *client, int database);
+void forwarding_keep_request(struct session *session, int database);
 
 /* Executes requests again whose replies were lost with a leadership. To be called in each turn
  * while output.unsent_repeats is not 0. */
-void forwarding_repeat_requests(struct client *client);
+void forwarding_repeat_requests(struct session *session);
 
 /* Passes the answers of the home to the clients. */
 void forwarding_handle_answers(struct server *server);
 
 /* To be called when the client disconnects. */
-void forwarding_forget_client(struct client *client);
+void forwarding_forget_client(struct session *session);

@@ -27,19 +27,19 @@ static bool transaction_may_change_data(const struct server *server,
     return false;
 }
 
-bool pause_delay_if_needed(struct client *client, const struct command *command)
+bool pause_delay_if_needed(struct session *session, const struct command *command)
 {
-    struct server *server = client->server;
-    ASSERT(server_is_paused(server) && client->request_state == REQUEST_READY);
-    bool runs_transaction = (command->runs & RUN_QUEUE) != 0 && transaction_can_run(client);
-    const struct request *request = &client->request;
+    struct server *server = session->server;
+    ASSERT(server_is_paused(server) && session->request_state == REQUEST_READY);
+    bool runs_transaction = (command->runs & RUN_QUEUE) != 0 && transaction_can_run(session);
+    const struct request *request = &session->request;
     if (!server->pause.is_all && request->token == NULL &&
         !may_change_data(server, command, request->argv) &&
-        !(runs_transaction && transaction_may_change_data(server, client->transaction)))
+        !(runs_transaction && transaction_may_change_data(server, session->transaction)))
         return false;
-    client->is_paused = true;
-    list_remove(&client->run_link);
-    list_push_back(&server->paused, &client->run_link);
+    session->is_paused = true;
+    list_remove(&session->run_link);
+    list_push_back(&server->paused, &session->run_link);
     return true;
 }
 
@@ -57,9 +57,9 @@ void pause_end(struct server *server)
     server->pause = (struct pause){0};
     exec_keep_expired_keys(server->exec, false);
     while (!list_is_empty(&server->paused)) {
-        struct client *client = CONTAINER_OF(server->paused.next, struct client, run_link);
-        ASSERT(client->is_paused && client->request_state == REQUEST_READY);
-        client->is_paused = false;
-        client_make_runnable(client);
+        struct session *session = CONTAINER_OF(server->paused.next, struct session, run_link);
+        ASSERT(session->is_paused && session->request_state == REQUEST_READY);
+        session->is_paused = false;
+        session_make_runnable(session);
     }
 }

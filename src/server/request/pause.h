@@ -4,12 +4,12 @@
 
 #include "commands/command.h"
 
-struct client;
+struct session;
 struct server;
 
 /* To be called while the server is paused. Returns whether the request must wait, and then puts the
  * client on server->paused. Scripts with the flag no-writes count as reads. */
-bool pause_delay_if_needed(struct client *client, const struct command *command);
+bool pause_delay_if_needed(struct session *session, const struct command *command);
 
 /* Starts the pause, or extends it. until_us is its end in microseconds since boot. is_all: all
  * requests wait, not only writes. A second call during a pause can only make the pause longer or

@@ -3,23 +3,24 @@
 #include "server/request/refusal.h"
 #include "server/state.h"
 
-const char *permissions_check_waiting_request(void *context, struct client *client)
+const char *permissions_check_waiting_request(void *context, struct session *session)
 {
     struct buf *text = &((struct server *)context)->users.denial_text;
     buf_clear(text);
-    if (!refusal_append_lost_permission(client, text))
+    if (!refusal_append_lost_permission(session, text))
         return NULL;
     buf_append_u8(text, 0);
     return (const char *)text->data;
 }
 
 /* Appends the error of Redis for a queued command whose permission was revoked before EXEC. */
-static void append_queued_denial(const struct client *client, const struct acl_request *request,
+static void append_queued_denial(const struct session *session, const struct acl_request *request,
                                  enum acl_denial denial, struct buf *out)
 {
     if (denial >= ACL_DENIED_SORT_BY) {
         buf_append_string(out, "ERR ");
-        users_append_denial_text(buf_bytes(&client->account->name), request, denial, 0, false, out);
+        users_append_denial_text(buf_bytes(&session->account->name), request, denial, 0, false,
+                                 out);
         return;
     }
     buf_printf(out,
@@ -31,25 +32,25 @@ static void append_queued_denial(const struct client *client, const struct acl_r
                                             : "access one of the channels used as arguments");
 }
 
-bool permissions_refuse_queued_command(void *context, struct client *client,
+bool permissions_refuse_queued_command(void *context, struct session *session,
                                        const struct queued *queued, struct reply *reply)
 {
     struct server *server = context;
     struct acl_request request;
     int position;
-    enum acl_denial denial = users_check_queued_command(client, queued, &request, &position);
+    enum acl_denial denial = users_check_queued_command(session, queued, &request, &position);
     if (denial == ACL_PERMITTED || reply == NULL)
         return denial != ACL_PERMITTED;
     struct buf text = {0};
-    append_queued_denial(client, &request, denial, &text);
+    append_queued_denial(session, &request, denial, &text);
     reply_error(reply, "%.*s", (int)text.size, (const char *)text.data);
     stats_count_error(&server->stats, buf_bytes(&text));
-    users_log_denial(client, &request, denial, position, "multi");
+    users_log_denial(session, &request, denial, position, "multi");
     buf_free(&text);
     return true;
 }
 
-const char *permissions_check_script_command(void *context, struct client *client,
+const char *permissions_check_script_command(void *context, struct session *session,
                                              const struct command *command,
                                              const struct command *container,
                                              const struct bytes *argv, int argc, bool is_question)
@@ -57,22 +58,22 @@ const char *permissions_check_script_command(void *context, struct client *clien
     struct server *server = context;
     struct acl_request request = {command, container, argv, argc};
     int position;
-    enum acl_denial denial = users_check_permission(client, &request, &position);
+    enum acl_denial denial = users_check_permission(session, &request, &position);
     if (denial == ACL_PERMITTED)
         return NULL;
     struct buf *text = &server->users.denial_text;
     buf_clear(text);
     buf_append_string(text, "ERR ACL failure in script: ");
-    users_append_denial_text(buf_bytes(&client->account->name), &request, denial, position, false,
+    users_append_denial_text(buf_bytes(&session->account->name), &request, denial, position, false,
                              text);
     buf_append_u8(text, 0);
     if (!is_question)
-        users_log_denial(client, &request, denial, position, "lua");
+        users_log_denial(session, &request, denial, position, "lua");
     return (const char *)text->data;
 }
 
-uint64_t permissions_digest(void *context, const struct client *client)
+uint64_t permissions_digest(void *context, const struct session *session)
 {
     (void)context;
-    return client->account->digest;
+    return session->account->digest;
 }

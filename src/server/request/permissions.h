@@ -9,14 +9,14 @@
 
 #include "exec/exec.h"
 
-const char *permissions_check_waiting_request(void *context, struct client *client);
+const char *permissions_check_waiting_request(void *context, struct session *session);
 
-bool permissions_refuse_queued_command(void *context, struct client *client,
+bool permissions_refuse_queued_command(void *context, struct session *session,
                                        const struct queued *queued, struct reply *reply);
 
-const char *permissions_check_script_command(void *context, struct client *client,
+const char *permissions_check_script_command(void *context, struct session *session,
                                              const struct command *command,
                                              const struct command *container,
                                              const struct bytes *argv, int argc, bool is_question);
 
-uint64_t permissions_digest(void *context, const struct client *client);
+uint64_t permissions_digest(void *context, const struct session *session);

@@ -8,20 +8,21 @@
 
 /* Returns true if the client is redirected by MOVED, which contains a slot, and false if by
  * REDIRECT. */
-static bool uses_slots(const struct client *client)
+static bool uses_slots(const struct session *session)
 {
-    return client == NULL || client->server->config->cluster_enabled || !client->follows_redirects;
+    return session == NULL || session->server->config->cluster_enabled ||
+           !session->follows_redirects;
 }
 
 static void write_redirect_to_leader(const struct exec_redirect *redirect,
-                                     const struct client *client, struct reply *reply)
+                                     const struct session *session, struct reply *reply)
 {
     uint16_t port = 0;
-    if (client != NULL && server_client_has_tls(client) && client->server->tls_port_fn != NULL)
-        port = client->server->tls_port_fn(client->server->tls_port_ctx, redirect->shard);
+    if (session != NULL && server_client_has_tls(session) && session->server->tls_port_fn != NULL)
+        port = session->server->tls_port_fn(session->server->tls_port_ctx, redirect->shard);
     const char *colon = strrchr(redirect->leader, ':');
     char code[sizeof("MOVED 16383")] = "REDIRECT";
-    if (uses_slots(client))
+    if (uses_slots(session))
         (void)snprintf(code, sizeof(code), "MOVED %u", redirect->slot % SLOT_COUNT);
     if (port == 0 || colon == NULL)
         reply_error(reply, "%s %s", code, redirect->leader);
@@ -30,13 +31,13 @@ static void write_redirect_to_leader(const struct exec_redirect *redirect,
                     port);
 }
 
-void redirect_write_error(const struct exec_redirect *redirect, const struct client *client,
+void redirect_write_error(const struct exec_redirect *redirect, const struct session *session,
                           struct reply *reply)
 {
     switch (redirect->reason) {
     case EXEC_REDIRECT_LEADER:
         if (redirect->leader[0] != 0)
-            write_redirect_to_leader(redirect, client, reply);
+            write_redirect_to_leader(redirect, session, reply);
         else
             reply_error(reply, "CLUSTERDOWN The shard of slot %u has no leader", redirect->slot);
         return;

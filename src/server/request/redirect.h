@@ -7,10 +7,10 @@
 #include "codec/resp_reply.h"
 #include "exec/exec.h"
 
-struct client;
+struct session;
 
 /* Writes the error for the redirect, whose reason must not be EXEC_REDIRECT_NONE. A client with TLS
  * is sent to the TLS port of the other node, if that port is known. client: NULL for a request
  * without a connection. */
-void redirect_write_error(const struct exec_redirect *redirect, const struct client *client,
+void redirect_write_error(const struct exec_redirect *redirect, const struct session *session,
                           struct reply *reply);

@@ -13,15 +13,15 @@
 
 enum { SHOWN_MAX = 128 }; /* maximum number of bytes of the request that an error repeats */
 
-static bool may_use_debug(const struct client *client)
+static bool may_use_debug(const struct session *session)
 {
-    switch ((enum config_debug_command)client->server->config->enable_debug_command) {
+    switch ((enum config_debug_command)session->server->config->enable_debug_command) {
     case CONFIG_DEBUG_NO:
         return false;
     case CONFIG_DEBUG_YES:
         return true;
     case CONFIG_DEBUG_LOCAL:
-        return !client->has_socket || client->conn.is_loopback;
+        return !session->has_socket || session->conn.is_loopback;
     }
     UNREACHABLE();
 }
@@ -29,93 +29,95 @@ static bool may_use_debug(const struct client *client)
 /* Returns whether a proxy only builds a forwarded transaction with this command. The home has
  * checked the command, and EXEC checks it again. If MULTI itself were refused, the commands behind
  * it would run one by one. */
-static bool builds_forwarded_transaction(const struct client *client, const struct command *command)
+static bool builds_forwarded_transaction(const struct session *session,
+                                         const struct command *command)
 {
-    if (client->proxy == NULL)
+    if (session->proxy == NULL)
         return false;
     return (command->runs & RUN_UNQUEUED) != 0 ? strcmp(command->name, "multi") == 0
-                                               : client->transaction != NULL;
+                                               : session->transaction != NULL;
 }
 
-static bool lacks_login(const struct client *client, const struct command *command)
+static bool lacks_login(const struct session *session, const struct command *command)
 {
-    return !client->is_authenticated && (command->flags & CMD_NO_AUTH) == 0 &&
-           !users_is_login_optional(client->server) &&
-           !builds_forwarded_transaction(client, command);
+    return !session->is_authenticated && (command->flags & CMD_NO_AUTH) == 0 &&
+           !users_is_login_optional(session->server) &&
+           !builds_forwarded_transaction(session, command);
 }
 
-static bool is_denied(struct refusal *refusal, const struct client *client,
+static bool is_denied(struct refusal *refusal, const struct session *session,
                       struct acl_request request)
 {
     refusal->denied = request;
-    refusal->denial = users_check_permission(client, &request, &refusal->position);
+    refusal->denial = users_check_permission(session, &request, &refusal->position);
     return refusal->denial != ACL_PERMITTED;
 }
 
 /* A repeated ONCE EXEC gets the stored replies of all queued commands, so the user must be
  * permitted to run all of them. */
-static bool is_queued_command_denied(struct refusal *refusal, const struct client *client)
+static bool is_queued_command_denied(struct refusal *refusal, const struct session *session)
 {
-    if ((refusal->command->runs & RUN_QUEUE) == 0 || !transaction_can_run(client))
+    if ((refusal->command->runs & RUN_QUEUE) == 0 || !transaction_can_run(session))
         return false;
-    const struct queued *queue = transaction_finish_queue(client->transaction);
-    for (int i = 0; i < client->transaction->count && refusal->denial == ACL_PERMITTED; i++)
+    const struct queued *queue = transaction_finish_queue(session->transaction);
+    for (int i = 0; i < session->transaction->count && refusal->denial == ACL_PERMITTED; i++)
         refusal->denial =
-            users_check_queued_command(client, &queue[i], &refusal->denied, &refusal->position);
+            users_check_queued_command(session, &queue[i], &refusal->denied, &refusal->position);
     return refusal->denial != ACL_PERMITTED;
 }
 
-static bool is_denied_by_acl(struct refusal *refusal, const struct client *client)
+static bool is_denied_by_acl(struct refusal *refusal, const struct session *session)
 {
-    if (client->account->is_unrestricted || builds_forwarded_transaction(client, refusal->command))
+    if (session->account->is_unrestricted ||
+        builds_forwarded_transaction(session, refusal->command))
         return false;
-    const struct request *request = &client->request;
+    const struct request *request = &session->request;
     struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
     if (request->token == NULL)
-        return is_denied(refusal, client, own);
+        return is_denied(refusal, session, own);
     struct acl_request once = {&once_commands[0], NULL, request->argv - ONCE_ARGUMENTS,
                                request->argc + ONCE_ARGUMENTS};
-    return is_denied(refusal, client, once) || is_denied(refusal, client, own) ||
-           is_queued_command_denied(refusal, client);
+    return is_denied(refusal, session, once) || is_denied(refusal, session, own) ||
+           is_queued_command_denied(refusal, session);
 }
 
 static enum refusal_reason find_once_refusal(const struct command *command,
-                                             const struct client *client)
+                                             const struct session *session)
 {
-    if (client->request.token->size == 0)
+    if (session->request.token->size == 0)
         return REFUSAL_EMPTY_TOKEN;
-    if (client->request.token->size > ONCE_TOKEN_MAX)
+    if (session->request.token->size > ONCE_TOKEN_MAX)
         return REFUSAL_LONG_TOKEN;
     if (!once_accepts_command(command))
         return REFUSAL_ONCE;
-    if (client->transaction == NULL)
+    if (session->transaction == NULL)
         return REFUSAL_NONE;
     if ((command->runs & RUN_QUEUE) == 0)
         return REFUSAL_NO_MULTI;
-    return once_find_refused_command(client->transaction) == NULL ? REFUSAL_NONE
-                                                                  : REFUSAL_ONCE_QUEUE;
+    return once_find_refused_command(session->transaction) == NULL ? REFUSAL_NONE
+                                                                   : REFUSAL_ONCE_QUEUE;
 }
 
 /* Returns whether the command, or a command of the transaction that it executes, is one that Redis
  * refuses to replicas. To Redis, a client with MONITOR is a replica. */
-static bool uses_keyspace(const struct client *client, const struct command *command)
+static bool uses_keyspace(const struct session *session, const struct command *command)
 {
     uint32_t flags = command->flags;
-    if ((command->runs & RUN_QUEUE) != 0 && client->transaction != NULL)
-        flags |= client->transaction->flags;
+    if ((command->runs & RUN_QUEUE) != 0 && session->transaction != NULL)
+        flags |= session->transaction->flags;
     return (flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE)) != 0;
 }
 
 /* Returns whether a write is refused when it is queued. The client of a proxy would not see this
  * error, so for a proxy only EXEC is refused. */
-static bool lacks_replicas(const struct client *client, const struct command *command)
+static bool lacks_replicas(const struct session *session, const struct command *command)
 {
-    const struct config *config = client->server->config;
+    const struct config *config = session->server->config;
     if (config->min_replicas_to_write == 0 || config->min_replicas_max_lag_s == 0 ||
         (command->flags & CMD_WRITE) == 0 || (command->runs & RUN_UNQUEUED) != 0 ||
-        client->proxy != NULL)
+        session->proxy != NULL)
         return false;
-    int count = exec_count_good_replicas(client->server->exec);
+    int count = exec_count_good_replicas(session->server->exec);
     return count >= 0 && count < config->min_replicas_to_write;
 }
 
@@ -123,60 +125,62 @@ static bool lacks_replicas(const struct client *client, const struct command *co
  * outside of MULTI for commands that use the shard, exec decides this. Unlike in Redis, commands
  * for operators still work, and so do those that change the connection: if SELECT were refused, the
  * rest of its pipeline could write to the wrong database. */
-static bool is_blocked_by_script(const struct refusal *refusal, const struct client *client)
+static bool is_blocked_by_script(const struct refusal *refusal, const struct session *session)
 {
     const struct command *command = refusal->command;
-    if ((client->transaction == NULL && (command->runs & RUN_LOCAL) == 0) || client->proxy != NULL)
+    if ((session->transaction == NULL && (command->runs & RUN_LOCAL) == 0) ||
+        session->proxy != NULL)
         return false;
     /* Of ONCE, only the inner command is refused: if that is EXEC, the transaction must end. */
     if ((command->flags & CMD_ALLOW_BUSY) != 0 || (command->runs & RUN_WRAPS) != 0 ||
-        exec_get_busy_error(client->server->exec) == NULL)
+        exec_get_busy_error(session->server->exec) == NULL)
         return false;
-    return client->transaction != NULL || command->group == GROUP_SCRIPTING ||
+    return session->transaction != NULL || command->group == GROUP_SCRIPTING ||
            command_publishes(command) || strcmp(command->name, "ping") == 0 ||
            strcmp(command->name, "echo") == 0;
 }
 
-static enum refusal_reason find_refusal_reason(struct refusal *refusal, const struct client *client)
+static enum refusal_reason find_refusal_reason(struct refusal *refusal,
+                                               const struct session *session)
 {
     const struct command *command = refusal->command;
     if (__builtin_expect(command == NULL, 0))
         return refusal->container != NULL ? REFUSAL_UNKNOWN_SUBCOMMAND : REFUSAL_UNKNOWN_COMMAND;
-    if (!command_arity_fits(command, client->request.argc) || command->function == NULL)
+    if (!command_arity_fits(command, session->request.argc) || command->function == NULL)
         return REFUSAL_ARITY;
-    if ((command->flags & CMD_PROTECTED) != 0 && !may_use_debug(client))
+    if ((command->flags & CMD_PROTECTED) != 0 && !may_use_debug(session))
         return REFUSAL_DEBUG;
-    if (client->server->stale_users.are_stale && stale_users_prevent_request(client, command))
+    if (session->server->stale_users.are_stale && stale_users_prevent_request(session, command))
         return REFUSAL_STALE_USERS;
-    if (lacks_login(client, command))
+    if (lacks_login(session, command))
         return REFUSAL_AUTH;
-    if ((command->runs & RUN_IN_CLUSTER) != 0 && !client->server->config->cluster_enabled)
+    if ((command->runs & RUN_IN_CLUSTER) != 0 && !session->server->config->cluster_enabled)
         return REFUSAL_NO_CLUSTER;
-    if (client->transaction != NULL && (command->flags & CMD_NO_MULTI) != 0)
+    if (session->transaction != NULL && (command->flags & CMD_NO_MULTI) != 0)
         return REFUSAL_NO_MULTI;
-    if (is_denied_by_acl(refusal, client))
+    if (is_denied_by_acl(refusal, session))
         return REFUSAL_ACL;
-    if (client->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
-        exec_is_full(client->server->exec))
+    if (session->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
+        exec_is_full(session->server->exec))
         return REFUSAL_MEMORY;
-    if (client->transaction != NULL && lacks_replicas(client, command))
+    if (session->transaction != NULL && lacks_replicas(session, command))
         return REFUSAL_REPLICAS;
-    if (input_current(&client->input)->has_large_argument &&
-        call_has_long_key(command, client->request.argv, client->request.argc))
+    if (input_current(&session->input)->has_large_argument &&
+        call_has_long_key(command, session->request.argv, session->request.argc))
         return REFUSAL_LONG_KEY;
-    if (pubsub_is_subscribed(client) && client->protocol == 2 &&
+    if (pubsub_is_subscribed(session) && session->protocol == 2 &&
         !pubsub_is_allowed_command(command))
         return REFUSAL_SUBSCRIBED;
-    if (is_blocked_by_script(refusal, client))
+    if (is_blocked_by_script(refusal, session))
         return REFUSAL_BUSY;
-    if (!list_is_empty(&client->monitor_link) && uses_keyspace(client, command))
+    if (!list_is_empty(&session->monitor_link) && uses_keyspace(session, command))
         return REFUSAL_MONITOR;
-    return client->request.token == NULL ? REFUSAL_NONE : find_once_refusal(command, client);
+    return session->request.token == NULL ? REFUSAL_NONE : find_once_refusal(command, session);
 }
 
-bool refusal_is_needed(struct refusal *refusal, const struct client *client)
+bool refusal_is_needed(struct refusal *refusal, const struct session *session)
 {
-    refusal->reason = find_refusal_reason(refusal, client);
+    refusal->reason = find_refusal_reason(refusal, session);
     return refusal->reason != REFUSAL_NONE;
 }
 
@@ -188,28 +192,28 @@ static void append_truncated(struct buf *out, struct bytes text, size_t max)
     buf_append(out, bytes_of(text.data, end == NULL ? size : (size_t)(end - text.data)));
 }
 
-static void append_unknown_command(struct buf *out, const struct client *client)
+static void append_unknown_command(struct buf *out, const struct session *session)
 {
     buf_append_string(out, "unknown command '");
-    append_truncated(out, client->request.argv[0], SHOWN_MAX);
+    append_truncated(out, session->request.argv[0], SHOWN_MAX);
     buf_append_string(out, "', with args beginning with: ");
     size_t begin = out->size;
-    for (int i = 1; i < client->request.argc && out->size - begin < SHOWN_MAX; i++) {
+    for (int i = 1; i < session->request.argc && out->size - begin < SHOWN_MAX; i++) {
         size_t room = SHOWN_MAX - (out->size - begin);
         buf_append_u8(out, '\'');
-        append_truncated(out, client->request.argv[i], room);
+        append_truncated(out, session->request.argv[i], room);
         buf_append_string(out, "' ");
     }
 }
 
 static void append_unknown_subcommand(struct buf *out, const struct refusal *refusal,
-                                      const struct client *client)
+                                      const struct session *session)
 {
-    ASSERT(refusal->container != NULL && client->request.argc > 1);
+    ASSERT(refusal->container != NULL && session->request.argc > 1);
     buf_append_string(out, "unknown subcommand '");
-    append_truncated(out, client->request.argv[1], SHOWN_MAX);
+    append_truncated(out, session->request.argv[1], SHOWN_MAX);
     buf_append_string(out, "'. Try ");
-    struct bytes name = client->request.argv[0]; /* the container may have been renamed */
+    struct bytes name = session->request.argv[0]; /* the container may have been renamed */
     for (size_t i = 0; i < name.size; i++)
         buf_append_u8(out, (uint8_t)toupper(name.data[i]));
     buf_append_string(out, " HELP.");
@@ -233,7 +237,7 @@ static void append_arity_error(struct buf *out, const struct refusal *refusal)
 }
 
 static void append_once_error(struct buf *out, const struct refusal *refusal,
-                              const struct client *client)
+                              const struct session *session)
 {
     if (refusal->reason == REFUSAL_EMPTY_TOKEN) {
         buf_append_string(out, "the token of ONCE is empty");
@@ -241,7 +245,7 @@ static void append_once_error(struct buf *out, const struct refusal *refusal,
         buf_printf(out, "the token of ONCE is longer than %d bytes", ONCE_TOKEN_MAX);
     } else if (refusal->reason == REFUSAL_ONCE_QUEUE) {
         buf_printf(out, "ONCE cannot execute a transaction with '%s'",
-                   once_find_refused_command(client->transaction)->name);
+                   once_find_refused_command(session->transaction)->name);
     } else {
         buf_append_string(out, "ONCE cannot execute '");
         refusal_append_command_name(refusal->command, refusal->container, out);
@@ -263,17 +267,17 @@ static void append_error_with_code(struct buf *out, const char *error, const cha
 
 /* Appends the text of the error without its code, and sets *code. */
 static void append_error_text(struct buf *out, const struct refusal *refusal,
-                              const struct client *client, const char **code)
+                              const struct session *session, const char **code)
 {
     *code = "ERR ";
     switch (refusal->reason) {
     case REFUSAL_NONE:
         UNREACHABLE();
     case REFUSAL_UNKNOWN_COMMAND:
-        append_unknown_command(out, client);
+        append_unknown_command(out, session);
         break;
     case REFUSAL_UNKNOWN_SUBCOMMAND:
-        append_unknown_subcommand(out, refusal, client);
+        append_unknown_subcommand(out, refusal, session);
         break;
     case REFUSAL_ARITY:
         append_arity_error(out, refusal);
@@ -291,7 +295,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
     case REFUSAL_ONCE_QUEUE:
     case REFUSAL_EMPTY_TOKEN:
     case REFUSAL_LONG_TOKEN:
-        append_once_error(out, refusal, client);
+        append_once_error(out, refusal, session);
         break;
     case REFUSAL_NO_MULTI:
         buf_append_string(out, "Command not allowed inside a transaction");
@@ -305,7 +309,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
     case REFUSAL_ACL:
         if (refusal->denial < ACL_DENIED_SORT_BY)
             *code = "NOPERM ";
-        users_append_denial_text(buf_bytes(&client->account->name), &refusal->denied,
+        users_append_denial_text(buf_bytes(&session->account->name), &refusal->denied,
                                  refusal->denial, refusal->position, false, out);
         break;
     case REFUSAL_MEMORY:
@@ -315,7 +319,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         append_error_with_code(out, EXEC_NO_REPLICAS, code);
         break;
     case REFUSAL_BUSY:
-        append_error_with_code(out, exec_get_busy_error(client->server->exec), code);
+        append_error_with_code(out, exec_get_busy_error(session->server->exec), code);
         break;
     case REFUSAL_SUBSCRIBED:
         buf_append_string(out, "Can't execute '");
@@ -329,50 +333,50 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
     }
 }
 
-static void log_denial(const struct refusal *refusal, struct client *client)
+static void log_denial(const struct refusal *refusal, struct session *session)
 {
     if (refusal->reason == REFUSAL_ACL)
-        users_log_denial(client, &refusal->denied, refusal->denial, refusal->position,
-                         client->transaction != NULL ? "multi" : "toplevel");
+        users_log_denial(session, &refusal->denied, refusal->denial, refusal->position,
+                         session->transaction != NULL ? "multi" : "toplevel");
 }
 
-bool refusal_append_lost_permission(struct client *client, struct buf *out)
+bool refusal_append_lost_permission(struct session *session, struct buf *out)
 {
-    ASSERT(client->request.command != NULL);
-    struct refusal refusal = {.command = client->request.command,
-                              .container = client->last_container};
-    if (lacks_login(client, refusal.command))
+    ASSERT(session->request.command != NULL);
+    struct refusal refusal = {.command = session->request.command,
+                              .container = session->last_container};
+    if (lacks_login(session, refusal.command))
         refusal.reason = REFUSAL_AUTH;
-    else if (is_denied_by_acl(&refusal, client))
+    else if (is_denied_by_acl(&refusal, session))
         refusal.reason = REFUSAL_ACL;
     else
         return false;
     const char *code;
     struct buf text = {0};
-    append_error_text(&text, &refusal, client, &code);
+    append_error_text(&text, &refusal, session, &code);
     buf_append_string(out, code);
     buf_append(out, buf_bytes(&text));
     buf_free(&text);
-    log_denial(&refusal, client);
+    log_denial(&refusal, session);
     return true;
 }
 
-void refusal_reply(const struct refusal *refusal, struct client *client, struct reply *reply)
+void refusal_reply(const struct refusal *refusal, struct session *session, struct reply *reply)
 {
     const char *code;
     struct buf text = {0};
-    append_error_text(&text, refusal, client, &code);
-    log_denial(refusal, client);
+    append_error_text(&text, refusal, session, &code);
+    log_denial(refusal, session);
     if (refusal->command != NULL && (refusal->command->runs & RUN_QUEUE) != 0) {
         const char *shown_code =
             (refusal->reason == REFUSAL_AUTH || refusal->reason == REFUSAL_ACL) ? code : "";
         reply_error(reply, "EXECABORT Transaction discarded because of: %s%.*s", shown_code,
                     (int)text.size, (const char *)text.data);
-        client_discard_transaction(client);
+        session_discard_transaction(session);
     } else {
         reply_error(reply, "%s%.*s", code, (int)text.size, (const char *)text.data);
-        if (client->transaction != NULL)
-            transaction_abort(client->transaction);
+        if (session->transaction != NULL)
+            transaction_abort(session->transaction);
     }
     buf_free(&text);
 }

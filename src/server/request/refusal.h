@@ -41,15 +41,15 @@ struct refusal {
 };
 
 /* Returns whether the client's request must be refused, and sets the reason. */
-bool refusal_is_needed(struct refusal *refusal, const struct client *client);
+bool refusal_is_needed(struct refusal *refusal, const struct session *session);
 
 /* Writes the error reply. If the client has an open transaction, aborts it, so that EXEC will
  * return an error. If the refused command is EXEC itself, the transaction ends. */
-void refusal_reply(const struct refusal *refusal, struct client *client, struct reply *reply);
+void refusal_reply(const struct refusal *refusal, struct session *session, struct reply *reply);
 
 /* Checks the login and the permissions for a request that has waited in exec. If the request is not
  * permitted any more, logs the denial, appends the error with its code, and returns true. */
-bool refusal_append_lost_permission(struct client *client, struct buf *out);
+bool refusal_append_lost_permission(struct session *session, struct buf *out);
 
 /* Appends the full name of a command, such as "config|get", or just "get" if container is NULL. */
 void refusal_append_command_name(const struct command *command, const struct command *container,

@@ -49,7 +49,7 @@ static void send_to_nodes(struct server *server, struct script_kill *kill)
 
 void script_kill_execute(struct call *c, bool is_function)
 {
-    struct server *server = c->client->server;
+    struct server *server = c->session->server;
     struct script_kill *kill = mem_zero(sizeof(*kill));
     kill->number = ++server->script_kills.last_number;
     kill->is_function = is_function;

@@ -15,7 +15,7 @@ enum {
 
 struct script_wait {
     struct list link; /* server->script_waits */
-    struct client *client;
+    struct session *session;
     /* If both are NULL, the client waits for the scripts in its arguments. */
     struct script_change *change;
     struct script_kill *kill;
@@ -28,26 +28,26 @@ struct script_wait {
 static void begin_wait(struct call *c, struct script_change *change, uint64_t max_us,
                        script_reply_fn *finish)
 {
-    struct client *client = c->client;
-    struct server *server = client->server;
-    ASSERT(!c->in_transaction && client->request_state == REQUEST_READY);
-    ASSERT(client->script_wait == NULL);
+    struct session *session = c->session;
+    struct server *server = session->server;
+    ASSERT(!c->in_transaction && session->request_state == REQUEST_READY);
+    ASSERT(session->script_wait == NULL);
     struct script_wait *wait = mem_zero(sizeof(*wait));
-    wait->client = client;
+    wait->session = session;
     wait->change = change;
     wait->deadline_us = server->now.boot_us + max_us;
     wait->finish = finish;
     list_init(&wait->link);
     list_push_back(&server->script_waits, &wait->link);
-    client->script_wait = wait;
-    client->request_state = REQUEST_WAITING;
-    list_remove(&client->run_link);
+    session->script_wait = wait;
+    session->request_state = REQUEST_WAITING;
+    list_remove(&session->run_link);
 }
 
 void script_wait_for_change(struct call *c, struct script_change *change, script_reply_fn *finish)
 {
     ASSERT(change != NULL);
-    const struct server *server = ((const struct client *)c->client)->server;
+    const struct server *server = ((const struct session *)c->session)->server;
     uint64_t max_us = (uint64_t)server->config->forward_timeout_ms * 1000;
     if (exec_is_single_node(server->exec) || max_us > STORE_MAX_US)
         max_us = STORE_MAX_US;
@@ -71,12 +71,12 @@ void script_wait_reply_ok(struct server *server, const struct bytes *argv, int a
 void script_wait_for_kill(struct call *c, struct script_kill *kill)
 {
     begin_wait(c, NULL, STORE_MAX_US, script_wait_reply_ok);
-    c->client->script_wait->kill = kill;
+    c->session->script_wait->kill = kill;
 }
 
-void script_wait_free(struct client *client)
+void script_wait_free(struct session *session)
 {
-    struct script_wait *wait = client->script_wait;
+    struct script_wait *wait = session->script_wait;
     if (wait == NULL)
         return;
     if (wait->change != NULL)
@@ -85,7 +85,7 @@ void script_wait_free(struct client *client)
         script_kill_free(wait->kill);
     list_remove(&wait->link);
     mem_free(wait);
-    client->script_wait = NULL;
+    session->script_wait = NULL;
 }
 
 /* Returns whether the client need not wait for the scripts in its arguments any more. */
@@ -130,7 +130,7 @@ static bool has_ended(struct server *server, struct script_wait *wait, const cha
     if (wait->kill != NULL)
         return has_kill_ended(server, wait, error);
     if (wait->change == NULL)
-        return is_late || are_script_states_known(server, &wait->client->request);
+        return is_late || are_script_states_known(server, &wait->session->request);
     switch (exec_check_script_change(wait->change, error)) {
     case SCRIPT_CHANGE_APPLIED:
         return is_confirmed_by_nodes(server, wait);
@@ -144,15 +144,15 @@ static bool has_ended(struct server *server, struct script_wait *wait, const cha
 
 static void end_wait(struct script_wait *wait, const char *error)
 {
-    struct client *client = wait->client;
-    const struct request *request = &client->request;
-    struct reply reply = client_begin_delayed_reply(client);
+    struct session *session = wait->session;
+    const struct request *request = &session->request;
+    struct reply reply = session_begin_delayed_reply(session);
     if (error != NULL)
         reply_error(&reply, "%s", error);
     else
-        wait->finish(client->server, request->argv, request->argc, &reply);
-    script_wait_free(client);
-    client_finish_delayed_reply(client);
+        wait->finish(session->server, request->argv, request->argc, &reply);
+    script_wait_free(session);
+    session_finish_delayed_reply(session);
 }
 
 void script_wait_check_waiting_clients(struct server *server)
@@ -163,7 +163,7 @@ void script_wait_check_waiting_clients(struct server *server)
     {
         struct script_wait *wait = CONTAINER_OF(at, struct script_wait, link);
         const char *error;
-        if (wait->client->is_closing_soon)
+        if (wait->session->is_closing_soon)
             continue;
         if (has_ended(server, wait, &error))
             end_wait(wait, error);

@@ -4,7 +4,7 @@
 
 #include "commands/call.h"
 
-struct client;
+struct session;
 struct script_change;
 struct script_kill;
 struct server;
@@ -33,4 +33,4 @@ void script_wait_for_kill(struct call *c, struct script_kill *kill);
 void script_wait_check_waiting_clients(struct server *server);
 
 /* Frees client->script_wait, if there is one. */
-void script_wait_free(struct client *client);
+void script_wait_free(struct session *session);

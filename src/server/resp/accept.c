@@ -49,13 +49,13 @@ static bool is_refused_by_protected_mode(const struct server *server, const stru
            !standard->has_unapplied_record && !conn->is_loopback;
 }
 
-void admission_apply_protected_mode(struct client *client)
+void admission_apply_protected_mode(struct session *session)
 {
-    if (!client->has_socket || !is_refused_by_protected_mode(client->server, &client->conn))
+    if (!session->has_socket || !is_refused_by_protected_mode(session->server, &session->conn))
         return;
-    admission_report_refused_connection(client->server, protected_reason);
-    output_push(&client->output, bytes_of_string(protected_text), NULL);
-    client_close_after_output(client);
+    admission_report_refused_connection(session->server, protected_reason);
+    output_push(&session->output, bytes_of_string(protected_text), NULL);
+    session_close_after_output(session);
 }
 
 /* An unfinished handshake needs a descriptor like a client, so it counts as one. */
@@ -96,19 +96,19 @@ void admission_accept_after_handshake(struct server *server, struct conn *conn)
         refuse_connection(server, conn, protected_text, protected_reason);
         return;
     }
-    struct client *client = client_new(server);
-    client->conn = *conn;
-    client->has_socket = server->io != NULL;
-    if (client->has_socket) {
-        client->link = io_link_new(server->io, client, conn);
+    struct session *session = session_new(server);
+    session->conn = *conn;
+    session->has_socket = server->io != NULL;
+    if (session->has_socket) {
+        session->link = io_link_new(server->io, session, conn);
         return;
     }
-    if (!loop_add(server->loop, &client->conn.source)) {
-        conn_close(&client->conn);
-        client_close_soon(client);
+    if (!loop_add(server->loop, &session->conn.source)) {
+        conn_close(&session->conn);
+        session_close_soon(session);
         admission_report_refused_connection(server,
                                             "epoll cannot register another file descriptor");
         return;
     }
-    client->has_socket = true;
+    session->has_socket = true;
 }

@@ -3,7 +3,7 @@
 
 #include "net/conn.h"
 
-struct client;
+struct session;
 struct server;
 
 /* Creates a client for an accepted connection, or sends an error and closes the connection. Takes
@@ -23,4 +23,4 @@ void admission_report_refused_connection(struct server *server, const char *why)
 
 /* Closes a connection that was accepted while the users were stale, if protected-mode forbids it.
  */
-void admission_apply_protected_mode(struct client *client);
+void admission_apply_protected_mode(struct session *session);

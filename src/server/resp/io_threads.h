@@ -19,7 +19,7 @@
 #include "net/conn.h"
 #include "server/resp/input.h"
 
-struct client;
+struct session;
 struct io_link;
 struct io_threads;
 
@@ -36,7 +36,7 @@ enum io_event {
 };
 
 struct io_report {
-    struct client *client;
+    struct session *session;
     uint32_t events;
 };
 
@@ -67,7 +67,8 @@ struct io_counters io_threads_collect_counters(struct io_threads *io);
 
 /* Passes a connection on to the thread with the fewest connections. Takes ownership of the socket
  * and of the TLS session; the caller may use a copy of *conn only to query addresses. */
-struct io_link *io_link_new(struct io_threads *io, struct client *client, const struct conn *conn);
+struct io_link *io_link_new(struct io_threads *io, struct session *session,
+                            const struct conn *conn);
 
 /* Closes the connection. Output that is not written is lost. No report about it follows. */
 void io_link_close(struct io_link *link);

@@ -6,40 +6,40 @@
 #include "server/request/pause.h"
 #include "server/state.h"
 
-static struct client *first_client(struct list *list)
+static struct session *first_client(struct list *list)
 {
-    return list_is_empty(list) ? NULL : CONTAINER_OF(list->next, struct client, age_link);
+    return list_is_empty(list) ? NULL : CONTAINER_OF(list->next, struct session, age_link);
 }
 
 /* Returns whether the client waits for a reply. Such a client is not idle. */
-static bool waits_for_reply(const struct client *client)
+static bool waits_for_reply(const struct session *session)
 {
-    return client->request_state != REQUEST_NONE || client_unsent_size(client) > 0 ||
-           client->forwarded > 0 || output_is_gated(&client->output);
+    return session->request_state != REQUEST_NONE || session_unsent_size(session) > 0 ||
+           session->forwarded > 0 || output_is_gated(&session->output);
 }
 
-static void move_client_to_list(struct list *list, struct client *client)
+static void move_client_to_list(struct list *list, struct session *session)
 {
-    list_remove(&client->age_link);
-    list_push_back(list, &client->age_link);
+    list_remove(&session->age_link);
+    list_push_back(list, &session->age_link);
 }
 
 static void free_idle_buffers(struct server *server)
 {
     for (int i = 0; i < SWEEP_CLIENTS_MAX; i++) {
-        struct client *client = first_client(&server->active);
-        if (client == NULL || client->last_active_us + IDLE_AFTER_US > server->now.boot_us)
+        struct session *session = first_client(&server->active);
+        if (session == NULL || session->last_active_us + IDLE_AFTER_US > server->now.boot_us)
             return;
-        if (waits_for_reply(client)) {
-            client->last_active_us = server->now.boot_us;
-            move_client_to_list(&server->active, client);
+        if (waits_for_reply(session)) {
+            session->last_active_us = server->now.boot_us;
+            move_client_to_list(&server->active, session);
             continue;
         }
-        client_free_idle_buffers(client);
-        if (pubsub_is_subscribed(client))
-            list_remove(&client->age_link); /* `timeout` does not apply to subscribers */
+        client_free_idle_buffers(session);
+        if (pubsub_is_subscribed(session))
+            list_remove(&session->age_link); /* `timeout` does not apply to subscribers */
         else
-            move_client_to_list(&server->idle, client);
+            move_client_to_list(&server->idle, session);
     }
 }
 
@@ -47,12 +47,12 @@ static void close_timed_out_clients(struct server *server)
 {
     uint64_t timeout_us = (uint64_t)server->config->timeout * 1000000;
     for (int i = 0; i < SWEEP_CLIENTS_MAX && timeout_us > 0; i++) {
-        struct client *client = first_client(&server->idle);
-        if (client == NULL || client->last_active_us + timeout_us > server->now.boot_us)
+        struct session *session = first_client(&server->idle);
+        if (session == NULL || session->last_active_us + timeout_us > server->now.boot_us)
             return;
         server->stats.timeout_closes++;
-        list_remove(&client->age_link); /* the next client becomes the first of the list */
-        client_close_soon(client);
+        list_remove(&session->age_link); /* the next client becomes the first of the list */
+        session_close_soon(session);
     }
 }
 
@@ -61,16 +61,16 @@ static void close_clients_over_soft_limit(struct server *server)
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->over_soft)
     {
-        struct client *client = CONTAINER_OF(node, struct client, soft_link);
-        uint64_t limit_us = (uint64_t)client_output_limit(client)->soft_seconds * 1000000;
-        if (client->over_soft_us + limit_us > server->now.boot_us)
+        struct session *session = CONTAINER_OF(node, struct session, soft_link);
+        uint64_t limit_us = (uint64_t)session_output_limit(session)->soft_seconds * 1000000;
+        if (session->over_soft_us + limit_us > server->now.boot_us)
             continue; /* later clients may have a shorter limit */
         server->stats.output_limit_closes++;
-        client_log_close_reason(
-            client, LOG_LEVEL_WARNING,
+        session_log_close_reason(
+            session, LOG_LEVEL_WARNING,
             "its unsent replies exceed the soft client-output-buffer-limit for too "
             "long");
-        client_close_soon(client);
+        session_close_soon(session);
     }
 }
 

@@ -6,23 +6,23 @@
  * cache would lose keys before their requests are executed. */
 enum { REQUESTS_AHEAD = 32 };
 
-static enum input_err parse_input(struct client *client)
+static enum input_err parse_input(struct session *session)
 {
-    const struct server *server = client->server;
+    const struct server *server = session->server;
     struct input_rules rules = {.limits = server->limits,
-                                .is_trusted = client->is_authenticated || client->proxy != NULL ||
+                                .is_trusted = session->is_authenticated || session->proxy != NULL ||
                                               users_is_login_optional(server)};
-    return input_parse(&client->input, &rules);
+    return input_parse(&session->input, &rules);
 }
 
 /* Finds the command of a request. If the client repeats the previous command, its name is not
  * looked up again. */
-static void look_up_command(struct client *client, struct input_request *request,
+static void look_up_command(struct session *session, struct input_request *request,
                             const struct bytes *argv, int argc)
 {
     ASSERT(argc > 0);
-    struct server *server = client->server;
-    struct command_cache *cache = &client->cache;
+    struct server *server = session->server;
+    struct command_cache *cache = &session->cache;
     struct bytes name = argv[0];
     request->is_looked_up = true;
     request->container = NULL;
@@ -62,47 +62,47 @@ static const struct bytes *find_first_key(const struct input_request *request,
 
 /* Looks up the commands of the parsed requests, and begins to fetch their places in the hash table.
  * Returns the number of requests. */
-static uint32_t prepare_requests(struct client *client)
+static uint32_t prepare_requests(struct session *session)
 {
-    struct input *input = &client->input;
+    struct input *input = &session->input;
     for (uint32_t i = input->next; i < input->count; i++) {
         struct input_request *request = &input->requests[i];
         const struct bytes *argv = input->args + request->first_arg;
         if (request->is_looked_up)
             continue;
-        look_up_command(client, request, argv, (int)request->argc);
+        look_up_command(session, request, argv, (int)request->argc);
         const struct bytes *key = find_first_key(request, argv);
         if (key != NULL)
-            exec_prefetch_table(client->server->exec, client->database, *key, &request->hashed);
+            exec_prefetch_table(session->server->exec, session->database, *key, &request->hashed);
     }
     return input->count - input->next;
 }
 
-static void prefetch_objects(struct client *client)
+static void prefetch_objects(struct session *session)
 {
-    const struct input *input = &client->input;
+    const struct input *input = &session->input;
     for (uint32_t i = input->next; i < input->count; i++) {
         if (input->requests[i].hashed.key.data != NULL)
-            exec_prefetch_object(client->server->exec, client->database,
+            exec_prefetch_object(session->server->exec, session->database,
                                  &input->requests[i].hashed);
     }
 }
 
-enum input_err parse_requests_of_client(struct client *client)
+enum input_err parse_requests_of_client(struct session *session)
 {
-    ASSERT(client->request_state == REQUEST_NONE);
-    enum input_err err = parse_input(client);
-    if (err == INPUT_OK && !input_current(&client->input)->is_looked_up &&
-        prepare_requests(client) > 1)
-        prefetch_objects(client);
+    ASSERT(session->request_state == REQUEST_NONE);
+    enum input_err err = parse_input(session);
+    if (err == INPUT_OK && !input_current(&session->input)->is_looked_up &&
+        prepare_requests(session) > 1)
+        prefetch_objects(session);
     return err;
 }
 
-void parse_find_inner_command(struct client *client)
+void parse_find_inner_command(struct session *session)
 {
-    ASSERT(client->request_state == REQUEST_READY);
-    look_up_command(client, input_current(&client->input), client->request.argv,
-                    client->request.argc);
+    ASSERT(session->request_state == REQUEST_READY);
+    look_up_command(session, input_current(&session->input), session->request.argv,
+                    session->request.argc);
 }
 
 size_t parse_requests_of_clients(struct list *clients)
@@ -112,12 +112,12 @@ size_t parse_requests_of_clients(struct list *clients)
     uint32_t request_count = 0;
     struct list *end = clients->next;
     for (; end != clients && request_count < REQUESTS_AHEAD; end = end->next) {
-        struct client *client = CONTAINER_OF(end, struct client, run_link);
+        struct session *session = CONTAINER_OF(end, struct session, run_link);
         client_count++;
-        if (client->request_state == REQUEST_NONE && parse_input(client) == INPUT_OK)
-            request_count += prepare_requests(client);
+        if (session->request_state == REQUEST_NONE && parse_input(session) == INPUT_OK)
+            request_count += prepare_requests(session);
     }
     for (struct list *at = clients->next; at != end && request_count > 1; at = at->next)
-        prefetch_objects(CONTAINER_OF(at, struct client, run_link));
+        prefetch_objects(CONTAINER_OF(at, struct session, run_link));
     return client_count;
 }

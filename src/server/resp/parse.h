@@ -8,17 +8,17 @@
 
 #include "server/resp/input.h"
 
-struct client;
+struct session;
 struct list;
 
 /* Parses the next requests of the client, looks up their commands, and fetches their keys. Returns
  * INPUT_OK if the client has a complete request. REQUIRES: no request of the client is being
  * executed. */
-MUST_USE enum input_err parse_requests_of_client(struct client *client);
+MUST_USE enum input_err parse_requests_of_client(struct session *session);
 
 /* Looks up the command of the current request again: once_unwrap_request has removed the arguments
  * of ONCE. */
-void parse_find_inner_command(struct client *client);
+void parse_find_inner_command(struct session *session);
 
 /* Does the same as parse_requests_of_client for the first clients of the list, which are linked by
  * run_link. Returns the number of these clients, at least 1. Errors are reported when the requests

@@ -24,6 +24,6 @@ bool client_names_set(struct call *c, struct bytes name)
 {
     if (!client_names_check(c, name))
         return false;
-    client_set_text(&c->client->name, name);
+    session_set_text(&c->session->name, name);
     return true;
 }

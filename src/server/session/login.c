@@ -5,23 +5,23 @@
 #include "server/commands/pubsub_commands.h"
 #include "server/state.h"
 
-void sessions_begin(struct client *client)
+void login_begin(struct session *session)
 {
-    struct server *server = client->server;
-    users_set_client_account(client, server->users.standard);
-    client->is_login_unconfirmed = stale_users_doubt_login(server);
-    client->is_authenticated = !server->stale_users.are_stale && users_is_login_optional(server);
+    struct server *server = session->server;
+    users_set_client_account(session, server->users.standard);
+    session->is_login_unconfirmed = stale_users_doubt_login(server);
+    session->is_authenticated = !server->stale_users.are_stale && users_is_login_optional(server);
 }
 
-static bool has_forbidden_monitor(const struct client *client)
+static bool has_forbidden_monitor(const struct session *session)
 {
-    if (list_is_empty(&client->monitor_link))
+    if (list_is_empty(&session->monitor_link))
         return false;
     const struct bytes name = BYTES_LITERAL("monitor");
-    const struct command_table *table = command_table_before_renames(client->server->table);
+    const struct command_table *table = command_table_before_renames(session->server->table);
     struct acl_request request = {command_table_find(table, name), NULL, &name, 1};
     int position;
-    return users_check_permission(client, &request, &position) != ACL_PERMITTED;
+    return users_check_permission(session, &request, &position) != ACL_PERMITTED;
 }
 
 static bool may_subscribe(const struct account *account, const struct topic *topic)
@@ -31,28 +31,28 @@ static bool may_subscribe(const struct account *account, const struct topic *top
                                     topic->kind == TOPIC_PATTERN);
 }
 
-static void end_forbidden_subscriptions(struct client *client)
+static void end_forbidden_subscriptions(struct session *session)
 {
     struct list *at, *after;
-    for (int kind = 0; kind < TOPIC_KINDS && client->subscriber != NULL; kind++) {
-        LIST_FOR_EACH(at, after, &client->subscriber->topics[kind])
+    for (int kind = 0; kind < TOPIC_KINDS && session->subscriber != NULL; kind++) {
+        LIST_FOR_EACH(at, after, &session->subscriber->topics[kind])
         {
             struct subscription *one = CONTAINER_OF(at, struct subscription, by_subscriber);
-            if (!may_subscribe(client->account, one->topic))
-                pubsub_end_subscription(client, one);
+            if (!may_subscribe(session->account, one->topic))
+                pubsub_end_subscription(session, one);
         }
     }
 }
 
-void sessions_log_in(struct client *client, struct account *account)
+void sessions_log_in(struct session *session, struct account *account)
 {
     ASSERT(account->exists);
-    users_set_client_account(client, account);
-    client->is_authenticated = true;
-    client->is_login_unconfirmed = stale_users_doubt_login(client->server);
-    if (has_forbidden_monitor(client))
-        monitor_stop(client);
-    end_forbidden_subscriptions(client);
+    users_set_client_account(session, account);
+    session->is_authenticated = true;
+    session->is_login_unconfirmed = stale_users_doubt_login(session->server);
+    if (has_forbidden_monitor(session))
+        monitor_stop(session);
+    end_forbidden_subscriptions(session);
 }
 
 /* ---- changed users ---- */
@@ -64,13 +64,13 @@ static bool has_lost_topic(const struct account *account, const struct topic *to
 
 /* A subscription needs the permission of the user who has made it, and that of the present user of
  * the connection. */
-static bool has_lost_subscription(const struct client *client)
+static bool has_lost_subscription(const struct session *session)
 {
-    for (int kind = 0; kind < TOPIC_KINDS && client->subscriber != NULL; kind++) {
-        const struct list *own = &client->subscriber->topics[kind];
+    for (int kind = 0; kind < TOPIC_KINDS && session->subscriber != NULL; kind++) {
+        const struct list *own = &session->subscriber->topics[kind];
         for (const struct list *at = own->next; at != own; at = at->next) {
             const struct subscription *one = CONTAINER_OF(at, struct subscription, by_subscriber);
-            if (has_lost_topic(client->account, one->topic) ||
+            if (has_lost_topic(session->account, one->topic) ||
                 has_lost_topic(one->creator, one->topic))
                 return true;
         }
@@ -80,25 +80,25 @@ static bool has_lost_subscription(const struct client *client)
 
 /* As in Redis, a login stays valid if its password is removed or its user is disabled. An
  * unconfirmed login does not, because the change may have been made before the login. */
-static bool has_lost_login(const struct client *client)
+static bool has_lost_login(const struct session *session)
 {
-    const struct account_change *change = &client->account->change;
-    return change->is_deleted || (change->has_lost_password && client->is_login_unconfirmed &&
-                                  client->is_authenticated && client->proxy == NULL);
+    const struct account_change *change = &session->account->change;
+    return change->is_deleted || (change->has_lost_password && session->is_login_unconfirmed &&
+                                  session->is_authenticated && session->proxy == NULL);
 }
 
 /* The client may wait for the reply to this very change, as after ACL DELUSER of its own user. It
  * then receives this reply, but no more messages, and executes no further request. */
-static void end_connection(struct client *client)
+static void end_connection(struct session *session)
 {
     bool awaits_change =
-        client->request_state == REQUEST_WAITING &&
-        (client->confirmation != NULL ? (client->request.command->runs & RUN_LOCAL) == 0
-                                      : exec_request_changes_records(&client->request));
+        session->request_state == REQUEST_WAITING &&
+        (session->confirmation != NULL ? (session->request.command->runs & RUN_LOCAL) == 0
+                                       : exec_request_changes_records(&session->request));
     if (awaits_change)
-        client->is_closing = true;
+        session->is_closing = true;
     else
-        client_close_soon(client);
+        session_close_soon(session);
 }
 
 void sessions_apply_user_changes(struct server *server)
@@ -106,10 +106,10 @@ void sessions_apply_user_changes(struct server *server)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &server->clients)
     {
-        struct client *client = CONTAINER_OF(at, struct client, all_link);
-        if (has_lost_login(client) || has_forbidden_monitor(client) ||
-            has_lost_subscription(client))
-            end_connection(client);
+        struct session *session = CONTAINER_OF(at, struct session, all_link);
+        if (has_lost_login(session) || has_forbidden_monitor(session) ||
+            has_lost_subscription(session))
+            end_connection(session);
     }
     for (size_t i = 0; i < server->users.count; i++)
         server->users.accounts[i]->change = (struct account_change){0};
@@ -121,10 +121,10 @@ void sessions_doubt_new_logins(struct server *server)
 {
     ASSERT(server->stale_users.are_stale);
     for (struct list *at = server->clients.prev; at != &server->clients; at = at->prev) {
-        struct client *client = CONTAINER_OF(at, struct client, all_link);
-        if (client->created_us != 0)
+        struct session *session = CONTAINER_OF(at, struct session, all_link);
+        if (session->created_us != 0)
             return;
-        sessions_begin(client);
+        login_begin(session);
     }
 }
 
@@ -134,11 +134,11 @@ void sessions_confirm_logins(struct server *server)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &server->clients)
     {
-        struct client *client = CONTAINER_OF(at, struct client, all_link);
-        if (!client->is_login_unconfirmed || client->is_closing_soon)
+        struct session *session = CONTAINER_OF(at, struct session, all_link);
+        if (!session->is_login_unconfirmed || session->is_closing_soon)
             continue;
-        client->is_login_unconfirmed = false;
-        client->is_authenticated |= users_is_login_optional(server);
-        admission_apply_protected_mode(client);
+        session->is_login_unconfirmed = false;
+        session->is_authenticated |= users_is_login_optional(server);
+        admission_apply_protected_mode(session);
     }
 }

@@ -3,16 +3,16 @@
 #pragma once
 
 struct account;
-struct client;
+struct session;
 struct server;
 
 /* Gives a new or reset connection the user "default". The connection is logged in if this user
  * needs no password. While the users are stale (stale_users.h), this is decided later. */
-void sessions_begin(struct client *client);
+void login_begin(struct session *session);
 
 /* Logs the client in as a user whose password it has sent. Ends MONITOR and the subscriptions that
  * this user is not permitted. */
-void sessions_log_in(struct client *client, struct account *account);
+void sessions_log_in(struct session *session, struct account *account);
 
 /* Closes the connections that have lost a permission which they use (account.change), and resets
  * the changes of all accounts. O(clients + subscriptions). */

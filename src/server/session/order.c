@@ -43,56 +43,56 @@ static bool publishes_events(const struct server *server)
 
 /* Returns whether the message of a PUBLISH can wait in the queue of a shard, so that a pipeline of
  * writes and messages needs only one commit. Only a single node cannot lose the entry. */
-static bool can_queue_message(const struct client *client)
+static bool can_queue_message(const struct session *session)
 {
-    const struct exec *exec = client->server->exec;
-    return client->order.newest.index != 0 && !client->order.has_other_shards &&
-           exec_is_single_node(exec) && exec_can_queue_message(exec, client->order.newest);
+    const struct exec *exec = session->server->exec;
+    return session->order.newest.index != 0 && !session->order.has_other_shards &&
+           exec_is_single_node(exec) && exec_can_queue_message(exec, session->order.newest);
 }
 
-bool order_holds_local_command(const struct client *client, const struct command *command)
+bool order_holds_local_command(const struct session *session, const struct command *command)
 {
-    ASSERT(output_is_gated(&client->output));
+    ASSERT(output_is_gated(&session->output));
     if (command_publishes(command))
-        return !can_queue_message(client) && !NODE_MUTANT(messages_overtake_writes);
+        return !can_queue_message(session) && !NODE_MUTANT(messages_overtake_writes);
     return acts_outside_of_log(command);
 }
 
-static bool could_reorder_messages(const struct client *client)
+static bool could_reorder_messages(const struct session *session)
 {
-    const struct server *server = client->server;
+    const struct server *server = session->server;
     return !topics_is_empty(&server->pubsub.topics) && !NODE_MUTANT(shards_reorder_messages) &&
-           (client->order.has_queued_messages || publishes_events(server) ||
-            has_command(&client->request, may_publish));
+           (session->order.has_queued_messages || publishes_events(server) ||
+            has_command(&session->request, may_publish));
 }
 
 /* Without forwarding nothing is executed again: the client gets an error for a lost write. */
-static bool could_repeat_requests(const struct client *client)
+static bool could_repeat_requests(const struct session *session)
 {
-    return client->home != NULL && !exec_is_single_node(client->server->exec) &&
+    return session->home != NULL && !exec_is_single_node(session->server->exec) &&
            !NODE_MUTANT(shards_reorder_writes);
 }
 
-bool order_holds_request(const struct client *client)
+bool order_holds_request(const struct session *session)
 {
-    const struct order *order = &client->order;
-    const struct exec *exec = client->server->exec;
+    const struct order *order = &session->order;
+    const struct exec *exec = session->server->exec;
     uint32_t shard;
-    ASSERT(output_is_gated(&client->output));
+    ASSERT(output_is_gated(&session->output));
     if (order->newest.index == 0)
         return false;
-    if (has_command(&client->request, acts_at_once))
+    if (has_command(&session->request, acts_at_once))
         return true;
-    if (!could_repeat_requests(client) && !could_reorder_messages(client))
+    if (!could_repeat_requests(session) && !could_reorder_messages(session))
         return false;
-    return order->has_other_shards || !exec_find_shard(exec, &client->request, &shard) ||
+    return order->has_other_shards || !exec_find_shard(exec, &session->request, &shard) ||
            shard != order->newest.shard;
 }
 
-bool order_awaits_messages(struct client *client)
+bool order_awaits_messages(struct session *session)
 {
-    struct order *order = &client->order;
-    const struct exchange *exchange = &client->server->pubsub.exchange;
+    struct order *order = &session->order;
+    const struct exchange *exchange = &session->server->pubsub.exchange;
     if (!order->has_sent_messages || NODE_MUTANT(forwarded_requests_overtake_messages))
         return false;
     if (order->message_epoch == 0)
@@ -108,9 +108,9 @@ void order_release_clients(struct server *server)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &server->forwarding.held)
     {
-        struct client *client = CONTAINER_OF(at, struct client, run_link);
-        if (client->order.message_epoch != 0 && !order_awaits_messages(client))
-            forwarding_release(client);
+        struct session *session = CONTAINER_OF(at, struct session, run_link);
+        if (session->order.message_epoch != 0 && !order_awaits_messages(session))
+            forwarding_release(session);
     }
 }
 
@@ -122,10 +122,10 @@ static void note_sent_messages(struct order *order)
     order->message_epoch = 0;
 }
 
-void order_note_gates(struct client *client, const struct exec_gate *gates, int gate_count)
+void order_note_gates(struct session *session, const struct exec_gate *gates, int gate_count)
 {
-    struct order *order = &client->order;
-    if (!output_is_gated(&client->output)) {
+    struct order *order = &session->order;
+    if (!output_is_gated(&session->output)) {
         order->newest.index = 0;
         order->has_other_shards = order->has_queued_messages = false;
     }
@@ -136,14 +136,14 @@ void order_note_gates(struct client *client, const struct exec_gate *gates, int 
             gate->index > newest->index)
             order->newest = *gate;
     }
-    if (client->server->pubsub.exchange.link_count > 0 && publishes_events(client->server))
+    if (session->server->pubsub.exchange.link_count > 0 && publishes_events(session->server))
         note_sent_messages(order);
 }
 
-void order_note_messages(struct client *client)
+void order_note_messages(struct session *session)
 {
-    client->order.has_queued_messages = true;
-    note_sent_messages(&client->order);
+    session->order.has_queued_messages = true;
+    note_sent_messages(&session->order);
 }
 
 static bool has_code(struct bytes reply, const char *code)
@@ -152,29 +152,29 @@ static bool has_code(struct bytes reply, const char *code)
     return reply.size >= size && memcmp(reply.data, code, size) == 0;
 }
 
-void order_note_error(struct client *client, struct bytes reply, bool is_muted)
+void order_note_error(struct session *session, struct bytes reply, bool is_muted)
 {
     bool lacks_leader = has_code(reply, "-CLUSTERDOWN ") || has_code(reply, "-INDETERMINATE ") ||
                         has_code(reply, "-TRYAGAIN ") || has_code(reply, "-ABORTED ");
     /* A client that receives a redirect sends the write to the leader itself. */
     bool is_redirect = has_code(reply, "-MOVED ") || has_code(reply, "-REDIRECT ");
     if (lacks_leader || (is_redirect && is_muted))
-        order_note_failed_write(client, is_muted);
+        order_note_failed_write(session, is_muted);
 }
 
-void order_note_failed_write(struct client *client, bool is_muted)
+void order_note_failed_write(struct session *session, bool is_muted)
 {
-    if (client->proxy != NULL || client->is_closing_soon)
+    if (session->proxy != NULL || session->is_closing_soon)
         return; /* The home of a proxy receives the error. */
     if (!is_muted) {
-        client->order.has_failed_write =
-            input_size(&client->input) > 0 && !NODE_MUTANT(messages_follow_failed_writes);
+        session->order.has_failed_write =
+            input_size(&session->input) > 0 && !NODE_MUTANT(messages_follow_failed_writes);
         return;
     }
     if (NODE_MUTANT(failed_muted_writes_are_hidden))
         return;
-    client_log_close_reason(client, LOG_LEVEL_NOTICE,
-                            "a write without a reply (CLIENT REPLY) may not have taken effect, "
-                            "because the leader of its shard has changed or is missing");
-    client_close_soon(client);
+    session_log_close_reason(session, LOG_LEVEL_NOTICE,
+                             "a write without a reply (CLIENT REPLY) may not have taken effect, "
+                             "because the leader of its shard has changed or is missing");
+    session_close_soon(session);
 }

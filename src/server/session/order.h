@@ -44,28 +44,28 @@ struct order {
 /* Return whether the client's request must be held. order_holds_local_command is for the commands
  * that server/ executes, and order_holds_request for a request that is about to be passed to exec.
  * REQUIRES: output_is_gated. */
-bool order_holds_local_command(const struct client *client, const struct command *command);
-bool order_holds_request(const struct client *client);
+bool order_holds_local_command(const struct session *session, const struct command *command);
+bool order_holds_request(const struct session *session);
 
 /* Returns whether the client's request must be held before it is sent to another node, because
  * messages of the client are on their way. REQUIRES: no reply of the client waits at a gate. */
-bool order_awaits_messages(struct client *client);
+bool order_awaits_messages(struct session *session);
 
 /* Lets the held clients continue whose messages have arrived. To be called in each turn. */
 void order_release_clients(struct server *server);
 
 /* To be called for a request with gates, before output_finish_reply. */
-void order_note_gates(struct client *client, const struct exec_gate *gates, int gate_count);
+void order_note_gates(struct session *session, const struct exec_gate *gates, int gate_count);
 
 /* To be called after a request has published messages, or has queued them until its gate opens.
  * Must follow order_note_gates. */
-void order_note_messages(struct client *client);
+void order_note_messages(struct session *session);
 
 /* To be called when a request of the client has failed with this reply. If the reason is a missing
  * or lost leader, has the effect of order_note_failed_write. */
-void order_note_error(struct client *client, struct bytes reply, bool is_muted);
+void order_note_error(struct session *session, struct bytes reply, bool is_muted);
 
 /* To be called when a write was not executed for lack of a leader, or nobody knows whether it was.
  * If its reply is muted, closes the connection: the client would take the next reply as a proof
  * that the write has taken effect. Otherwise sets has_failed_write. */
-void order_note_failed_write(struct client *client, bool is_muted);
+void order_note_failed_write(struct session *session, bool is_muted);

@@ -61,7 +61,7 @@ struct command_cache {
     struct command_stats *stats;
 };
 
-struct client {
+struct session {
     struct server *server;
     uint64_t id;
     struct list all_link;     /* on server->clients, by id */
@@ -165,112 +165,113 @@ struct client {
     struct output output;
 };
 
-struct client *client_new(struct server *server);
+struct session *session_new(struct server *server);
 
 /* Disconnects the client at the end of the current phase of the turn, when no caller on the stack
  * uses it. No request is executed and no output is sent any more. May be called repeatedly. */
-void client_close_soon(struct client *client);
+void session_close_soon(struct session *session);
 
 /* Closes the socket, cancels the request, and removes the watches and subscriptions. If exec cannot
  * cancel the request, the client becomes an orphan: it stays on server->orphans until exec has
  * completed the request. */
-void client_disconnect(struct client *client);
+void session_disconnect(struct session *session);
 
-/* Disconnects the client if needed, and frees it. An orphan (client_disconnect) is freed later,
+/* Disconnects the client if needed, and frees it. An orphan (session_disconnect) is freed later,
  * when its request is complete. */
-void client_free(struct client *client);
+void session_free(struct session *session);
 
 /* To be called when exec has completed the request of an orphan. Frees the client, except if
  * server_client_new has created it and server_client_free was not called yet. */
-void client_handle_completed_orphan(struct client *client);
+void session_handle_completed_orphan(struct session *session);
 
 /* Returns NULL if there is no such client, or if it is about to be closed. */
-struct client *client_find(const struct server *server, uint64_t id);
+struct session *session_find(const struct server *server, uint64_t id);
 
 /* Sends a message that is not a reply: an invalidation, or a line of MONITOR. A client that does
  * not read is closed at the pubsub limit of client-output-buffer-limit. gate: as in output_push. */
-void client_push_message(struct client *client, struct bytes message, const struct exec_gate *gate);
+void session_push_message(struct session *session, struct bytes message,
+                          const struct exec_gate *gate);
 
 /* Frees a disconnected client. Its request must not be in exec any more. */
-void client_free_disconnected(struct client *client);
+void session_free_disconnected(struct session *session);
 
 /* Executes no more requests, and closes the connection after all output is sent. */
-void client_close_after_output(struct client *client);
+void session_close_after_output(struct session *session);
 
 /* Returns whether the client waits: in a command such as BLPOP or WAIT, or for CLIENT UNPAUSE. */
-bool client_is_blocked(const struct client *client);
+bool session_is_blocked(const struct session *session);
 
 /* Returns whether the client's next request may be executed now. */
-bool client_may_execute_request(const struct client *client);
+bool session_may_execute_request(const struct session *session);
 
 /* Puts the client on server->runnable, so that its requests are executed in this or the next turn.
  * No effect while the client waits for a reply. */
-void client_make_runnable(struct client *client);
+void session_make_runnable(struct session *session);
 
 /* Must be called after each change of the client's output. Closes the client if the output exceeds
  * a limit. If much output is unsent, no requests are executed until half of it is sent. Also puts
  * the client on server->gated and server->writable, or removes it from them. */
-void client_handle_output_change(struct client *client);
+void session_handle_output_change(struct session *session);
 
 /* Watches the socket for those events that the client can handle now. */
-void client_update_socket_events(struct client *client);
+void client_update_socket_events(struct session *session);
 
 /* Reads from the socket if the client accepts input now. */
-void client_read(struct client *client);
+void client_read(struct session *session);
 
 /* To be called when input was read. `size`: the number of new bytes; err: the result of the last
  * conn_read. */
-void client_handle_input(struct client *client, size_t size, enum conn_err err);
+void client_handle_input(struct session *session, size_t size, enum conn_err err);
 
 /* To be called when the connection is broken or reset. The peer may have closed it after a pipeline
  * whose replies it does not need. So the client is closed only when the requests that were received
  * have taken effect, or when one of them blocks. */
-void client_handle_broken_connection(struct client *client);
+void client_handle_broken_connection(struct session *session);
 
 /* Handles what the I/O thread of the client reports (enum io_event). */
-void client_handle_report(struct client *client, uint32_t events);
+void client_handle_report(struct session *session, uint32_t events);
 
 /* Returns the size of the output that is not sent yet. */
-static inline size_t client_unsent_size(const struct client *client)
+static inline size_t session_unsent_size(const struct session *session)
 {
-    size_t passed = client->link == NULL ? 0 : io_link_unwritten_size(client->link);
-    return output_unsent_size(&client->output) + passed;
+    size_t passed = session->link == NULL ? 0 : io_link_unwritten_size(session->link);
+    return output_unsent_size(&session->output) + passed;
 }
 
 /* Returns the memory of the output, also of the part that an I/O thread has not written yet. */
-static inline size_t client_output_memory(const struct client *client)
+static inline size_t session_output_memory(const struct session *session)
 {
-    size_t passed = client->link == NULL ? 0 : io_link_output_memory(client->link);
-    return output_memory(&client->output) + passed;
+    size_t passed = session->link == NULL ? 0 : io_link_output_memory(session->link);
+    return output_memory(&session->output) + passed;
 }
 
 /* Returns whether the buffered input exceeds client-query-buffer-limit, and closes the client if it
  * does. */
-bool client_close_if_query_too_big(struct client *client);
+bool client_close_if_query_too_big(struct session *session);
 
 /* Writes the output that may be sent to the socket, up to a limit per turn. */
-void client_write(struct client *client);
+void client_write(struct session *session);
 
 /* Parses and executes the client's requests. Stops when there is no complete request, when a
  * request must wait, or after SERVER_REQUESTS_PER_TURN requests. */
-void client_execute_requests(struct client *client);
+void client_execute_requests(struct session *session);
 
 /* RESET: restores the session of a new connection, except for the id. */
-void client_reset_session(struct client *client);
+void session_reset(struct session *session);
 
 /* Discards the queue of MULTI and the watches. */
-void client_discard_transaction(struct client *client);
+void session_discard_transaction(struct session *session);
 
 /* Frees buffers that an idle client does not need. */
-void client_free_idle_buffers(struct client *client);
+void client_free_idle_buffers(struct session *session);
 
 /* Returns the output limits of the client's class: normal, or pubsub if it has subscriptions. */
-const struct config_output_limit *client_output_limit(const struct client *client);
+const struct config_output_limit *session_output_limit(const struct session *session);
 
-/* client_memory returns the memory that the client takes, in bytes. client_query_size returns only
- * the size of the input that is not executed yet, including the commands queued by MULTI. */
-size_t client_memory(const struct client *client);
-size_t client_query_size(const struct client *client);
+/* session_memory returns the memory that the client takes, in bytes. session_query_size returns
+ * only the size of the input that is not executed yet, including the commands queued by MULTI. */
+size_t session_memory(const struct session *session);
+size_t session_query_size(const struct session *session);
 
 /* Replaces the string by a copy of the text, or by NULL if the text is empty. */
-void client_set_text(char **field, struct bytes text);
+void session_set_text(char **field, struct bytes text);

@@ -72,7 +72,7 @@ static void retry_waiting_requests(struct server *server)
     struct stale_users *stale = &server->stale_users;
     stale->retry_us = server->now.boot_us + RETRY_EVERY_US;
     while (!list_is_empty(&stale->waiting))
-        client_make_runnable(CONTAINER_OF(stale->waiting.next, struct client, run_link));
+        session_make_runnable(CONTAINER_OF(stale->waiting.next, struct session, run_link));
 }
 
 static void end_staleness(struct server *server)
@@ -135,20 +135,20 @@ bool stale_users_doubt_login(struct server *server)
 
 /* Requests wait at the beginning of the time with stale users. Later they wait only while there is
  * a leader with which this node may catch up. */
-static bool may_wait(const struct client *client)
+static bool may_wait(const struct session *session)
 {
-    const struct server *server = client->server;
+    const struct server *server = session->server;
     return !has_timeout_passed(server, server->stale_users.since_us) ||
-           (server->stale_users.has_leader && !has_timeout_passed(server, client->arrived_us));
+           (server->stale_users.has_leader && !has_timeout_passed(server, session->arrived_us));
 }
 
 /* Returns whether the requests of a READONLY client wait, because the replica can probably answer
  * them in a moment. A client that is redirected might not use this replica again for long. */
-static bool expects_replica_read(const struct client *client)
+static bool expects_replica_read(const struct session *session)
 {
-    const struct stale_users *stale = &client->server->stale_users;
-    return client->is_readonly && stale->has_leader && may_wait(client) &&
-           client->server->now.boot_us < stale->leader_since_us + CONFIRM_MAX_US;
+    const struct stale_users *stale = &session->server->stale_users;
+    return session->is_readonly && stale->has_leader && may_wait(session) &&
+           session->server->now.boot_us < stale->leader_since_us + CONFIRM_MAX_US;
 }
 
 static bool is_only_configured(const struct account *account)
@@ -156,10 +156,10 @@ static bool is_only_configured(const struct account *account)
     return account->is_configured && !account->is_overridden && !account->has_unapplied_record;
 }
 
-static bool is_login(const struct client *client, const struct command *command)
+static bool is_login(const struct session *session, const struct command *command)
 {
     return strcmp(command->name, "auth") == 0 ||
-           (strcmp(command->name, "hello") == 0 && client->request.argc > 2);
+           (strcmp(command->name, "hello") == 0 && session->request.argc > 2);
 }
 
 /* Returns whether the command shows users, or what other clients do with keys. */
@@ -181,11 +181,12 @@ static bool is_harmless(const struct command *command, const struct command *con
     return command->group != GROUP_SCRIPTING || (command->flags & CMD_ALLOW_BUSY) != 0;
 }
 
-static bool is_local_administration(const struct client *client, const struct command *command)
+static bool is_local_administration(const struct session *session, const struct command *command)
 {
     return (command->flags & CMD_ADMIN) != 0 &&
-           !shows_users_or_keys(command, client->last_container) &&
-           is_only_configured(client->account) && (!client->has_socket || client->conn.is_loopback);
+           !shows_users_or_keys(command, session->last_container) &&
+           is_only_configured(session->account) &&
+           (!session->has_socket || session->conn.is_loopback);
 }
 
 /* The home executes the local commands of a forwarded transaction itself. */
@@ -211,72 +212,72 @@ static bool leads_any_shard(const struct exec *exec)
 }
 
 /* Returns whether exec returns the request at once, because another node must execute it. */
-static bool is_for_other_node(const struct client *client, const struct command *command)
+static bool is_for_other_node(const struct session *session, const struct command *command)
 {
-    const struct server *server = client->server;
+    const struct server *server = session->server;
     struct request request = {
-        .command = command, .argv = client->request.argv, .argc = client->request.argc};
+        .command = command, .argv = session->request.argv, .argc = session->request.argc};
     uint32_t shard;
     if ((command->runs & RUN_QUEUE) != 0) {
-        request.queue = transaction_finish_queue(client->transaction);
-        request.queue_count = client->transaction->count;
+        request.queue = transaction_finish_queue(session->transaction);
+        request.queue_count = session->transaction->count;
     }
     /* The transaction of a client that watches keys on this node runs in the shard of these keys.
      */
-    if (request.queue != NULL && !list_is_empty(&client->watches.watches))
+    if (request.queue != NULL && !list_is_empty(&session->watches.watches))
         return false;
     if ((command->runs & RUN_LOCAL) != 0 || !are_local_commands_harmless(server, &request))
         return false;
     if (!exec_find_shard(server->exec, &request, &shard))
-        return (command->runs & RUN_ALL_SHARDS) != 0 && client->home != NULL &&
+        return (command->runs & RUN_ALL_SHARDS) != 0 && session->home != NULL &&
                !leads_any_shard(server->exec);
     return !exec_leads_shard(server->exec, shard) &&
-           (client->home != NULL || !exec_shard_waits_for_leader(server->exec, shard));
+           (session->home != NULL || !exec_shard_waits_for_leader(server->exec, shard));
 }
 
 /* Returns whether the command is queued, or is an EXEC that only returns an error. */
-static bool executes_nothing(const struct client *client, const struct command *command)
+static bool executes_nothing(const struct session *session, const struct command *command)
 {
     if ((command->runs & RUN_QUEUE) != 0)
-        return !transaction_can_run(client);
-    return client->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0;
+        return !transaction_can_run(session);
+    return session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0;
 }
 
-bool stale_users_prevent_request(const struct client *client, const struct command *command)
+bool stale_users_prevent_request(const struct session *session, const struct command *command)
 {
-    ASSERT(client->server->stale_users.are_stale);
-    if (executes_nothing(client, command))
+    ASSERT(session->server->stale_users.are_stale);
+    if (executes_nothing(session, command))
         return false;
     /* The users of the home may be stale, too, and it cannot check the commands of a script.
      * Blocked requests need no check, because no write that could wake them is executed. */
-    if (client->proxy != NULL)
-        return !is_harmless(command, client->last_container);
-    if (is_login(client, command))
-        return may_wait(client);
-    if (!client->is_authenticated && client->account->has_unapplied_record)
+    if (session->proxy != NULL)
+        return !is_harmless(command, session->last_container);
+    if (is_login(session, command))
+        return may_wait(session);
+    if (!session->is_authenticated && session->account->has_unapplied_record)
         return strcmp(command->name, "quit") != 0;
-    if (!client->is_authenticated && !users_is_login_optional(client->server))
+    if (!session->is_authenticated && !users_is_login_optional(session->server))
         return false; /* The request gets the error NOAUTH. */
-    bool has_unconfirmed_password = client->is_login_unconfirmed && client->is_authenticated;
-    if (is_harmless(command, client->last_container))
+    bool has_unconfirmed_password = session->is_login_unconfirmed && session->is_authenticated;
+    if (is_harmless(command, session->last_container))
         return false;
-    if (!has_unconfirmed_password && is_for_other_node(client, command))
-        return expects_replica_read(client);
-    return !is_local_administration(client, command) || may_wait(client);
+    if (!has_unconfirmed_password && is_for_other_node(session, command))
+        return expects_replica_read(session);
+    return !is_local_administration(session, command) || may_wait(session);
 }
 
-bool stale_users_delay_request(struct client *client)
+bool stale_users_delay_request(struct session *session)
 {
-    ASSERT(client->request_state == REQUEST_READY);
-    struct server *server = client->server;
+    ASSERT(session->request_state == REQUEST_READY);
+    struct server *server = session->server;
     /* A single node only has to replay its log, and requests for its shards always wait for this.
      */
     bool waits_for_replay =
-        (client->last_command->runs & RUN_LOCAL) == 0 && exec_is_single_node(server->exec);
-    if (!may_wait(client) && !waits_for_replay)
+        (session->last_command->runs & RUN_LOCAL) == 0 && exec_is_single_node(server->exec);
+    if (!may_wait(session) && !waits_for_replay)
         return false;
-    list_remove(&client->run_link);
-    list_push_back(&server->stale_users.waiting, &client->run_link);
+    list_remove(&session->run_link);
+    list_push_back(&server->stale_users.waiting, &session->run_link);
     return true;
 }
 

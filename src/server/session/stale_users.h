@@ -46,10 +46,10 @@ void stale_users_update(struct server *server);
 bool stale_users_doubt_login(struct server *server);
 
 /* Returns whether the client's request must not be executed now. REQUIRES: are_stale. */
-bool stale_users_prevent_request(const struct client *client, const struct command *command);
+bool stale_users_prevent_request(const struct session *session, const struct command *command);
 
 /* Lets a prevented request wait. Returns false if it must be refused instead. */
-bool stale_users_delay_request(struct client *client);
+bool stale_users_delay_request(struct session *session);
 
 /* Returns whether AUTH for this user must be refused, whatever the password is. */
 bool stale_users_prevent_login(const struct server *server, struct bytes name);

@@ -20,13 +20,13 @@ const char users_deleted[] = "deleted";
 #define DEFAULT_NAME  BYTES_LITERAL("default")
 #define DEFAULT_RULES "on nopass ~* &* +@all"
 
-static void add_to_acl_log(struct client *client, struct acl_event *event)
+static void add_to_acl_log(struct session *session, struct acl_event *event)
 {
     struct buf info = {0};
-    client_append_line(client, &info);
+    client_append_line(session, &info);
     event->client = buf_bytes(&info);
-    event->now_ms = client->server->now.wall_us / 1000;
-    acl_log_add(client->server->users.log, event, (size_t)client->server->config->acllog_max_len);
+    event->now_ms = session->server->now.wall_us / 1000;
+    acl_log_add(session->server->users.log, event, (size_t)session->server->config->acllog_max_len);
     buf_free(&info);
 }
 
@@ -355,13 +355,13 @@ void users_fini(struct server *server)
 
 /* ---- login and permission checks ---- */
 
-void users_set_client_account(struct client *client, struct account *account)
+void users_set_client_account(struct session *session, struct account *account)
 {
-    if (client->account != NULL) {
-        ASSERT(client->account->clients > 0);
-        client->account->clients--;
+    if (session->account != NULL) {
+        ASSERT(session->account->clients > 0);
+        session->account->clients--;
     }
-    client->account = account;
+    session->account = account;
     if (account != NULL)
         account->clients++;
 }
@@ -372,9 +372,10 @@ bool users_is_login_optional(const struct server *server)
     return standard->user.is_on && standard->user.has_no_password;
 }
 
-struct account *users_authenticate(struct client *client, struct bytes name, struct bytes password)
+struct account *users_authenticate(struct session *session, struct bytes name,
+                                   struct bytes password)
 {
-    struct server *server = client->server;
+    struct server *server = session->server;
     struct account *account = users_find(server, name);
     /* The check of an unknown user takes as long as that of an existing one, so attackers cannot
      * find out which users exist. */
@@ -385,48 +386,50 @@ struct account *users_authenticate(struct client *client, struct bytes name, str
     server->stats.wrong_passwords++;
     struct acl_event event = {.denial = ACL_DENIED_AUTH,
                               .context = "toplevel",
-                              .object = client->request.argv[0],
+                              .object = session->request.argv[0],
                               .user = name};
-    add_to_acl_log(client, &event);
+    add_to_acl_log(session, &event);
     return NULL;
 }
 
-enum acl_denial users_check_permission(const struct client *client,
+enum acl_denial users_check_permission(const struct session *session,
                                        const struct acl_request *request, int *position)
 {
-    const struct account *account = client->account;
+    const struct account *account = session->account;
     *position = 0;
     if (account == NULL || account->is_unrestricted)
         return ACL_PERMITTED;
     if (!account->exists)
         return ACL_DENIED_COMMAND;
-    return acl_user_check_request(&account->user, client->server->users.catalogue, request,
+    return acl_user_check_request(&account->user, session->server->users.catalogue, request,
                                   position);
 }
 
-enum acl_denial users_check_queued_command(const struct client *client, const struct queued *queued,
-                                           struct acl_request *request, int *position)
+enum acl_denial users_check_queued_command(const struct session *session,
+                                           const struct queued *queued, struct acl_request *request,
+                                           int *position)
 {
     *request = (struct acl_request){queued->command, NULL, queued->argv, queued->argc};
-    enum acl_denial denial = users_check_permission(client, request, position);
+    enum acl_denial denial = users_check_permission(session, request, position);
     if (denial != ACL_PERMITTED) /* Only the texts need the container. */
-        (void)command_table_resolve(client->server->table, queued->argv, queued->argc,
+        (void)command_table_resolve(session->server->table, queued->argv, queued->argc,
                                     &request->container);
     return denial;
 }
 
-bool users_may_read_key(const struct client *client, struct bytes key)
+bool users_may_read_key(const struct session *session, struct bytes key)
 {
-    const struct account *account = client->account;
-    if (!account->exists || !(client->is_authenticated || users_is_login_optional(client->server)))
+    const struct account *account = session->account;
+    if (!account->exists ||
+        !(session->is_authenticated || users_is_login_optional(session->server)))
         return false;
     return account->is_unrestricted || acl_user_permits_reading(&account->user, key);
 }
 
-void users_log_denial(struct client *client, const struct acl_request *request,
+void users_log_denial(struct session *session, const struct acl_request *request,
                       enum acl_denial denial, int position, const char *context)
 {
-    struct users *users = &client->server->users;
+    struct users *users = &session->server->users;
     struct buf name = {0};
     ASSERT(denial != ACL_PERMITTED && denial != ACL_DENIED_AUTH);
     if (denial == ACL_DENIED_SORT_BY || denial == ACL_DENIED_SORT_GET)
@@ -436,12 +439,12 @@ void users_log_denial(struct client *client, const struct acl_request *request,
         .denial = denial,
         .context = context,
         .object = denial == ACL_DENIED_COMMAND ? buf_bytes(&name) : request->argv[position],
-        .user = buf_bytes(&client->account->name),
+        .user = buf_bytes(&session->account->name),
     };
     users->denied_commands += denial == ACL_DENIED_COMMAND;
     users->denied_keys += denial == ACL_DENIED_KEY;
     users->denied_channels += denial == ACL_DENIED_CHANNEL;
-    add_to_acl_log(client, &event);
+    add_to_acl_log(session, &event);
     buf_free(&name);
 }
 

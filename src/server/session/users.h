@@ -9,7 +9,7 @@
 #include "server/frontend.h"
 
 struct acl_log;
-struct client;
+struct session;
 struct call;
 
 /* How a user has changed since the last sessions_apply_user_changes. */
@@ -74,31 +74,33 @@ struct account *users_find(const struct server *server, struct bytes name);
 
 /* Checks a name and a password. Returns the user, or NULL if the login is refused, which is counted
  * and logged. */
-struct account *users_authenticate(struct client *client, struct bytes name, struct bytes password);
+struct account *users_authenticate(struct session *session, struct bytes name,
+                                   struct bytes password);
 
 /* Sets the user of the client, and updates the number of clients per user. account NULL: the client
  * has no user any more. */
-void users_set_client_account(struct client *client, struct account *account);
+void users_set_client_account(struct session *session, struct account *account);
 
 /* Returns whether new connections can send commands without a password. */
 bool users_is_login_optional(const struct server *server);
 
 /* Returns ACL_PERMITTED if the client's user may run the request, otherwise what is denied. For a
  * key or a channel, *position is then the position of the denied argument. */
-enum acl_denial users_check_permission(const struct client *client,
+enum acl_denial users_check_permission(const struct session *session,
                                        const struct acl_request *request, int *position);
 
 /* Like users_check_permission, for a command of a transaction. If it is denied, *request describes
  * the command. */
-enum acl_denial users_check_queued_command(const struct client *client, const struct queued *queued,
-                                           struct acl_request *request, int *position);
+enum acl_denial users_check_queued_command(const struct session *session,
+                                           const struct queued *queued, struct acl_request *request,
+                                           int *position);
 
 /* Returns whether the client is logged in as a user that may read the key. O(patterns). */
-bool users_may_read_key(const struct client *client, struct bytes key);
+bool users_may_read_key(const struct session *session, struct bytes key);
 
 /* users_log_denial adds the denial to ACL LOG; context is "toplevel", "multi" or "lua".
  * users_append_denial_text appends the error text of Redis. */
-void users_log_denial(struct client *client, const struct acl_request *request,
+void users_log_denial(struct session *session, const struct acl_request *request,
                       enum acl_denial denial, int position, const char *context);
 void users_append_denial_text(struct bytes user, const struct acl_request *request,
                               enum acl_denial denial, int position, bool is_verbose,

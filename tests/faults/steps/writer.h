@@ -27,7 +27,7 @@ struct writer_op {
 };
 
 struct writer {
-    struct client *client; /* NULL: not connected */
+    struct session *client; /* NULL: not connected */
     struct prng prng;
     struct buf unsent, received;
     struct writer_op ops[WRITER_OPS_MAX]; /* all requests since the keys were read last */

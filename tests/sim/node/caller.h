@@ -41,9 +41,9 @@ struct caller {
     int number;
     struct caller_options options;
     struct prng prng;
-    struct client *client; /* NULL: not connected */
-    int home;              /* position of the node */
-    int moved_to;          /* the node to which the client connects next; -1: any node */
+    struct session *client; /* NULL: not connected */
+    int home;               /* position of the node */
+    int moved_to;           /* the node to which the client connects next; -1: any node */
     struct buf unsent, received;
     struct caller_due due[CALLER_DEPTH_MAX];
     uint32_t due_count;

@@ -76,7 +76,7 @@ static void connect_clients(struct cluster *cluster, struct listener *listener, 
 /* ---- the reader ---- */
 
 /* Returns whether the request is blocked, and every later leader knows this. */
-static bool is_blocked(const struct node *node, const struct client *client)
+static bool is_blocked(const struct node *node, const struct session *client)
 {
     struct forward_received request;
     if (client->awaited_number != 0) {

@@ -20,8 +20,8 @@ struct listener_id {
 };
 
 struct listener {
-    struct client *reader, *subscriber, *writer; /* NULL: not connected */
-    struct buf read, published, written;         /* received bytes of the three clients */
+    struct session *reader, *subscriber, *writer; /* NULL: not connected */
+    struct buf read, published, written;          /* received bytes of the three clients */
     bool is_reading;
     /* When the request of the reader was surely blocked; 0: not yet. */
     uint64_t blocked_us;

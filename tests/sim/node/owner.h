@@ -20,7 +20,7 @@ struct owner {
     struct owner_options options;
     struct prng prng;
     int number;
-    struct client *client; /* NULL: not connected */
+    struct session *client; /* NULL: not connected */
     struct buf unsent, received;
 
     struct model acked; /* the result of all answered requests */

@@ -63,8 +63,8 @@ struct due_reply {
 };
 
 struct pipeliner {
-    struct client *subscriber, *blocker; /* NULL: not connected */
-    struct client *client;               /* NULL: no round is active */
+    struct session *subscriber, *blocker; /* NULL: not connected */
+    struct session *client;               /* NULL: no round is active */
     struct buf messages, replies;
     struct pipeline_round *round;
     struct due_reply due[REPLIES_MAX];

@@ -18,7 +18,7 @@ enum {
 };
 
 struct shared_client {
-    struct client *client; /* NULL: not connected */
+    struct session *client; /* NULL: not connected */
     struct buf received, unsent;
     int kind; /* enum shared_kind (shared.c); 0: no request is unanswered */
     int replies_due;

@@ -12,7 +12,7 @@
 struct cluster;
 
 struct watcher {
-    struct client *reader, *writer; /* NULL: not connected */
+    struct session *reader, *writer; /* NULL: not connected */
     struct buf received;
     int replies;   /* missing replies of the current read */
     uint64_t seen; /* the highest value that this node has returned */
