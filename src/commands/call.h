@@ -150,6 +150,12 @@ struct call {
     int found_count;
 };
 
+/* Returns the component that has added the command to the table (command_table_add). */
+static inline void *call_context(const struct call *c)
+{
+    return command_table_find_context(c->table, c->argv[0]);
+}
+
 #define CALL_CROSS_SLOT "CROSSSLOT Keys in request don't hash to the same slot"
 
 /* Each of these functions writes an error reply and sets has_failed. Clients compare the texts, so

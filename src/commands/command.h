@@ -242,8 +242,9 @@ struct command_table *command_table_new(void);
 void command_table_free(struct command_table *table); /* NULL is legal */
 
 /* Adds the commands of one family. The array `rows` must exist as long as the table. Asserts that
- * command names are unique. */
-void command_table_add(struct command_table *table, const struct command *rows);
+ * command names are unique. `context` is the component whose state the commands use, or NULL. It is
+ * borrowed, and the command functions get it from call_context. */
+void command_table_add(struct command_table *table, const struct command *rows, void *context);
 
 /* Adds the commands of all families. */
 void command_table_add_all(struct command_table *table);
@@ -267,6 +268,9 @@ const struct command_table *command_table_before_renames(const struct command_ta
 
 /* Finds a command by its name, ignoring case. Returns NULL if there is no such command. O(1). */
 const struct command *command_table_find(const struct command_table *table, struct bytes name);
+
+/* Returns the context of command_table_add for the command with this name. O(1). */
+void *command_table_find_context(const struct command_table *table, struct bytes name);
 
 /* Finds the command or the subcommand that a request names in argv[0] and argv[1]. For a
  * subcommand, *container becomes the outer command, for example CONFIG for CONFIG GET; otherwise

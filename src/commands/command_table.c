@@ -14,10 +14,12 @@ struct slot {
     uint32_t name_size;
     const char *name;              /* not terminated by NUL if the command was renamed */
     const struct command *command; /* NULL if the slot is empty */
+    void *context;
 };
 
 struct row {
     const struct command *command;
+    void *context;
     struct bytes name; /* the name that clients use */
     void *new_name;    /* the memory of the name if the command was renamed, otherwise NULL */
 };
@@ -113,8 +115,8 @@ static void insert_slot(struct command_table *table, const struct row *row)
     uint32_t hash = hash_command_name(row->name);
     struct slot *slot = find_slot(table, row->name, hash);
     ASSERT(slot->command == NULL); /* command names must be unique */
-    *slot =
-        (struct slot){hash, (uint32_t)row->name.size, (const char *)row->name.data, row->command};
+    *slot = (struct slot){hash, (uint32_t)row->name.size, (const char *)row->name.data,
+                          row->command, row->context};
 }
 
 /* Creates the slots anew from the rows. */
@@ -126,7 +128,7 @@ static void rebuild_slots(struct command_table *table)
         insert_slot(table, &table->rows[i]);
 }
 
-static void add_command(struct command_table *table, const struct command *command)
+static void add_command(struct command_table *table, const struct command *command, void *context)
 {
     ASSERT(table->count < ROWS_MAX);
     if (table->count == table->capacity) {
@@ -137,15 +139,16 @@ static void add_command(struct command_table *table, const struct command *comma
         table->slot_count *= 2;
         rebuild_slots(table);
     }
-    struct row row = {.command = command, .name = bytes_of_string(command->name)};
+    struct row row = {
+        .command = command, .context = context, .name = bytes_of_string(command->name)};
     insert_slot(table, &row);
     table->rows[table->count++] = row;
 }
 
-void command_table_add(struct command_table *table, const struct command *rows)
+void command_table_add(struct command_table *table, const struct command *rows, void *context)
 {
     for (const struct command *row = rows; row->name != NULL; row++)
-        add_command(table, row);
+        add_command(table, row, context);
 }
 
 /* ---- renamed commands ---- */
@@ -160,7 +163,7 @@ static struct command_table *copy_table(const struct command_table *table)
     struct command_table *copy = command_table_new();
     ASSERT(table->declared == NULL);
     for (size_t i = 0; i < table->count; i++)
-        add_command(copy, table->rows[i].command);
+        add_command(copy, table->rows[i].command, table->rows[i].context);
     return copy;
 }
 
@@ -204,6 +207,11 @@ enum command_rename_err command_table_rename(struct command_table *table, struct
 const struct command *command_table_find(const struct command_table *table, struct bytes name)
 {
     return find_slot(table, name, hash_command_name(name))->command;
+}
+
+void *command_table_find_context(const struct command_table *table, struct bytes name)
+{
+    return find_slot(table, name, hash_command_name(name))->context;
 }
 
 static const struct command *find_subcommand(const struct command *container, struct bytes name)

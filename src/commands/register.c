@@ -11,5 +11,5 @@ void command_table_add_all(struct command_table *table)
         introspection_commands,
     };
     for (size_t i = 0; i < COUNT_OF(families); i++)
-        command_table_add(table, families[i]);
+        command_table_add(table, families[i], NULL);
 }

@@ -172,7 +172,7 @@ BOX_UNUSED static void box_init(struct exec_box *box, uint32_t shards)
     box->table = command_table_new();
     command_table_add_all(box->table);
     exec_register_commands(box->table);
-    command_table_add(box->table, box_local_commands);
+    command_table_add(box->table, box_local_commands, NULL);
     box_open(box);
 }
 

@@ -35,7 +35,7 @@ static inline void box_open_on(struct box *box, uint64_t (*measure_us)(void), st
     box->exec = fake_exec_new();
     box->table = command_table_new();
     server_register_commands(box->table);
-    command_table_add(box->table, fake_commands);
+    command_table_add(box->table, fake_commands, NULL);
     struct server_options options = {.config = &box->config,
                                      .table = box->table,
                                      .exec = box->exec,

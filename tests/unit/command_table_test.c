@@ -29,7 +29,7 @@ static const struct command rows[] = {
 static struct command_table *table_of(const struct command *family)
 {
     struct command_table *table = command_table_new();
-    command_table_add(table, family);
+    command_table_add(table, family, NULL);
     return table;
 }
 

@@ -204,7 +204,7 @@ static void a_transaction_changes_records_and_keys_of_the_first_shard_only(void 
     struct box_client client;
     struct bytes data;
     box_init(&box, 2); /* {b} is in shard 0, {a} in shard 1 */
-    command_table_add(box.table, RECORD_COMMANDS);
+    command_table_add(box.table, RECORD_COMMANDS, NULL);
     box_client_init(&client);
     box_serve(&box);
     assert_string_equal(box_transact(&box, &client, "PUTUSER me one\nSET {b}k v"),

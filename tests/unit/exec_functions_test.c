@@ -56,7 +56,7 @@ static const struct command record_commands[] = {
 static struct fixture *new_fixture(uint32_t shards)
 {
     struct fixture *f = fixture_new(shards);
-    command_table_add(f->box.table, record_commands);
+    command_table_add(f->box.table, record_commands, NULL);
     return f;
 }
 

@@ -29,7 +29,7 @@ static const struct command CLUSTER[] = {
 static struct fixture *slots_new(uint32_t shards)
 {
     struct fixture *f = fixture_new(shards);
-    command_table_add(f->box.table, CLUSTER);
+    command_table_add(f->box.table, CLUSTER, NULL);
     return f;
 }
 

@@ -3,9 +3,9 @@
 
 void exec_register_commands(struct command_table *table)
 {
-    command_table_add(table, exec_keys_commands);
-    command_table_add(table, exec_flush_commands);
-    command_table_add(table, exec_migrate_commands);
-    command_table_add(table, exec_script_commands);
-    command_table_add(table, exec_debug_commands);
+    command_table_add(table, exec_keys_commands, NULL);
+    command_table_add(table, exec_flush_commands, NULL);
+    command_table_add(table, exec_migrate_commands, NULL);
+    command_table_add(table, exec_script_commands, NULL);
+    command_table_add(table, exec_debug_commands, NULL);
 }

@@ -20,22 +20,22 @@
 
 void server_register_commands(struct command_table *table)
 {
-    command_table_add(table, connection_commands);
-    command_table_add(table, transaction_commands);
-    command_table_add(table, once_commands);
-    command_table_add(table, client_commands);
-    command_table_add(table, config_commands);
-    command_table_add(table, slowlog_commands);
-    command_table_add(table, latency_commands);
-    command_table_add(table, memory_commands);
-    command_table_add(table, save_commands);
-    command_table_add(table, replication_commands);
-    command_table_add(table, function_commands);
-    command_table_add(table, script_commands);
-    command_table_add(table, admin_commands);
-    command_table_add(table, wait_commands);
-    command_table_add(table, pubsub_commands);
-    command_table_add(table, acl_commands);
-    command_table_add(table, cluster_commands);
-    command_table_add(table, raft_commands);
+    command_table_add(table, connection_commands, NULL);
+    command_table_add(table, transaction_commands, NULL);
+    command_table_add(table, once_commands, NULL);
+    command_table_add(table, client_commands, NULL);
+    command_table_add(table, config_commands, NULL);
+    command_table_add(table, slowlog_commands, NULL);
+    command_table_add(table, latency_commands, NULL);
+    command_table_add(table, memory_commands, NULL);
+    command_table_add(table, save_commands, NULL);
+    command_table_add(table, replication_commands, NULL);
+    command_table_add(table, function_commands, NULL);
+    command_table_add(table, script_commands, NULL);
+    command_table_add(table, admin_commands, NULL);
+    command_table_add(table, wait_commands, NULL);
+    command_table_add(table, pubsub_commands, NULL);
+    command_table_add(table, acl_commands, NULL);
+    command_table_add(table, cluster_commands, NULL);
+    command_table_add(table, raft_commands, NULL);
 }
