@@ -164,8 +164,6 @@ void exec_start_background_work(struct exec *exec);
 void exec_propose_entries(struct exec *exec); /* closes the open entries and proposes them */
 void exec_apply_entries(struct exec *exec);   /* applies committed entries, which opens gates */
 void exec_end_turn(struct exec *exec);        /* pages out objects and frees garbage */
-/* Processes the result of a finished job that exec has started. */
-void exec_handle_done_job(struct exec *exec, struct job *job);
 
 /* Returns whether the loop must start the next turn at once. */
 bool exec_has_work(const struct exec *exec);

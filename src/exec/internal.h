@@ -307,31 +307,6 @@ struct run {
     struct exec_gate *gates;
 };
 
-/* The kinds of jobs. In reads of a shard, the upper bits of job.kind contain the number of the
- * shard. */
-enum { EXEC_JOB_SHARD_SHIFT = 8 };
-
-enum exec_job {
-    EXEC_JOB_LOAD = 0x71,
-    EXEC_JOB_WALK = 0x72,
-    EXEC_JOB_EXPIRY = 0x73,
-    EXEC_JOB_FILTER = 0x74,
-    EXEC_JOB_FREE = 0x75,
-    EXEC_JOB_OFFLOAD = 0x76,
-    EXEC_JOB_VICTIMS = 0x77,
-    EXEC_JOB_LEND = 0x78,
-};
-
-static inline int exec_make_job_kind(enum exec_job kind, const struct exec_shard *es)
-{
-    return (int)kind | (int)(es->id << EXEC_JOB_SHARD_SHIFT);
-}
-
-static inline enum exec_job exec_kind_of_job(const struct job *job)
-{
-    return (enum exec_job)(job->kind & ((1 << EXEC_JOB_SHARD_SHIFT) - 1));
-}
-
 static inline bool exec_leads(const struct exec_shard *es)
 {
     return es->lead_term != 0 && shard_lead_term(es->shard) == es->lead_term;

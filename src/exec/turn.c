@@ -182,17 +182,6 @@ void exec_end_turn(struct exec *exec)
     }
 }
 
-void exec_handle_done_job(struct exec *exec, struct job *job)
-{
-    if (exec_hold_job_of_lent_shard(exec, job))
-        return;
-    bool is_known = exec_handle_load_job(exec, job) || exec_handle_row_read_job(exec, job) ||
-                    exec_handle_expiry_job(exec, job) || exec_handle_key_filter_job(exec, job) ||
-                    exec_handle_offload_job(exec, job) || exec_handle_lend_job(exec, job) ||
-                    exec_handle_garbage_job(exec, job) || exec_handle_victim_job(exec, job);
-    ASSERT(is_known);
-}
-
 /* ---- checks before the loop sleeps ---- */
 
 /* Returns whether requests can continue at once. This includes a request that a change has woken

@@ -117,11 +117,15 @@ void ballast_release_half(struct health *health)
 static void run_reserve_job(struct job *job)
 {
     struct ballast *ballast = CONTAINER_OF(job, struct ballast, job);
-    ASSERT(job->kind == HEALTH_JOB_BALLAST);
     ASSERT(ballast->wanted > ballast->size);
     bool is_reserved = ballast_create(ballast->path, ballast->wanted);
     ballast->size = is_reserved ? ballast->wanted : 0;
     ballast->failures = is_reserved ? 0 : ballast->failures + 1;
+}
+
+static void end_reserve_job(struct job *job)
+{
+    CONTAINER_OF(job, struct ballast, job)->is_busy = false;
 }
 
 void ballast_reserve_again(struct health *health)
@@ -133,6 +137,6 @@ void ballast_reserve_again(struct health *health)
         health->free_bytes < reserve + reserve / 8 + target)
         return;
     ballast->wanted = target;
-    ballast->job = (struct job){.run = run_reserve_job, .kind = HEALTH_JOB_BALLAST};
+    ballast->job = (struct job){.run = run_reserve_job, .done = end_reserve_job};
     ballast->is_busy = worker_submit(health->subjects.store_worker, &ballast->job);
 }

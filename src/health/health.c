@@ -65,10 +65,3 @@ const char *health_write_error(const struct health *health)
         return health->refusal;
     return health->lacks_quorum_space ? health->quorum_error : NULL;
 }
-
-void health_finish_job(struct health *health, struct job *job)
-{
-    ASSERT(job == &health->ballast.job && health->ballast.is_busy);
-    health->ballast.is_busy = false;
-    ASSERT(health->ballast.size == 0 || health->ballast.size == health->ballast.wanted);
-}

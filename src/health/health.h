@@ -21,10 +21,6 @@
 #include "shard/shard.h"
 #include "wal/wal.h"
 
-/* The kind of the job that this component submits to the store worker. Jobs of shards have other
- * kinds. */
-enum { HEALTH_JOB_BALLAST = -1 };
-
 /* Limits from the configuration. CONFIG SET can change them. */
 struct health_limits {
     /* Writes are refused when fewer bytes are free; 0: there is no reserve. */
@@ -62,9 +58,6 @@ struct health_subjects {
 /* Begins to watch these objects and reserves the ballast file. Blocks. Call this once, after
  * everything is open. */
 void health_begin_watching(struct health *health, const struct health_subjects *subjects);
-
-/* Handles a completed job of kind HEALTH_JOB_BALLAST. */
-void health_finish_job(struct health *health, struct job *job);
 
 /* Looks for all problems except disk space, and reacts to them. Call this once per turn, before
  * commands are executed. Returns true if the result of health_find_stall may have changed. */

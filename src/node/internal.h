@@ -53,8 +53,6 @@ struct watchdog {
     atomic_bool must_send_crash;
 };
 
-enum { NODE_JOB_PURGE = 0x4d4550 }; /* job.kind of the job that returns unused pages */
-
 enum node_stopping {
     NODE_NOT_STOPPING,
     NODE_SETTLING, /* the node waits until every proposed entry is applied */
@@ -180,8 +178,6 @@ uint64_t node_backlog_max(const struct node *node);
 void node_limit_resident_memory(struct node *node);
 /* Returns the memory for the positions of large values (store/kv/value_positions.h). */
 uint64_t node_positions_memory(const struct node *node);
-/* Returns false if the job is of another kind. */
-bool node_handle_purge_job(struct node *node, const struct job *job);
 
 /* watchdog.c: names the request during which this node crashes or hangs. */
 void node_open_watchdog(struct node *node);  /* after exec and the links were opened */

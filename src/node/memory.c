@@ -86,8 +86,13 @@ uint64_t node_backlog_max(const struct node *node)
 /* Runs on a helper thread, because returning many pages takes several milliseconds. */
 static void return_unused_pages(struct job *job)
 {
-    ASSERT(job->kind == NODE_JOB_PURGE);
+    (void)job;
     (void)memory_purge();
+}
+
+static void end_purge(struct job *job)
+{
+    CONTAINER_OF(job, struct node, purge)->is_purging = false;
 }
 
 static void check_unused_pages(struct node *node, uint64_t memory_max)
@@ -99,7 +104,7 @@ static void check_unused_pages(struct node *node, uint64_t memory_max)
     uint64_t resident_max = memory_max + memory_max / RESIDENT_SHARE + RESIDENT_SPARE + filters;
     if (memory_anonymous_bytes() < resident_max)
         return;
-    node->purge = (struct job){.run = return_unused_pages, .kind = NODE_JOB_PURGE};
+    node->purge = (struct job){.run = return_unused_pages, .done = end_purge};
     node->is_purging = worker_submit(node->freer, &node->purge);
 }
 
@@ -151,13 +156,4 @@ void node_limit_resident_memory(struct node *node)
     limit_positions(node);
     check_unused_pages(node, node->memory_max);
     check_fragmentation(node, node->memory_max);
-}
-
-bool node_handle_purge_job(struct node *node, const struct job *job)
-{
-    if (job->kind != NODE_JOB_PURGE)
-        return false;
-    ASSERT(node->is_purging && job == &node->purge);
-    node->is_purging = false;
-    return true;
 }

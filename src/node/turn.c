@@ -90,52 +90,32 @@ static void handle_wake_ups(struct node *node, struct net_events events)
 
 /* ---- completed jobs ---- */
 
-/* Gives a completed job to its shard. The upper bits of job->kind have the number of the shard. */
-static void handle_store_job(struct node *node, struct job *job)
+static void log_flush_errors(struct node *node)
 {
-    if (job->kind == HEALTH_JOB_BALLAST) {
-        health_finish_job(node->health, job);
-        return;
+    for (uint32_t id = 0; id < node->shard_count; id++) {
+        struct bytes error = shard_take_flush_error(node->shards[id]);
+        if (error.size > 0)
+            log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
+                              "Shard %u: flush to LevelDB failed: %.*s", id, (int)error.size,
+                              (const char *)error.data);
     }
-    uint32_t id = (uint32_t)job->kind >> FSM_JOB_SHARD_SHIFT;
-    ASSERT(id < node->shard_count);
-    struct buf error = {0};
-    shard_end_job(node->shards[id], job, &error);
-    if (error.size > 0)
-        log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
-                          "Shard %u: flush to LevelDB failed: %.*s", id, (int)error.size,
-                          (const char *)error.data);
-    buf_free(&error);
 }
 
 /* Handles all completed jobs. This comes early in a turn, so that commands which waited for a job
  * can run in the same turn. */
 void node_handle_done_jobs(struct node *node)
 {
-    ASSERT(node->exec != NULL);
-    struct job *job;
-    while ((job = worker_pop_completed_job(node->wal_worker)) != NULL) {
-        wal_end_job(node->wal, job);
+    if (worker_complete_jobs(node->wal_worker) > 0) {
         node_record_log_sync(node);
         health_record_log_progress(node->health);
     }
-    while ((job = worker_pop_completed_job(node->store_worker)) != NULL) {
-        handle_store_job(node, job);
+    if (worker_complete_jobs(node->store_worker) > 0) {
+        log_flush_errors(node);
         health_record_store_progress(node->health);
     }
-    while ((job = worker_pop_completed_job(node->readers)) != NULL) {
-        int kind = job->kind & ((1 << FSM_JOB_SHARD_SHIFT) - 1);
-        if (kind == FSM_JOB_EXPORT || kind == FSM_JOB_PREPARE)
-            handle_store_job(node, job);
-        else
-            exec_handle_done_job(node->exec, job);
-    }
-    while ((job = worker_pop_completed_job(node->freer)) != NULL) {
-        if (!node_handle_purge_job(node, job))
-            exec_handle_done_job(node->exec, job);
-    }
-    while ((job = worker_pop_completed_job(node->migrate_workers)) != NULL)
-        exec_handle_done_job(node->exec, job);
+    (void)worker_complete_jobs(node->readers);
+    (void)worker_complete_jobs(node->freer);
+    (void)worker_complete_jobs(node->migrate_workers);
 }
 
 /* ---- the shards' phases ---- */

@@ -341,6 +341,14 @@ struct job *worker_pop_completed_job(struct worker *worker)
     return job;
 }
 
+size_t worker_complete_jobs(struct worker *worker)
+{
+    size_t count = 0;
+    for (struct job *job; (job = worker_pop_completed_job(worker)) != NULL; count++)
+        job->done(job);
+    return count;
+}
+
 /* Returns the position of the job in the queue, or queue->count if the queue does not contain
  * it. */
 static size_t find_in_queue(const struct queue *queue, const struct job *job)

@@ -2,7 +2,7 @@
  * loop takes the completed job back; an eventfd wakes the loop. Nothing else is shared between the
  * threads.
  *
- * A job belongs to the worker from worker_submit until worker_pop_completed_job returns it. With
+ * A job belongs to the worker from worker_submit until the loop takes it back. With
  * one thread, jobs run and complete in the order of submission (FIFO).
  *
  * A manual worker (simulator, unit tests) has no threads: worker_run_oldest_job runs the oldest
@@ -14,11 +14,17 @@
 
 #include "base/assert.h"
 
+struct job;
+typedef void job_fn(struct job *job);
+
 struct job {
     /* Does the work. It runs on a helper thread, and accesses only data that belongs to the job. */
-    void (*run)(struct job *job);
+    job_fn *run;
+    /* Uses the result on the loop (worker_complete_jobs). It may free the job or submit it again.
+     */
+    job_fn *done;
+    void *owner;      /* for `done`, if the struct that contains the job does not identify it */
     struct job *next; /* used by the worker to link its queues */
-    int kind;         /* set by the submitter to identify completed jobs */
     bool is_short;    /* set by worker_submit_short */
 };
 
@@ -50,11 +56,17 @@ MUST_USE bool worker_submit(struct worker *worker, struct job *job);
 MUST_USE bool worker_submit_short(struct worker *worker, struct job *job);
 void worker_start_short_jobs(struct worker *worker);
 
-/* Removes and returns the oldest completed job, or returns NULL. Only the loop may call this. */
+/* Takes back all completed jobs, oldest first, and calls their `done` functions. Returns their
+ * number. Only the loop may call this. */
+size_t worker_complete_jobs(struct worker *worker);
+
+/* Takes back the oldest completed job without calling its `done` function. Returns NULL if there is
+ * none. Only the loop may call this. */
 struct job *worker_pop_completed_job(struct worker *worker);
 
-/* Blocks until this job is complete, and takes it back. A manual worker runs the job now. REQUIRES:
- * the job was submitted and not taken back. Only the loop may call this. */
+/* Blocks until this job is complete, and takes it back without calling `done`. A manual worker
+ * runs the job now. REQUIRES: the job was submitted and not taken back. Only the loop may call
+ * this. */
 void worker_take_job(struct worker *worker, struct job *job);
 
 /* Returns how many jobs were submitted and not taken back. Only the loop may call this. */

@@ -299,6 +299,8 @@ static void run_resolution(struct job *job)
         dial_resolve_host(resolution->host, resolution->port, &resolution->address);
 }
 
+static void end_resolution(struct job *job);
+
 static void start_resolution(struct peers *peers, struct peer *peer)
 {
     if (peer->is_resolving)
@@ -306,7 +308,7 @@ static void start_resolution(struct peers *peers, struct peer *peer)
     if (peers->resolver == NULL)
         peers->resolver = worker_new("quoin-resolve", 1, 2 * PEERS_MAX, -1);
     struct resolution *resolution = mem_zero(sizeof(*resolution));
-    resolution->job.run = run_resolution;
+    resolution->job = (struct job){.run = run_resolution, .done = end_resolution, .owner = peers};
     resolution->node = peer->member.node;
     resolution->port = peer->member.port;
     memcpy(resolution->host, peer->member.host, sizeof(resolution->host));
@@ -340,15 +342,12 @@ static void store_resolved_address(struct peers *peers, const struct resolution 
                   (unsigned long long)peer->member.node, peer->member.host);
 }
 
-static void apply_resolutions(struct peers *peers)
+static void end_resolution(struct job *job)
 {
-    struct job *job;
-    while (peers->resolver != NULL && (job = worker_pop_completed_job(peers->resolver)) != NULL) {
-        struct resolution *resolution = CONTAINER_OF(job, struct resolution, job);
-        list_remove(&resolution->all);
-        store_resolved_address(peers, resolution);
-        mem_free(resolution);
-    }
+    struct resolution *resolution = CONTAINER_OF(job, struct resolution, job);
+    list_remove(&resolution->all);
+    store_resolved_address(job->owner, resolution);
+    mem_free(resolution);
 }
 
 static bool has_address(const struct peers *peers, const struct peer *peer)
@@ -476,7 +475,8 @@ void peers_tick(struct peers *peers, struct turn_time now)
     peers->now = now;
     peers->next_at = 0;
     atomic_store(&peers->pulse.turn_us, now.boot_us);
-    apply_resolutions(peers);
+    if (peers->resolver != NULL)
+        (void)worker_complete_jobs(peers->resolver);
     continue_accepted_handshakes(peers);
     bool is_heartbeat_due = heartbeat_is_due(peers);
     for (size_t i = 0; i < peers->peer_count; i++)

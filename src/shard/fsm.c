@@ -4,17 +4,14 @@
  *
  * Freezing separates the rows of the flush from the rows of later entries, which continue to
  * collect in the row buffer. A failed flush keeps its rows frozen in the store, and the next flush
- * writes the same rows again (L2).
- *
- * The jobs of a shard share the workers with those of other shards. job.kind contains the shard's
- * number, so the loop can give a completed job back to its shard. */
+ * writes the same rows again (L2). */
 #include "shard/fsm.h"
 
 #include "base/mutants.h"
 
 enum store_err fsm_open(struct fsm *fsm, const struct store_options *options, struct buf *error)
 {
-    *fsm = (struct fsm){.shard = options->shard};
+    *fsm = (struct fsm){0};
     return store_open(&fsm->store, options, error);
 }
 
@@ -52,10 +49,19 @@ void fsm_apply(struct fsm *fsm, struct entry *entry, uint64_t now_ms)
         fsm->oldest_ms = now_ms;
 }
 
-static int make_job_kind(const struct fsm *fsm, enum fsm_job kind)
+/* The store prepares its jobs, and the state machine completes them. */
+static void adopt_job(struct fsm *fsm, struct job *job, job_fn *done)
 {
-    ASSERT(fsm->shard <= INT32_MAX >> FSM_JOB_SHARD_SHIFT);
-    return (int)kind | (int)(fsm->shard << FSM_JOB_SHARD_SHIFT);
+    job->owner = fsm;
+    job->done = done;
+}
+
+static void end_preparation(struct job *job)
+{
+    struct fsm *fsm = job->owner;
+    ASSERT(fsm->is_preparing);
+    fsm->is_preparing = false;
+    store_end_preparation(fsm->store, job);
 }
 
 bool fsm_prepare_entry(struct fsm *fsm, struct entry *entry, struct worker *worker)
@@ -66,7 +72,7 @@ bool fsm_prepare_entry(struct fsm *fsm, struct entry *entry, struct worker *work
     struct job *job = store_prepare_large_entry(fsm->store, entry);
     if (job == NULL)
         return true;
-    job->kind = make_job_kind(fsm, FSM_JOB_PREPARE);
+    adopt_job(fsm, job, end_preparation);
     fsm->is_preparing = worker_submit(worker, job);
     ASSERT(fsm->is_preparing);
     return false;
@@ -87,13 +93,30 @@ static bool flush_is_due(const struct fsm *fsm, const struct fsm_flush_policy *p
     return policy->is_wanted || (fsm->oldest_ms != 0 && now_ms - fsm->oldest_ms >= policy->age_ms);
 }
 
+static void end_flush(struct job *job)
+{
+    struct fsm *fsm = job->owner;
+    ASSERT(fsm->flush_state == FSM_FLUSH_RUNNING);
+    fsm->flush_state = FSM_FLUSH_IDLE;
+    enum store_err err = store_flush_end(fsm->store, &fsm->flush);
+    /* The rows of a failed flush still have to be written, so their age counts even if no further
+     * entry is applied. Entries that were applied since the first attempt also still wait: a
+     * repeated flush writes only the rows of the first attempt. */
+    bool rows_remain = err != STORE_OK || (!fsm_is_flushed(fsm) && fsm->oldest_ms == 0);
+    if (rows_remain)
+        fsm->oldest_ms = fsm->frozen_ms;
+    fsm->frozen_ms = 0;
+    fsm->has_flush_error = err != STORE_OK;
+    ASSERT(err != STORE_OK || store_flushed(fsm->store).applied_index == fsm->flush.applied_index);
+}
+
 static void freeze_rows_when_due(struct fsm *fsm, const struct fsm_flush_policy *policy,
                                  uint64_t now_ms)
 {
     ASSERT(fsm->flush_state == FSM_FLUSH_IDLE);
     if (!flush_is_due(fsm, policy, now_ms) || !store_flush_begin(fsm->store, &fsm->flush))
         return;
-    fsm->flush.job.kind = make_job_kind(fsm, FSM_JOB_FLUSH);
+    adopt_job(fsm, &fsm->flush.job, end_flush);
     fsm->flush_state = FSM_FLUSH_FROZEN;
     fsm->frozen_ms = fsm->oldest_ms;
     fsm->oldest_ms = 0;
@@ -113,6 +136,14 @@ static void submit_flush_when_synced(struct fsm *fsm, uint64_t wal_synced_index,
         fsm->flush_state = FSM_FLUSH_RUNNING;
 }
 
+static void end_maintenance(struct job *job)
+{
+    struct fsm *fsm = job->owner;
+    ASSERT(job == fsm->work);
+    fsm->work = NULL;
+    store_maintenance_end(fsm->store, job);
+}
+
 /* Submits a maintenance job if the store has one. Such a job opens LevelDB again after an error,
  * moves the rows of a large flush to tables, or reads the rows that a sweep will delete. */
 static void submit_maintenance(struct fsm *fsm, uint64_t now_ms, struct worker *worker)
@@ -121,7 +152,7 @@ static void submit_maintenance(struct fsm *fsm, uint64_t now_ms, struct worker *
     fsm->work = store_maintenance_begin(fsm->store, now_ms);
     if (fsm->work == NULL)
         return;
-    fsm->work->kind = make_job_kind(fsm, FSM_JOB_WORK);
+    adopt_job(fsm, fsm->work, end_maintenance);
     bool submitted = worker_submit(worker, fsm->work);
     ASSERT(submitted); /* the queue has room for two jobs of each shard */
 }
@@ -143,12 +174,20 @@ bool fsm_submit_due_jobs(struct fsm *fsm, const struct fsm_flush_policy *policy,
     return fsm->flush_state == FSM_FLUSH_FROZEN;
 }
 
+static void end_export_read(struct job *job)
+{
+    struct fsm *fsm = job->owner;
+    ASSERT(fsm->snapshot_jobs > 0);
+    fsm->snapshot_jobs--;
+    (void)store_export_finish_read(CONTAINER_OF(job, struct store_export, job));
+}
+
 bool fsm_submit_export_read(struct fsm *fsm, struct store_export *export, size_t bytes_max,
                             struct worker *readers)
 {
     if (!store_export_prepare_read(export, bytes_max))
         return false;
-    export->job.kind = make_job_kind(fsm, FSM_JOB_EXPORT);
+    adopt_job(fsm, &export->job, end_export_read);
     if (!worker_submit(readers, &export->job)) {
         /* The job did not run: the export is at the same position as before. */
         (void)store_export_finish_read(export);
@@ -158,12 +197,20 @@ bool fsm_submit_export_read(struct fsm *fsm, struct store_export *export, size_t
     return true;
 }
 
+static void end_import_job(struct job *job)
+{
+    struct fsm *fsm = job->owner;
+    ASSERT(fsm->snapshot_jobs > 0);
+    fsm->snapshot_jobs--;
+    (void)store_import_end_job(fsm->store, CONTAINER_OF(job, struct store_import, job));
+}
+
 /* Submits the next job of an import. The import writes the next generation, while reads and flushes
  * continue to use the current one. */
 void fsm_submit_import_job(struct fsm *fsm, struct store_import *import, struct worker *worker)
 {
     ASSERT(import->is_busy);
-    import->job.kind = make_job_kind(fsm, FSM_JOB_IMPORT);
+    adopt_job(fsm, &import->job, end_import_job);
     bool submitted = worker_submit(worker, &import->job);
     ASSERT(submitted); /* the queue has room for three jobs of each shard */
     fsm->snapshot_jobs++;
@@ -180,55 +227,10 @@ bool fsm_import_adopt(struct fsm *fsm, struct store_import *import)
     return true;
 }
 
-static void finish_snapshot_job(struct fsm *fsm, struct job *job, int kind)
+struct bytes fsm_take_flush_error(struct fsm *fsm)
 {
-    ASSERT(fsm->snapshot_jobs > 0);
-    fsm->snapshot_jobs--;
-    if (kind == FSM_JOB_EXPORT)
-        (void)store_export_finish_read(CONTAINER_OF(job, struct store_export, job));
-    else
-        (void)store_import_end_job(fsm->store, CONTAINER_OF(job, struct store_import, job));
-}
-
-static bool finish_flush(struct fsm *fsm, struct buf *error)
-{
-    ASSERT(fsm->flush_state == FSM_FLUSH_RUNNING);
-    fsm->flush_state = FSM_FLUSH_IDLE;
-    enum store_err err = store_flush_end(fsm->store, &fsm->flush);
-    /* The rows of a failed flush still have to be written, so their age counts even if no further
-     * entry is applied. Entries that were applied since the first attempt also still wait: a
-     * repeated flush writes only the rows of the first attempt. */
-    bool rows_remain = err != STORE_OK || (!fsm_is_flushed(fsm) && fsm->oldest_ms == 0);
-    if (rows_remain)
-        fsm->oldest_ms = fsm->frozen_ms;
-    fsm->frozen_ms = 0;
-    if (err == STORE_OK) {
-        ASSERT(store_flushed(fsm->store).applied_index == fsm->flush.applied_index);
-        return true;
-    }
-    buf_append(error, buf_bytes(&fsm->flush.error));
-    return false;
-}
-
-/* Handles a completed job. The jobs of all shards share one queue, so the caller has found this
- * shard by the upper bits of job->kind. */
-bool fsm_end_job(struct fsm *fsm, struct job *job, struct buf *error)
-{
-    ASSERT(fsm_is_busy(fsm));
-    int kind = job->kind & ((1 << FSM_JOB_SHARD_SHIFT) - 1);
-    if (kind == FSM_JOB_FLUSH)
-        return finish_flush(fsm, error);
-    if (kind == FSM_JOB_EXPORT || kind == FSM_JOB_IMPORT) {
-        finish_snapshot_job(fsm, job, kind);
-        return false;
-    }
-    if (kind == FSM_JOB_PREPARE) {
-        fsm->is_preparing = false;
-        store_end_preparation(fsm->store, job);
-        return false;
-    }
-    ASSERT(kind == FSM_JOB_WORK && job == fsm->work);
-    fsm->work = NULL;
-    store_maintenance_end(fsm->store, job);
-    return false;
+    if (!fsm->has_flush_error)
+        return bytes_of(NULL, 0);
+    fsm->has_flush_error = false;
+    return buf_bytes(&fsm->flush.error);
 }

@@ -14,18 +14,6 @@
 #include "store/import.h"
 #include "store/store.h"
 
-/* The kinds of jobs that a shard submits to workers. The upper bits of job.kind contain the number
- * of the shard. */
-enum fsm_job {
-    FSM_JOB_FLUSH = 1,
-    FSM_JOB_WORK = 2,
-    FSM_JOB_EXPORT = 3, /* runs on the reader worker, the others on the store worker */
-    FSM_JOB_IMPORT = 4,
-    FSM_JOB_PREPARE = 5, /* runs on the reader worker */
-};
-
-enum { FSM_JOB_SHARD_SHIFT = 8 };
-
 enum fsm_flush_state {
     FSM_FLUSH_IDLE,
     FSM_FLUSH_FROZEN,  /* the rows are frozen and wait until the WAL has synced their entries */
@@ -34,9 +22,9 @@ enum fsm_flush_state {
 
 struct fsm {
     struct store *store;
-    uint32_t shard;
     struct store_flush flush;
     enum fsm_flush_state flush_state;
+    bool has_flush_error; /* see fsm_take_flush_error */
     struct job *work;     /* the maintenance job of the store in progress, or NULL */
     size_t snapshot_jobs; /* number of export and import jobs in progress */
     bool is_preparing;    /* a helper thread prepares the next entry (fsm_prepare_entry) */
@@ -55,7 +43,7 @@ void fsm_close(struct fsm *fsm); /* blocks; REQUIRES: no job is in progress */
 void fsm_apply(struct fsm *fsm, struct entry *entry, uint64_t now_ms);
 
 /* Returns true if the next committed entry can be applied now. If the entry is large, submits a job
- * to the worker and returns false; fsm_end_job receives the job. If the queue of the worker is
+ * to the worker and returns false. If the queue of the worker is
  * full, the entry is applied without preparation. */
 MUST_USE bool fsm_prepare_entry(struct fsm *fsm, struct entry *entry, struct worker *worker);
 
@@ -76,7 +64,7 @@ struct fsm_flush_policy {
 bool fsm_submit_due_jobs(struct fsm *fsm, const struct fsm_flush_policy *policy, uint64_t now_ms,
                          uint64_t wal_synced_index, struct worker *worker);
 
-/* Submits the next chunk of an export to the reader worker; fsm_end_job receives the result.
+/* Submits the next chunk of an export to the reader worker.
  * Returns false if the export was aborted (export->err has the reason), or if the queue of the
  * worker is full (export->err is STORE_OK): try again in a later turn. */
 MUST_USE bool fsm_submit_export_read(struct fsm *fsm, struct store_export *export, size_t bytes_max,
@@ -89,10 +77,11 @@ void fsm_submit_import_job(struct fsm *fsm, struct store_import *import, struct 
  * is not possible yet: try again in a later turn. */
 MUST_USE bool fsm_import_adopt(struct fsm *fsm, struct store_import *import);
 
-/* Handles a completed job of this shard. Returns true if a flush has succeeded, so that
- * store_flushed has increased. Errors of a flush are appended to error; errors of exports and
- * imports are in their own structs. */
-bool fsm_end_job(struct fsm *fsm, struct job *job, struct buf *error);
+/* Returns the error text of a flush that has failed since the last call, or empty bytes. The text
+ * is valid until the next fsm_submit_due_jobs. Errors of exports and imports are in their own
+ * structs.
+ */
+struct bytes fsm_take_flush_error(struct fsm *fsm);
 
 bool fsm_is_busy(const struct fsm *fsm);    /* true while a job of this shard is in progress */
 bool fsm_is_flushed(const struct fsm *fsm); /* true if every applied entry is in LevelDB */

@@ -311,10 +311,9 @@ void shard_flush(struct shard *shard, const struct fsm_flush_policy *policy, uin
         wal_request_sync(shard->wal);
 }
 
-void shard_end_job(struct shard *shard, struct job *job, struct buf *error)
+struct bytes shard_take_flush_error(struct shard *shard)
 {
-    ASSERT((uint32_t)job->kind >> FSM_JOB_SHARD_SHIFT == shard->fsm.shard);
-    (void)fsm_end_job(&shard->fsm, job, error);
+    return fsm_take_flush_error(&shard->fsm);
 }
 
 /* ---- proposing ---- */

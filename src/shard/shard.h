@@ -152,9 +152,9 @@ void shard_apply(struct shard *shard, struct entry *entry, uint64_t now_ms);
 /* Starts a flush or a maintenance job of LevelDB if one is due. */
 void shard_flush(struct shard *shard, const struct fsm_flush_policy *policy, uint64_t now_ms,
                  struct worker *worker);
-/* Handles a completed job of the store. If a flush has failed, its error text is appended to
- * `error`. */
-void shard_end_job(struct shard *shard, struct job *job, struct buf *error);
+/* Returns the error text of a flush that has failed since the last call, or empty bytes. The text
+ * is valid until the next shard_flush. */
+struct bytes shard_take_flush_error(struct shard *shard);
 
 /* ---- leadership ---- */
 

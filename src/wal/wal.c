@@ -2,7 +2,7 @@
  * durable.
  *
  * The loop appends to `collecting`. wal_submit closes that batch, makes it the batch in flight, and
- * continues with the other batch. wal_end_job receives the result. It updates the numbers of the
+ * continues with the other batch. end_task receives the result. It updates the numbers of the
  * written, synced and promised batches, and the list of segments with live entries. There is only
  * one job at a time, so batches reach the disk in order (FIFO), and `writer` needs no lock: it
  * belongs to the WAL thread while `busy` is set, else to the loop.
@@ -226,10 +226,9 @@ static enum wal_result write_task_batch(struct wal_task *task)
     return result;
 }
 
-/* Runs on the WAL thread. The loop does not touch `task` or `writer` until wal_end_job. */
+/* Runs on the WAL thread. The loop does not touch `task` or `writer` until end_task. */
 static void run_task(struct job *job)
 {
-    ASSERT(job->kind == WAL_JOB_KIND);
     struct wal_task *task = CONTAINER_OF(job, struct wal_task, job);
     switch (task->kind) {
     case WAL_TASK_WRITE:
@@ -254,10 +253,12 @@ static void run_task(struct job *job)
 
 /* ---- submitting ---- */
 
+static void end_task(struct job *job);
+
 static void init_job(struct wal *wal)
 {
     ASSERT(!wal->busy);
-    wal->task.job = (struct job){.run = run_task, .kind = WAL_JOB_KIND};
+    wal->task.job = (struct job){.run = run_task, .done = end_task};
     wal->task.writer = &wal->writer;
     wal->task.is_inline = false;
 }
@@ -509,9 +510,10 @@ static void update_promised_batch(struct wal *wal)
 
 /* Handles the result of a job. After an I/O error, nothing is counted as written or synced: what
  * the disk contains is unknown until the next start reads it. */
-void wal_end_job(struct wal *wal, struct job *job)
+static void end_task(struct job *job)
 {
-    ASSERT(wal->busy && job == &wal->task.job);
+    struct wal *wal = CONTAINER_OF(job, struct wal, task.job);
+    ASSERT(wal->busy);
     wal->busy = false;
     switch (wal->task.result) {
     case WAL_RESULT_OK:
@@ -556,7 +558,7 @@ bool wal_write_inline(struct wal *wal, bool may_sync)
     note_requested_sync(wal);
     wal->busy = true;
     wal->task.job.run(&wal->task.job);
-    wal_end_job(wal, &wal->task.job);
+    end_task(&wal->task.job);
     ASSERT(!wal->busy);
     return wal->in_flight == NULL;
 }

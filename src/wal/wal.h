@@ -21,7 +21,6 @@
 #include "os/worker.h"
 
 enum {
-    WAL_JOB_KIND = 0x57414c, /* job.kind of all jobs of a log ("WAL") */
     WAL_GROUPS_MAX = 4096,
     WAL_MEMBERS_SIZE_MAX = 64 * 1024, /* maximum bytes of the encoded members of one group */
 };
@@ -159,7 +158,7 @@ uint64_t wal_last_index(const struct wal *wal, uint32_t group);
 /* Hands one job to the worker: the collecting batch, a due sync, or due maintenance (a segment to
  * prepare, reuse or delete). Returns true if a job was handed over. Returns false while a job is in
  * flight, after a failure, and while a batch waits for disk space. Call it once per turn and after
- * wal_end_job. */
+ * a job has completed. */
 bool wal_submit(struct wal *wal, struct worker *worker);
 
 /* The size of the largest batch that wal_write_inline writes. */
@@ -170,11 +169,9 @@ enum { WAL_WRITE_INLINE_MAX = 64 << 10 };
  * cache: a batch after which a sync is due is not written. If may_sync is true, the call also syncs
  * the log when that is due, so it may block as long as the disk needs. Returns true if the batch
  * was written. Otherwise nothing has changed, or the disk refused the write, which wal_failed and
- * wal_is_full report as after wal_end_job. wal_submit does the remaining work. */
+ * wal_is_full report as after a job. wal_submit does the remaining work. */
 bool wal_write_inline(struct wal *wal, bool may_sync);
 
-/* Handles a completed job. Call it when the worker returns a job of kind WAL_JOB_KIND. */
-void wal_end_job(struct wal *wal, struct job *job);
 bool wal_is_busy(const struct wal *wal); /* a job is in flight */
 
 /* These functions return the number of the last batch that is written, synced by fdatasync, or

@@ -188,17 +188,10 @@ BOX_UNUSED static void box_run_jobs(struct exec_box *box)
 
 BOX_UNUSED static void box_take_jobs(struct exec_box *box)
 {
-    struct job *job;
-    struct buf error = {0};
-    while ((job = worker_pop_completed_job(box->wal_worker)) != NULL)
-        wal_end_job(box->wal, job);
-    while ((job = worker_pop_completed_job(box->store_worker)) != NULL)
-        shard_end_job(box->shards[(uint32_t)job->kind >> FSM_JOB_SHARD_SHIFT], job, &error);
-    while ((job = worker_pop_completed_job(box->readers)) != NULL)
-        exec_handle_done_job(box->exec, job);
-    while ((job = worker_pop_completed_job(box->freer)) != NULL)
-        exec_handle_done_job(box->exec, job);
-    buf_free(&error);
+    (void)worker_complete_jobs(box->wal_worker);
+    (void)worker_complete_jobs(box->store_worker);
+    (void)worker_complete_jobs(box->readers);
+    (void)worker_complete_jobs(box->freer);
 }
 
 BOX_UNUSED static void box_close(struct exec_box *box)

@@ -116,17 +116,12 @@ TRIO_UNUSED static void trio_open(struct trio *trio, struct trio_side *side)
 
 TRIO_UNUSED static void trio_run_jobs(struct trio_side *side)
 {
-    struct job *job;
-    struct buf error = {0};
     while (!side->holds_wal && worker_run_oldest_job(side->wal_worker))
         continue;
     while (worker_run_oldest_job(side->store_worker))
         continue;
-    while ((job = worker_pop_completed_job(side->wal_worker)) != NULL)
-        wal_end_job(side->wal, job);
-    while ((job = worker_pop_completed_job(side->store_worker)) != NULL)
-        shard_end_job(side->shard, job, &error);
-    buf_free(&error);
+    (void)worker_complete_jobs(side->wal_worker);
+    (void)worker_complete_jobs(side->store_worker);
 }
 
 /* Stops the process of a member in order. Jobs that the workers have are completed first. */

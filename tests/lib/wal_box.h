@@ -94,7 +94,7 @@ BOX_UNUSED static bool box_run(struct box *box)
 {
     if (!worker_run_oldest_job(box->worker))
         return false;
-    wal_end_job(box->wal, worker_pop_completed_job(box->worker));
+    assert_int_equal(worker_complete_jobs(box->worker), 1);
     return true;
 }
 

@@ -62,15 +62,11 @@ static bool step(struct box *box, const struct fsm_flush_policy *policy, uint64_
 /* Runs the jobs of the worker. Returns whether the applied index in LevelDB has increased. */
 static bool run(struct box *box)
 {
-    struct job *job;
-    struct buf error = {0};
-    bool has_moved = false;
+    uint64_t before = store_flushed(box->fsm.store).applied_index;
     while (worker_run_oldest_job(box->worker))
         continue;
-    while ((job = worker_pop_completed_job(box->worker)) != NULL)
-        has_moved |= fsm_end_job(&box->fsm, job, &error);
-    buf_free(&error);
-    return has_moved;
+    (void)worker_complete_jobs(box->worker);
+    return store_flushed(box->fsm.store).applied_index > before;
 }
 
 static void fini(struct box *box)
@@ -160,6 +156,8 @@ static void a_flush_that_fails_is_done_again_with_the_same_rows(void **state)
     (void)step(&box, &EAGER, 1, 9);
     assert_false(run(&box));
     assert_int_equal(flushed(&box), 0);
+    assert_true(fsm_take_flush_error(&box.fsm).size > 0);
+    assert_int_equal(fsm_take_flush_error(&box.fsm).size, 0);
     apply(&box, 2);
     for (uint64_t now_ms = 2; now_ms < 20000 && flushed(&box) < 2; now_ms += 100) {
         (void)step(&box, &EAGER, now_ms, 9);
@@ -196,7 +194,6 @@ static void an_export_waits_while_the_readers_have_no_room(void **state)
     struct worker *readers = worker_new_manual(1);
     struct job other = {.run = do_nothing};
     struct store_export export = {0};
-    struct buf error = {0};
     init(&box);
     assert_true(store_export_begin(box.fsm.store, &export));
     assert_true(worker_submit(readers, &other));
@@ -207,7 +204,7 @@ static void an_export_waits_while_the_readers_have_no_room(void **state)
     assert_ptr_equal(worker_pop_completed_job(readers), &other);
     assert_true(fsm_submit_export_read(&box.fsm, &export, 100, readers));
     assert_true(worker_run_oldest_job(readers));
-    assert_false(fsm_end_job(&box.fsm, worker_pop_completed_job(readers), &error));
+    assert_int_equal(worker_complete_jobs(readers), 1);
     assert_true(export.complete);
     store_export_fini(&export);
     assert_true(store_export_begin(box.fsm.store, &export));
@@ -217,7 +214,6 @@ static void an_export_waits_while_the_readers_have_no_room(void **state)
     open(&box);
     store_export_fini(&export);
     worker_free(readers);
-    buf_free(&error);
     fini(&box);
 }
 

@@ -29,7 +29,7 @@ static void note_run(struct job *job)
 
 static struct note_job note_job(int number)
 {
-    return (struct note_job){.job = {.run = note_run, .kind = number}, .number = number};
+    return (struct note_job){.job = {.run = note_run}, .number = number};
 }
 
 static void wait_for(int fd)
@@ -39,6 +39,33 @@ static void wait_for(int fd)
     uint64_t count = 0;
     assert_int_equal(read(fd, &count, sizeof(count)), sizeof(count));
     assert_true(count > 0);
+}
+
+static void record_completion(struct job *job)
+{
+    int *order = job->owner;
+    *order = *order * 10 + CONTAINER_OF(job, struct note_job, job)->number;
+}
+
+static void complete_jobs_calls_done_for_each_job_that_has_run(void **state)
+{
+    (void)state;
+    struct worker *worker = worker_new_manual(3);
+    struct note_job jobs[3];
+    int order = 0;
+    for (int i = 0; i < 3; i++) {
+        jobs[i] = note_job(i + 1);
+        jobs[i].job.done = record_completion;
+        jobs[i].job.owner = &order;
+        assert_true(worker_submit(worker, &jobs[i].job));
+    }
+    assert_int_equal(worker_complete_jobs(worker), 0);
+    assert_true(worker_run_job_at(worker, 2) && worker_run_oldest_job(worker));
+    assert_int_equal(worker_complete_jobs(worker), 2);
+    assert_int_equal(order, 31);
+    assert_int_equal(worker_job_count(worker), 1);
+    worker_free(worker);
+    assert_int_equal(order, 31);
 }
 
 static void one_thread_runs_jobs_in_order_and_wakes_the_loop(void **state)
@@ -57,7 +84,7 @@ static void one_thread_runs_jobs_in_order_and_wakes_the_loop(void **state)
         wait_for(fd);
         struct job *job;
         while ((job = worker_pop_completed_job(worker)) != NULL)
-            assert_int_equal(job->kind, taken++);
+            assert_int_equal(CONTAINER_OF(job, struct note_job, job)->number, taken++);
     }
     assert_string_equal(jobs[0].thread_name, "order");
     assert_int_equal(worker_job_count(worker), 0);
@@ -227,6 +254,7 @@ static void the_clocks_tell_a_plausible_time_and_the_boot_clock_never_steps_back
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(complete_jobs_calls_done_for_each_job_that_has_run),
         cmocka_unit_test(one_thread_runs_jobs_in_order_and_wakes_the_loop),
         cmocka_unit_test(several_threads_run_each_job_once),
         cmocka_unit_test(short_jobs_run_once_each_even_behind_slow_ones),

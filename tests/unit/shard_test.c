@@ -77,13 +77,8 @@ static void open(struct box *box)
 
 static void take_jobs(struct box *box)
 {
-    struct job *job;
-    struct buf error = {0};
-    while ((job = worker_pop_completed_job(box->wal_worker)) != NULL)
-        wal_end_job(box->wal, job);
-    while ((job = worker_pop_completed_job(box->store_worker)) != NULL)
-        shard_end_job(box->shard, job, &error);
-    buf_free(&error);
+    (void)worker_complete_jobs(box->wal_worker);
+    (void)worker_complete_jobs(box->store_worker);
 }
 
 static void close(struct box *box)

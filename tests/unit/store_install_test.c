@@ -746,33 +746,30 @@ static void do_nothing(struct job *job)
 
 static void take_back(struct worker *worker, struct fsm *fsm)
 {
-    struct buf error = {0};
     assert_true(fsm_is_busy(fsm));
     assert_true(worker_run_oldest_job(worker));
-    (void)fsm_end_job(fsm, worker_pop_completed_job(worker), &error);
-    assert_int_equal(error.size, 0);
+    assert_int_equal(worker_complete_jobs(worker), 1);
+    assert_int_equal(fsm_take_flush_error(fsm).size, 0);
     assert_false(fsm_is_busy(fsm));
 }
 
-static void fsm_routes_the_jobs_of_exports_and_imports_by_kind_and_shard(void **state)
+static void jobs_of_exports_and_imports_complete_in_their_own_fsm(void **state)
 {
     struct install_box *box = *state;
     struct worker *worker = worker_new_manual(4);
     struct worker *full = worker_new_manual(1);
-    struct fsm from = {.store = box->from.store, .shard = 3};
-    struct fsm to = {.store = box->to.store, .shard = 3, .oldest_ms = 5};
+    struct fsm from = {.store = box->from.store};
+    struct fsm to = {.store = box->to.store, .oldest_ms = 5};
     struct job filler = {.run = do_nothing};
     fill_sender(box, 20);
     assert_true(worker_submit(full, &filler));
     store_import_begin(to.store, &box->import);
     fsm_submit_import_job(&to, &box->import, worker);
-    assert_int_equal(box->import.job.kind, FSM_JOB_IMPORT | 3 << FSM_JOB_SHARD_SHIFT);
     take_back(worker, &to);
     assert_true(store_export_begin(from.store, &box->export));
     assert_false(fsm_submit_export_read(&from, &box->export, 1 << 20, full));
     assert_int_equal(box->export.err, STORE_OK);
     assert_true(fsm_submit_export_read(&from, &box->export, 1 << 20, worker));
-    assert_int_equal(box->export.job.kind, FSM_JOB_EXPORT | 3 << FSM_JOB_SHARD_SHIFT);
     take_back(worker, &from);
     assert_true(box->export.complete);
     store_import_write(&box->import, buf_bytes(&box->export.rows));
@@ -820,7 +817,7 @@ int main(void)
         TEST(lost_rows_are_brought_back_by_an_import_whatever_was_lost),
         TEST(lost_rows_at_run_time_take_an_import_at_any_index),
         TEST(rows_that_are_given_up_take_an_import_and_nothing_else),
-        TEST(fsm_routes_the_jobs_of_exports_and_imports_by_kind_and_shard),
+        TEST(jobs_of_exports_and_imports_complete_in_their_own_fsm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

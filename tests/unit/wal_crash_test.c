@@ -260,9 +260,8 @@ static void drive(struct world *world)
         submit(world);
     if (chance(world, 70))
         (void)worker_run_oldest_job(box->worker);
-    struct job *job = chance(world, 70) ? worker_pop_completed_job(box->worker) : NULL;
-    if (job != NULL)
-        wal_end_job(box->wal, job);
+    if (chance(world, 70))
+        (void)worker_complete_jobs(box->worker);
     if (chance(world, 3))
         wal_request_sync(box->wal);
     /* The time passes slowly most of the time, so that the log keeps spare files. */
@@ -396,9 +395,7 @@ static void stop_in_order(struct world *world)
         wal_retry_batch(box->wal);
         submit(world);
         (void)worker_run_oldest_job(box->worker);
-        struct job *job = worker_pop_completed_job(box->worker);
-        if (job != NULL)
-            wal_end_job(box->wal, job);
+        (void)worker_complete_jobs(box->worker);
     }
     if (chance(world, 50))
         sim_disk_cut_power_after(box->disk, draw(world, 1, 60));

@@ -88,9 +88,7 @@ static void turn(struct place *place)
     assert_int_equal(poll(&poll_fd, 1, 20000), 1);
     uint64_t count = 0;
     assert_int_equal(read(place->fd, &count, sizeof(count)), sizeof(count));
-    struct job *job = worker_pop_completed_job(place->worker);
-    if (job != NULL)
-        wal_end_job(place->wal, job);
+    (void)worker_complete_jobs(place->worker);
 }
 
 static void append(struct place *place, uint32_t group, uint64_t index, size_t size)

@@ -372,10 +372,10 @@ static void a_batch_waits_when_the_worker_has_no_room(void **state)
     assert_int_equal(entry->refs, 1);
     entry_release(entry);
     assert_true(worker_run_oldest_job(full));
-    wal_end_job(box->wal, worker_pop_completed_job(full));
+    assert_int_equal(worker_complete_jobs(full), 1);
     assert_true(wal_submit(wal, full));
     assert_true(worker_run_oldest_job(full));
-    wal_end_job(wal, worker_pop_completed_job(full));
+    assert_int_equal(worker_complete_jobs(full), 1);
     assert_int_equal(wal_promised_batch(wal), 1);
     wal_free(wal);
     wal_recovery_free(recovery);

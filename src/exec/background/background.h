@@ -8,10 +8,5 @@
 void exec_start_reading_expired_keys(struct exec_shard *es);
 void exec_start_reading_keys_for_filter(struct exec_shard *es);
 
-/* These functions process the result of a finished read. They return false if the job is of another
- * kind. */
-bool exec_handle_expiry_job(struct exec *exec, struct job *job);
-bool exec_handle_key_filter_job(struct exec *exec, struct job *job);
-
 void exec_free_expiry_scan(struct exec_shard *es);
 void exec_free_filter_scan(struct exec_shard *es);

@@ -163,6 +163,8 @@ static void expire_objects(struct expiry_scan *scan)
 
 /* ---- reading T rows ---- */
 
+static void end_expiry_read(struct job *job);
+
 /* Starts the next read of T rows if it is due. No key is deleted while clients are paused (CLIENT
  * PAUSE) or writes are refused. */
 void exec_start_reading_expired_keys(struct exec_shard *es)
@@ -179,7 +181,7 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
     }
     scan->due_us = exec->now.boot_us + EXPIRY_PERIOD_US;
     set_read_range(scan);
-    scan->is_running = exec_begin_read(es, &scan->read, EXEC_JOB_EXPIRY);
+    scan->is_running = exec_begin_read(es, &scan->read, end_expiry_read);
 }
 
 /* Deletes a T row whose key no longer has this TTL. */
@@ -262,11 +264,10 @@ static void process_due_rows(struct expiry_scan *scan)
     scan->is_in_pass = false;
 }
 
-bool exec_handle_expiry_job(struct exec *exec, struct job *job)
+static void end_expiry_read(struct job *job)
 {
-    if (exec_kind_of_job(job) != EXEC_JOB_EXPIRY)
-        return false;
     struct expiry_scan *scan = CONTAINER_OF(job, struct expiry_scan, read.job);
+    struct exec *exec = scan->es->exec;
     struct exec_shard *es = scan->es;
     ASSERT(scan->is_running);
     ASSERT(es->expiry == scan);
@@ -283,7 +284,6 @@ bool exec_handle_expiry_job(struct exec *exec, struct job *job)
     if (err == STORE_DAMAGED)
         scan->due_us = exec->now.boot_us + EXPIRY_DAMAGED_US;
     store_read_fini(&scan->read);
-    return true;
 }
 
 void exec_free_expiry_scan(struct exec_shard *es)

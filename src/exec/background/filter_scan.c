@@ -14,6 +14,7 @@
 
 #include "base/mem.h"
 #include "exec/state/read.h"
+#include "exec/run/lend.h"
 #include "store/row_key.h"
 
 enum {
@@ -74,6 +75,8 @@ static void set_read_range(struct filter_scan *scan, struct keyspace *keyspace)
     };
 }
 
+static void end_filter_read(struct job *job);
+
 void exec_start_reading_keys_for_filter(struct exec_shard *es)
 {
     struct filter_scan *scan = get_filter_scan(es);
@@ -84,7 +87,7 @@ void exec_start_reading_keys_for_filter(struct exec_shard *es)
      * log entry, so that no change is missing. */
     ASSERT(es->hot->released == shard_applied_index(es->shard));
     set_read_range(scan, keyspace);
-    scan->is_running = exec_begin_read(es, &scan->read, EXEC_JOB_FILTER);
+    scan->is_running = exec_begin_read(es, &scan->read, end_filter_read);
     if (!scan->is_running)
         key_filter_cancel_scan_slice(&keyspace->filter);
 }
@@ -122,12 +125,11 @@ static void handle_slice(struct filter_scan *scan, struct keyspace *keyspace)
                               buf_bytes(&scan->read.next));
 }
 
-bool exec_handle_key_filter_job(struct exec *exec, struct job *job)
+static void end_filter_read(struct job *job)
 {
-    (void)exec;
-    if (exec_kind_of_job(job) != EXEC_JOB_FILTER)
-        return false;
     struct filter_scan *scan = CONTAINER_OF(job, struct filter_scan, read.job);
+    if (exec_hold_job_if_lent(scan->es, job, end_filter_read))
+        return;
     ASSERT(scan->is_running);
     ASSERT(scan->es->filter == scan);
     scan->is_running = false;
@@ -140,7 +142,6 @@ bool exec_handle_key_filter_job(struct exec *exec, struct job *job)
     else if (keyspace != NULL)
         key_filter_cancel_scan_slice(&keyspace->filter);
     store_read_fini(&scan->read);
-    return true;
 }
 
 void exec_free_filter_scan(struct exec_shard *es)

@@ -100,7 +100,6 @@ static void page_out_objects(struct exec *exec)
  * elements would block the loop for too long. */
 static void free_garbage_of_job(struct job *job)
 {
-    ASSERT(job->kind == EXEC_JOB_FREE);
     struct free_job *work = CONTAINER_OF(job, struct free_job, job);
     while (work->keyspace != NULL) {
         struct keyspace *keyspace = work->keyspace;
@@ -129,6 +128,17 @@ uint64_t exec_garbage_count(const struct exec *exec)
     return exec_sum_of_shards(exec, exec_garbage_count_of_shard);
 }
 
+static void count_freed_garbage(struct job *job)
+{
+    struct free_job *work = CONTAINER_OF(job, struct free_job, job);
+    struct exec *exec = job->owner;
+    ASSERT(exec->counters.freeing >= work->count);
+    ASSERT(work->keyspace == NULL && work->raws.size == 0 && work->values.size == 0);
+    exec->counters.freeing -= work->count;
+    exec->counters.freed += work->count;
+    mem_free(work);
+}
+
 /* Passes the garbage of the shard to the helper thread, which frees it. */
 static void start_garbage_job(struct exec_shard *es)
 {
@@ -142,7 +152,8 @@ static void start_garbage_job(struct exec_shard *es)
         return; /* Do not free yet: an offload may still be reading one of these values. */
     struct free_job *work = mem_zero(sizeof(*work));
     work->count = exec_garbage_count_of_shard(es);
-    work->job = (struct job){.run = free_garbage_of_job, .kind = EXEC_JOB_FREE};
+    work->job =
+        (struct job){.run = free_garbage_of_job, .done = count_freed_garbage, .owner = exec};
     work->keyspace = hot->garbage;
     work->raws = hot->raw_garbage;
     work->values = hot->value_garbage;
@@ -155,19 +166,6 @@ static void start_garbage_job(struct exec_shard *es)
     hot->raw_garbage = (struct buf){0};
     hot->value_garbage = (struct buf){0};
     exec->counters.freeing += work->count;
-}
-
-bool exec_handle_garbage_job(struct exec *exec, struct job *job)
-{
-    if (job->kind != EXEC_JOB_FREE)
-        return false;
-    struct free_job *work = CONTAINER_OF(job, struct free_job, job);
-    ASSERT(exec->counters.freeing >= work->count);
-    ASSERT(work->keyspace == NULL && work->raws.size == 0 && work->values.size == 0);
-    exec->counters.freeing -= work->count;
-    exec->counters.freed += work->count;
-    mem_free(work);
-    return true;
 }
 
 void exec_reduce_memory(struct exec *exec)

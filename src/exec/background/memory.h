@@ -11,7 +11,3 @@ void exec_reduce_memory(struct exec *exec);
  * yet. */
 uint64_t exec_garbage_count(const struct exec *exec);
 uint64_t exec_garbage_count_of_shard(const struct exec_shard *es);
-
-/* Counts the garbage that the finished job has freed. Returns false if the job is of another
- * kind. */
-bool exec_handle_garbage_job(struct exec *exec, struct job *job);

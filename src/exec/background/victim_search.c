@@ -26,6 +26,7 @@
 #include "exec/background/evict.h"
 #include "exec/state/load.h"
 #include "exec/state/read.h"
+#include "exec/run/lend.h"
 #include "keyspace/head_row.h"
 #include "store/kv/kv.h"
 #include "store/row_key.h"
@@ -206,13 +207,15 @@ static void set_read_range(struct victim_search *search, uint64_t keys)
     };
 }
 
+static void end_victim_read(struct job *job);
+
 static void start_read(struct victim_search *search, uint64_t keys)
 {
     struct exec_shard *es = search->es;
     ASSERT(!search->is_running && search->chosen == NULL);
     set_read_range(search, keys);
     search->applied = shard_applied_index(es->shard);
-    search->is_running = exec_begin_read(es, &search->read, EXEC_JOB_VICTIMS);
+    search->is_running = exec_begin_read(es, &search->read, end_victim_read);
 }
 
 /* ---- choosing ---- */
@@ -362,11 +365,11 @@ static void continue_after_slice(struct victim_search *search)
         buf_append(&search->from, buf_bytes(read->complete ? &search->to : &read->next));
 }
 
-bool exec_handle_victim_job(struct exec *exec, struct job *job)
+static void end_victim_read(struct job *job)
 {
-    if (exec_kind_of_job(job) != EXEC_JOB_VICTIMS)
-        return false;
     struct victim_search *search = CONTAINER_OF(job, struct victim_search, read.job);
+    if (exec_hold_job_if_lent(search->es, job, end_victim_read))
+        return;
     struct exec_shard *es = search->es;
     ASSERT(search->is_running && es->victim_search == search);
     search->is_running = false;
@@ -378,13 +381,12 @@ bool exec_handle_victim_job(struct exec *exec, struct job *job)
         buf_clear(&search->from);
         search->is_exhausted = true;
         search->exhausted_index = 0;
-        search->due_us = exec->now.boot_us + PAUSE_US;
+        search->due_us = es->exec->now.boot_us + PAUSE_US;
     } else if (is_valid) {
         choose_victims(search);
         continue_after_slice(search);
     }
     store_read_fini(&search->read);
-    return true;
 }
 
 /* ---- loading and evicting ---- */

@@ -12,7 +12,4 @@ bool exec_search_victims(struct exec_shard *es, uint64_t wanted);
 /* Evicts the found keys that are loaded now. */
 void exec_evict_found_victims(struct exec_shard *es);
 
-/* Processes a slice. Returns false if the job is of another kind. */
-bool exec_handle_victim_job(struct exec *exec, struct job *job);
-
 void exec_free_victim_search(struct exec_shard *es);

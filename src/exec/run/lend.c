@@ -56,7 +56,6 @@ uint64_t exec_last_change_index(const struct exec_shard *es)
 /* Resumes the fiber of the run on the helper thread, until the fiber needs the event loop. */
 static void run_lend_job(struct job *job)
 {
-    ASSERT(job->kind == EXEC_JOB_LEND);
     struct lend *lend = CONTAINER_OF(job, struct lend, job);
     const void *outer = crash_swap_subject(lend->run->request);
     bool is_suspended = fiber_resume(lend->run->fiber);
@@ -64,11 +63,13 @@ static void run_lend_job(struct job *job)
     ASSERT(is_suspended); /* The fiber ends on the event loop, to which its pool belongs. */
 }
 
+static void end_lend_job(struct job *job);
+
 static struct lend *lend_new(struct run *run)
 {
     ASSERT(run->lend == NULL && run->shard != NULL && run->is_exclusive);
     struct lend *lend = mem_zero(sizeof(*lend));
-    lend->job = (struct job){.run = run_lend_job, .kind = EXEC_JOB_LEND};
+    lend->job = (struct job){.run = run_lend_job, .done = end_lend_job};
     lend->run = run;
     lend->es = run->shard;
     lend->hot = run->shard->hot;
@@ -125,8 +126,7 @@ static void handle_held_jobs(struct exec_shard *es)
     while (job != NULL) {
         struct job *next = job->next;
         job->next = NULL;
-        es->exec->reads_in_progress += exec_kind_of_job(job) == EXEC_JOB_LOAD;
-        exec_handle_done_job(es->exec, job);
+        job->done(job);
         job = next;
     }
 }
@@ -170,32 +170,20 @@ void exec_abandon_lend(struct exec_shard *es)
     lend_free(lend);
 }
 
-bool exec_handle_lend_job(struct exec *exec, struct job *job)
+static void end_lend_job(struct job *job)
 {
-    (void)exec;
-    if (job->kind != EXEC_JOB_LEND)
-        return false;
     end_lend(CONTAINER_OF(job, struct lend, job));
-    return true;
 }
 
-bool exec_hold_job_of_lent_shard(struct exec *exec, struct job *job)
+bool exec_hold_job_if_lent(struct exec_shard *es, struct job *job, job_fn *done)
 {
-    /* The results of all other jobs do not change hot memory while a run holds the shard. */
-    enum exec_job kind = exec_kind_of_job(job);
-    if (kind != EXEC_JOB_LOAD && kind != EXEC_JOB_FILTER && kind != EXEC_JOB_VICTIMS)
-        return false;
-    uint32_t id = (uint32_t)job->kind >> EXEC_JOB_SHARD_SHIFT;
-    ASSERT(id < exec->shard_count);
-    struct exec_shard *es = &exec->shards[id];
     if (!exec_is_lent(es))
         return false;
     struct job **last = &es->held_jobs;
     while (*last != NULL)
         last = &(*last)->next;
     *last = job;
-    /* Otherwise these reads would delay those of other shards until the shard is returned. */
-    exec->reads_in_progress -= kind == EXEC_JOB_LOAD;
+    job->done = done;
     return true;
 }
 

@@ -40,12 +40,9 @@ void exec_take_shard_back(struct exec_shard *es);
  * helper threads have ended. */
 void exec_abandon_lend(struct exec_shard *es);
 
-/* Takes the shard back, and wakes the run. Returns false if the job is of another kind. */
-bool exec_handle_lend_job(struct exec *exec, struct job *job);
-
-/* If the result of the finished job changes the hot memory of a lent shard, keeps the job until the
- * shard is returned, and returns true. */
-bool exec_hold_job_of_lent_shard(struct exec *exec, struct job *job);
+/* For a completed job whose result changes hot memory. If the shard is lent, keeps the job, returns
+ * true, and calls `done` when the shard is returned. */
+MUST_USE bool exec_hold_job_if_lent(struct exec_shard *es, struct job *job, job_fn *done);
 
 /* Sizes of the hot memory for statistics, as of the moment when the shard was lent. */
 struct lent_figures {

@@ -20,18 +20,19 @@ struct offload {
 
 static void run_offload_job(struct job *job)
 {
-    ASSERT(job->kind == EXEC_JOB_OFFLOAD);
     struct offload *offload = CONTAINER_OF(job, struct offload, job);
     const void *outer = crash_swap_subject(atomic_load(&offload->request));
     offload->work->run(offload->work);
     (void)crash_swap_subject(outer);
 }
 
+static void end_offload_job(struct job *job);
+
 static struct offload *offload_new(struct run *run, struct call_offload *work)
 {
     ASSERT(run->shard != NULL && run->is_exclusive && work->run != NULL && work->free != NULL);
     struct offload *offload = mem_zero(sizeof(*offload));
-    offload->job = (struct job){.run = run_offload_job, .kind = EXEC_JOB_OFFLOAD};
+    offload->job = (struct job){.run = run_offload_job, .done = end_offload_job};
     offload->work = work;
     offload->es = run->shard;
     offload->run = run;
@@ -126,10 +127,9 @@ bool exec_offload_work_of_call(struct call *c, struct call_offload *work)
     return true;
 }
 
-bool exec_handle_offload_job(struct exec *exec, struct job *job)
+/* Wakes the run whose offload has finished, or frees the work of an aborted run. */
+static void end_offload_job(struct job *job)
 {
-    if (job->kind != EXEC_JOB_OFFLOAD)
-        return false;
     struct offload *offload = CONTAINER_OF(job, struct offload, job);
     ASSERT(!offload->is_done && offload->es->offload_count > 0);
     ASSERT(offload->run == NULL || offload->run->request->wait.run == offload->run);
@@ -138,8 +138,7 @@ bool exec_handle_offload_job(struct exec *exec, struct job *job)
     if (offload->run == NULL)
         offload_discard(offload);
     else
-        exec_make_request_ready(exec, offload->run->request);
-    return true;
+        exec_make_request_ready(offload->es->exec, offload->run->request);
 }
 
 /* Only signals the helper threads. The suspended runs continue and end when the threads have

@@ -16,7 +16,4 @@ MUST_USE bool exec_offload_work(struct run *run, struct worker *worker, struct c
 /* Implements call_env.run_offloaded. */
 bool exec_offload_work_of_call(struct call *c, struct call_offload *work);
 
-/* Wakes the run whose offload has finished, or frees the work of an aborted run. Returns false if
- * the job is of another kind. */
-bool exec_handle_offload_job(struct exec *exec, struct job *job);
 void exec_free_offloads(struct exec *exec); /* To be called after the workers were freed. */

@@ -12,13 +12,22 @@ void walk_rows_free(struct walk_rows *result)
     buf_free(&result->next);
 }
 
+static void end_row_read(struct job *job)
+{
+    struct walk *walk = CONTAINER_OF(job, struct walk, read.job);
+    ASSERT(!walk->is_done);
+    ASSERT(walk->run->request->wait.run == walk->run);
+    walk->is_done = true;
+    exec_make_request_ready(walk->es->exec, walk->run->request);
+}
+
 /* Starts the read on a reader thread. Returns false if LevelDB is not open or the readers' job
  * queue is full. */
 static bool start_row_read(struct walk *walk)
 {
     ASSERT(walk->es->holder == NULL || walk->es->holder == walk->run);
     ASSERT(!walk->is_lost && !walk->is_done);
-    return exec_begin_read(walk->es, &walk->read, EXEC_JOB_WALK);
+    return exec_begin_read(walk->es, &walk->read, end_row_read);
 }
 
 void exec_start_row_read(struct walk *walk, struct run *run, struct exec_shard *es,
@@ -77,16 +86,4 @@ bool exec_finish_row_read(struct walk *walk, struct walk_rows *result)
     }
     store_read_fini(&walk->read);
     return is_read;
-}
-
-bool exec_handle_row_read_job(struct exec *exec, struct job *job)
-{
-    if (exec_kind_of_job(job) != EXEC_JOB_WALK)
-        return false;
-    struct walk *walk = CONTAINER_OF(job, struct walk, read.job);
-    ASSERT(!walk->is_done);
-    ASSERT(walk->run->request->wait.run == walk->run);
-    walk->is_done = true;
-    exec_make_request_ready(exec, walk->run->request);
-    return true;
 }

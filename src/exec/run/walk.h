@@ -27,6 +27,3 @@ void exec_start_row_read(struct walk *walk, struct run *run, struct exec_shard *
                          struct bytes from, struct bytes to, size_t rows_max);
 MUST_USE bool exec_finish_row_read(struct walk *walk, struct walk_rows *result);
 void walk_rows_free(struct walk_rows *result);
-
-/* Wakes the run whose rows were read. Returns false if the job is of another kind. */
-bool exec_handle_row_read_job(struct exec *exec, struct job *job);

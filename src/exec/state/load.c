@@ -367,7 +367,6 @@ static void add_element_rows(struct load *load)
  * does not block the loop. */
 static void run_load_job(struct job *job)
 {
-    ASSERT(exec_kind_of_job(job) == EXEC_JOB_LOAD);
     struct load *load = CONTAINER_OF(job, struct load, read.job);
     load->read_run(job);
     if (load->reads_body && load->read.err == STORE_OK)
@@ -389,6 +388,8 @@ static bool has_room_for_read(const struct exec *exec)
 {
     return exec->reads_in_progress < READS_MAX && !worker_is_full(exec->readers);
 }
+
+static void end_load_job(struct job *job);
 
 /* Starts the next read. If LevelDB is not open or too many reads are in progress, the load is
  * deferred. */
@@ -412,7 +413,7 @@ static void start_read(struct load *load)
         defer_load(load);
         return;
     }
-    load->read.job.kind = exec_make_job_kind(EXEC_JOB_LOAD, load->es);
+    load->read.job.done = end_load_job;
     load->read_run = load->read.job.run;
     load->read.job.run = run_load_job;
     load->is_running = load->reads_body ? worker_submit(exec->readers, &load->read.job)
@@ -547,14 +548,12 @@ static void handle_element_read(struct load *load)
     start_read(load);
 }
 
-bool exec_handle_load_job(struct exec *exec, struct job *job)
+static void continue_load(struct job *job)
 {
-    if (exec_kind_of_job(job) != EXEC_JOB_LOAD)
-        return false;
     struct load *load = CONTAINER_OF(job, struct load, read.job);
-    ASSERT(load->is_running && !load->is_finished && exec->reads_in_progress > 0);
+    struct exec *exec = load->es->exec;
+    ASSERT(load->is_running && !load->is_finished);
     load->is_running = false;
-    exec->reads_in_progress--;
     enum store_err err = shard_read_end(load->es->shard, &load->read);
     if (load->keyspace == NULL) {
         end_load(load, false);
@@ -568,7 +567,16 @@ bool exec_handle_load_job(struct exec *exec, struct job *job)
     } else {
         handle_key_read(load);
     }
-    return true;
+}
+
+static void end_load_job(struct job *job)
+{
+    struct exec_shard *es = CONTAINER_OF(job, struct load, read.job)->es;
+    ASSERT(es->exec->reads_in_progress > 0);
+    /* A held read does not count, because it would delay the reads of other shards. */
+    es->exec->reads_in_progress--;
+    if (!exec_hold_job_if_lent(es, job, continue_load))
+        continue_load(job);
 }
 
 /* Starts the read of a deferred load. If the rows of the shard are lost, the load fails. */

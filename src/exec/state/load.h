@@ -64,7 +64,3 @@ void exec_drop_key_read_now(struct exec_shard *es, const struct call *c);
 
 /* Starts loads that had to wait because LevelDB was not open or too many reads were in progress. */
 void exec_start_deferred_loads(struct exec *exec);
-
-/* Continues or ends the load to which the finished job belongs. Returns false if the job is of
- * another kind. */
-bool exec_handle_load_job(struct exec *exec, struct job *job);

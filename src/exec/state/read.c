@@ -1,9 +1,9 @@
 #include "exec/state/read.h"
 
-bool exec_begin_read(struct exec_shard *es, struct store_read *read, enum exec_job kind)
+bool exec_begin_read(struct exec_shard *es, struct store_read *read, job_fn *done)
 {
     if (shard_read_begin(es->shard, read)) {
-        read->job.kind = exec_make_job_kind(kind, es);
+        read->job.done = done;
         if (worker_submit(es->exec->readers, &read->job))
             return true;
         (void)shard_read_end(es->shard, read);
