@@ -354,7 +354,7 @@ static inline bool exec_has_replica_reader(const struct exec_shard *es)
 static inline void exec_add_busy_time(struct exec *exec, struct request *request)
 {
     if (exec->callbacks.stopwatch != NULL)
-        request->busy_us += stopwatch_lap_us(exec->callbacks.stopwatch);
+        request->result.busy_us += stopwatch_lap_us(exec->callbacks.stopwatch);
 }
 
 static inline bool exec_run_has_failed(const struct run *run)

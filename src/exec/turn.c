@@ -215,7 +215,7 @@ bool exec_is_idle(const struct exec *exec)
         const struct exec_shard *es = &exec->shards[id];
         bool is_applied =
             !exec_leads(es) || shard_applied_index(es->shard) == shard_last_index(es->shard);
-        if (es->holder != NULL && es->holder->request->is_culprit)
+        if (es->holder != NULL && es->holder->request->result.is_culprit)
             continue; /* This request may never end. */
         if (es->holder != NULL || !list_is_empty(&es->loads) || es->hot->is_open || !is_applied)
             return false;

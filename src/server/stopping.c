@@ -20,7 +20,7 @@ static bool waits_without_end(const struct session *session)
     const struct server *server = session->server;
     if (session->awaited_number != 0 && server->now.boot_us - server->stopping_us < UNBLOCK_WAIT_US)
         return false;
-    return session_is_blocked(session) || session->request.is_culprit ||
+    return session_is_blocked(session) || session->request.result.is_culprit ||
            waits_in_command(session, "save");
 }
 

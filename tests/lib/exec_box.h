@@ -226,12 +226,12 @@ BOX_UNUSED static void box_note_done(struct box_client *client)
 {
     assert_false(client->is_done);
     client->is_done = true;
-    assert_true(client->request.gate_count <= BOX_SHARDS_MAX);
-    for (int i = 0; i < client->request.gate_count; i++)
-        client->gates[i] = client->request.gates[i];
-    client->database = client->request.database;
-    if (client->request.redirect.reason != EXEC_REDIRECT_NONE)
-        redirect_write_error(&client->request.redirect, NULL, &client->request.reply);
+    assert_true(client->request.result.gate_count <= BOX_SHARDS_MAX);
+    for (int i = 0; i < client->request.result.gate_count; i++)
+        client->gates[i] = client->request.result.gates[i];
+    client->database = client->request.result.database;
+    if (client->request.result.redirect.reason != EXEC_REDIRECT_NONE)
+        redirect_write_error(&client->request.result.redirect, NULL, &client->request.reply);
     buf_append_u8(&client->out, 0);
     client->out.size--;
 }
@@ -445,7 +445,7 @@ BOX_UNUSED static void box_wait(struct exec_box *box, struct box_client *client)
 {
     for (int i = 0; i < 1000; i++) {
         bool is_open = client->is_done;
-        for (int g = 0; is_open && g < client->request.gate_count; g++)
+        for (int g = 0; is_open && g < client->request.result.gate_count; g++)
             is_open = exec_gate_is_open(box->exec, client->gates[g]);
         if (is_open)
             return;

@@ -130,7 +130,7 @@ BOX_UNUSED static void write_ahead(struct fixture *f, struct box_client *client,
     f->box.puppets[0].stores_none = true;
     send(f, client, line);
     assert_true(client->is_done);
-    assert_int_equal(client->request.gate_count, 1);
+    assert_int_equal(client->request.result.gate_count, 1);
     assert_int_equal(exec_gate_state(f->box.exec, client->gates[0]), EXEC_GATE_CLOSED);
 }
 

@@ -126,8 +126,8 @@ static inline void fake_gate(struct exec *exec, struct request *request, uint32_
 {
     if (index == 0 || index <= exec->committed[shard])
         return;
-    ASSERT(request->gate_count < (int)COUNT_OF(exec->gates));
-    exec->gates[request->gate_count++] =
+    ASSERT(request->result.gate_count < (int)COUNT_OF(exec->gates));
+    exec->gates[request->result.gate_count++] =
         (struct exec_gate){.shard = shard, .term = 1, .index = index};
 }
 
@@ -139,7 +139,7 @@ static inline void fake_gate_of_key(struct exec *exec, struct request *request,
 
 static inline void fake_fail(struct request *request, struct reply *reply, const char *text)
 {
-    request->has_failed = true;
+    request->result.has_failed = true;
     reply_error(reply, "%s", text);
 }
 
@@ -207,7 +207,7 @@ static inline void fake_run_queued(struct exec *exec, struct request *request,
                         .in_transaction = true,
                         .session = request->session};
     queued->command->function(&call);
-    request->database = call.database;
+    request->result.database = call.database;
 }
 
 static inline void fake_account(const struct exec *exec, const struct request *request,
@@ -223,8 +223,8 @@ static inline void fake_account(const struct exec *exec, const struct request *r
 
 static inline void fake_run_request(struct exec *exec, struct request *request)
 {
-    request->gate_count = 0;
-    request->gates = exec->gates;
+    request->result.gate_count = 0;
+    request->result.gates = exec->gates;
     if (request->queue == NULL) {
         fake_run_one(exec, request, request->command, request->argv, &request->reply);
     } else if (request->watches != NULL && request->watches->is_dirty) {
@@ -246,16 +246,17 @@ void exec_set_callbacks(struct exec *exec, const struct exec_callbacks *callback
 enum exec_result exec_run(struct exec *exec, struct request *request)
 {
     ASSERT((request->command->runs & RUN_LOCAL) == 0);
-    request->busy_us = 0;
-    request->gate_count = 0;
-    request->redirect.reason = EXEC_REDIRECT_NONE;
+    request->result.busy_us = 0;
+    request->result.database = request->database;
+    request->result.gate_count = 0;
+    request->result.redirect.reason = EXEC_REDIRECT_NONE;
     if (exec->has_forwarding && exec->elsewhere != NULL) {
         /* The transaction may have begun before the leadership was lost. Its watches have ended. */
         if (request->queue != NULL && request->watches != NULL)
             exec_unwatch_all(exec, request->watches);
-        request->redirect =
+        request->result.redirect =
             (struct exec_redirect){.reason = EXEC_REDIRECT_LEADER,
-                                   .shard = exec->is_spanning ? (uint32_t)EXEC_ALL_SHARDS : 0,
+                                   .shard = exec->is_spanning ? SHARD_ALL : 0,
                                    .leader = exec->elsewhere};
         return EXEC_DONE;
     }
@@ -471,17 +472,17 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request)
 /* The fake keeps only the last message of a request, and publishes it without a commit. */
 void exec_store_message(struct request *request, const struct exec_message *message)
 {
-    buf_clear(&request->unpublished);
-    buf_append(&request->unpublished, bytes_of(message, sizeof(*message)));
+    buf_clear(&request->result.unpublished);
+    buf_append(&request->result.unpublished, bytes_of(message, sizeof(*message)));
 }
 
 void exec_publish_messages(struct exec *exec, struct request *request)
 {
     struct exec_message message;
-    if (request->unpublished.size == 0)
+    if (request->result.unpublished.size == 0)
         return;
-    memcpy(&message, request->unpublished.data, sizeof(message));
-    buf_free(&request->unpublished);
+    memcpy(&message, request->result.unpublished.data, sizeof(message));
+    buf_free(&request->result.unpublished);
     exec->callbacks.message(exec->callbacks.context, &message);
 }
 

@@ -145,7 +145,7 @@ static void an_unblocked_request_replies_as_after_its_timeout_or_with_the_error(
     box_turn(&f->box);
     assert_string_equal(box_reply(&f->a), NIL);
     assert_string_equal(box_reply(&f->b), "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
-    assert_true(f->b.request.has_failed);
+    assert_true(f->b.request.result.has_failed);
     assert_int_equal(exec_blocked_count(f->box.exec), 0);
     assert_string_equal(call(f, &f->c, "RPUSH l x"), ":1\r\n");
     assert_string_equal(call(f, &f->c, "LLEN l"), ":1\r\n"); /* no request took the value */
@@ -333,7 +333,7 @@ static void a_repeated_xread_returns_the_first_entry_since_it_was_blocked(void *
         call(f, &f->a, i == 0 ? "EXISTS s" : "XDEL s 1-0");
         send(f, &f->b, LINES[i]);
         lose(f, 0);
-        assert_int_equal(f->b.request.redirect.reason, EXEC_REDIRECT_LEADER);
+        assert_int_equal(f->b.request.result.redirect.reason, EXEC_REDIRECT_LEADER);
         win(f);
         call(f, &f->a, "XADD s 2-0 f v");
         call(f, &f->a, "XADD s 3-0 f v");

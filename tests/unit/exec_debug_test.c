@@ -46,7 +46,7 @@ static void object_waits_for_the_change_that_it_shows(void **state)
     write_ahead(f, &f->a, "SET k v");
     send(f, &f->b, "DEBUG OBJECT k");
     assert_true(f->b.is_done);
-    assert_int_equal(f->b.request.gate_count, 1);
+    assert_int_equal(f->b.request.result.gate_count, 1);
     assert_int_equal(f->b.gates[0].index, f->a.gates[0].index);
     f->box.puppets[0].stores_none = false;
     box_wait(&f->box, &f->b);
@@ -62,7 +62,7 @@ static void object_waits_for_the_deletion_of_a_missing_key(void **state)
     write_ahead(f, &f->a, "DEL k");
     send(f, &f->b, "DEBUG OBJECT k");
     assert_true(f->b.is_done);
-    assert_int_equal(f->b.request.gate_count, 1);
+    assert_int_equal(f->b.request.result.gate_count, 1);
     assert_int_equal(f->b.gates[0].index, f->a.gates[0].index);
     f->box.puppets[0].stores_none = false;
     box_wait(&f->box, &f->b);

@@ -22,6 +22,7 @@ struct fixture {
 static int begin_with(void **state, uint32_t shards)
 {
     struct fixture *f = mem_zero(sizeof(*f));
+    f->only_shard = SHARD_ALL;
     box_init(&f->box, shards);
     box_client_init(&f->client);
     f->transport = transport_new();
@@ -70,8 +71,11 @@ static uint64_t forward_request(struct fixture *f)
 
 static void set_origin(struct fixture *f, uint64_t number)
 {
-    f->origin = (struct exec_origin){
-        .home = NODE, .run = RUN, .number = number, .earlier = buf_bytes(&f->earlier)};
+    f->origin = (struct exec_origin){.only_shard = f->only_shard,
+                                     .home = NODE,
+                                     .run = RUN,
+                                     .number = number,
+                                     .earlier = buf_bytes(&f->earlier)};
     f->client.origin = &f->origin;
 }
 
@@ -82,7 +86,6 @@ static void execute(struct fixture *f, uint64_t number, const char *line)
     box_begin(&f->box);
     set_origin(f, number);
     box_keep_text(&f->client, line);
-    f->client.request.only_shard = f->only_shard;
     f->client.request.argc = box_split(&f->client, (char *)f->client.text.data, &used);
     f->client.request.argv = f->client.argv;
     f->client.request.command =
@@ -113,7 +116,7 @@ static void the_home_finds_the_reply_of_a_write_in_the_log(void **state)
     struct fixture *f = *state;
     uint64_t number = forward_request(f);
     execute(f, number, "INCRBY a 5");
-    assert_true(f->origin.is_recorded);
+    assert_true(f->client.request.result.is_recorded);
     expect_answer(f, number, ":5\r\n");
 }
 
@@ -121,10 +124,10 @@ static void the_home_finds_the_reply_of_a_write_in_the_log(void **state)
 static void a_command_for_all_shards_is_in_the_log_of_its_shard(void **state)
 {
     struct fixture *f = *state;
-    for (f->only_shard = 1; f->only_shard <= 2; f->only_shard++) {
+    for (f->only_shard = 0; f->only_shard < 2; f->only_shard++) {
         uint64_t number = forward_request(f);
         execute(f, number, "FLUSHDB");
-        assert_true(f->origin.is_recorded);
+        assert_true(f->client.request.result.is_recorded);
         expect_answer(f, number, "+OK\r\n");
     }
 }
@@ -138,7 +141,7 @@ static void requests_without_an_effect_are_not_in_the_log(void **state)
     uint64_t number = forward_request(f);
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         execute(f, number, lines[i]);
-        assert_false(f->origin.is_recorded);
+        assert_false(f->client.request.result.is_recorded);
         expect_no_answer(f);
     }
 }
@@ -172,12 +175,12 @@ static void messages_of_scripts_and_transactions_are_an_effect(void **state)
     struct fixture *f = *state;
     uint64_t script = forward_request(f), transaction = forward_request(f);
     execute(f, script, "EVAL return(redis.call('publish','channel','message')) 0");
-    assert_true(f->origin.is_recorded);
+    assert_true(f->client.request.result.is_recorded);
     expect_answer(f, script, ":0\r\n");
     set_origin(f, transaction);
     assert_string_equal(box_transact(&f->box, &f->client, "GET a\nPUBLISH channel message"),
                         "*2\r\n$-1\r\n:0\r\n");
-    assert_true(f->origin.is_recorded);
+    assert_true(f->client.request.result.is_recorded);
     expect_answer(f, transaction, "*2\r\n$-1\r\n:0\r\n");
 }
 
@@ -188,7 +191,7 @@ static void messages_of_own_clients_need_no_entry(void **state)
     (void)box_call(&f->box, &f->client, line); /* stores the script */
     uint64_t last = shard_last_index(f->box.shards[0]);
     assert_string_equal(box_call(&f->box, &f->client, line), ":0\r\n");
-    assert_int_equal(f->client.request.gate_count, 0);
+    assert_int_equal(f->client.request.result.gate_count, 0);
     assert_int_equal(shard_last_index(f->box.shards[0]), last);
 }
 
@@ -205,7 +208,7 @@ static void a_reply_that_shows_another_shard_is_left_out(void **state)
     box_end(&f->box);
     box_wait(&f->box, &f->client);
     assert_string_equal(box_reply(&f->client), "*2\r\n+OK\r\n:2\r\n");
-    assert_true(f->origin.is_recorded);
+    assert_true(f->client.request.result.is_recorded);
     expect_no_answer(f);
     box_wait(&f->box, &other);
     box_client_fini(&f->box, &other);
@@ -219,7 +222,7 @@ static void a_reply_that_exceeds_the_entry_is_left_out(void **state)
     f->box.limits.entry_size_max = 1 << 20;
     exec_set_limits(f->box.exec, f->box.limits);
     execute(f, forward_request(f), "GETDEL a");
-    assert_true(f->origin.is_recorded);
+    assert_true(f->client.request.result.is_recorded);
     expect_no_answer(f);
 }
 
@@ -245,7 +248,7 @@ static void a_scan_can_end_during_a_long_command(void **state)
     box_turn(&f->box);
     assert_true(exec_is_lent(&f->box.exec->shards[0]));
     assert_string_equal(box_reply(&f->client), "*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n");
-    assert_false(f->origin.is_recorded);
+    assert_false(f->client.request.result.is_recorded);
     f->box.holds_readers = false;
     box_wait(&f->box, &other);
     assert_string_equal(box_reply(&other), ":1\r\n");

@@ -124,8 +124,8 @@ static void a_call_on_another_shard_waits_for_the_library(void **state)
     box_begin(&f->box);
     box_send(&f->box, &f->a, REGISTER "('f',function()return(7)end)");
     box_send(&f->box, &f->b, "FCALL f 1 {a}k");
-    assert_true(f->b.is_done && f->b.request.gate_count > 0);
-    assert_int_equal(f->b.request.gates[0].shard, 0);
+    assert_true(f->b.is_done && f->b.request.result.gate_count > 0);
+    assert_int_equal(f->b.request.result.gates[0].shard, 0);
     box_end(&f->box);
     box_wait(&f->box, &f->b);
     assert_string_equal(box_reply(&f->b), ":7\r\n");

@@ -45,8 +45,8 @@ static void send(struct fixture *f, struct box_client *client, const char *line)
 static uint64_t gate_of(const struct box_client *client)
 {
     assert_true(client->is_done);
-    assert_true(client->request.gate_count <= 1);
-    return client->request.gate_count == 0 ? 0 : client->gates[0].index;
+    assert_true(client->request.result.gate_count <= 1);
+    return client->request.result.gate_count == 0 ? 0 : client->gates[0].index;
 }
 
 static void each_reply_waits_for_the_newest_entry_it_shows(void **state)

@@ -223,7 +223,7 @@ static void a_pop_that_a_lost_push_served_is_lost_with_it(void **state)
     write_ahead(f, &f->b, "RPUSH l x");
     box_turn(&f->box);
     assert_true(f->a.is_done);
-    assert_int_equal(f->a.request.gate_count, 1);
+    assert_int_equal(f->a.request.result.gate_count, 1);
     rival_replaces(f, 0, applied);
     box_turns(&f->box, 2);
     assert_int_equal(gate_of(f, &f->a), EXEC_GATE_REPLACED);
@@ -276,7 +276,7 @@ static void requests_wait_for_a_leader_and_are_refused_when_none_comes(void **st
     exec_set_leader(f->box.exec, 0, "host:7003");
     send(f, &f->b, "SET k v");
     assert_string_equal(box_reply(&f->b), "-MOVED 7629 host:7003\r\n");
-    assert_true(f->b.request.has_failed);
+    assert_true(f->b.request.result.has_failed);
     fixture_free(f);
 }
 
@@ -491,7 +491,7 @@ static void a_flush_of_all_shards_waits_at_a_gate_in_each(void **state)
     f->box.puppets[0].stores_none = f->box.puppets[1].stores_none = true;
     send(f, &f->a, "FLUSHALL");
     assert_true(f->a.is_done);
-    assert_int_equal(f->a.request.gate_count, 2);
+    assert_int_equal(f->a.request.result.gate_count, 2);
     f->box.puppets[0].stores_none = false;
     rival_replaces(f, 1, applied);
     box_turns(&f->box, 200);

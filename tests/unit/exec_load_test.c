@@ -136,7 +136,7 @@ static void a_body_is_loaded_for_a_head_that_is_ahead_of_its_row(void **state)
     box_turns(&f->box, 5);
     assert_string_equal(box_reply(&f->b), "$3\r\nxxx\r\n");
     assert_string_equal(box_reply(&f->c), ":100\r\n");
-    assert_int_equal(f->b.request.gate_count, 1);
+    assert_int_equal(f->b.request.result.gate_count, 1);
     f->box.holds_wal = false;
     box_wait(&f->box, &f->a);
     box_restart(&f->box);

@@ -35,8 +35,8 @@ static void a_suspended_transaction_ends_without_a_change_and_is_sent_away(void 
     exec_set_leader(f->box.exec, 0, "host:7003");
     lose(f, 0);
     assert_string_equal(box_reply(&f->a), MOVED_0);
-    assert_int_equal(f->a.request.gate_count, 0);
-    assert_true(f->a.request.has_failed && f->a.request.changes == 0);
+    assert_int_equal(f->a.request.result.gate_count, 0);
+    assert_true(f->a.request.result.has_failed && f->a.request.result.changes == 0);
     assert_int_equal(f->a.database, 0);
     assert_null(f->box.exec->shards[0].holder);
     assert_int_equal(shard_last_index(shard_of(f, 0)), last);
@@ -247,7 +247,7 @@ what_a_transaction_saw_of_a_shard_waits_at_the_gate_of_the_lead_it_was_seen_in(v
     assert_true(f->a.is_done);
     assert_int_equal(strncmp(box_reply(&f->a), "*4\r\n", 4), 0);
     int lost = 0;
-    for (int i = 0; i < f->a.request.gate_count; i++)
+    for (int i = 0; i < f->a.request.result.gate_count; i++)
         lost += exec_gate_state(f->box.exec, f->a.gates[i]) == EXEC_GATE_REPLACED;
     assert_int_equal(lost, 1);
     fixture_free(f);
@@ -283,7 +283,7 @@ static void what_was_seen_in_a_lost_lead_is_not_covered_by_what_is_seen_in_the_n
     box_wait(&f->box, &f->c);
     assert_true(f->a.is_done);
     assert_string_equal(box_reply(&f->a), "*5\r\n:1\r\n+OK\r\n$1\r\nv\r\n+OK\r\n:1\r\n");
-    assert_int_equal(f->a.request.gate_count, 1);
+    assert_int_equal(f->a.request.result.gate_count, 1);
     assert_int_equal(gate_of(f, &f->a), EXEC_GATE_REPLACED);
     fixture_free(f);
 }
@@ -343,9 +343,9 @@ static void a_walk_over_several_shards_is_forwarded_to_all_of_them(void **state)
     f->box.holds_readers = false;
     box_turns(&f->box, 3);
     assert_true(f->a.is_done && f->b.is_done);
-    assert_int_equal(f->b.request.redirect.shard, (uint32_t)EXEC_ALL_SHARDS);
-    assert_int_equal(f->a.request.redirect.reason, EXEC_REDIRECT_LEADER);
-    assert_int_equal(f->a.request.redirect.shard, (uint32_t)EXEC_ALL_SHARDS);
+    assert_int_equal(f->b.request.result.redirect.shard, SHARD_ALL);
+    assert_int_equal(f->a.request.result.redirect.reason, EXEC_REDIRECT_LEADER);
+    assert_int_equal(f->a.request.result.redirect.shard, SHARD_ALL);
     fixture_free(f);
 }
 

@@ -471,7 +471,7 @@ static void a_leadership_that_is_lost_before_the_commit_redirects_the_request(vo
     migrate_begin(f, "k 0 1000");
     lose_leadership(f);
     box_turn(&f->box);
-    assert_int_equal(f->a.request.redirect.reason, EXEC_REDIRECT_LEADER);
+    assert_int_equal(f->a.request.result.redirect.reason, EXEC_REDIRECT_LEADER);
     check_received(f); /* nothing */
     fixture_free(f);
 }

@@ -98,7 +98,7 @@ static void a_transaction_that_waits_is_one_entry(void **state)
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "*5\r\n:3\r\n+OK\r\n$1\r\nv\r\n+OK\r\n:4\r\n");
-    assert_int_equal(f->a.request.gate_count, 1);
+    assert_int_equal(f->a.request.result.gate_count, 1);
     assert_int_equal(f->a.gates[0].index, shard_last_index(f->box.shards[0]));
     assert_int_equal(f->b.gates[0].index, index); /* The earlier change has not waited. */
     assert_int_equal(f->a.gates[0].index, index + 1);
@@ -257,7 +257,7 @@ static void a_nil_exec_waits_for_what_it_saw(void **state)
     box_exec(&f->box, &f->a, "SET done 1");
     box_end(&f->box);
     assert_string_equal(box_reply(&f->a), "*-1\r\n");
-    assert_int_equal(f->a.request.gate_count, 1);
+    assert_int_equal(f->a.request.result.gate_count, 1);
     assert_int_equal(f->a.gates[0].index, f->b.gates[0].index);
     assert_false(exec_gate_is_open(f->box.exec, f->a.gates[0]));
     f->box.holds_wal = false;

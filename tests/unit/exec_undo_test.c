@@ -289,7 +289,7 @@ static void a_killed_script_is_not_redirected_when_the_leadership_is_lost(void *
         box_wait(&f->box, &f->a);
         assert_string_equal(box_reply(&f->a),
                             DISCARDED "Script killed by user with SCRIPT KILL...\r\n");
-        assert_true(f->a.request.is_undone);
+        assert_true(f->a.request.result.is_undone);
         fixture_free(f);
     }
 }
@@ -359,7 +359,7 @@ static void a_command_that_is_aborted_while_it_loads_its_key_has_no_event(void *
     assert_false(f->a.is_done);
     lose(f, 0);
     box_wait(&f->box, &f->a);
-    assert_int_equal(f->a.request.redirect.reason, EXEC_REDIRECT_LEADER);
+    assert_int_equal(f->a.request.result.redirect.reason, EXEC_REDIRECT_LEADER);
     assert_true(events == 0 && exec_counters(f->box.exec).keyspace_misses == 0);
     fixture_free(f);
 }

@@ -176,7 +176,7 @@ static void a_command_for_all_shards_is_sent_to_each_of_them(void **state)
         box_turn(&r->box);
     }
     expect_replies(r, ":16\r\n");
-    assert_int_equal(request->only_shard, 0);
+    assert_int_equal(request_only_shard(request), SHARD_ALL);
     r->box.exec->is_spanning = false;
     feed(r, "GET a\r\n");
     assert_int_equal(r->home->sent[FAKE_SHARDS].flags, FORWARD_IS_READ);
@@ -478,7 +478,7 @@ static void an_aborted_request_of_a_disconnected_client_publishes_nothing(void *
     struct exec_message message = {TOPIC_CHANNEL, BYTES_LITERAL("news"), BYTES_LITERAL("1")};
     assert_int_equal(pubsub_publish_in_order(other, &message, true), 1);
     server_client_free(other);
-    other->request.redirect.reason = EXEC_REDIRECT_LEADER;
+    other->request.result.redirect.reason = EXEC_REDIRECT_LEADER;
     r->box.exec->lets_go = true;
     box_turn(&r->box);
     fake_exec_commit(r->box.exec);

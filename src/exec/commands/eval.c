@@ -34,7 +34,8 @@ struct evaluation {
     struct run *run;
     /* When the script started, and when it was last resumed (clock measure_us). */
     uint64_t began_us, slice_us;
-    uint64_t checked_busy_us; /* request.busy_us when a command last caused a look at the clock */
+    uint64_t
+        checked_busy_us; /* request.result.busy_us when a command last caused a look at the clock */
     const struct bytes *argv; /* of EVAL or FCALL */
     int argc;
     bool is_function; /* true for FCALL; false for EVAL and EVALSHA */
@@ -80,7 +81,7 @@ static const char *get_other_shard_error(const struct run *run, const struct com
  * part of the log entry, so entry-max does not limit them. */
 static const char *get_unpublished_error(const struct run *run)
 {
-    return run->request->unpublished.size > UNPUBLISHED_MAX
+    return run->request->result.unpublished.size > UNPUBLISHED_MAX
                ? "ERR The script has caused too many messages and keyspace events"
                : NULL;
 }
@@ -222,7 +223,7 @@ static bool call_command_for_script(struct script_run *script, const struct byte
         reply_error(&reply, "ERR The command was executed, but its reply is too big for a script");
     }
     /* A loop of slow commands executes few instructions, so the engine would check too rarely. */
-    uint64_t busy_us = evaluation->run->request->busy_us;
+    uint64_t busy_us = evaluation->run->request->result.busy_us;
     if (!script_may_continue(evaluation) || busy_us - evaluation->checked_busy_us < SLICE_US)
         return script->end_error == NULL;
     evaluation->checked_busy_us = busy_us;

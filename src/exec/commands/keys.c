@@ -236,7 +236,7 @@ static void scan_command(struct call *c)
             return;
         }
         /* If this run uses only one shard, another run continues with the next one. */
-        bool is_part = run_of(c)->request->only_shard != 0;
+        bool is_part = request_only_shard(run_of(c)->request) != SHARD_ALL;
         uint32_t after = is_part ? led + 1 : next_included_shard(run_of(c), led + 1);
         if (!slice.is_complete)
             next = slice.next;

@@ -195,7 +195,8 @@ struct script_library *exec_library_of(const struct function *function)
 
 struct check {
     struct run *run;
-    uint64_t began_us; /* request.busy_us, which excludes the time in which the run is suspended */
+    uint64_t began_us; /* request.result.busy_us, which excludes the time in which the run is
+                          suspended */
     uint32_t ticks;
 };
 
@@ -209,11 +210,11 @@ static void log_for_library(struct script_run *script, int level, struct bytes t
  * end, or NULL. */
 static const char *pause_loading(struct run *run)
 {
-    uint64_t slice = run->request->busy_us / LOAD_SLICE_US;
+    uint64_t slice = run->request->result.busy_us / LOAD_SLICE_US;
     exec_add_busy_time(run->exec, run->request);
-    if (run->request->busy_us / LOAD_SLICE_US == slice)
+    if (run->request->result.busy_us / LOAD_SLICE_US == slice)
         return NULL;
-    if (run->request->busy_us >= LOAD_REQUEST_US_MAX)
+    if (run->request->result.busy_us >= LOAD_REQUEST_US_MAX)
         return TIMEOUT;
     run->exec->wake_now = true;
     bool is_aborted = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED;
@@ -223,7 +224,7 @@ static const char *pause_loading(struct run *run)
 static bool tick_for_library(struct script_run *script)
 {
     struct check *check = script->context;
-    uint64_t used_us = check->run->request->busy_us - check->began_us;
+    uint64_t used_us = check->run->request->result.busy_us - check->began_us;
     bool is_late = used_us == 0 ? ++check->ticks > LOAD_TICKS_MAX : used_us >= LOAD_US_MAX;
     script->end_error = is_late ? TIMEOUT : pause_loading(check->run);
     return script->end_error == NULL;
@@ -237,7 +238,7 @@ bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, 
      */
     ASSERT(run != NULL && run->is_exclusive);
     exec_add_busy_time(exec, run->request);
-    struct check check = {.run = run, .began_us = run->request->busy_us};
+    struct check check = {.run = run, .began_us = run->request->result.busy_us};
     if (!script_check_library(exec->scripts, code, &host, &check, data, error))
         return false;
     /* FUNCTION RESTORE may check many libraries, each of which ends before its first tick. */

@@ -52,7 +52,7 @@ static struct admission refuse_write(struct exec_shard *es, const struct request
 static struct admission redirect_request(struct request *request, struct exec_redirect to)
 {
     ASSERT(to.reason != EXEC_REDIRECT_NONE);
-    request->redirect = to;
+    request->result.redirect = to;
     return (struct admission){.verdict = ADMIT_REDIRECT};
 }
 
@@ -164,7 +164,7 @@ const char *exec_get_busy_error(const struct exec *exec)
 /* Returns whether a command for all shards uses this one. */
 static bool includes_shard(const struct request *request, uint32_t id)
 {
-    return request->only_shard == 0 || request->only_shard == id + 1;
+    return request_only_shard(request) == SHARD_ALL || request_only_shard(request) == id;
 }
 
 /* Returns the first shard for which a request for all shards must still wait, or NULL. Such a
@@ -411,7 +411,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
 /* For a server that forwards requests: the caller sends the request to the leader of each shard. */
 static struct admission redirect_to_all_leaders(struct exec_shard *es, struct request *request)
 {
-    ASSERT(es->exec->has_forwarding || request->only_shard != 0);
+    ASSERT(es->exec->has_forwarding || request_only_shard(request) != SHARD_ALL);
     return redirect_request(request, exec_get_redirect_to_all(es, request));
 }
 
@@ -456,14 +456,15 @@ static struct exec_shard *find_foreign_shard(struct exec *exec, const struct req
 static struct admission admit_for_all_shards(struct exec *exec, struct request *request)
 {
     ASSERT(request->queue == NULL && (request->command->runs & RUN_ALL_SHARDS) != 0);
-    struct exec_shard *foreign =
-        exec->has_forwarding || request->only_shard != 0 ? find_foreign_shard(exec, request) : NULL;
+    struct exec_shard *foreign = exec->has_forwarding || request_only_shard(request) != SHARD_ALL
+                                     ? find_foreign_shard(exec, request)
+                                     : NULL;
     bool reads_replicas = request->accepts_stale && exec_leads_no_shard(exec);
     if (foreign != NULL && !reads_replicas)
         return redirect_to_all_leaders(foreign, request);
     /* The leader of all shards also forwards the request for each shard, to itself. Otherwise the
      * request could not be repeated when only some of these leaderships are lost. */
-    if (foreign == NULL && exec->has_forwarding && request->only_shard == 0 &&
+    if (foreign == NULL && exec->has_forwarding && request_only_shard(request) == SHARD_ALL &&
         exec->shard_count > 1 && !exec_is_single_node(exec))
         return redirect_to_all_leaders(&exec->shards[0], request);
     if (exec_leads_no_shard(exec))
@@ -535,7 +536,7 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
 
 struct admission exec_admit(struct exec *exec, struct request *request, struct route route)
 {
-    ASSERT(request->wait.run == NULL && request->redirect.reason == EXEC_REDIRECT_NONE);
+    ASSERT(request->wait.run == NULL && request->result.redirect.reason == EXEC_REDIRECT_NONE);
     ASSERT(request->wait.loads_left == 0 && request->wait.stage != STAGE_QUEUED);
     ASSERT(route.kind != ROUTE_ONE || route.shard < exec->shard_count);
     const char *denial = find_lost_permission(exec, request);

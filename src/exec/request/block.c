@@ -292,9 +292,9 @@ bool exec_unblock_request(struct exec *exec, struct request *request, const char
         return true;
     }
     reply_error(&request->reply, "%s", error);
-    request->has_failed = true;
-    request->gates = NULL;
-    request->gate_count = 0;
+    request->result.has_failed = true;
+    request->result.gates = NULL;
+    request->result.gate_count = 0;
     request->wait.stage = STAGE_NEW;
     exec_leave_key_queues(exec, request);
     exec_add_finished_request(exec, request);

@@ -93,9 +93,9 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     }
     if (exec->has_read_now)
         exec_drop_key_read_now(es, &c);
-    request->database = c.database;
-    request->has_failed = c.has_failed;
-    request->changes = c.changes;
+    request->result.database = c.database;
+    request->result.has_failed = c.has_failed;
+    request->result.changes = c.changes;
     exec_record_effect(es, request, c.gate);
     exec_close_full_entry(es);
     if (c.gate == 0)
@@ -128,7 +128,7 @@ static enum exec_result complete_with_error(struct exec *exec, struct request *r
                                             const struct admission *refusal)
 {
     reply_error(&request->reply, "%s%s", refusal->error_prefix, refusal->error);
-    request->has_failed = true;
+    request->result.has_failed = true;
     return exec_complete_request(exec, request, 0);
 }
 
@@ -204,7 +204,7 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     case ADMIT_REDIRECT:
         break;
     }
-    request->has_failed = true;
+    request->result.has_failed = true;
     return exec_complete_request(exec, request, 0);
 }
 
@@ -237,12 +237,13 @@ enum exec_result exec_run(struct exec *exec, struct request *request)
     request->wait = (struct request_wait){0};
     list_init(&request->wait.link);
     list_init(&request->wait.loads);
-    request->redirect.reason = EXEC_REDIRECT_NONE;
-    request->has_failed = request->is_error_counted = request->has_published = false;
-    request->is_undone = false;
-    request->changes = request->busy_us = 0;
-    if (request->origin != NULL)
-        request->origin->reply_from = request->reply.out->size;
+    request->result.redirect.reason = EXEC_REDIRECT_NONE;
+    request->result.has_failed = request->result.is_error_counted = request->result.has_published =
+        false;
+    request->result.is_undone = request->result.is_recorded = false;
+    request->result.database = request->database;
+    request->result.changes = request->result.busy_us = 0;
+    request->wait.reply_from = request->reply.out->size;
     if (NODE_MUTANT(blocked_reads_begin_again))
         buf_free(&request->block_state);
     return exec_start_or_resume(exec, request);

@@ -122,7 +122,7 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
     uint8_t digest[DIGEST_SIZE];
     struct bytes token = *request->token;
     digest_request(exec, request, digest);
-    request->has_failed = true;
+    request->result.has_failed = true;
     if (value.size < HEAD_SIZE || memcmp(value.data, digest, DIGEST_SIZE / 2) != 0) {
         reply_error(&request->reply, "ONCEUSED The token '%.*s' was used with another command",
                     (int)token.size, (const char *)token.data);
@@ -138,7 +138,7 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
                     (int)token.size, (const char *)token.data);
     } else {
         struct bytes stored = bytes_of(value.data + HEAD_SIZE, value.size - HEAD_SIZE);
-        request->has_failed = stored.size > 0 && stored.data[0] == '-';
+        request->result.has_failed = stored.size > 0 && stored.data[0] == '-';
         if (!resp_convert(&request->reply, stored))
             reply_error(&request->reply, "IOERR the stored reply is damaged");
     }
@@ -191,7 +191,7 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
     } else {
         return ONCE_NEW;
     }
-    request->has_failed = true;
+    request->result.has_failed = true;
     return ONCE_REPEATED;
 }
 

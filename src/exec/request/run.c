@@ -96,7 +96,7 @@ static void run_free(struct run *run)
     ASSERT(!list_is_empty(&run->link));
     ASSERT(run->exec->spanning != run && run->request->wait.run == run);
     if (run->is_aborted || !run->has_ended)
-        buf_free(&run->request->unpublished);
+        buf_free(&run->request->result.unpublished);
     run->request->wait.run = NULL;
     list_remove(&run->link);
     buf_free(&run->undo.error);
@@ -118,8 +118,8 @@ static void discard_reply(struct run *run)
     if (run->lost_text != NULL)
         reply_error(&request->reply, "%s", run->lost_text);
     else
-        request->redirect = run->shard == NULL ? exec_get_redirect_to_all(run->lost, request)
-                                               : exec_get_leader_redirect(run->lost, -1);
+        request->result.redirect = run->shard == NULL ? exec_get_redirect_to_all(run->lost, request)
+                                                      : exec_get_leader_redirect(run->lost, -1);
     run->call.database = request->database;
     run->call.has_failed = true;
     run->call.is_error_counted = false;
@@ -140,11 +140,11 @@ static enum exec_result restart_request(struct run *run)
 }
 
 /* Returns the shard whose log gets the effect of a forwarded request, or NULL. The home sends a
- * command for all shards to each of them (request->only_shard). */
+ * command for all shards to each of them (request_only_shard(request)). */
 static struct exec_shard *shard_of_effect(const struct run *run)
 {
-    uint32_t only = run->request->only_shard;
-    return run->shard == NULL && only != 0 ? &run->exec->shards[only - 1] : run->shard;
+    uint32_t only = request_only_shard(run->request);
+    return run->shard == NULL && only != SHARD_ALL ? &run->exec->shards[only] : run->shard;
 }
 
 static enum exec_result end_run(struct run *run)
@@ -155,24 +155,24 @@ static enum exec_result end_run(struct run *run)
     ASSERT(request->wait.run == run);
     if (run->call.blocks && !run->is_aborted)
         exec_redirect_run(run); /* Only the leader can wake a request that waits for a key. */
-    if (run->is_aborted && run->is_replica && !run->is_redirected && !request->is_culprit)
+    if (run->is_aborted && run->is_replica && !run->is_redirected && !request->result.is_culprit)
         return restart_request(run);
     if (!run->is_aborted) {
         exec_add_entry_for_messages(run);
         exec_queue_events_of_run(run);
-        request->has_published = run->has_published;
+        request->result.has_published = run->has_published;
     }
     int gate_count = run->is_aborted ? 0 : exec_collect_gates(run);
     if (run->is_aborted)
         discard_reply(run);
-    request->database = run->call.database;
-    request->has_failed = run->call.has_failed;
-    request->is_error_counted = run->call.is_error_counted;
-    request->is_undone = run->is_aborted ? run->undo.is_killed : exec_run_has_failed(run);
-    request->changes = run->call.changes;
+    request->result.database = run->call.database;
+    request->result.has_failed = run->call.has_failed;
+    request->result.is_error_counted = run->call.is_error_counted;
+    request->result.is_undone = run->is_aborted ? run->undo.is_killed : exec_run_has_failed(run);
+    request->result.changes = run->call.changes;
     exec->counters.changes += run->call.changes;
     struct exec_shard *es = shard_of_effect(run);
-    if (!run->is_aborted && !request->is_undone && es != NULL)
+    if (!run->is_aborted && !request->result.is_undone && es != NULL)
         exec_record_effect(es, request, run->gates[es->id].index);
     unlock_shards_and_wake_queues(run);
     run_free(run);

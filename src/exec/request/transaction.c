@@ -83,7 +83,7 @@ static void report_script(const struct run *run)
 void exec_run_inner_command(struct run *run, const struct command *container)
 {
     struct call *c = &run->call;
-    uint64_t before_us = run->request->busy_us;
+    uint64_t before_us = run->request->result.busy_us;
     /* This offset remains valid while the command is suspended; see server/session/output.h. */
     size_t reply_begin = c->reply.out->size;
     ASSERT(!run->is_aborted && !c->is_aborted);
@@ -103,7 +103,7 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     run->has_published |= command_publishes(c->command);
     exec_add_busy_time(run->exec, run->request);
     if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
-        report_inner_command(run, container, reply_begin, run->request->busy_us - before_us);
+        report_inner_command(run, container, reply_begin, run->request->result.busy_us - before_us);
 }
 
 /* ---- EXEC ---- */

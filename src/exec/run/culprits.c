@@ -24,7 +24,7 @@ static void send_notice(const struct culprits *culprits, const struct request *r
 
 static void blame_request(const struct culprits *culprits, struct request *request)
 {
-    request->is_culprit = true;
+    request->result.is_culprit = true;
     send_notice(culprits, request, FORWARD_NOTICE_CULPRIT);
 }
 
@@ -50,9 +50,9 @@ static inline void publish_step(struct culprits *culprits, struct request *reque
 static void report_suspect(const struct culprits *culprits, struct request *request,
                            bool is_running)
 {
-    if (request->origin->is_reported_running == is_running)
+    if (request->wait.is_reported_running == is_running)
         return;
-    request->origin->is_reported_running = is_running;
+    request->wait.is_reported_running = is_running;
     send_notice(culprits, request, is_running ? FORWARD_NOTICE_BEGUN : FORWARD_NOTICE_ENDED);
 }
 
@@ -79,7 +79,7 @@ void exec_end_step(struct culprits *culprits, struct request *outer)
     uint64_t overdue = atomic_load_explicit(&culprits->overdue_step, memory_order_relaxed);
     /* A run is named again at its end, because the first notice may have been lost with its link.
      */
-    if (overdue == culprits->last_step || (request->is_culprit && request->wait.run == NULL))
+    if (overdue == culprits->last_step || (request->result.is_culprit && request->wait.run == NULL))
         blame_request(culprits, request);
     if (request->origin != NULL && request->origin->is_suspect)
         report_suspect(culprits, request,
@@ -125,7 +125,7 @@ void exec_count_time_of_runs(struct exec *exec)
     LIST_FOR_EACH(at, after, &exec->runs)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
-        if (run->request->is_culprit || !is_computing(run))
+        if (run->request->result.is_culprit || !is_computing(run))
             continue;
         run->suspicion.busy_us += passed_us < TURN_COUNTED_MAX_US ? passed_us : TURN_COUNTED_MAX_US;
         if (run->suspicion.busy_us < time_limit_us(run))
@@ -152,14 +152,14 @@ bool exec_delays_stop(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);
     const struct run *run = exec->shards[shard].holder;
-    return run != NULL && run->suspicion.delays_stop && !run->request->is_culprit &&
+    return run != NULL && run->suspicion.delays_stop && !run->request->result.is_culprit &&
            is_computing(run);
 }
 
 bool exec_has_lent_culprit(const struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        if (exec_is_lent(&exec->shards[id]) && exec->shards[id].holder->request->is_culprit)
+        if (exec_is_lent(&exec->shards[id]) && exec->shards[id].holder->request->result.is_culprit)
             return true;
     }
     return false;

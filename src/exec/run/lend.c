@@ -367,6 +367,5 @@ void exec_close_entry_of_run(struct run *run)
         return;
     }
     buf_free(&payload); /* hot_drop_unapplied_changes drops the changes. */
-    if (run->request->origin != NULL)
-        run->request->origin->is_recorded = false;
+    run->request->result.is_recorded = false;
 }

@@ -92,7 +92,7 @@ void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)
     if (exec_run_has_failed(run)) {
         if (run->undo.has_savepoint)
             undo_changes(run);
-        buf_free(&run->request->unpublished);
+        buf_free(&run->request->result.unpublished);
         run->has_published = false;
         replace_reply_by_error(run, reply_begin);
     } else if (run->undo.has_savepoint) {

@@ -38,7 +38,7 @@ static bool may_have_changes(const struct exec_shard *es, const struct request *
 
 void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t index)
 {
-    struct exec_origin *origin = request->origin;
+    const struct exec_origin *origin = request->origin;
     /* A SCAN may end while another run has locked the shard, or has moved to a helper thread. */
     if (origin == NULL || exec_is_lent(es) || !es->hot->is_open || index != es->hot->open_index ||
         !(may_have_changes(es, request) || sends_messages(request->wait.run)) ||
@@ -46,15 +46,16 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
         (request->wait.block.is_waiting &&
          NODE_MUTANT(effects_of_blocked_requests_are_not_recorded)))
         return;
-    ASSERT(request->reply.out->size >= origin->reply_from && !origin->is_recorded);
+    ASSERT(request->reply.out->size >= request->wait.reply_from && !request->result.is_recorded);
     const struct buf *out = request->reply.out;
     struct effect effect = {
         .home = origin->home,
         .run = origin->run,
         .number = origin->number,
-        .flags = request->has_failed ? EFFECT_HAS_FAILED : 0,
-        .database = (uint32_t)request->database,
-        .reply = bytes_of(out->data + origin->reply_from, out->size - origin->reply_from),
+        .flags = request->result.has_failed ? EFFECT_HAS_FAILED : 0,
+        .database = (uint32_t)request->result.database,
+        .reply =
+            bytes_of(out->data + request->wait.reply_from, out->size - request->wait.reply_from),
     };
     bool has_published = request->wait.run != NULL && request->wait.run->has_published;
     if ((has_published || exec_publishes_events(es->exec)) &&
@@ -73,13 +74,13 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
     buf_append(&es->effects, origin->earlier);
     effect_append_row(&es->effects, &effect);
     es->hot->open_size += es->effects.size - before;
-    origin->is_recorded = true;
+    request->result.is_recorded = true;
 }
 
 void exec_add_entry_for_messages(struct run *run)
 {
     ASSERT(!run->is_aborted);
-    if (!sends_messages(run) || run->request->origin->is_recorded)
+    if (!sends_messages(run) || run->request->result.is_recorded)
         return;
     exec_open_entry(run->shard);
     run->call.gate = run->shard->hot->open_index;
@@ -89,7 +90,7 @@ void exec_record_effect_of_run(struct run *run)
 {
     struct request *request = run->request;
     ASSERT(run->shard != NULL && run->shard->hot->is_open && !run->is_aborted);
-    request->database = run->call.database;
-    request->has_failed = run->call.has_failed;
+    request->result.database = run->call.database;
+    request->result.has_failed = run->call.has_failed;
     exec_record_effect(run->shard, request, run->shard->hot->open_index);
 }

@@ -83,8 +83,8 @@ void exec_record_event(struct exec_shard *es, int database, char event_class, co
     ASSERT(database >= 0 && database < HOT_DATABASES && (event_class == 'm' || es->hot->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
     if (es->holder != NULL && es->holder->shard == es && !NODE_MUTANT(events_overtake_messages)) {
-        buf_append(&es->holder->request->unpublished, bytes_of(&waiting, sizeof(waiting)));
-        buf_append(&es->holder->request->unpublished, key);
+        buf_append(&es->holder->request->result.unpublished, bytes_of(&waiting, sizeof(waiting)));
+        buf_append(&es->holder->request->result.unpublished, key);
         return;
     }
     uint64_t index = event_class == 'm' ? find_newest_gate(es) : es->hot->open_index;
@@ -107,9 +107,9 @@ void exec_store_message(struct request *request, const struct exec_message *mess
 {
     struct waiting_event waiting = describe_message(message);
     ASSERT(request->wait.run != NULL);
-    buf_append(&request->unpublished, bytes_of(&waiting, sizeof(waiting)));
-    buf_append(&request->unpublished, message->channel);
-    buf_append(&request->unpublished, message->text);
+    buf_append(&request->result.unpublished, bytes_of(&waiting, sizeof(waiting)));
+    buf_append(&request->result.unpublished, message->channel);
+    buf_append(&request->result.unpublished, message->text);
 }
 
 bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)
@@ -132,19 +132,19 @@ void exec_queue_message(struct exec *exec, struct exec_gate gate,
 
 void exec_publish_messages(struct exec *exec, struct request *request)
 {
-    const struct buf *events = &request->unpublished;
+    const struct buf *events = &request->result.unpublished;
     for (size_t at = 0; at < events->size;) {
         struct waiting_event waiting = read_event(events, at);
         publish_event(exec, &waiting, events->data + at + sizeof(waiting));
         at += size_of_event(&waiting);
     }
-    buf_free(&request->unpublished);
+    buf_free(&request->result.unpublished);
 }
 
 void exec_queue_events_of_run(struct run *run)
 {
     struct exec_shard *es = run->shard;
-    struct buf *events = &run->request->unpublished;
+    struct buf *events = &run->request->result.unpublished;
     ASSERT(!run->is_aborted);
     if (events->size == 0)
         return;

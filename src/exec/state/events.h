@@ -2,8 +2,8 @@
  * Commands report both while they run. Each shard has one FIFO queue for them. The node that ran
  * the command publishes an event or message when the log entry with the change is applied (L1).
  *
- * A run that holds a shard collects its events and messages in request->unpublished, because it is
- * not known before its end for which entry they must wait, and whether the run is aborted. */
+ * A run that holds a shard collects its events and messages in request->result.unpublished, because
+ * it is not known before its end for which entry they must wait, and whether the run is aborted. */
 #pragma once
 
 #include "exec/internal.h"

@@ -22,16 +22,17 @@ static void assert_entry_has_content(const struct exec *exec, const struct exec_
 enum exec_result exec_complete_request(struct exec *exec, struct request *request, int gate_count)
 {
     ASSERT(gate_count >= 0 && (uint32_t)gate_count <= exec->shard_count);
-    ASSERT(gate_count == 0 || request->redirect.reason == EXEC_REDIRECT_NONE);
+    ASSERT(gate_count == 0 || request->result.redirect.reason == EXEC_REDIRECT_NONE);
     ASSERT(request->wait.run == NULL);
     /* Messages are published if the entry is committed, so they count as changes (L8). */
-    bool is_read = gate_count > 0 && !exec_request_may_write(request) && !request->has_published;
+    bool is_read =
+        gate_count > 0 && !exec_request_may_write(request) && !request->result.has_published;
     for (int i = 0; i < gate_count; i++) {
         assert_entry_has_content(exec, &exec->gates[i]);
         exec->gates[i].is_read = is_read;
     }
-    request->gates = exec->gates;
-    request->gate_count = gate_count;
+    request->result.gates = exec->gates;
+    request->result.gate_count = gate_count;
     request->wait.stage = STAGE_NEW;
     return EXEC_DONE;
 }

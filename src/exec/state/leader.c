@@ -135,7 +135,7 @@ struct exec_redirect exec_get_redirect_to_all(const struct exec_shard *es,
 {
     const struct exec *exec = es->exec;
     struct exec_redirect to = exec_get_leader_redirect(es, -1);
-    if (exec->has_forwarding && request->only_shard == 0 && exec->shard_count > 1)
-        to.shard = (uint32_t)EXEC_ALL_SHARDS;
+    if (exec->has_forwarding && request_only_shard(request) == SHARD_ALL && exec->shard_count > 1)
+        to.shard = SHARD_ALL;
     return to;
 }

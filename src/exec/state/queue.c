@@ -31,14 +31,11 @@ void exec_wake_queued_requests(struct exec_shard *es)
 void exec_add_finished_request(struct exec *exec, struct request *request)
 {
     /* exec->gates is overwritten when the next request completes, so the request needs a copy. */
-    struct request_block *block = &request->wait.block;
-    ASSERT(request->gate_count <= 1);
+    ASSERT(request->result.gate_count <= 1);
     ASSERT(request->wait.stage == STAGE_NEW && request->wait.run == NULL);
-    ASSERT(!block->is_waiting);
-    if (request->gate_count == 1) {
-        block->gate = request->gates[0];
-        request->gates = &block->gate;
-    }
+    ASSERT(!request->wait.block.is_waiting);
+    if (request->result.gate_count == 1)
+        request_set_gate(request, request->result.gates[0]);
     list_remove(&request->wait.link);
     list_push_back(&exec->finished, &request->wait.link);
 }

@@ -175,8 +175,6 @@ static bool set_session(struct proxy *proxy, const struct forward_received *requ
     session->request.waited_us = request->waited_us;
     buf_clear(&session->request.block_state);
     buf_append(&session->request.block_state, request->block_state);
-    session->request.only_shard =
-        (request->flags & FORWARD_ONE_SHARD) != 0 ? serving_identity(proxy->served).shard + 1 : 0;
     size_t address_size = request->address.size < sizeof(proxy->address)
                               ? request->address.size
                               : sizeof(proxy->address) - 1;
@@ -224,6 +222,7 @@ static void start_request(struct server *server, const struct serving_task *task
         .home = identity.home,
         .run = identity.run,
         .number = task->number,
+        .only_shard = (task->request.flags & FORWARD_ONE_SHARD) != 0 ? identity.shard : SHARD_ALL,
         .earlier = task->earlier,
         .is_suspect = (task->request.flags & FORWARD_IS_SUSPECT) != 0,
     };
@@ -347,7 +346,7 @@ void proxy_finish_request(struct session *session, const struct exec_gate *gates
             .reply = reply,
             .has_failed = reply.size > 0 && reply.data[0] == '-',
             .database = (uint32_t)session->database,
-            .is_recorded = proxy->origin.is_recorded,
+            .is_recorded = session->request.result.is_recorded,
         };
         uint32_t shard = serving_identity(proxy->served).shard;
         for (int i = 0; i < gate_count; i++) {

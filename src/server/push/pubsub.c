@@ -309,7 +309,7 @@ uint32_t pubsub_subscription_count(const struct session *session, enum topic_kin
 
 size_t pubsub_memory(const struct session *session)
 {
-    size_t size = session->request.unpublished.capacity;
+    size_t size = session->request.result.unpublished.capacity;
     if (session->subscriber != NULL)
         size += sizeof(*session->subscriber) +
                 session->subscriber->by_name.count * sizeof(struct subscription);

@@ -231,12 +231,12 @@ void account_record_request(struct session *session)
 {
     ASSERT(session->request_stats != NULL);
     const struct request *request = &session->request;
-    session->server->stats.commands_us += request->busy_us;
+    session->server->stats.commands_us += request->result.busy_us;
     const struct command *command = session->request_stats->command;
     if (!session->is_request_shown && is_shown_to_monitors(session->server, command))
         account_show_request(session, command);
     record_execution(session, session->request_stats, request->argv, request->argc,
-                     request->busy_us);
+                     request->result.busy_us);
     record_sizes(session);
 }
 

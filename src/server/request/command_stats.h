@@ -12,8 +12,8 @@ struct server;
  * keyspace events, CLIENT TRACKING and statistics. Called once. */
 void account_init(struct server *server);
 
-/* Records the client's request, which is complete and took request.busy_us. Must be called before
- * output_finish_reply. */
+/* Records the client's request, which is complete and took request.result.busy_us. Must be called
+ * before output_finish_reply. */
 void account_record_request(struct session *session);
 
 /* Shows the client's request to MONITOR before it is complete. To be called for scripts before they

@@ -39,8 +39,7 @@ bool forwarding_applies(const struct session *session, const struct exec_redirec
 {
     if (session->home == NULL || redirect->reason != EXEC_REDIRECT_LEADER)
         return false;
-    return !session->follows_redirects || redirect->leader[0] == 0 ||
-           redirect->shard == (uint32_t)EXEC_ALL_SHARDS;
+    return !session->follows_redirects || redirect->leader[0] == 0 || redirect->shard == SHARD_ALL;
 }
 
 /* ---- holding requests ---- */
@@ -330,7 +329,7 @@ static void fail_transaction(struct session *session)
 void forwarding_send_returned(struct session *session)
 {
     struct request *request = &session->request;
-    uint32_t shard = request->redirect.shard;
+    uint32_t shard = request->result.redirect.shard;
     ASSERT(session->request_state == REQUEST_WAITING && session->forwarded == 0);
     session->request_state = REQUEST_READY;
     output_clear_unfinished_reply(&session->output);
@@ -342,7 +341,7 @@ void forwarding_send_returned(struct session *session)
         forwarding_hold(session);
         return;
     }
-    if (shard == (uint32_t)EXEC_ALL_SHARDS)
+    if (shard == SHARD_ALL)
         begin_gathering(session);
     else if (request->queue == NULL && is_independent(session, request->command))
         send_without_waiting(session, shard);
@@ -386,20 +385,21 @@ static struct buf *find_large_arguments(struct session *session)
     return input_size(input) == size && size >= COPIED_MAX ? &input->bytes : NULL;
 }
 
-void forwarding_order_behind_writes(struct session *session, struct exec_gate *gate)
+void forwarding_order_behind_writes(struct session *session)
 {
+    struct exec_gate gate;
     struct request *request = &session->request;
-    const struct exec_gate *own = request->gate_count == 0 ? NULL : &request->gates[0];
+    const struct exec_gate *own =
+        request->result.gate_count == 0 ? NULL : &request->result.gates[0];
     uint32_t shard = own == NULL ? 0 : own->shard;
-    if (!output_is_gated(&session->output) || request->gate_count > 1 ||
+    if (!output_is_gated(&session->output) || request->result.gate_count > 1 ||
         (own == NULL && !exec_find_shard(session->server->exec, request, &shard)) ||
-        !output_find_gate(&session->output, shard, gate))
+        !output_find_gate(&session->output, shard, &gate))
         return;
-    if (own != NULL && (own->term != gate->term || own->index >= gate->index))
+    if (own != NULL && (own->term != gate.term || own->index >= gate.index))
         return;
-    gate->is_read = true;
-    request->gates = gate;
-    request->gate_count = 1;
+    gate.is_read = true;
+    request_set_gate(request, gate);
 }
 
 /* Returns whether a transaction has executed a command such as CLIENT KILL or CONFIG SET. Its
@@ -417,8 +417,8 @@ static bool has_changed_this_node(const struct request *request)
 void forwarding_keep_request(struct session *session, int database)
 {
     const struct request *request = &session->request;
-    const struct exec_gate *gate = &request->gates[0];
-    ASSERT(session->output.keeps_requests && request->gate_count > 0);
+    const struct exec_gate *gate = &request->result.gates[0];
+    ASSERT(session->output.keeps_requests && request->result.gate_count > 0);
     /* FORWARD_HAS_WATCHES without a number: EXEC replies nil, because nobody knows whether the
      * watched keys have changed. */
     bool has_watches = request->queue != NULL && request->watches != NULL &&

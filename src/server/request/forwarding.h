@@ -65,9 +65,9 @@ bool forwarding_find_written_shard(const struct session *session, uint32_t *shar
 
 /* To be called for an executed request. If an earlier write of the client in the same shard still
  * waits for its log entry, the reply waits for this entry, too, unless it waits for a later one
- * already. The entry is stored in *gate. If it is lost, both requests are executed again. Otherwise
+ * already. If the entry is lost, both requests are executed again. Otherwise
  * the reply would be older than the effect of the write before it. */
-void forwarding_order_behind_writes(struct session *session, struct exec_gate *gate);
+void forwarding_order_behind_writes(struct session *session);
 
 /* Keeps the executed request until its gates are open (output_finish_reply). `database` was
  * selected before the request. May take the memory of the arguments, so that the input is empty

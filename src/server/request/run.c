@@ -84,7 +84,7 @@ static void finish_request(struct session *session, const struct exec_gate *gate
     ASSERT(session->request_state != REQUEST_NONE && gate_count >= 0);
     struct bytes reply = output_get_unfinished_reply(&session->output);
     bool has_failed = reply.size > 0 && reply.data[0] == '-';
-    if (has_failed && !session->request.is_error_counted)
+    if (has_failed && !session->request.result.is_error_counted)
         stats_count_error(&session->server->stats, bytes_of(reply.data + 1, reply.size - 1));
     if (session->request_stats != NULL && has_failed)
         session->request_stats->failed++;
@@ -94,9 +94,8 @@ static void finish_request(struct session *session, const struct exec_gate *gate
         order_note_error(session, reply, is_muted);
     if (gate_count > 0)
         order_note_gates(session, gates, gate_count);
-    if (session->request.has_published)
+    if (session->request.result.has_published)
         order_note_messages(session);
-    session->request.has_published = false;
     session->is_reply_push = false;
     if (session->reply_mode == REPLY_SKIP)
         session->reply_mode = REPLY_ON;
@@ -120,7 +119,8 @@ static void finish_request(struct session *session, const struct exec_gate *gate
         buf_free(&session->request.block_state);
     session->request_state = REQUEST_NONE;
     session->request_stats = NULL;
-    session->is_request_shown = session->request.is_culprit = false;
+    session->is_request_shown = false;
+    request_clear_result(&session->request);
     input_finish_request(&session->input);
 }
 
@@ -139,6 +139,7 @@ static void execute_without_shard(struct session *session, const struct command 
         .now_us = (int64_t)server->now.wall_us,
         .session = session,
     };
+    request_clear_result(&session->request);
     command->function(&call);
     session->database = call.database;
 }
@@ -147,44 +148,42 @@ static void finish_exec_request(struct session *session)
 {
     ASSERT(session->request_state == REQUEST_WAITING && !session->is_closed);
     struct request *request = &session->request;
-    if (request->redirect.reason != EXEC_REDIRECT_NONE && !request->is_culprit &&
-        forwarding_applies(session, &request->redirect)) {
+    if (request->result.redirect.reason != EXEC_REDIRECT_NONE && !request->result.is_culprit &&
+        forwarding_applies(session, &request->result.redirect)) {
         forwarding_send_returned(session);
         return;
     }
     if (NODE_MUTANT(local_replies_count_as_newest))
         request->leader_reply_us = 0;
     bool changes_records = exec_request_changes_records(request);
-    bool is_redirected = request->redirect.reason != EXEC_REDIRECT_NONE;
+    bool is_redirected = request->result.redirect.reason != EXEC_REDIRECT_NONE;
     if (is_redirected) {
-        if (request->is_culprit)
+        if (request->result.is_culprit)
             reply_error(&request->reply, FORWARDING_ABORTED);
         else
-            redirect_write_error(&request->redirect, session, &request->reply);
+            redirect_write_error(&request->result.redirect, session, &request->reply);
     } else if (session->server->tracking.clients > 0 && request->queue == NULL) {
         tracking_record_command(session, request->command, request->argv, request->argc,
-                                request->gate_count == 0 ? NULL : &request->gates[0]);
+                                request->result.gate_count == 0 ? NULL : &request->result.gates[0]);
     }
     int database = session->database;
-    session->database = request->database;
+    session->database = request->result.database;
     account_record_request(session);
-    struct exec_gate gate;
-    bool is_kept = session->output.keeps_requests && !request->is_undone &&
+    bool is_kept = session->output.keeps_requests && !request->result.is_undone &&
                    !(NODE_MUTANT(muted_writes_are_not_kept) && is_reply_muted(session));
     if (is_kept && !is_redirected && !changes_records)
-        forwarding_order_behind_writes(session, &gate);
-    if (is_kept && request->gate_count > 0)
+        forwarding_order_behind_writes(session);
+    if (is_kept && request->result.gate_count > 0)
         forwarding_keep_request(session, database);
     if (request->queue != NULL) {
         session_discard_transaction(session);
         request->queue = NULL;
     }
-    if (changes_records && request->gate_count == 1)
-        pubsub_wait_for_record_change(session, request->gates[0]);
+    if (changes_records && request->result.gate_count == 1)
+        pubsub_wait_for_record_change(session, request->result.gates[0]);
     else
-        finish_request(session, request->gates, request->gate_count);
-    request->is_error_counted = false;
-    if (request->unpublished.size > 0)
+        finish_request(session, request->result.gates, request->result.gate_count);
+    if (request->result.unpublished.size > 0)
         exec_publish_messages(session->server->exec, request);
 }
 
@@ -226,7 +225,7 @@ static void pass_to_exec(struct session *session, const struct command *command)
     if ((command->runs & RUN_SCRIPT) != 0)
         account_show_request(session, command);
     enum exec_result result = exec_run(session->server->exec, request);
-    request->busy_us += stopwatch_lap_us(&session->server->stopwatch);
+    request_add_busy_time(request, stopwatch_lap_us(&session->server->stopwatch));
     if (result == EXEC_DONE)
         finish_exec_request(session);
 }
@@ -276,7 +275,7 @@ static void execute_local_command(struct session *session, const struct command 
         return;
     }
     execute_without_shard(session, command);
-    session->request.busy_us = stopwatch_lap_us(&session->server->stopwatch);
+    request_add_busy_time(&session->request, stopwatch_lap_us(&session->server->stopwatch));
     if (session->request_state == REQUEST_READY && !session->is_held) {
         account_record_request(session);
         finish_request(session, NULL, 0);
@@ -391,7 +390,7 @@ void session_complete_request(struct session *session)
         /* The client may have disconnected because the command was slow. So the command is recorded
          * in the slow log, too. */
         account_record_request(session);
-        if (session->request.redirect.reason == EXEC_REDIRECT_NONE)
+        if (session->request.result.redirect.reason == EXEC_REDIRECT_NONE)
             exec_publish_messages(session->server->exec, &session->request);
         session_handle_completed_orphan(session);
         return;

@@ -74,7 +74,7 @@ void kept_requests_add(struct kept_requests *kept, const struct request *request
                             .token_size = (uint32_t)token.size,
                             .state_size = state.size,
                             .protocol = request->reply.protocol,
-                            .is_culprit = request->is_culprit,
+                            .is_culprit = request->result.is_culprit,
                             .flags = options->flags};
     struct queued only = {.argv = request->argv, .argc = request->argc};
     const struct queued *commands = request->queue == NULL ? &only : request->queue;

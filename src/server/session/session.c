@@ -180,7 +180,7 @@ void session_free_disconnected(struct session *session)
     output_free(&session->output);
     buf_free(&session->gather.elements);
     buf_free(&session->gather.last);
-    buf_free(&session->request.unpublished);
+    buf_free(&session->request.result.unpublished);
     buf_free(&session->request.block_state);
     input_free(&session->input);
     mem_free(session->forward_address);

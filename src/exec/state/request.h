@@ -1,0 +1,212 @@
+/* A request, as server/ passes it to exec. It has three parts:
+ *
+ *   struct request          the caller writes it, and exec reads it
+ *   struct request_result   exec writes it, and the caller reads it
+ *   struct request_wait     only exec uses it, while the request waits */
+#pragma once
+
+#include "base/list.h"
+#include "codec/resp_reply.h"
+#include "commands/command.h"
+#include "keyspace/waiters.h"
+
+struct session;
+struct run;
+
+/* Stands for all shards where a shard id is expected. */
+#define SHARD_ALL UINT32_MAX
+
+/* A log entry for which a reply waits. The reply may be sent once the entry is committed and
+ * applied. */
+struct exec_gate {
+    uint32_t shard;
+    uint64_t term;
+    uint64_t index;
+    bool is_read; /* The request changed nothing; the entry has changes of other requests. */
+};
+
+/* A queued command of a transaction. The caller owns the memory. */
+struct queued {
+    const struct command *command;
+    const struct bytes *argv;
+    int argc;
+};
+
+/* The keys that a connection watches (WATCH). */
+struct watch_set {
+    struct list watches;
+    bool is_dirty; /* A watched key has changed, so EXEC will fail. */
+};
+
+/* State of a request that waits until a key changes (exec/request/block.h). */
+struct request_block {
+    struct waiter waiter;
+    uint64_t timeout_us;  /* end of the wait, in microseconds since boot; UINT64_MAX: never */
+    uint64_t deadline_us; /* when the command runs again at the latest; UINT64_MAX: never */
+    size_t deadline_at;   /* position of the request in exec->deadlines */
+    uint32_t shard;
+    /* The request is in the queues of its keys. It may be running again at the same time. */
+    bool is_waiting;
+    bool is_timed_out;
+    /* The newest log entry that request->block_state depends on; index 0: all of them are applied,
+     * or there is no new state. */
+    struct exec_gate state_gate;
+};
+
+/* The state that exec keeps for a request. The caller provides the memory and does not read it. */
+struct request_wait {
+    struct list link;  /* on one of exec's lists of requests */
+    struct list loads; /* struct load_waiter: the loads that the request waits for or uses */
+    size_t loads_left; /* number of loads that are not finished */
+    struct run *run;   /* the run, if the request runs on a fiber; else NULL */
+    struct request_block block;
+    uint32_t stage; /* enum request_stage of exec/internal.h */
+    /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */
+    uint32_t confirmed_shards;
+    /* If the leader has no lease, the request waits for the quorum round with this number and
+     * term. */
+    uint64_t read_round, read_term;
+    /* When a replica first checked the request, in microseconds since boot; 0: never. */
+    uint64_t replica_since_us;
+    uint32_t load_rounds; /* how often the request has waited until cold keys were loaded */
+    bool has_load_failed;
+    /* The request was admitted as a replica read: another node leads its shard. */
+    bool reads_replica;
+    /* This replica cannot answer the request, so it is redirected to the leader. */
+    bool needs_leader;
+    bool is_reported_running; /* The home has received FORWARD_NOTICE_BEGUN, but no end. */
+    size_t reply_from;        /* position in the reply buffer where the reply begins */
+};
+
+/* Why this node cannot answer a request. server/ sends the client the matching error of Redis
+ * Cluster. */
+enum exec_redirect_reason {
+    EXEC_REDIRECT_NONE = 0,   /* This node has answered the request. */
+    EXEC_REDIRECT_LEADER,     /* The node that leads the shard must answer. */
+    EXEC_REDIRECT_CROSS_SLOT, /* The keys of the request belong to several shards. */
+};
+
+struct exec_redirect {
+    enum exec_redirect_reason reason;
+    uint16_t slot; /* slot of the requested key */
+    /* SHARD_ALL: the command uses several shards, of which this node does not lead all. Only with
+     * exec_enable_forwarding. */
+    uint32_t shard;
+    /* "host:port" of the shard's leader, or "" if none is known. Borrowed from exec:
+     * exec_set_leader changes the text. NULL unless the reason is EXEC_REDIRECT_LEADER. */
+    const char *leader;
+};
+
+/* Where a request comes from that another node has forwarded (forward/home.h). */
+struct exec_origin {
+    uint64_t home, run; /* the node that the client is connected to, and its process */
+    uint64_t number;    /* number of the request at this node */
+    /* The home sends a command for all shards to each of them. This is the shard that the command
+     * must use then, or SHARD_ALL. */
+    uint32_t only_shard;
+    /* Rows that the log entry with the effect of the request must contain as well. */
+    struct bytes earlier;
+    /* The home needs to know when the request is being executed (forward/notice.h). */
+    bool is_suspect;
+};
+
+/* A key of a request, with its position in the order of K rows (keyspace/hot.h). */
+struct exec_hashed_key {
+    struct bytes key; /* data NULL: no key was hashed */
+    uint64_t order;
+};
+
+/* What a request has done. Valid when the request is complete. */
+struct request_result {
+    /* Log entries for which the reply waits; valid until the next exec_run or
+     * exec_next_finished_request. */
+    const struct exec_gate *gates;
+    int gate_count;                /* 0: the reply may be sent at once */
+    struct exec_gate own_gate;     /* memory for request_set_gate */
+    struct exec_redirect redirect; /* reason EXEC_REDIRECT_NONE: this node has answered */
+    int database;                  /* differs from request.database after a SELECT inside EXEC */
+    bool has_failed;               /* the reply is an error */
+    /* A command inside the script caused the error. The statistics of that command already include
+     * the error. */
+    bool is_error_counted;
+    bool has_published; /* The transaction or script has published messages. */
+    /* The request has occupied this node for too long, so no other node may execute it. Also valid
+     * while the request waits. Only request_clear_result resets this field. */
+    bool is_culprit;
+    /* The transaction or script was ended and has had no effect (exec/run/undo.h). The caller must
+     * not execute it again. */
+    bool is_undone;
+    /* The log entry with the effect of a forwarded request contains origin.earlier and the reply.
+     */
+    bool is_recorded;
+    uint64_t changes; /* number of changed keys */
+    uint64_t busy_us; /* time that the loop spent on the request, without its waits */
+    /* The events and messages of a run, until it ends (exec/state/events.h). If some remain when
+     * the request is complete, they wait for no log entry: the caller calls exec_publish_messages.
+     */
+    struct buf unpublished;
+};
+
+struct request {
+    const struct command *command;
+    const struct bytes *argv;
+    int argc;
+    int database;
+    struct session *session;
+    bool keeps_access;          /* CLIENT NO-TOUCH is on */
+    struct reply reply;         /* exec appends the reply here. */
+    const struct queued *queue; /* the queued commands of an EXEC; NULL for other commands */
+    int queue_count;
+    /* The watched keys of an EXEC: if one of them has changed, EXEC fails; NULL: none. */
+    struct watch_set *watches;
+    bool accepts_stale; /* The client has sent READONLY, so a replica may answer reads. */
+    const struct exec_origin *origin; /* NULL: the client is connected to this node */
+    /* How long the client has waited for this request at other leaders, in microseconds. The
+     * timeout of a blocking command begins that much earlier. */
+    uint64_t waited_us;
+    /* When the client last received a reply of another node, in microseconds since boot; 0: never.
+     * A replica may answer only if it has everything that was committed before. */
+    uint64_t leader_reply_us;
+    struct exec_hashed_key hashed; /* the result of exec_prefetch_table for a key in argv */
+    /* ONCE: the token, an argument of the client (exec/request/once.h). command and argv are those
+     * of the inner command. NULL: the request has no token. */
+    const struct bytes *token;
+    /* What a blocked command has stored for its next run (call_block): for XREAD, the id that `$`
+     * meant. exec sets the state when the request is blocked. If the leadership is lost, the
+     * request must be executed again with the same state. So the caller keeps the state, passes it
+     * on, and frees it at last. When exec returns the request, the state depends only on committed
+     * changes. Empty: none. */
+    struct buf block_state;
+
+    struct request_result result;
+    struct request_wait wait;
+};
+
+/* Prepares the result for the next request. To be called when the caller has finished a request,
+ * whether exec has executed it or not. Keeps `unpublished`. */
+static inline void request_clear_result(struct request *request)
+{
+    struct request_result *result = &request->result;
+    result->has_failed = result->is_error_counted = result->has_published = false;
+    result->is_culprit = result->is_undone = result->is_recorded = false;
+    result->busy_us = 0;
+}
+
+static inline void request_add_busy_time(struct request *request, uint64_t busy_us)
+{
+    request->result.busy_us += busy_us;
+}
+
+/* Makes the reply of a complete request wait for this gate only. */
+static inline void request_set_gate(struct request *request, struct exec_gate gate)
+{
+    request->result.own_gate = gate;
+    request->result.gates = &request->result.own_gate;
+    request->result.gate_count = 1;
+}
+
+/* Returns the shard to which a command for all shards is limited, or SHARD_ALL. */
+static inline uint32_t request_only_shard(const struct request *request)
+{
+    return request->origin == NULL ? SHARD_ALL : request->origin->only_shard;
+}
