@@ -15,13 +15,17 @@ CONTROL = re.compile(r"^( *)(?:\} )?(?:if|for|while|switch|do)\b")
 
 def blank(match):
     """The same text as blanks, so that positions and line numbers stay."""
-    return re.sub(r"[^\n]", " ", match.group(0))
+    return blanks(match.group(0))
+
+
+def blanks(text):
+    return "\n".join(" " * len(line) for line in text.split("\n"))
 
 
 def blank_text(match):
     text = match.group(0)
     if text[0] in "\"'":
-        return text[0] + re.sub(r"[^\n]", " ", text[1:-1]) + text[-1]
+        return text[0] + blanks(text[1:-1]) + text[-1]
     return blank(match)
 
 
@@ -42,6 +46,7 @@ class CSource:
         self.code = COMMENT_OR_STRING.sub(blank_text, text)  # with directives
         self.plain = DIRECTIVE.sub(blank, self.code)         # without
         self._top = None
+        self._words = None
 
     def line_at(self, position):
         return self.text.count("\n", 0, position) + 1
@@ -141,7 +146,9 @@ class CSource:
         return names
 
     def words(self):
-        return set(re.findall(r"\w+", re.sub(INCLUDE, "", self.code)))
+        if self._words is None:
+            self._words = set(re.findall(r"\w+", re.sub(INCLUDE, "", self.code)))
+        return self._words
 
 
 def generated_names(code, macro, arguments):

@@ -1,13 +1,16 @@
 """The checks of `make tidy`. Each takes a Tree and returns complaints: (path, line, text)."""
 
 import concurrent.futures
+import functools
 import os
 import re
+import shlex
 import subprocess
+import tempfile
 from collections import Counter
 
-from c_source import CSource
 from promises import promises_name_their_tests
+from structure import STRUCTURE_CHECKS
 from words import words_are_plain
 
 FILE_LINES_MAX = 1200
@@ -20,80 +23,10 @@ TEST_NAME_WORDS_MIN = 3
 BANNED = ["strcpy", "strcat", "sprintf", "vsprintf", "atoi", "atol", "strtok", "rand", "gets"]
 COMPILERS = ["gcc", "clang"]
 COMPILE = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Itests/lib", "-Wall", "-Wextra", "-Wpedantic",
-           "-Wconversion", "-Wstrict-prototypes", "-Werror", "-fsyntax-only", "-x", "c", "-"]
-TEXT_ENDINGS = (".c", ".h", ".py", ".sh", ".md", ".txt", ".conf", ".tla", ".cfg", ".mjs", ".js")
-TEXT_FILES = ("Makefile", "run", "install", "bench", "check")
+           "-Wconversion", "-Wstrict-prototypes", "-Werror", "-fsyntax-only", "-x", "c"]
 
 
-class Tree:
-    """The files of a checkout that are ours: known to git, or new and not ignored."""
-
-    def __init__(self, root):
-        self.root = root
-        self.paths = sorted(path for path in list_files(root) if os.path.isfile(self.full(path)))
-        self.sources = {}
-
-    def full(self, path):
-        return os.path.join(self.root, path)
-
-    def read(self, path):
-        with open(self.full(path), encoding="utf-8", errors="replace") as file:
-            return file.read()
-
-    def text_paths(self):
-        return [path for path in self.paths
-                if path.endswith(TEXT_ENDINGS) or os.path.basename(path) in TEXT_FILES]
-
-    def c_paths(self, *folders):
-        return [path for path in self.paths if path.endswith((".c", ".h"))
-                and (not folders or path.startswith(folders))]
-
-    def source(self, path):
-        if path not in self.sources:
-            self.sources[path] = CSource(self.read(path))
-        return self.sources[path]
-
-
-def list_files(root):
-    git = subprocess.run(["git", "-C", root, "ls-files", "-co", "--exclude-standard"],
-                         capture_output=True, text=True)
-    if git.returncode == 0:
-        return git.stdout.splitlines()
-    return [os.path.relpath(os.path.join(folder, name), root)
-            for folder, _, names in os.walk(root) for name in names]
-
-
-# --- Layers ---------------------------------------------------------------------------------------
-
-def read_layers(tree):
-    """folder -> folders it may include; and complaints about the file itself."""
-    allowed, complaints = {}, []
-    for number, line in enumerate(tree.read("src/layers.txt").splitlines(), 1):
-        line = line.split("#")[0].strip()
-        if not line:
-            continue
-        folder, _, below = line.partition(":")
-        for name in below.split():
-            if name not in allowed:
-                complaints.append(("src/layers.txt", number,
-                                   f"{folder} names {name}, which no line above describes"))
-        allowed[folder.strip()] = set(below.split())
-    return allowed, complaints
-
-
-def includes_point_down_only(tree):
-    allowed, complaints = read_layers(tree)
-    for path in tree.c_paths("src/"):
-        folder = path.split("/")[1]
-        if folder not in allowed:
-            complaints.append((path, 1, f"src/layers.txt does not know {folder}/"))
-            continue
-        for line, quoted, included in tree.source(path).includes():
-            below = included.split("/")[0]
-            if quoted and (below != folder or "/" not in included) and below not in allowed[folder]:
-                complaints.append((path, line, f"{folder} may not include \"{included}\""))
-    return complaints
-
+# --- Includes -------------------------------------------------------------------------------------
 
 def includes_have_no_cycles(tree):
     graph = {path: [(line, "src/" + included)
@@ -127,7 +60,7 @@ def leveldb_is_seen_by_the_store_only(tree):
 
 def quoted_includes_are_used(tree):
     declared, complaints = {}, []
-    for path in tree.c_paths():
+    for path in tree.only_chosen(tree.c_paths()):
         source = tree.source(path)
         for line, quoted, included in source.includes():
             header = find_header(tree, path, included) if quoted else None
@@ -192,7 +125,7 @@ def line_counts(tree):
 def functions_fit_a_screen(tree):
     return [(path, function.line, f"{function.name}: {function.line_count()} lines, "
                                   f"at most {FUNCTION_LINES_MAX}")
-            for path in tree.c_paths() if path.endswith(".c")
+            for path in tree.only_chosen(tree.c_paths()) if path.endswith(".c")
             for function in tree.source(path).functions()
             if function.line_count() > FUNCTION_LINES_MAX]
 
@@ -206,7 +139,7 @@ def lines_fit_the_page(tree):
 
 def nesting_is_shallow(tree):
     return [(path, line, f"nested {depth} deep, at most {NESTING_MAX}")
-            for path in tree.c_paths()
+            for path in tree.only_chosen(tree.c_paths())
             for line, depth in tree.source(path).nesting() if depth > NESTING_MAX]
 
 
@@ -215,7 +148,8 @@ def nesting_is_shallow(tree):
 def banned_functions_are_not_called(tree):
     pattern = re.compile(r"(?<![\w.>])(" + "|".join(BANNED) + r")\s*\(")
     return [(path, tree.source(path).line_at(match.start()), f"{match.group(1)} is banned")
-            for path in tree.c_paths() for match in pattern.finditer(tree.source(path).code)]
+            for path in tree.only_chosen(tree.c_paths())
+            for match in pattern.finditer(tree.source(path).code)]
 
 
 def no_notes_to_self(tree):
@@ -228,7 +162,7 @@ def no_notes_to_self(tree):
 
 def no_tabs(tree):
     return [(path, number, "a tab")
-            for path in tree.text_paths() if os.path.basename(path) != "Makefile"
+            for path in tree.text_paths() if not path.endswith(("Makefile", ".mk"))
             for number, line in enumerate(tree.read(path).split("\n"), 1) if "\t" in line]
 
 
@@ -303,7 +237,8 @@ def durable_steps_are_taken(tree):
 def structs_have_no_typedef(tree):
     pattern = re.compile(r"\btypedef\s+(?:const\s+)?(struct|union|enum)\b")
     return [(path, tree.source(path).line_at(match.start()), f"typedef of a {match.group(1)}")
-            for path in tree.c_paths() for match in pattern.finditer(tree.source(path).code)]
+            for path in tree.only_chosen(tree.c_paths())
+            for match in pattern.finditer(tree.source(path).code)]
 
 
 def headers_have_a_guard(tree):
@@ -313,36 +248,63 @@ def headers_have_a_guard(tree):
 
 
 def headers_compile_alone(tree):
-    headers = [path for path in tree.c_paths("src/", "tests/", "utils/") if path.endswith(".h")]
-    jobs = [(compiler, path) for compiler in COMPILERS for path in headers]
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        return [complaint for complaint in pool.map(lambda job: compile_alone(tree, *job), jobs)
-                if complaint]
+    headers = [path for path in tree.only_chosen(tree.c_paths("src/", "tests/", "utils/"))
+               if path.endswith(".h")]
+    with tempfile.TemporaryDirectory() as folder:
+        # Through a file that includes it: a header itself may not be compiled with `#pragma once`.
+        units = {os.path.join(folder, f"{number}.c"): path for number, path in enumerate(headers)}
+        for unit, path in units.items():
+            with open(unit, "w") as file:
+                file.write(f'#include "{tree.full(path)}"\n')
+        jobs = [(compiler, lot) for compiler in COMPILERS for lot in lots_of(list(units))]
+        with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+            found = pool.map(lambda job: compile_each(tree, *job), jobs)
+            return [(units[unit], 1, text) for lot in found for unit, text in lot]
 
 
-def compile_alone(tree, compiler, path):
-    # Through a file that includes it: a header itself may not be compiled with `#pragma once`.
-    done = subprocess.run([compiler, *COMPILE], input=f'#include "{tree.full(path)}"\n', text=True,
-                          capture_output=True, cwd=tree.root)
+def lots_of(paths):
+    """The paths, divided among the processors."""
+    return list(filter(None, (paths[i::os.cpu_count()] for i in range(os.cpu_count()))))
+
+
+def compile_each(tree, compiler, units):
+    """(unit, complaint) of the units that do not compile. If all compile, one command is run."""
+    done = subprocess.run([*compiler_command(compiler), *units], text=True, capture_output=True,
+                          cwd=tree.root)
     if done.returncode == 0:
-        return None
+        return []
+    if len(units) > 1:
+        half = len(units) // 2
+        return [*compile_each(tree, compiler, units[:half]),
+                *compile_each(tree, compiler, units[half:])]
     reason = next((line for line in done.stderr.splitlines() if "error" in line), "failed")
-    return path, 1, f"does not compile alone with {compiler}: {reason.strip()}"
+    return [(units[0], f"does not compile alone with {compiler}: {reason.strip()}")]
+
+
+@functools.cache
+def compiler_command(compiler):
+    """The driver of clang starts a process for each file, which takes longer than most headers.
+    Its front end, whose command line `-###` prints, compiles many files in one process."""
+    if compiler != "clang":
+        return [compiler, *COMPILE]
+    plan = subprocess.run([compiler, "-###", *COMPILE, os.devnull], text=True, capture_output=True)
+    words = shlex.split(plan.stderr.splitlines()[-1])
+    return [word for word in words[:-1] if word != "-disable-free"]
 
 
 def test_functions(tree):
     """(path, line, name) of every function with the signature of a cmocka test."""
     return [(path, tree.source(path).line_at(match.start()), match.group(1))
-            for path in tree.c_paths("tests/")
+            for path in tree.only_chosen(tree.c_paths("tests/"))
             for match in re.finditer(r"^static void (\w+)\(void \*\*\w+\)\s*\{",
                                      tree.source(path).code, re.MULTILINE)]
 
 
 def tests_are_registered(tree):
     """The name stands once more, in an array: by itself or in a macro that makes several tests."""
+    counts = functools.cache(lambda path: Counter(re.findall(r"\w+", tree.source(path).plain)))
     return [(path, line, f"{name} is in no array of tests")
-            for path, line, name in test_functions(tree)
-            if len(re.findall(rf"\b{name}\b", tree.source(path).plain)) < 2]
+            for path, line, name in test_functions(tree) if counts(path)[name] < 2]
 
 
 def tests_are_named_as_sentences(tree):
@@ -352,10 +314,9 @@ def tests_are_named_as_sentences(tree):
 
 
 def sources_are_formatted(tree):
-    paths = tree.c_paths()
-    lots = [paths[i::os.cpu_count()] for i in range(os.cpu_count())]
+    lots = lots_of(tree.only_chosen(tree.c_paths()))
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        found = pool.map(lambda lot: format_complaints(tree, lot), [lot for lot in lots if lot])
+        found = pool.map(lambda lot: format_complaints(tree, lot), lots)
         return [complaint for lot in found for complaint in lot]
 
 
@@ -368,7 +329,7 @@ def format_complaints(tree, paths):
 
 
 CHECKS = [
-    includes_point_down_only,
+    *STRUCTURE_CHECKS,
     includes_have_no_cycles,
     leveldb_is_seen_by_the_store_only,
     quoted_includes_are_used,

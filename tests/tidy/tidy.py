@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """The house style, as far as a tool can check it: one test per check in checks.py.
 
+    tests/tidy/tidy.py [FILE or FOLDER...]     only the complaints about these; much faster
+
 exceptions.txt lists the places where a rule is broken on purpose, with the reason. An exception
 that nothing needs any more is a failure too.
 """
@@ -12,7 +14,8 @@ sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
-from checks import CHECKS, Tree, long_files  # noqa: E402 (the path comes first)
+from checks import CHECKS, long_files  # noqa: E402 (the path comes first)
+from tree import Tree  # noqa: E402
 
 
 def read_exceptions(text):
@@ -44,20 +47,22 @@ def split_by_exceptions(check, complaints, exceptions, used):
 
 
 def main():
-    tree = Tree(os.path.dirname(os.path.dirname(HERE)))
+    tree = Tree.of_checkout(sys.argv[1:])
     with open(os.path.join(HERE, "exceptions.txt")) as file:
         exceptions = read_exceptions(file.read())
     used, failed = set(), 0
     print(f"1..{len(CHECKS) + 1}")
     for number, check in enumerate(CHECKS, 1):
         name = check.__name__
-        left = split_by_exceptions(name, check(tree), exceptions, used)
+        found = [complaint for complaint in check(tree) if tree.is_chosen(complaint[0])]
+        left = split_by_exceptions(name, found, exceptions, used)
         failed += report(number, name, left)
     stale = [f"tests/tidy/exceptions.txt:{line}: nothing needs it: {' '.join(key)}"
-             for key, line in exceptions.items() if key not in used]
+             for key, line in exceptions.items() if key not in used and tree.is_chosen(key[1])]
     failed += report(len(CHECKS) + 1, "exceptions_are_needed", stale)
     for path, _, text in long_files(tree):
-        print(f"# soon to be split: {path}: {text}")
+        if tree.is_chosen(path):
+            print(f"# soon to be split: {path}: {text}")
     return 1 if failed else 0
 
 

@@ -2,6 +2,7 @@
 """Each check of tidy finds its bad sample, at its line, and leaves the good one alone."""
 
 import os
+import subprocess
 import sys
 import tempfile
 
@@ -9,25 +10,100 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import checks  # noqa: E402 (the path comes first)
+import structure  # noqa: E402
 from tidy import read_exceptions, split_by_exceptions  # noqa: E402
+from tree import Tree  # noqa: E402
 
-LAYERS = "# bottom first\nbase:\nraft: base\nstore: base\nexec: base raft store\n"
+LAYERS = ("# bottom first\nbase:\nraft: base\nstore/kv: base store/api.h\nstore: +store/kv\n"
+          "exec: +raft store/*\n")
 HEADER = "#pragma once\n"
 LOOPS = "    if (a)\n        for (;;)\n            while (b)\n"
 TEST = "#include <cmocka.h>\nstatic void {name}(void **state)\n{{\n    (void)state;\n}}\n"
 
+STORE = """struct job { int kind, is_done; };
+struct store { int count; struct job jobs[2], *next; };
+struct place { int at; };
+struct place place_of(int at);
+/* Plain data: the receiver decodes it. */
+struct message { int term; };
+struct store *store_of(void *owner);
+static inline void finish(struct job *job) { job->is_done = 1; }
+"""
+WRITER = ("void f(struct exec *e, struct store *s, struct place *place, struct message *m)\n"
+          "{{\n{}\n}}\n")
+
+
+def calling(name, *others):
+    """A source that defines one function, which calls the others."""
+    return "".join(f"void {other}(void);\n" for other in others) + \
+        f"void {name}(void) {{ {''.join(f'{other}();' for other in others)} }}\n"
+
+
+def ring(folder, names):
+    return {f"{folder}{name}.c": calling(name, names[at - 1]) for at, name in enumerate(names)}
+
+
+def writing(code, apart=False):
+    """Files of exec/ with this code; if apart, each line that writes is in a file of its own."""
+    parts = code.replace("= s;\n", "= s; ").splitlines() if apart else [code]
+    return {"src/store/a.h": STORE, "src/base/buf.h": "struct buf { int size; };\n",
+            "src/exec/a.h": "struct exec {struct store *store; struct job job; struct buf *buf;};",
+            **{f"src/exec/{number}.c": WRITER.format(part) for number, part in enumerate(parts)}}
+
+
 # check, good files, bad files, where the bad ones must be found
 SAMPLES = [
-    (checks.includes_point_down_only,
-     {"src/exec/a.c": '#include <stdio.h>\n#include "raft/raft.h"\n#include "exec/a.h"\n'},
+    (structure.sources_are_compiled,
+     {"src/base/a.c": "int a;\n"},
+     {"src/base/a.c": "int a;\n", "src/base/b.c": "#error\n"},
+     [("src/base/b.c", 1)]),
+    (structure.uses_point_down_only,
+     {"src/exec/a.c": '#include <stdio.h>\n#include "raft/raft.h"\n#include "exec/a.h"\n',
+      "src/exec/b.c": calling("b", "c", "d"), "src/store/kv/c.c": calling("c", "d"),
+      "src/base/d.c": calling("d"), "build/src/base/deleted.c": calling("deleted", "b")},
      {"src/raft/a.c": '#include "base/buf.h"\n#include "store/store.h"\n',
       "src/mystery/b.c": "int b;\n",
-      "src/exec/c.c": '/* #include "store/store.h" */\n\n#include "server/server.h"\n'},
-     [("src/raft/a.c", 2), ("src/mystery/b.c", 1), ("src/exec/c.c", 3)]),
-    (checks.includes_point_down_only,
+      "src/exec/c.c": '/* #include "store/store.h" */\n\n#include "server/server.h"\n',
+      "src/store/kv/d.c": calling("d", "e"), "src/store/e.c": calling("e")},
+     [("src/raft/a.c", 2), ("src/mystery/", 1), ("src/exec/c.c", 3), ("src/store/kv/d.c", 1)]),
+    (structure.uses_point_down_only,
      {},
-     {"src/layers.txt": "raft: base\nbase:\n"},
+     {"src/layers.txt": "raft: base\nbase:\nstore: +exec\nexec: types/*\n"},
+     [("src/layers.txt", 1), ("src/layers.txt", 3), ("src/layers.txt", 4)]),
+    (structure.layers_name_existing_folders,
+     {"src/layers.txt": "base:\n", "src/base/a.h": HEADER},
+     {"src/layers.txt": "base:\nraft: base\n", "src/base/a.h": HEADER},
      [("src/layers.txt", 1)]),
+    (structure.folders_have_no_cycles,
+     {"src/store/a.c": calling("a", "b"), "src/store/kv/b.c": calling("b"),
+      "src/store/kv/b.h": '#include "store/api.h"\n'},
+     {"src/store/a.c": calling("a", "b"), "src/store/kv/b.c": calling("b"),
+      "src/store/kv/b.h": '#include "store/a.h"\n'},
+     [("src/store/", 1)]),
+    (structure.cycles_of_calls_are_small,
+     {**ring("src/base/", "abcd"), "src/base/e.c": calling("e", "a")},
+     ring("src/base/", "abcde"),
+     [("src/base/", 1)]),
+    (structure.folders_are_small,
+     {f"src/store/{folder}{number}.h": "" for folder in ("", "kv/") for number in range(35)},
+     {f"src/store/{number}.h": "" for number in range(36)},
+     [("src/store/", 1)]),
+    (structure.structs_are_small,
+     {"src/base/a.h": "struct a {\n" + "    void (*f)(int x, int y);\n" * 40 + "};\n",
+      "src/config/a.h": "struct config {\n" + "    int a;\n" * 41 + "};\n"},
+     {"src/base/a.h": "\nstruct a {\n" + "    int a, *b;\n" * 20 + "    int c;\n};\n",
+      "src/base/b.c": "struct config {\n    struct {\n" + "int a;\n" * 41 + "    } b;\n};\n"},
+     [("src/base/a.h", 2), ("src/base/b.c", 1)]),
+    (structure.structs_are_written_by_their_folder,
+     writing("struct store local, *other = s;\nlocal.count = 1;\nlocal.jobs[0].kind = 2;\n"
+             "bool is_one = other->count == 1 || s->count >= 2;\ne->job.kind = 3;\n"
+             "e->buf->size = 0;\nplace->at++;\nm->term = 1;\ne->store = s;\n"),
+     writing("s->count = 1;\ne->store->count += 2;\n--s->count;\nstore_of(e)->count++;\n"
+             "struct store local, *other = s;\nother[1].count = 0;\n"
+             "((struct store *)e)->count = 1;\nCONTAINER_OF(e, struct store, jobs)->count = 1;\n"
+             "(*s).count <<= 1;\ne->job.is_done = true;\n"
+             "struct store local; local.next->kind = 1;\n", apart=True),
+     [(f"src/exec/{number}.c", 3) for number in range(10)]),
     (checks.includes_have_no_cycles,
      {"src/base/a.h": '#include "base/b.h"\n', "src/base/b.h": HEADER},
      {"src/base/a.h": '\n#include "base/b.h"\n', "src/base/b.h": '#include "base/a.h"\n'},
@@ -195,7 +271,17 @@ def run_check(check, files):
                 file.write(text)
         here = os.path.dirname(os.path.abspath(__file__))
         os.symlink(os.path.join(here, "../../.clang-format"), os.path.join(root, ".clang-format"))
-        return check(checks.Tree(root))
+        if check in structure.STRUCTURE_CHECKS:
+            compile_sources(root, [path for path in files if path.endswith(".c")])
+        return check(Tree(root))
+
+
+def compile_sources(root, paths):
+    """A source that does not compile has no object file."""
+    for path in paths:
+        output = os.path.join(root, "build", path.removeprefix("build/")[:-1] + "o")
+        os.makedirs(os.path.dirname(output), exist_ok=True)
+        subprocess.run(["gcc", "-c", path, "-o", output], cwd=root, capture_output=True)
 
 
 def sample_is_judged_right(check, good, bad, expected):
@@ -226,13 +312,19 @@ def an_exception_covers_its_own_complaint_only():
     assert used == {("no_tabs", "a.c", "tab")}, used
 
 
+def only_the_chosen_files_and_folders_are_checked():
+    tree = Tree(os.devnull, chosen=["src/exec", "src/base/a.c"])
+    paths = ["src/exec/run/a.c", "src/exec/", "src/executor/a.c", "src/base/a.c", "src/base/a.h"]
+    assert tree.only_chosen(paths) == ["src/exec/run/a.c", "src/exec/", "src/base/a.c"]
+
+
 def main():
     tests = [(f"{check.__name__}_finds_its_bad_sample_only",
               lambda sample=(check, good, bad, expected): sample_is_judged_right(*sample))
              for check, good, bad, expected in SAMPLES]
-    tests += [("every_check_has_a_sample", every_check_has_a_sample),
-              ("an_exception_covers_its_own_complaint_only",
-               an_exception_covers_its_own_complaint_only)]
+    tests += [(test.__name__, test)
+              for test in (every_check_has_a_sample, an_exception_covers_its_own_complaint_only,
+                           only_the_chosen_files_and_folders_are_checked)]
     print(f"1..{len(tests)}")
     failed = 0
     for number, (name, test) in enumerate(tests, 1):

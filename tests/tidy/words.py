@@ -4,6 +4,8 @@ import os
 import re
 from collections import namedtuple
 
+from c_source import blank
+
 FOLDERS = ("src/", "tests/", "utils/", "conf/", "README.md", "Makefile")
 ITSELF = "tests/tidy/"  # has to spell what it looks for
 TEXT_OF_C = re.compile(r"/\*.*?\*/|//[^\n]*|\"(?:\\.|[^\"\\\n])*\"", re.DOTALL)
@@ -42,12 +44,14 @@ def load_rules():
 
 def words_are_plain(tree):
     rules = load_rules()
-    paths = [path for path in tree.text_paths()
+    paths = [path for path in tree.only_chosen(tree.text_paths())
              if path.startswith(FOLDERS) and not path.startswith(ITSELF)]
-    return [complaint for path in paths for complaint in complaints_about(path, tree, rules)]
+    refused = {True: {}, False: {}}  # by whether the name is in src/: each name is judged once
+    return [complaint for path in paths
+            for complaint in complaints_about(path, tree, rules, refused[path.startswith("src/")])]
 
 
-def complaints_about(path, tree, rules):
+def complaints_about(path, tree, rules, refused):
     content = tree.read(path)
     texts, names = split(path, content)
     found = []
@@ -56,7 +60,6 @@ def complaints_about(path, tree, rules):
                   for rule in rules if rule.where == "text"
                   for match in rule.pattern.finditer(text)]
     wanted = ("names", "src") if path.startswith("src/") else ("names",)
-    refused = {}  # each name is judged once
     for match in NAME.finditer(names):
         name = match.group(0)
         if name not in refused:
@@ -78,4 +81,4 @@ def split(path, content):
     else:
         return [(0, content)], ""
     texts = [(match.start(), match.group(0)) for match in pattern.finditer(content)]
-    return texts, pattern.sub(lambda match: re.sub(r"[^\n]", " ", match.group(0)), content)
+    return texts, pattern.sub(blank, content)
