@@ -45,3 +45,14 @@ static inline void list_remove(struct list *node)
 #define LIST_FOR_EACH(node, after, head)                                                           \
     for ((node) = (head)->next, (after) = (node)->next; (node) != (head);                          \
          (node) = (after), (after) = (node)->next)
+
+/* Moves all elements of `from` to `to`, which need not be initialised. O(1). */
+static inline void list_move_all(struct list *from, struct list *to)
+{
+    list_init(to);
+    if (list_is_empty(from))
+        return;
+    *to = *from;
+    to->next->prev = to->prev->next = to;
+    list_init(from);
+}

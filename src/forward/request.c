@@ -1,7 +1,6 @@
 #include "forward/request.h"
 
 #include "codec/fields.h"
-#include "codec/resp_reply.h"
 #include "forward/message.h"
 
 enum {
@@ -18,20 +17,24 @@ static void append_text(struct buf *out, struct bytes text)
     buf_append(out, bytes_of(text.data, size));
 }
 
-/* Appends a command as a client sends it: an array of strings. If `token` is not empty, the command
- * gets this token. */
+static void append_argument(struct buf *out, struct bytes argument)
+{
+    put_u32(out, (uint32_t)argument.size);
+    buf_append(out, argument);
+}
+
+/* If `token` is not empty, the command gets the prefix ONCE with this token. */
 static void append_command(struct buf *out, struct bytes token,
                            const struct forward_command *command)
 {
-    struct reply resp = {.out = out, .protocol = 2};
     ASSERT(command->argc > 0);
-    reply_array(&resp, (size_t)command->argc + (token.size > 0 ? 2 : 0));
+    put_u32(out, (uint32_t)command->argc + (token.size > 0 ? 2 : 0));
     if (token.size > 0) {
-        reply_bulk_string(&resp, "ONCE");
-        reply_bulk(&resp, token);
+        append_argument(out, BYTES_LITERAL("ONCE"));
+        append_argument(out, token);
     }
     for (int i = 0; i < command->argc; i++)
-        reply_bulk(&resp, command->argv[i]);
+        append_argument(out, command->argv[i]);
 }
 
 bool forward_request_fits(const struct forward_request *request)
@@ -60,14 +63,12 @@ void forward_request_encode(struct buf *out, const struct forward_request *reque
     put_u32(out, request->database);
     put_u64(out, request->watch);
     put_u64(out, 0); /* waited_us */
-    put_u32(out, (uint32_t)request->command_count + (is_transaction ? 2 : 0));
+    put_u32(out, (uint32_t)request->command_count + is_transaction);
     append_text(out, request->user);
     append_text(out, request->address);
     append_text(out, request->name);
     put_u32(out, (uint32_t)request->block_state.size);
     buf_append(out, request->block_state);
-    if (is_transaction)
-        buf_append_string(out, "*1\r\n$5\r\nMULTI\r\n");
     for (int i = 0; i < request->command_count; i++)
         append_command(out, is_transaction ? none : request->token, &request->commands[i]);
     if (is_transaction)
@@ -94,11 +95,11 @@ void forward_request_add_block_state(struct buf *encoded, struct bytes state)
     if (request.block_state.size > 0)
         return;
     struct buf longer = {0};
-    size_t head_size = encoded->size - request.input.size - sizeof(uint32_t);
+    size_t head_size = encoded->size - request.commands.size - sizeof(uint32_t);
     buf_append(&longer, bytes_of(encoded->data, head_size));
     put_u32(&longer, (uint32_t)state.size);
     buf_append(&longer, state);
-    buf_append(&longer, request.input);
+    buf_append(&longer, request.commands);
     buf_free(encoded);
     *encoded = longer;
 }
@@ -116,15 +117,30 @@ bool forward_request_decode(struct bytes bytes, struct forward_received *out)
     out->database = read_u32(&fields);
     out->watch = read_u64(&fields);
     out->waited_us = read_u64(&fields);
-    out->request_count = read_u32(&fields);
+    out->command_count = read_u32(&fields);
     out->user = read_text(&fields);
     out->address = read_text(&fields);
     out->name = read_text(&fields);
     out->block_state = read_bytes(&fields, read_u32(&fields));
-    out->input = fields.rest;
+    out->commands = fields.rest;
     bool is_transaction = (out->flags & FORWARD_IS_TRANSACTION) != 0;
     return !fields.is_short && (out->flags & ~ALL_FLAGS) == 0 &&
            (out->protocol == 2 || out->protocol == 3) &&
-           (is_transaction ? out->request_count >= 2 : out->request_count == 1) &&
-           out->input.size > 0;
+           (is_transaction ? out->command_count >= 1 : out->command_count == 1) &&
+           out->commands.size > 0;
+}
+
+bool forward_read_command(struct bytes *rest, struct buf *args, struct forward_command *out)
+{
+    struct fields fields = fields_of(*rest);
+    uint32_t argc = read_u32(&fields);
+    if (argc == 0 || argc > fields.rest.size / sizeof(uint32_t))
+        return false;
+    buf_clear(args);
+    struct bytes *argv = (void *)buf_extend(args, argc * sizeof(*argv));
+    for (uint32_t i = 0; i < argc; i++)
+        argv[i] = read_bytes(&fields, read_u32(&fields));
+    *out = (struct forward_command){argv, (int)argc};
+    *rest = fields.rest;
+    return !fields.is_short;
 }

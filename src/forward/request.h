@@ -1,4 +1,4 @@
-/* A request as one node forwards it to another: the commands of a client as RESP, and everything
+/* A request as one node forwards it to another: the commands of a client, and everything
  * else that their execution depends on. net/PEER.md describes the encoding. */
 #pragma once
 
@@ -68,12 +68,11 @@ struct forward_received {
     /* How long the client has waited for this request so far, in microseconds. The timeout of a
      * blocking command begins that much earlier. */
     uint64_t waited_us;
-    /* Number of requests in `input`, each of which gets a reply: a transaction includes MULTI and
-     * EXEC. The last reply is the answer. */
-    uint32_t request_count;
+    /* The last command is the request itself. A transaction has its queued commands and EXEC. */
+    uint32_t command_count;
     struct bytes user, address, name;
     struct bytes block_state; /* as in struct forward_request; any bytes */
-    struct bytes input;       /* RESP, as a client sends it */
+    struct bytes commands;    /* for forward_read_command */
 };
 
 /* Returns whether the encoded request fits into a message. */
@@ -92,6 +91,10 @@ void forward_request_mark_suspect(struct buf *encoded);
  * command continues from where it was blocked first. Copies the request. */
 void forward_request_add_block_state(struct buf *encoded, struct bytes state);
 
-/* Returns false if the bytes are no request. Does not check the RESP in `input`, which the server
- * parses like the input of any client. */
+/* Returns false if the bytes are no request. Does not check `commands`. */
 MUST_USE bool forward_request_decode(struct bytes bytes, struct forward_received *out);
+
+/* Reads the first command of *rest, and removes it from there. Returns false if the bytes are no
+ * command. The arguments point into these bytes; their array replaces the content of `args`. */
+MUST_USE bool forward_read_command(struct bytes *rest, struct buf *args,
+                                   struct forward_command *out);

@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "commands/call.h"
+#include "server/session/session.h"
 #include "keyspace/slot.h"
 #include "node/internal.h"
 #include "placement/router.h"
@@ -204,7 +205,7 @@ static uint16_t port_for_client(const struct node *node, const struct call *c,
 {
     ASSERT(c->session != NULL);
     uint16_t port = 0;
-    if (server_client_has_tls(c->session))
+    if (c->session->peer.has_tls)
         port = membership_tls_port(node->membership, member->node);
     return port != 0 ? port : member->port;
 }

@@ -8,6 +8,7 @@
 #include "codec/redis_version.h"
 #include "server/commands/connection_commands.h"
 #include "server/push/monitor.h"
+#include "server/request/run.h"
 #include "server/state.h"
 
 static void admin_info(struct call *c)
@@ -63,6 +64,21 @@ static bool parse_shutdown_options(struct call *c, struct shutdown_words *words)
     return !(words->is_save && words->is_nosave);
 }
 
+static void fail_shutdown(struct session *session, void *state)
+{
+    (void)state;
+    session_fail_waiting_request(session, "ERR Errors trying to SHUTDOWN. Check logs.");
+}
+
+/* As with Redis, the end of the connection shows that the process has ended. */
+static const struct wait_kind shutdown_wait = {.resume = fail_shutdown, .at_stop = WAIT_STOP_KEEPS};
+
+void server_cancel_shutdown(struct server *server)
+{
+    server->shutdown = (struct server_shutdown){0};
+    waits_end_all(&server->waits, &shutdown_wait);
+}
+
 /* SHUTDOWN. The client gets no reply until the process ends or the node calls
  * server_cancel_shutdown. SAVE and NOSAVE have no effect, because all acknowledged writes are
  * already durable. FORCE has none, because the node also stops if LevelDB cannot be written. These
@@ -84,12 +100,9 @@ static void admin_shutdown(struct call *c)
         reply_ok(&c->reply);
         return;
     }
-    ASSERT(c->session->request_state == REQUEST_READY);
     server->shutdown.is_requested = true;
     server->shutdown.is_now |= words.is_now;
-    c->session->request_state = REQUEST_WAITING;
-    list_remove(&c->session->run_link);
-    list_push_back(&server->stopping, &c->session->run_link);
+    session_wait(c->session, &shutdown_wait, NULL, WAIT_NO_DEADLINE);
 }
 
 static const struct argument info_arguments[] = {

@@ -6,7 +6,7 @@
  *
  *   server_receive                  accepts connections and reads requests
  *   server_execute                  parses requests and executes them, for each connection at most
- *                                   SERVER_REQUESTS_PER_TURN
+ *                                   CONNECTION_REQUESTS_PER_TURN
  *   server_handle_applied_entries   finds the replies that may be sent because their log entries
  *                                   are applied
  *   server_write                    writes replies, and closes connections
@@ -28,8 +28,6 @@ struct server;
 struct session;
 
 enum {
-    SERVER_REQUESTS_PER_TURN = 1024,
-
     /* When a client has more unsent output than this, the server stops reading from it and
      * executing its requests. It continues when at most half of this size is unsent. */
     SERVER_OUTPUT_STALL_BYTES = 1024 * 1024,
@@ -126,9 +124,6 @@ size_t server_client_read_output(struct session *session, struct buf *out);
 
 /* Returns whether the server has closed the client (QUIT, protocol error, CLIENT KILL). */
 bool server_client_is_closed(const struct session *session);
-
-/* Returns whether the connection of the client is encrypted. */
-bool server_client_has_tls(const struct session *session);
 
 /* Returns the bytes of unsent output, including replies that wait at gates. */
 size_t server_client_unsent_size(const struct session *session);

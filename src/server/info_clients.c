@@ -7,13 +7,12 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "server/state.h"
-#include "server/wait_commands.h"
 
 typedef unsigned long long ull; /* the type for %llu in printf */
 
 struct client_sums {
     uint64_t input_max, output_max;
-    uint64_t watching, paused, subscribed;
+    uint64_t watching, subscribed;
     uint64_t with_timeout;
     struct buf keys;         /* hashes (uint64_t) of the keys for which clients wait */
     struct buf keys_on_none; /* hashes of those keys whose deletion also wakes a client */
@@ -71,19 +70,18 @@ static uint64_t count_distinct_hashes(struct buf *hashes)
 static void add_client_to_sums(struct client_sums *sums, const struct session *session)
 {
     uint64_t unsent = session_unsent_size(session);
-    if (session->input.bytes.size > sums->input_max)
-        sums->input_max = session->input.bytes.size;
+    uint64_t input = session_describe_connection(session).input_used;
+    if (input > sums->input_max)
+        sums->input_max = input;
     if (unsent > sums->output_max)
         sums->output_max = unsent;
     sums->watching += !list_is_empty(&session->watches.watches);
-    sums->paused += session->is_paused;
     sums->subscribed += pubsub_is_subscribed(session);
     if (session->request_state != REQUEST_WAITING)
         return;
-    bool is_blocked = session->wait == NULL && exec_is_blocked(&session->request);
-    sums->with_timeout += session->wait != NULL
-                              ? wait_has_deadline(session)
-                              : is_blocked && exec_has_deadline(&session->request);
+    bool is_blocked = exec_is_blocked(&session->request);
+    sums->with_timeout += is_blocked ? exec_has_deadline(&session->request)
+                                     : session_is_blocked(session) && session_has_deadline(session);
     if (is_blocked)
         add_awaited_keys(sums, &session->request);
 }
@@ -95,7 +93,7 @@ void info_clients_append_section(struct buf *out, void *ctx)
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->clients)
     add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
-    uint64_t blocked = exec_blocked_count(server->exec) + server->wait_count + sums.paused;
+    uint64_t blocked = exec_blocked_count(server->exec) + waits_count_blocked(&server->waits);
     buf_printf(out,
                "connected_clients:%zu\r\ncluster_connections:0\r\nmaxclients:%lld\r\n"
                "client_recent_max_input_buffer:%llu\r\nclient_recent_max_output_buffer:%llu\r\n"

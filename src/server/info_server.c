@@ -66,7 +66,7 @@ static void append_process_fields(struct buf *out, const struct server *server)
                (long long)server->config->hz, (long long)server->config->hz,
                (ull)(server->now.wall_us / 1000000 & 0xffffff));
     buf_printf(out, "executable:%s\r\nconfig_file:%s\r\nio_threads_active:%d\r\n", path,
-               config->path == NULL ? "" : config->path, server->io != NULL);
+               config->path == NULL ? "" : config->path, server->connections.io != NULL);
     append_listeners(out, config);
 }
 

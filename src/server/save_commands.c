@@ -26,37 +26,46 @@ static void begin_saving(struct server *server)
         saving->begin(saving->ctx);
 }
 
-/* Replies to the clients that have waited for the last save. `error` is NULL if it succeeded. */
-static void reply_to_savers(struct server *server, const char *error)
+static void reply_to_saver(struct session *session, void *state)
 {
-    while (!list_is_empty(&server->savers)) {
-        struct session *session = CONTAINER_OF(server->savers.next, struct session, run_link);
-        list_remove(&session->run_link);
-        struct reply reply = session_begin_delayed_reply(session);
-        if (error != NULL)
-            reply_error(&reply, "%s", error);
-        else
-            reply_ok(&reply);
-        session_finish_delayed_reply(session);
-    }
+    const char *error = session->server->save_error;
+    struct reply reply = session_begin_reply(session);
+    (void)state;
+    if (error != NULL)
+        reply_error(&reply, "%s", error);
+    else
+        reply_ok(&reply);
+    session_finish_delayed_reply(session);
 }
+
+/* The wait for the active save. A node that stops would end it only with its last flush. */
+static const struct wait_kind active_save = {.resume = reply_to_saver, .at_stop = WAIT_STOP_CLOSES};
+
+static void wait_for_active_save(struct session *session, void *state)
+{
+    (void)state;
+    session->server->has_savers = true;
+    session_wait(session, &active_save, NULL, WAIT_NO_DEADLINE);
+}
+
+/* The wait for the start of the save that follows the active one. */
+static const struct wait_kind next_save = {.resume = wait_for_active_save,
+                                           .at_stop = WAIT_STOP_CLOSES};
 
 void saving_check_waiting_clients(struct server *server)
 {
     const struct saving *saving = &server->saving;
     const char *error = NULL;
-    if ((list_is_empty(&server->savers) && !server->saves_again) ||
+    if ((!server->has_savers && !server->saves_again) ||
         (saving->begin != NULL && saving->is_active(saving->ctx, &error) && error == NULL))
         return;
-    reply_to_savers(server, error);
+    server->save_error = error;
+    server->has_savers = false;
+    waits_end_all(&server->waits, &active_save);
     if (!server->saves_again)
         return;
     server->saves_again = false;
-    while (!list_is_empty(&server->late_savers)) {
-        struct list *first = server->late_savers.next;
-        list_remove(first);
-        list_push_back(&server->savers, first);
-    }
+    waits_end_all(&server->waits, &next_save);
     saving->begin(saving->ctx);
     server->needs_turn = true;
 }
@@ -64,14 +73,11 @@ void saving_check_waiting_clients(struct server *server)
 /* Other clients are served while this client waits. In Redis, SAVE blocks the whole server. */
 static void save(struct call *c)
 {
-    struct session *session = c->session;
-    struct server *server = session->server;
-    ASSERT(session->request_state == REQUEST_READY);
-    begin_saving(server);
-    session->request_state = REQUEST_WAITING;
-    list_remove(&session->run_link);
-    list_push_back(server->saves_again ? &server->late_savers : &server->savers,
-                   &session->run_link);
+    begin_saving(c->session->server);
+    if (c->session->server->saves_again)
+        session_wait(c->session, &next_save, NULL, WAIT_NO_DEADLINE);
+    else
+        wait_for_active_save(c->session, NULL);
 }
 
 static void save_in_background(struct call *c)

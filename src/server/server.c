@@ -7,13 +7,11 @@
 #include "server/request/command_stats.h"
 #include "server/resp/accept.h"
 #include "server/info_memory.h"
-#include "server/resp/parse.h"
+#include "server/resp/requests.h"
 #include "server/request/run.h"
-#include "server/request/script_wait.h"
 #include "server/state.h"
 #include "server/resp/tls_settings.h"
 #include "server/commands/transaction_commands.h"
-#include "server/wait_commands.h"
 
 enum {
     ACCEPTS_PER_TURN = 128,
@@ -27,23 +25,8 @@ enum {
 static void init_lists(struct server *server)
 {
     list_init(&server->clients);
-    list_init(&server->runnable);
-    list_init(&server->paused);
-    list_init(&server->writable);
     list_init(&server->gated);
-    list_init(&server->active);
-    list_init(&server->idle);
-    list_init(&server->over_soft);
-    list_init(&server->closing);
-    list_init(&server->stopping);
-    list_init(&server->savers);
-    list_init(&server->late_savers);
-    list_init(&server->waits);
-    list_init(&server->script_waits);
     list_init(&server->script_kills.waiting);
-    list_init(&server->orphans);
-    list_init(&server->forwarding.held);
-    list_init(&server->stale_users.waiting);
     list_init(&server->handshakes.all);
     list_init(&server->handshakes.ready_to_begin);
     list_init(&server->handshakes.ready_to_continue);
@@ -67,7 +50,8 @@ struct server *server_new(const struct server_options *options)
     server->stopwatch.measure_us = options->measure_us;
     server->listeners.spare_fd = server->tls_listeners.spare_fd = -1;
     init_lists(server);
-    server->wait_deadline_us = server->script_deadline_us = UINT64_MAX;
+    waits_init(&server->waits);
+    connections_init(&server->connections, server, options->loop);
     generate_run_id(server, options->seed);
     stats_init(&server->stats);
     slowlog_init(&server->slowlog);
@@ -105,17 +89,9 @@ void server_free(struct server *server)
     if (server == NULL)
         return;
     server_stop_listening(server);
-    while (!list_is_empty(&server->clients)) {
-        struct session *session = CONTAINER_OF(server->clients.next, struct session, all_link);
-        ASSERT(!session->is_owned); /* server_client_free must be called before */
-        session_free(session);
-    }
+    connections_fini(&server->connections);
     proxies_free(server);
-    ASSERT(server->client_count == 0 && server->wait_count == 0);
-    while (!list_is_empty(&server->orphans))
-        session_free_disconnected(CONTAINER_OF(server->orphans.next, struct session, all_link));
     handshakes_close_all(server);
-    io_threads_free(server->io);
     tls_free(server->tls);
     pubsub_fini(server);
     tracking_fini(server);
@@ -131,8 +107,6 @@ void server_free(struct server *server)
 
 void server_apply_config(struct server *server)
 {
-    server->limits = RESP_LIMITS_DEFAULT;
-    server->limits.bulk_max = server->config->proto_max_bulk_len;
     users_apply_requirepass(server);
 }
 
@@ -150,11 +124,11 @@ bool server_load_certificates(struct server *server, struct buf *error)
 static bool start_io_threads(struct server *server, const char **error)
 {
     int count = (int)server->config->io_threads - 1;
-    if (count == 0 || server->io != NULL)
+    if (count == 0 || server->connections.io != NULL)
         return true;
-    server->io = io_threads_new(count);
-    if (server->io != NULL &&
-        loop_add(server->loop, io_threads_wake_source(server->io, SOURCE_IO_THREADS)))
+    server->connections.io = io_threads_new(count);
+    if (server->connections.io != NULL &&
+        loop_add(server->loop, io_threads_wake_source(server->connections.io, SOURCE_IO_THREADS)))
         return true;
     *error = "io-threads: the process has too few file descriptors (ulimit -n)";
     return false;
@@ -242,30 +216,12 @@ static void accept_tls_connections(struct server *server, struct listener *liste
     handshakes_update_listeners(server);
 }
 
-static void handle_client_event(const struct net_event *event)
-{
-    struct conn *conn = CONTAINER_OF(event->source, struct conn, source);
-    struct session *session = CONTAINER_OF(conn, struct session, conn);
-    if (session->is_closing_soon)
-        return;
-    bool can_write = (event->what & conn_write_event(conn)) != 0;
-    if ((event->what & conn_read_event(conn)) != 0)
-        client_read(session);
-    else if ((event->what & (NET_BROKEN | NET_HANGUP)) != 0)
-        client_handle_broken_connection(session);
-    if (can_write) {
-        session->is_write_blocked = false;
-        client_update_socket_events(session);
-        session_handle_output_change(session);
-    }
-}
-
 /* Handles what the I/O threads have reported. */
 static void handle_reports(struct server *server)
 {
     struct io_report report;
-    while (io_threads_next_report(server->io, &report))
-        client_handle_report(report.session, report.events);
+    while (io_threads_next_report(server->connections.io, &report))
+        connection_handle_report(report.connection, report.events);
 }
 
 /* Reads from the clients, frees closed clients, and then accepts new connections. In this order,
@@ -280,7 +236,8 @@ void server_receive(struct server *server, struct net_events events)
     for (size_t i = 0; i < events.count; i++) {
         struct net_source *source = events.events[i].source;
         if (source->kind == SOURCE_CLIENT)
-            handle_client_event(&events.events[i]);
+            connection_handle_event(CONTAINER_OF(source, struct connection, conn.source),
+                                    events.events[i].what);
         else if (source->kind == SOURCE_HANDSHAKE)
             handshakes_handle_event(server, source);
         else if (source->kind == SOURCE_IO_THREADS)
@@ -291,26 +248,14 @@ void server_receive(struct server *server, struct net_events events)
     if (has_reports)
         handle_reports(server);
     handshakes_continue(server);
-    server_close_marked_clients(server);
+    connections_close_marked(&server->connections);
     for (size_t i = 0; i < caller_count; i++) {
         if (callers[i]->source.kind == SOURCE_TLS_LISTENER)
             accept_tls_connections(server, callers[i]);
         else
             accept_connections(server, callers[i]);
     }
-    server_close_marked_clients(server);
-}
-
-/* Moves all elements of the list `from` to the empty list `to`. The caller then handles the clients
- * in `to`. A client that is added to `from` meanwhile waits for the next turn. */
-static void move_all_elements(struct list *from, struct list *to)
-{
-    list_init(to);
-    if (list_is_empty(from))
-        return;
-    *to = *from;
-    to->next->prev = to->prev->next = to;
-    list_init(from);
+    connections_close_marked(&server->connections);
 }
 
 static void complete_finished_requests(struct server *server)
@@ -340,21 +285,10 @@ void server_execute(struct server *server, struct turn_time now)
     forwarding_handle_answers(server);
     complete_finished_requests(server);
     proxies_execute_requests(server);
-    struct list batch;
-    move_all_elements(&server->runnable, &batch);
-    while (!list_is_empty(&batch)) {
-        /* Requests may remove other clients from the list. This only changes which requests are
-         * parsed ahead. */
-        size_t parsed = parse_requests_of_clients(&batch);
-        for (; parsed > 0 && !list_is_empty(&batch); parsed--) {
-            struct session *session = CONTAINER_OF(batch.next, struct session, run_link);
-            list_remove(&session->run_link);
-            client_execute_requests(session);
-        }
-    }
+    connections_execute(&server->connections);
     complete_finished_requests(server); /* requests that waited for a key, which has just changed */
     proxies_execute_requests(server);   /* the next requests of these clients */
-    server_close_marked_clients(server);
+    connections_close_marked(&server->connections);
     pubsub_send_to_nodes(server);
 }
 
@@ -377,51 +311,31 @@ static void check_gates(struct session *session)
 
 void server_handle_applied_entries(struct server *server)
 {
-    wait_check_waiting_clients(server);
+    server->needs_turn = false;
     saving_check_waiting_clients(server);
-    if (!list_is_empty(&server->script_waits)) {
-        users_apply_records(server); /* On a single node, the change may be applied already. */
-        script_wait_check_waiting_clients(server);
-    }
+    if (!list_is_empty(&server->waits.all))
+        users_apply_records(server); /* A request may wait for a change that is applied now. */
     tracking_send_broadcasts(server);
+    waits_check(&server->waits, server->now.boot_us);
     pubsub_handle_applied_entries(server);
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->gated)
     {
         check_gates(CONTAINER_OF(node, struct session, gate_link));
     }
-    order_release_clients(server);
     proxies_send_results(server);
     forwarding_handle_answers(server);
 }
 
 void server_write(struct server *server)
 {
-    struct list batch;
-    move_all_elements(&server->writable, &batch);
-    while (!list_is_empty(&batch)) {
-        struct session *session = CONTAINER_OF(batch.next, struct session, write_link);
-        list_remove(&session->write_link);
-        client_write(session);
-    }
+    connections_write(&server->connections);
     /* The reply to a change of users may just have been sent. The next turn accepts connections and
      * delivers messages of other nodes before it executes requests. */
     users_apply_records(server);
-    server_close_marked_clients(server);
-    if (server->io != NULL)
-        io_threads_publish(server->io);
-}
-
-void server_close_marked_clients(struct server *server)
-{
-    while (!list_is_empty(&server->closing)) {
-        struct session *session = CONTAINER_OF(server->closing.next, struct session, closing_link);
-        ASSERT(session->is_closing_soon && !session->is_closed);
-        if (session->is_owned)
-            session_disconnect(session);
-        else
-            session_free(session);
-    }
+    connections_close_marked(&server->connections);
+    if (server->connections.io != NULL)
+        io_threads_publish(server->connections.io);
 }
 
 void server_record_turn(struct server *server, uint64_t duration_us, uint64_t cpu_us)
@@ -445,95 +359,24 @@ void server_record_delay(struct server *server, enum latency_kind kind, uint64_t
 
 static bool needs_maintenance(const struct server *server)
 {
-    bool may_time_out = server->config->timeout > 0 && !list_is_empty(&server->idle);
-    return !list_is_empty(&server->active) || !list_is_empty(&server->over_soft) ||
-           server_is_paused(server) || may_time_out || server->handshakes.count > 0;
+    bool may_time_out = server->config->timeout > 0 && !list_is_empty(&server->connections.idle);
+    return !list_is_empty(&server->connections.active) ||
+           !list_is_empty(&server->connections.over_soft) || server_is_paused(server) ||
+           may_time_out || server->handshakes.count > 0;
 }
 
 int64_t server_max_sleep_us(const struct server *server)
 {
-    if (!list_is_empty(&server->runnable) || !list_is_empty(&server->writable) ||
-        server->needs_turn)
+    if (!list_is_empty(&server->connections.front_end.runnable) ||
+        !list_is_empty(&server->connections.front_end.writable) ||
+        !list_is_empty(&server->proxies.front_end.runnable) || server->needs_turn)
         return 0;
-    uint64_t due_us = server->wait_deadline_us;
-    if (server->script_deadline_us < due_us)
-        due_us = server->script_deadline_us;
-    if (server->pubsub.confirm_by_us < due_us)
-        due_us = server->pubsub.confirm_by_us;
-    if (needs_maintenance(server) && server->next_sweep_us < due_us)
-        due_us = server->next_sweep_us;
+    uint64_t due_us = server->waits.deadline_us;
+    if (needs_maintenance(server) && server->connections.next_maintenance_us < due_us)
+        due_us = server->connections.next_maintenance_us;
     if (due_us == UINT64_MAX)
         return NET_WAIT_FOREVER;
     return due_us <= server->now.boot_us ? 0 : (int64_t)(due_us - server->now.boot_us);
-}
-
-struct session *server_client_new(struct server *server)
-{
-    struct session *session = session_new(server);
-    session->is_owned = true;
-    return session;
-}
-
-void server_client_free(struct session *session)
-{
-    ASSERT(session->is_owned);
-    session_free(session);
-}
-
-void server_client_disable_forwarding(struct session *session)
-{
-    ASSERT(session->is_owned && session->forwarded == 0 && session->awaited_number == 0);
-    session->home = NULL;
-    session->output.keeps_requests = false;
-}
-
-bool server_client_add_input(struct session *session, struct bytes bytes)
-{
-    ASSERT(session->is_owned && !session->has_socket);
-    if (!session_may_execute_request(session) || session->is_input_ended ||
-        session->request_state != REQUEST_NONE)
-        return false;
-    input_move_to_front(&session->input);
-    buf_append(&session->input.bytes, bytes);
-    session->server->stats.bytes_in += bytes.size;
-    if (!client_close_if_query_too_big(session))
-        session_make_runnable(session);
-    return true;
-}
-
-void server_client_end_input(struct session *session)
-{
-    ASSERT(session->is_owned && !session->has_socket);
-    session->is_input_ended = true;
-    session_make_runnable(session);
-}
-
-size_t server_client_read_output(struct session *session, struct buf *out)
-{
-    ASSERT(session->is_owned && !session->has_socket);
-    size_t before = out->size;
-    for (struct bytes bytes; (bytes = output_sendable_bytes(&session->output)).size > 0;) {
-        buf_append(out, bytes);
-        output_remove_sent(&session->output, bytes.size);
-    }
-    session->server->stats.bytes_out += out->size - before;
-    session_handle_output_change(session);
-    return out->size - before;
-}
-
-bool server_client_is_closed(const struct session *session)
-{
-    return session->is_closed || session->is_closing_soon;
-}
-
-bool server_client_has_tls(const struct session *session)
-{
-    return session->has_socket && session->conn.session != NULL;
-}
-
-size_t server_client_unsent_size(const struct session *session)
-{
-    return session_unsent_size(session);
 }
 
 void server_add_info_function(struct server *server, const char *section, info_fn *fn, void *ctx)
@@ -568,23 +411,13 @@ struct server_shutdown server_get_pending_shutdown(const struct server *server)
     return server->shutdown;
 }
 
-void server_cancel_shutdown(struct server *server)
-{
-    server->shutdown = (struct server_shutdown){0};
-    while (!list_is_empty(&server->stopping)) {
-        struct session *session = CONTAINER_OF(server->stopping.next, struct session, run_link);
-        list_remove(&session->run_link);
-        session_fail_waiting_request(session, "ERR Errors trying to SHUTDOWN. Check logs.");
-    }
-}
-
 void server_flush_output(struct server *server)
 {
     server_stop_listening(server);
     server_handle_applied_entries(server);
     server_write(server);
-    if (server->io != NULL)
-        io_threads_stop(server->io); /* when they have written the output */
+    if (server->connections.io != NULL)
+        io_threads_stop(server->connections.io); /* when they have written the output */
 }
 
 size_t server_client_count(const struct server *server)

@@ -6,6 +6,7 @@
 #include "codec/resp_parser.h"
 #include "net/listener.h"
 #include "net/tls.h"
+#include "server/resp/connection.h"
 #include "server/session/session.h"
 #include "server/durability.h"
 #include "server/request/forwarding.h"
@@ -51,12 +52,10 @@ struct server {
     struct exec *exec;
     struct log *log;
     struct loop *loop;
-    struct io_threads *io;      /* NULL: the loop reads and writes all connections */
     struct stopwatch stopwatch; /* measures the duration of commands */
 
     struct turn_time now;
     uint64_t started_us; /* time of the first turn in microseconds since boot */
-    uint64_t next_sweep_us;
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */
     uint64_t other_work_us;
@@ -70,34 +69,18 @@ struct server {
         stopping_us; /* the first server_close_connections, in microseconds since boot; 0: none */
     struct tls *tls; /* certificates and settings of tls-port; NULL: tls-port was always 0 */
     struct handshakes handshakes;
-    struct resp_limits limits;
+    struct connections connections;
 
     struct buf_pool pool;
     struct list clients; /* ordered by id */
     struct hash_index clients_by_id;
     size_t client_count;
     uint64_t next_client_id;
-    struct list runnable; /* clients whose input may have a complete request */
-    struct list paused;   /* clients whose request is delayed by CLIENT PAUSE */
-    struct list writable; /* clients with output to send and a socket that may accept it */
-    struct list gated;    /* clients with replies that wait at a gate */
-    struct list active;   /* recently active clients, ordered by last activity */
-    struct list idle;     /* idle clients without buffers, ordered by last activity */
-    /* Clients above the soft output limit, in the order in which they exceeded it. */
-    struct list over_soft;
-    struct list closing;     /* clients to disconnect at the end of the current phase of the turn */
-    struct list stopping;    /* clients that wait for the result of SHUTDOWN */
-    struct list savers;      /* clients that wait in SAVE for the active save */
-    struct list late_savers; /* clients in SAVE whose changes the next save includes */
-    bool saves_again;        /* another save follows the active one */
-    struct list waits;       /* the active WAIT and WAITAOF commands (struct wait) */
-    struct list orphans;     /* disconnected clients whose request exec still executes */
-
-    size_t wait_count; /* number of elements of `waits` */
-    /* The earliest deadline in `waits`, in microseconds since boot; UINT64_MAX: none. */
-    uint64_t wait_deadline_us;
-    struct list script_waits;    /* the active SCRIPT commands (struct script_wait) */
-    uint64_t script_deadline_us; /* like wait_deadline_us, for `script_waits` */
+    struct list gated; /* clients with replies that wait at a gate */
+    struct waits waits;
+    bool has_savers;        /* clients wait in SAVE for the active save */
+    bool saves_again;       /* another save follows the active one */
+    const char *save_error; /* the result of the last save; NULL: it has succeeded */
     struct script_kills script_kills;
     /* True if the loop must not sleep: the next turn starts a sync of the log for WAITAOF, or a
      * save. */
@@ -105,9 +88,6 @@ struct server {
 
     uint64_t memory_peak;    /* largest used_memory that INFO has reported, in bytes */
     uint64_t memory_startup; /* used memory in the first turn, in bytes */
-    /* When a client with another protocol, such as HTTP, was last logged, in microseconds since
-     * boot; 0: never. */
-    uint64_t foreign_logged_us;
     struct pause pause;
     struct server_shutdown shutdown;
     struct stats stats;
@@ -137,10 +117,6 @@ struct server {
     server_pubsub_fn *pubsub_send; /* NULL: there are no other nodes */
     void *pubsub_ctx;
 };
-
-/* Disconnects the clients on `closing`. Frees them, except those of server_client_new, which
- * server_client_free frees. The callers must not use these clients afterwards. */
-void server_close_marked_clients(struct server *server);
 
 /* Adds what the I/O threads have read and written to the statistics. */
 void server_collect_io_counters(struct server *server);

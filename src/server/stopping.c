@@ -8,20 +8,19 @@
 /* A leader has this long to report whether a forwarded request is still blocked. */
 enum { UNBLOCK_WAIT_US = 1000000 };
 
-static bool waits_in_command(const struct session *session, const char *name)
+static enum wait_at_stop wait_at_stop(const struct session *session)
 {
-    return session->request_state == REQUEST_WAITING &&
-           strcmp(session->request.command->name, name) == 0;
+    return session->wait.kind == NULL ? WAIT_STOP_ANSWERS : session->wait.kind->at_stop;
 }
 
-/* Returns whether the waiting request may never be answered. SAVE would wait for the last flush. */
+/* Returns whether the waiting request may never be answered. */
 static bool waits_without_end(const struct session *session)
 {
     const struct server *server = session->server;
     if (session->awaited_number != 0 && server->now.boot_us - server->stopping_us < UNBLOCK_WAIT_US)
         return false;
     return session_is_blocked(session) || session->request.result.is_culprit ||
-           waits_in_command(session, "save");
+           wait_at_stop(session) == WAIT_STOP_CLOSES;
 }
 
 /* Returns whether a request that has begun has no reply yet that may be sent. */
@@ -29,12 +28,6 @@ static bool awaits_reply(const struct session *session)
 {
     return (session->request_state == REQUEST_WAITING && !waits_without_end(session)) ||
            session->forwarded > 0 || output_is_gated(&session->output);
-}
-
-static void begin_closing(struct session *session)
-{
-    session->is_paused = session->is_held = false;
-    session_close_after_output(session);
 }
 
 /* A forwarded BLPOP may have taken an element whose reply is on its way. So the leader decides
@@ -52,8 +45,8 @@ static void finish_closing(struct session *session)
 {
     bool has_open_requests = session->request_state == REQUEST_WAITING || awaits_reply(session);
     if (has_open_requests && output_sendable_bytes(&session->output).size > 0 &&
-        session->has_socket)
-        client_write(session);
+        connection_of(session)->has_socket)
+        connection_write(connection_of(session));
     if (has_open_requests)
         session_close_soon(session);
     else
@@ -71,10 +64,10 @@ bool server_close_connections(struct server *server, bool may_wait)
     LIST_FOR_EACH(at, after, &server->clients)
     {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
-        if (session->is_closing_soon || waits_in_command(session, "shutdown"))
+        if (session->is_closing_soon || wait_at_stop(session) == WAIT_STOP_KEEPS)
             continue;
         if (!session->is_closing)
-            begin_closing(session);
+            session_close_after_output(session);
         unblock_at_leader(session);
         if (may_wait && awaits_reply(session))
             is_done = false;

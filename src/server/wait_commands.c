@@ -15,12 +15,11 @@
 #include "server/request/run.h"
 #include "server/state.h"
 
-struct wait {
-    struct list link; /* server->waits */
-    struct session *session;
+struct copies_wait {
     struct durable_point point;
     bool has_local_count;   /* WAITAOF also replies with the number of local disks. */
     bool is_sync_requested; /* a sync of the log was requested */
+    bool has_moved;         /* another node has become the leader */
     int64_t locals;         /* required number of local disks, 0 or 1 */
     int64_t others;         /* required number of other nodes */
     uint64_t deadline_us;   /* in microseconds since boot; UINT64_MAX: none */
@@ -37,7 +36,8 @@ static struct durable_state query_durable_state(const struct server *server,
                             : (struct durable_state){.is_led_elsewhere = state.is_led_elsewhere};
 }
 
-static void write_reply(struct reply *reply, const struct wait *wait, struct durable_state state)
+static void write_reply(struct reply *reply, const struct copies_wait *wait,
+                        struct durable_state state)
 {
     if (wait->has_local_count) {
         reply_array(reply, 2);
@@ -46,48 +46,36 @@ static void write_reply(struct reply *reply, const struct wait *wait, struct dur
     reply_int(reply, state.others);
 }
 
-static bool has_enough_copies(const struct wait *wait, struct durable_state state)
+static bool has_enough_copies(const struct copies_wait *wait, struct durable_state state)
 {
     return state.is_applied && (int64_t)state.is_synced >= wait->locals &&
            (int64_t)state.others >= wait->others;
 }
 
-void wait_free(struct session *session)
+static bool free_wait(struct session *session, void *state)
 {
-    struct wait *wait = session->wait;
-    if (wait == NULL)
-        return;
-    ASSERT(session->server->wait_count > 0);
-    list_remove(&wait->link);
-    session->server->wait_count--;
+    struct copies_wait *wait = state;
+    (void)session;
     mem_free(wait->point.indexes);
     mem_free(wait);
-    session->wait = NULL;
+    return true;
 }
 
-static void end_wait(struct session *session, const char *error)
+static void end_wait(struct session *session, struct copies_wait *wait, const char *error)
 {
-    ASSERT(session->wait != NULL);
-    struct wait *wait = session->wait;
-    struct reply reply = session_begin_delayed_reply(session);
+    struct reply reply = session_begin_reply(session);
     if (error != NULL)
         reply_error(&reply, "%s", error);
     else
         write_reply(&reply, wait, query_durable_state(session->server, &wait->point));
-    wait_free(session);
+    (void)free_wait(session, wait);
     session_finish_delayed_reply(session);
 }
 
-bool wait_has_deadline(const struct session *session)
+static bool unblock_wait(struct session *session, void *state, const char *error)
 {
-    return session->wait->deadline_us != UINT64_MAX;
-}
-
-bool wait_unblock(struct session *session, const char *error)
-{
-    if (session->wait == NULL)
-        return false;
-    end_wait(session, error);
+    session_end_wait(session);
+    end_wait(session, state, error);
     return true;
 }
 
@@ -95,19 +83,18 @@ bool wait_unblock(struct session *session, const char *error)
 #define MOVED_TEXT                                                                                 \
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 
-/* Returns whether WAIT or WAITAOF must reply now with the numbers of disks and nodes. Sets
- * *has_moved if another node must reply, because it leads a shard of the client. If WAITAOF has to
- * wait for the local disk, also requests a sync of the log. */
-static bool must_reply_now(struct server *server, struct wait *wait, bool *has_moved)
+/* Returns whether there are enough copies, or another node must reply because it leads a shard of
+ * the client. If WAITAOF has to wait for the local disk, also requests a sync of the log. */
+static bool is_wait_over(struct session *session, void *context)
 {
+    struct server *server = session->server;
+    struct copies_wait *wait = context;
     struct durable_state state = query_durable_state(server, &wait->point);
-    *has_moved = false;
     if (has_enough_copies(wait, state) || wait->deadline_us <= server->now.boot_us)
         return true;
-    if (state.is_led_elsewhere) {
-        *has_moved = true;
-        return false;
-    }
+    wait->has_moved = state.is_led_elsewhere;
+    if (wait->has_moved)
+        return true;
     /* The sync is requested only after the writes are applied. Before, they may not be in the log
      * yet, and the sync would miss them. */
     if (state.is_applied && !state.is_synced && wait->locals > 0 && !wait->is_sync_requested) {
@@ -118,39 +105,27 @@ static bool must_reply_now(struct server *server, struct wait *wait, bool *has_m
     return false;
 }
 
-/* Another node now leads a shard that the client has written to. If this node forwards requests,
- * the new leader continues the wait. */
-static void move_wait(struct session *session)
+/* If another node now leads a shard that the client has written to, and this node forwards
+ * requests, the new leader continues the wait. */
+static void resume_wait(struct session *session, void *state)
 {
+    struct copies_wait *wait = state;
     uint32_t shard;
-    if (session->home == NULL || !forwarding_find_written_shard(session, &shard)) {
-        end_wait(session, MOVED_TEXT);
-        return;
+    if (!wait->has_moved) {
+        end_wait(session, wait, NULL);
+    } else if (session->home == NULL || !forwarding_find_written_shard(session, &shard)) {
+        end_wait(session, wait, MOVED_TEXT);
+    } else {
+        (void)free_wait(session, wait);
+        forwarding_send_local_command(session, shard);
     }
-    wait_free(session);
-    session->request_state = REQUEST_READY;
-    forwarding_send_local_command(session, shard);
 }
 
-void wait_check_waiting_clients(struct server *server)
-{
-    struct list *at, *after;
-    server->wait_deadline_us = UINT64_MAX;
-    server->needs_turn = false;
-    LIST_FOR_EACH(at, after, &server->waits)
-    {
-        struct wait *wait = CONTAINER_OF(at, struct wait, link);
-        if (wait->session->is_closing_soon)
-            continue;
-        bool has_moved;
-        if (must_reply_now(server, wait, &has_moved))
-            end_wait(wait->session, NULL);
-        else if (has_moved)
-            move_wait(wait->session);
-        else if (wait->deadline_us < server->wait_deadline_us)
-            server->wait_deadline_us = wait->deadline_us;
-    }
-}
+static const struct wait_kind copies_kind = {.is_over = is_wait_over,
+                                             .resume = resume_wait,
+                                             .cancel = free_wait,
+                                             .is_blocked = wait_is_always_blocked,
+                                             .unblock = unblock_wait};
 
 /* Parses the timeout and converts it to a deadline. Timeout 0 becomes UINT64_MAX: no deadline. */
 static bool parse_timeout(struct call *c, int position, uint64_t *deadline_us)
@@ -168,12 +143,12 @@ static bool parse_timeout(struct call *c, int position, uint64_t *deadline_us)
     return true;
 }
 
-/* Lets the client wait for all writes that were executed until now. wait_check_waiting_clients
- * replies, at the earliest at the end of this turn, when these writes may be applied.
+/* Lets the client wait for all writes that were executed until now. The reply is
+ * written at the earliest at the end of this turn, when these writes may be applied.
  *
  * Inside a transaction or script, no command may wait. So the reply is written at once, with the
  * present numbers. They do not include the writes of the transaction itself. */
-static void begin_wait(struct call *c, struct wait wait)
+static void begin_wait(struct call *c, struct copies_wait wait)
 {
     struct server *server = c->session->server;
     uint32_t shard;
@@ -191,27 +166,21 @@ static void begin_wait(struct call *c, struct wait wait)
         mem_free(wait.point.indexes);
         return;
     }
-    ASSERT(c->session->wait == NULL && c->session->request_state == REQUEST_READY);
-    wait.session = c->session;
-    c->session->wait = mem_alloc(sizeof(wait));
-    *c->session->wait = wait;
-    list_init(&c->session->wait->link);
-    list_push_back(&server->waits, &c->session->wait->link);
-    server->wait_count++;
-    c->session->request_state = REQUEST_WAITING;
-    list_remove(&c->session->run_link);
+    struct copies_wait *copy = mem_alloc(sizeof(*copy));
+    *copy = wait;
+    session_wait(c->session, &copies_kind, copy, wait.deadline_us);
 }
 
 static void execute_wait(struct call *c)
 {
-    struct wait wait = {0};
+    struct copies_wait wait = {0};
     if (call_parse_int(c, 1, &wait.others) && parse_timeout(c, 2, &wait.deadline_us))
         begin_wait(c, wait);
 }
 
 static void execute_waitaof(struct call *c)
 {
-    struct wait wait = {.has_local_count = true};
+    struct copies_wait wait = {.has_local_count = true};
     if (!call_parse_int(c, 1, &wait.locals))
         return;
     if (wait.locals < 0 || wait.locals > 1) {

@@ -57,7 +57,7 @@ static void execute_requests(struct serving *serving)
 {
     struct serving_task task;
     while (serving_next_task(serving, &task)) {
-        struct serving_result result = {.reply = task.request.input};
+        struct serving_result result = {.reply = task.request.commands};
         if (task.is_unblock)
             continue;
         serving_finish_request(serving, task.client, &result);
@@ -136,8 +136,19 @@ static void try_block_state(struct bytes in, const struct forward_received *befo
     forward_request_add_block_state(&copy, in);
     bool is_valid = forward_request_decode(buf_bytes(&copy), &after);
     ASSERT(is_valid && bytes_equal(after.block_state, state));
-    ASSERT(bytes_equal(after.input, before->input) && bytes_equal(after.name, before->name));
+    ASSERT(bytes_equal(after.commands, before->commands) && bytes_equal(after.name, before->name));
     buf_free(&copy);
+}
+
+static void try_commands(struct bytes all)
+{
+    struct forward_command command;
+    struct buf args = {0};
+    for (struct bytes rest = all; forward_read_command(&rest, &args, &command);) {
+        const struct bytes *last = &command.argv[command.argc - 1];
+        ASSERT(command.argv[0].data > all.data && last->data + last->size == rest.data);
+    }
+    buf_free(&args);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -149,8 +160,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     try_message(in);
+    try_commands(in);
     if (forward_request_decode(in, &request)) {
-        ASSERT(request.input.size > 0);
+        ASSERT(request.commands.size > 0);
+        try_commands(request.commands);
         try_block_state(in, &request);
     }
     open_pair(&pair);

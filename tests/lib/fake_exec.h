@@ -173,7 +173,7 @@ static inline void fake_run_one(struct exec *exec, struct request *request,
         fake_big(argv, reply);
         return;
     }
-    struct fake_key *key = fake_find(exec, request->database, argv[1]);
+    struct fake_key *key = fake_find(exec, request->result.database, argv[1]);
     if (strcmp(command->name, "get") == 0) {
         if (key->is_there)
             reply_bulk(reply, buf_bytes(&key->value));
@@ -203,7 +203,7 @@ static inline void fake_run_queued(struct exec *exec, struct request *request,
                         .argc = queued->argc,
                         .command = queued->command,
                         .reply = request->reply,
-                        .database = request->database,
+                        .database = request->result.database,
                         .in_transaction = true,
                         .session = request->session};
     queued->command->function(&call);

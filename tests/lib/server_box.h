@@ -12,7 +12,7 @@
 
 #include "config/config.h"
 #include "fake_exec.h"
-#include "server/session/session.h"
+#include "server/resp/connection.h"
 #include "server/frontend.h"
 
 struct box {
@@ -98,7 +98,8 @@ static inline const char *box_ask(struct box *box, struct session *client, const
     bool is_held;
     do { /* A request may wait for the commit of earlier ones (server/session/order.h). */
         box_turn(box);
-        is_held = client->is_held && output_is_gated(&client->output);
+        is_held = client->request_state == REQUEST_READY && !session_is_blocked(client) &&
+                  output_is_gated(&client->output);
         fake_exec_commit(box->exec);
         server_handle_applied_entries(box->server);
     } while (is_held);

@@ -112,16 +112,20 @@ def configure(number, name, value):
 
 
 @test(only="quoin")
-def a_leader_with_a_lower_limit_refuses_a_request_and_serves_the_next(_):
-    leader = nodes().leader()
-    configure(leader, "proto-max-bulk-len", "1mb")
-    with nodes()[follower()].client(timeout=20) as client:
-        for requests in ([("SET", "large", b"x" * (2 << 20))],
-                         [("MULTI",), ("SET", "a", 1), ("SET", "large", b"x" * (2 << 20)),
-                          ("EXEC",)]):
-            same(client.pipeline(*requests)[-1], b"ERR Protocol error: invalid bulk length")
-            same(client.pipeline(("EXISTS", "a", "large"), ("GET", "a")), [0, None])
-    configure(leader, "proto-max-bulk-len", "512mb")
+def the_home_refuses_an_argument_above_the_limit_and_forwards_nothing_of_it(_):
+    home = follower()
+    configure(home, "proto-max-bulk-len", "1mb")
+    large = b"*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$%d\r\n" % (2 << 20)
+    try:
+        for before in ([], [("MULTI",), ("SET", "a", 1)]):
+            with nodes()[home].client(timeout=20) as client:
+                client.pipeline(*before)
+                client.send_raw(large)
+                same(client.read(), b"ERR Protocol error: invalid bulk length")
+            with nodes()[home].client(timeout=20) as client:
+                same(client.pipeline(("EXISTS", "a", "large"), ("GET", "a")), [0, None])
+    finally:
+        configure(home, "proto-max-bulk-len", "512mb")
 
 
 @test(only="quoin")

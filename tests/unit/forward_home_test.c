@@ -283,7 +283,7 @@ static uint64_t next_block_state(struct fixture *f)
         assert_true(forward_message_decode(&rest, &message));
     assert_int_equal(message.kind, FORWARD_REQUEST);
     assert_true(forward_request_decode(message.payload, &request));
-    assert_int_equal(request.input.size, strlen("*1\r\n$1\r\n?\r\n"));
+    assert_int_equal(request.commands.size, 2 * sizeof(uint32_t) + strlen("?"));
     uint64_t state = request.block_state.size == 0 ? 0 : get_le64(request.block_state.data);
     buf_clear(&f->batch);
     return state;

@@ -13,17 +13,17 @@ static void feed_repeated(struct session *client, const char *text, int count)
 static void a_turn_executes_at_most_1024_requests_of_a_client(void **state)
 {
     struct fixture *f = *state;
-    const int counts[] = {SERVER_REQUESTS_PER_TURN - 1, SERVER_REQUESTS_PER_TURN,
-                          SERVER_REQUESTS_PER_TURN + 1};
+    const int counts[] = {CONNECTION_REQUESTS_PER_TURN - 1, CONNECTION_REQUESTS_PER_TURN,
+                          CONNECTION_REQUESTS_PER_TURN + 1};
     for (size_t i = 0; i < COUNT_OF(counts); i++) {
         uint64_t before = f->box.exec->runs;
         feed_repeated(f->client, "incr a\r\n", counts[i]);
         box_turn(&f->box);
-        uint64_t expected = (uint64_t)counts[i] < SERVER_REQUESTS_PER_TURN
+        uint64_t expected = (uint64_t)counts[i] < CONNECTION_REQUESTS_PER_TURN
                                 ? (uint64_t)counts[i]
-                                : SERVER_REQUESTS_PER_TURN;
+                                : CONNECTION_REQUESTS_PER_TURN;
         assert_int_equal(f->box.exec->runs - before, expected);
-        if (counts[i] > SERVER_REQUESTS_PER_TURN)
+        if (counts[i] > CONNECTION_REQUESTS_PER_TURN)
             assert_int_equal(server_max_sleep_us(f->box.server), 0); /* the loop must not sleep */
         box_turn(&f->box);
         box_turn(&f->box);
@@ -35,7 +35,7 @@ static void clients_take_turns(void **state)
 {
     struct fixture *f = *state;
     struct session *other = server_client_new(f->box.server);
-    feed_repeated(f->client, "incr a\r\n", 10 * SERVER_REQUESTS_PER_TURN);
+    feed_repeated(f->client, "incr a\r\n", 10 * CONNECTION_REQUESTS_PER_TURN);
     box_feed(other, "get a\r\n");
     box_turn(&f->box);
     fake_exec_commit(f->box.exec);

@@ -11,6 +11,7 @@ struct served {
     struct transport *transport;
     struct serving *serving;
     uint64_t last_number;
+    size_t cut_size; /* bytes that are missing at the end of the next requests */
     struct buf batch;
     struct buf answer; /* the last result of take_answer, with a terminator */
 };
@@ -71,6 +72,7 @@ static void request(struct served *s, uint64_t client, const char *const *lines,
                                   .commands = commands,
                                   .command_count = count};
     forward_request_encode(&bytes, &out);
+    bytes.size -= s->cut_size;
     struct forward_message message = {.kind = FORWARD_REQUEST,
                                       .epoch = EPOCH,
                                       .client = client,
@@ -187,6 +189,34 @@ static void a_request_that_would_close_a_connection_does_not_end_the_proxy(void 
     assert_int_equal(server_client_count(s->box.server), 0);
 }
 
+static void an_incomplete_request_has_no_effect_and_the_next_one_is_executed(void **state)
+{
+    struct served *s = *state;
+    const char *error = "-ERR Protocol error: the forwarded request is invalid\r\n";
+    for (s->cut_size = 1; s->cut_size < 20; s->cut_size++) {
+        REQUEST(s, 1, "SET a 1");
+        assert_string_equal(take_answer(s), error);
+        REQUEST(s, 1, "SET a 1", "SET b 2");
+        assert_string_equal(take_answer(s), error);
+    }
+    s->cut_size = 0;
+    REQUEST(s, 1, "GET a");
+    assert_string_equal(take_answer(s), "$-1\r\n");
+}
+
+static void a_transaction_with_a_command_that_cannot_be_queued_is_discarded(void **state)
+{
+    struct served *s = *state;
+    const char *const invalid[] = {"NOSUCH", "SET a", "EXEC", "WATCH a", "ONCE t GET", "CLIENT"};
+    for (size_t i = 0; i < COUNT_OF(invalid); i++) {
+        REQUEST(s, 1, "SET a 1", invalid[i]);
+        assert_string_equal(take_answer(s),
+                            "-EXECABORT Transaction discarded because of previous errors.\r\n");
+        REQUEST(s, 1, "GET a");
+        assert_string_equal(take_answer(s), "$-1\r\n");
+    }
+}
+
 #define SERVED_TEST(name) cmocka_unit_test_setup_teardown(name, open_served, close_served)
 
 int main(void)
@@ -196,6 +226,8 @@ int main(void)
         SERVED_TEST(results_that_wait_for_the_log_have_a_limited_size),
         SERVED_TEST(a_committed_transaction_that_showed_a_lost_entry_is_not_to_be_repeated),
         SERVED_TEST(a_request_that_would_close_a_connection_does_not_end_the_proxy),
+        SERVED_TEST(an_incomplete_request_has_no_effect_and_the_next_one_is_executed),
+        SERVED_TEST(a_transaction_with_a_command_that_cannot_be_queued_is_discarded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

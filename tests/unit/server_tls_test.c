@@ -202,7 +202,7 @@ static enum conn_err write_needs_read(struct conn *conn, const void *data, size_
 
 static struct conn *conn_of_last_client(const struct server *server)
 {
-    return &CONTAINER_OF(server->clients.prev, struct session, all_link)->conn;
+    return &connection_of(CONTAINER_OF(server->clients.prev, struct session, all_link))->conn;
 }
 
 /* The socket has input, but the stream cannot read it before it has written. If the server still

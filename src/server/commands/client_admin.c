@@ -6,7 +6,6 @@
 #include "server/session/client_texts.h"
 #include "server/request/pause.h"
 #include "server/state.h"
-#include "server/wait_commands.h"
 
 static void append_client(const struct session *session, struct buf *out)
 {
@@ -141,15 +140,7 @@ static bool unblock_client(struct server *server, int64_t id, const char *error)
     /* A blocking command whose element was lost with the leadership waits at the next leader. */
     if (session != NULL && output_awaits_repeated_replies(&session->output))
         return home_unblock(session->home, session->id, error != NULL);
-    if (session == NULL || session->request_state != REQUEST_WAITING)
-        return false;
-    if (session->awaited_number != 0) {
-        if (session_is_blocked(session))
-            home_unblock(session->home, session->id, error != NULL);
-        return session_is_blocked(session);
-    }
-    return wait_unblock(session, error) ||
-           exec_unblock_request(server->exec, &session->request, error);
+    return session != NULL && session_unblock(session, error);
 }
 
 void client_admin_unblock(struct call *c)

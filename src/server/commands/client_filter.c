@@ -267,7 +267,7 @@ static bool meets_condition(const struct client_filter *filter, const struct ses
     case FILTER_MAXAGE:
         return client_seconds_since(session, session->created_us) >= (uint64_t)condition->number;
     case FILTER_IDLE:
-        return client_seconds_since(session, session->last_active_us) >=
+        return client_seconds_since(session, session_describe_connection(session).last_active_us) >=
                (uint64_t)condition->number;
     case FILTER_SKIPME:
         return session != filter->caller || bytes_is_word(text, "no");

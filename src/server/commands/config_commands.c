@@ -27,18 +27,6 @@ static void config_get_matching(struct call *c)
     buf_free(&value);
 }
 
-/* Sets the new keepalive interval on existing connections. */
-static void apply_keepalive(const struct server *server)
-{
-    struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->clients)
-    {
-        struct session *session = CONTAINER_OF(node, struct session, all_link);
-        if (session->has_socket)
-            conn_set_keepalive(&session->conn, (uint32_t)server->config->tcp_keepalive);
-    }
-}
-
 /* Returns the position of this directive in the arguments of CONFIG SET, or -1 if it is missing. */
 static int find_directive(const struct call *c, const char *name)
 {
@@ -201,7 +189,7 @@ static void config_set_pairs(struct call *c)
         log_ignored_directives(c);
         server_apply_config(server);
         if (server->config->tcp_keepalive != keepalive)
-            apply_keepalive(server);
+            connections_apply_keepalive(&server->connections);
         if (server->config_fn != NULL)
             server->config_fn(server->config_ctx);
         reply_ok(&c->reply);

@@ -7,6 +7,7 @@
 #include "commands/command_rows.h"
 #include "server/session/client_names.h"
 #include "server/commands/pubsub_commands.h"
+#include "server/request/lifetime.h"
 #include "server/session/login.h"
 #include "server/state.h"
 

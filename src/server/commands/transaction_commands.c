@@ -12,7 +12,7 @@ static void transaction_multi(struct call *c)
         call_error(c, "ERR MULTI calls can not be nested");
         return;
     }
-    c->session->transaction = transaction_new();
+    session_begin_transaction(c->session);
     reply_ok(&c->reply);
 }
 

@@ -2,14 +2,14 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
-#include "codec/resp_size.h"
 #include "forward/serving.h"
+#include "server/request/lifetime.h"
 #include "server/request/run.h"
 #include "server/state.h"
-#include "server/wait_commands.h"
+
+enum { BYTES_KEPT_MAX = 16 * 1024 }; /* A larger buffer is freed after its request. */
 
 struct proxy {
-    struct list link;       /* proxies->ending */
     struct list gated_link; /* proxies->gated */
     /* On proxies->unblocking: CLIENT UNBLOCK has named the running request, which may not be
      * blocked yet. */
@@ -20,8 +20,9 @@ struct proxy {
     struct session *session;
     struct serving_client *served;
     struct exec_origin origin; /* of the running request */
-    uint32_t replies_left;     /* number of replies until the running request is complete */
-    struct list results;       /* struct gated_result */
+    struct buf bytes, args;    /* its encoded command, and the arguments in these bytes */
+    struct parsed_request parsed;
+    struct list results; /* struct gated_result */
     char address[NET_ADDRESS_TEXT_SIZE];
 };
 
@@ -40,9 +41,43 @@ struct gated_result {
     struct exec_gate gates[];
 };
 
+static void end_request(struct session *session, const struct exec_gate *gates, int gate_count);
+
+/* The replies leave the output at once, in end_request. Messages for the session are dropped. */
+static void handle_output(struct session *session)
+{
+    for (size_t size; (size = output_sendable_bytes(&session->output).size) > 0;)
+        output_remove_sent(&session->output, size);
+}
+
+static size_t unwritten_size(const struct session *session)
+{
+    (void)session;
+    return 0;
+}
+
+static void format_address(const struct session *session, bool is_own,
+                           char text[static NET_ADDRESS_TEXT_SIZE])
+{
+    const struct proxy *proxy = session->owner;
+    if (!is_own)
+        memcpy(text, proxy->address, sizeof(proxy->address));
+}
+
+static void describe(const struct session *session, struct connection_figures *figures)
+{
+    const struct proxy *proxy = session->owner;
+    figures->memory = sizeof(*proxy) + proxy->bytes.capacity + proxy->args.capacity;
+}
+
 void proxies_init(struct server *server)
 {
-    list_init(&server->proxies.ending);
+    static const struct front_end_functions functions = {.end_request = end_request,
+                                                         .handle_output = handle_output,
+                                                         .unwritten_size = unwritten_size,
+                                                         .format_address = format_address,
+                                                         .describe = describe};
+    front_end_init(&server->proxies.front_end, &functions, true);
     list_init(&server->proxies.gated);
     list_init(&server->proxies.unblocking);
     list_init(&server->proxies.blocked);
@@ -59,24 +94,16 @@ void server_set_serving(struct server *server, struct serving *serving)
 static struct proxy *proxy_new(struct server *server, struct serving_client *served)
 {
     struct proxy *proxy = mem_zero(sizeof(*proxy));
-    struct session *session = session_new(server);
-    list_init(&proxy->link);
+    struct session *session = session_open(server, &server->proxies.front_end, proxy,
+                                           (struct session_peer){.is_on_this_machine = true});
+    session_note_first_turn(session);
     list_init(&proxy->gated_link);
     list_init(&proxy->unblock_link);
     list_init(&proxy->blocked_link);
     list_init(&proxy->results);
     proxy->session = session;
     proxy->served = served;
-    session->proxy = proxy;
-    session->is_owned = true;
     session->request.origin = &proxy->origin;
-    session->home = NULL; /* A leader forwards nothing. The home sends lost requests again. */
-    session->output.keeps_requests = false;
-    session->written_shards = UINT64_MAX; /* WAIT waits for the writes of all clients */
-    list_remove(&session->all_link);
-    list_remove(&session->run_link);
-    server->client_count--;
-    server->stats.connections--;
     *serving_executor_data(served) = proxy;
     return proxy;
 }
@@ -88,43 +115,33 @@ static void free_result(struct gated_result *gated)
     mem_free(gated);
 }
 
-/* Disconnects the client. Its request may still run, because exec never stops a transaction in the
- * middle. */
+/* Disconnects the session, and frees the proxy unless its request still runs. */
 static void end_proxy(struct server *server, struct proxy *proxy)
 {
-    ASSERT(list_is_empty(&proxy->link));
-    list_push_back(&server->proxies.ending, &proxy->link);
     list_remove(&proxy->gated_link);
     list_remove(&proxy->unblock_link);
     list_remove(&proxy->blocked_link);
     while (!list_is_empty(&proxy->results))
         free_result(CONTAINER_OF(proxy->results.next, struct gated_result, link));
-    server->client_count++; /* session_disconnect subtracts it again */
-    session_disconnect(proxy->session);
-}
-
-static void free_proxy(struct server *server, struct proxy *proxy)
-{
-    list_remove(&proxy->link);
+    if (!session_disconnect(proxy->session))
+        return;
     *serving_executor_data(proxy->served) = NULL;
     serving_release_client(server->proxies.serving, proxy->served);
-    server_client_free(proxy->session);
+    session_close(proxy->session);
+    buf_free(&proxy->bytes);
+    buf_free(&proxy->args);
     mem_free(proxy);
 }
 
 void proxies_end_dropped(struct server *server)
 {
     struct serving *serving = server->proxies.serving;
+    const struct list *closing = &server->proxies.front_end.closing;
     struct serving_client *served;
-    struct list *at, *after;
     while (serving != NULL && (served = serving_next_dropped_client(serving)) != NULL)
         end_proxy(server, *serving_executor_data(served));
-    LIST_FOR_EACH(at, after, &server->proxies.ending)
-    {
-        struct proxy *proxy = CONTAINER_OF(at, struct proxy, link);
-        if (proxy->session->request_state != REQUEST_WAITING)
-            free_proxy(server, proxy);
-    }
+    while (!list_is_empty(closing))
+        end_proxy(server, CONTAINER_OF(closing->next, struct session, closing_link)->owner);
 }
 
 /* exec executes nothing any more, so no request is running. */
@@ -135,33 +152,11 @@ void proxies_free(struct server *server)
         return;
     serving_drop_all(proxies->serving);
     proxies_end_dropped(server);
-    while (!list_is_empty(&proxies->ending)) {
-        struct proxy *proxy = CONTAINER_OF(proxies->ending.next, struct proxy, link);
-        session_handle_completed_orphan(proxy->session);
-        free_proxy(server, proxy);
-    }
-}
-
-void proxy_format_address(const struct session *session, char text[static NET_ADDRESS_TEXT_SIZE])
-{
-    memcpy(text, session->proxy->address, sizeof(session->proxy->address));
+    sessions_abandon_orphans(&proxies->front_end);
+    proxies_end_dropped(server);
 }
 
 /* ---- starting a request ---- */
-
-/* Returns whether the request ends the watches that the client had before. The home does not
- * forward DISCARD and UNWATCH, but marks the next WATCH or EXEC. */
-static bool ends_watches(const struct forward_received *request)
-{
-    static const char watch[] = "$5\r\nwatch\r\n";
-    struct bytes rest = request->input, line; /* The first line has the number of arguments. */
-    if ((request->flags & FORWARD_HAS_WATCHES) != 0)
-        return false;
-    if ((request->flags & FORWARD_IS_TRANSACTION) != 0)
-        return true;
-    return resp_take_line(&rest, &line) && rest.size >= sizeof(watch) - 1 &&
-           bytes_is_word(bytes_of(rest.data, sizeof(watch) - 1), watch);
-}
 
 /* Gives the proxy the session that the client has at its home. Returns false if its user does not
  * exist on this node. */
@@ -182,8 +177,6 @@ static bool set_session(struct proxy *proxy, const struct forward_received *requ
     proxy->address[address_size] = 0;
     if (!bytes_equal(bytes_of_string(session->name == NULL ? "" : session->name), request->name))
         session_set_text(&session->name, request->name);
-    if (ends_watches(request))
-        session_discard_transaction(session);
     if (!session->account->exists ||
         !bytes_equal(buf_bytes(&session->account->name), request->user)) {
         struct account *account = users_find(session->server, request->user);
@@ -194,10 +187,11 @@ static bool set_session(struct proxy *proxy, const struct forward_received *requ
     return true;
 }
 
-static void refuse_request(struct server *server, const struct serving_task *task)
+static void refuse_request(struct server *server, const struct serving_task *task,
+                           const char *error)
 {
     struct serving_result result = {
-        .reply = BYTES_LITERAL("-NOPERM The user does not exist on the leader of this shard\r\n"),
+        .reply = bytes_of_string(error),
         .has_failed = true,
         .database = task->request.database,
     };
@@ -205,15 +199,58 @@ static void refuse_request(struct server *server, const struct serving_task *tas
     serving_answer(server->proxies.serving, task->client, task->number, &result);
 }
 
+/* Reads the next command, and looks it up. Its arguments point into *rest. */
+static bool read_command(struct proxy *proxy, struct bytes *rest, struct forward_command *command)
+{
+    size_t size = rest->size;
+    if (!forward_read_command(rest, &proxy->args, command))
+        return false;
+    parsed_request_init(&proxy->parsed, command->argv, command->argc, size - rest->size);
+    lookup_command(proxy->session, command->argv, command->argc, &proxy->parsed);
+    return true;
+}
+
+/* Queues the commands of a transaction, and reads the last command, which is the request itself.
+ * Returns false if the bytes are invalid.
+ *
+ * The home does not forward DISCARD and UNWATCH. It marks the next WATCH or EXEC instead: without
+ * FORWARD_HAS_WATCHES, these end the earlier watches. */
+static bool read_commands(struct proxy *proxy, const struct forward_received *request,
+                          struct forward_command *last)
+{
+    struct session *session = proxy->session;
+    struct bytes rest = request->commands;
+    bool keeps_watches = (request->flags & FORWARD_HAS_WATCHES) != 0;
+    if ((request->flags & FORWARD_IS_TRANSACTION) != 0) {
+        if (!keeps_watches)
+            session_discard_transaction(session);
+        session_begin_transaction(session);
+    }
+    for (uint32_t i = 1; i < request->command_count; i++) {
+        if (!read_command(proxy, &rest, last))
+            return false;
+        session_queue_command(session, last->argv, last->argc, &proxy->parsed);
+    }
+    buf_clear(&proxy->bytes);
+    buf_append(&proxy->bytes, rest);
+    rest = buf_bytes(&proxy->bytes);
+    if (!read_command(proxy, &rest, last) || rest.size > 0)
+        return false;
+    const struct command *command = proxy->parsed.command;
+    if (!keeps_watches && command != NULL && strcmp(command->name, "watch") == 0)
+        session_discard_transaction(session);
+    return true;
+}
+
 static void start_request(struct server *server, const struct serving_task *task)
 {
     struct proxy *proxy = *serving_executor_data(task->client);
     if (proxy == NULL)
         proxy = proxy_new(server, task->client);
-    struct session *session = proxy->session;
     if (task->request.database >= (uint32_t)server->config->databases ||
         !set_session(proxy, &task->request)) {
-        refuse_request(server, task);
+        refuse_request(server, task,
+                       "-NOPERM The user does not exist on the leader of this shard\r\n");
         return;
     }
     struct serving_identity identity = serving_identity(task->client);
@@ -226,16 +263,27 @@ static void start_request(struct server *server, const struct serving_task *task
         .earlier = task->earlier,
         .is_suspect = (task->request.flags & FORWARD_IS_SUSPECT) != 0,
     };
-    proxy->replies_left = task->request.request_count;
-    input_move_to_front(&session->input);
-    buf_append(&session->input.bytes, task->request.input);
-    server->stats.bytes_in += task->request.input.size;
-    if (!session_may_execute_request(session)) {
-        session_make_runnable(session);
+    struct forward_command command;
+    server->stats.bytes_in += task->request.commands.size;
+    if (read_commands(proxy, &task->request, &command)) {
+        session_execute(proxy->session, command.argv, command.argc, &proxy->parsed);
         return;
     }
-    list_remove(&session->run_link);
-    client_execute_requests(session);
+    session_discard_transaction(proxy->session);
+    refuse_request(server, task, "-ERR Protocol error: the forwarded request is invalid\r\n");
+}
+
+/* Executes the requests again that were delayed, for instance by CLIENT PAUSE. */
+static void continue_delayed_requests(struct server *server)
+{
+    struct list batch;
+    list_move_all(&server->proxies.front_end.runnable, &batch);
+    while (!list_is_empty(&batch)) {
+        struct session *session = CONTAINER_OF(batch.next, struct session, run_link);
+        list_remove(&session->run_link);
+        if (session->request_state == REQUEST_READY)
+            session_continue(session);
+    }
 }
 
 /* Unblocks the requests that CLIENT UNBLOCK has named. Those that are not blocked yet, for instance
@@ -249,8 +297,7 @@ static void unblock_requests(struct server *server)
         struct session *session = proxy->session;
         const char *error =
             proxy->unblocks_with_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
-        if (session->request_state != REQUEST_WAITING || wait_unblock(session, error) ||
-            exec_unblock_request(server->exec, &session->request, error))
+        if (session->request_state != REQUEST_WAITING || session_unblock(session, error))
             list_remove(at);
     }
 }
@@ -258,6 +305,7 @@ static void unblock_requests(struct server *server)
 void proxies_execute_requests(struct server *server)
 {
     struct serving_task task;
+    continue_delayed_requests(server);
     while (server->proxies.serving != NULL && serving_next_task(server->proxies.serving, &task)) {
         struct proxy *proxy = *serving_executor_data(task.client);
         if (!task.is_unblock) {
@@ -275,7 +323,7 @@ void proxies_execute_requests(struct server *server)
 
 void proxy_handle_block(struct session *session, const struct exec_gate *gate)
 {
-    struct proxy *proxy = session->proxy;
+    struct proxy *proxy = session->owner;
     ASSERT(session->request_state == REQUEST_WAITING && session->request.block_state.size > 0);
     proxy->block_gate = *gate;
     list_remove(&proxy->blocked_link);
@@ -333,54 +381,39 @@ static void keep_result(struct proxy *proxy, const struct serving_result *result
         list_push_back(&proxy->session->server->proxies.gated, &proxy->gated_link);
 }
 
-void proxy_finish_request(struct session *session, const struct exec_gate *gates, int gate_count)
+static void end_request(struct session *session, const struct exec_gate *gates, int gate_count)
 {
-    struct proxy *proxy = session->proxy;
+    struct proxy *proxy = session->owner;
     struct serving *serving = session->server->proxies.serving;
     struct bytes reply = output_get_unfinished_reply(&session->output);
     if (output_is_truncated(&session->output))
         reply = bytes_of_string(SERVING_LARGE_REPLY);
     list_remove(&proxy->blocked_link);
-    if (proxy->replies_left > 0 && --proxy->replies_left == 0) {
-        struct serving_result result = {
-            .reply = reply,
-            .has_failed = reply.size > 0 && reply.data[0] == '-',
-            .database = (uint32_t)session->database,
-            .is_recorded = session->request.result.is_recorded,
-        };
-        uint32_t shard = serving_identity(proxy->served).shard;
-        for (int i = 0; i < gate_count; i++) {
-            result.shows_other_shards |= gates[i].shard != shard;
-            if (result.is_recorded && gates[i].shard == shard) {
-                result.term = gates[i].term;
-                result.index = gates[i].index;
-            }
+    struct serving_result result = {
+        .reply = reply,
+        .has_failed = reply.size > 0 && reply.data[0] == '-',
+        .database = (uint32_t)session->database,
+        .is_recorded = session->request.result.is_recorded,
+    };
+    uint32_t shard = serving_identity(proxy->served).shard;
+    for (int i = 0; i < gate_count; i++) {
+        result.shows_other_shards |= gates[i].shard != shard;
+        if (result.is_recorded && gates[i].shard == shard) {
+            result.term = gates[i].term;
+            result.index = gates[i].index;
         }
-        serving_finish_request(serving, proxy->served, &result);
-        if (gate_count > 0 || session->order.has_sent_messages || !list_is_empty(&proxy->results))
-            keep_result(proxy, &result, gates, gate_count);
-        else
-            serving_answer(serving, proxy->served, proxy->origin.number, &result);
-        end_session(session);
+    }
+    serving_finish_request(serving, proxy->served, &result);
+    if (gate_count > 0 || session->order.has_sent_messages || !list_is_empty(&proxy->results))
+        keep_result(proxy, &result, gates, gate_count);
+    else
+        serving_answer(serving, proxy->served, proxy->origin.number, &result);
+    end_session(session);
+    if (proxy->bytes.capacity + proxy->args.capacity > BYTES_KEPT_MAX) {
+        buf_free(&proxy->bytes);
+        buf_free(&proxy->args);
     }
     output_clear_unfinished_reply(&session->output);
-}
-
-void proxy_handle_missing_request(struct session *session)
-{
-    ASSERT(session->request_state == REQUEST_NONE);
-    if (session->proxy->replies_left == 0)
-        return;
-    struct reply reply = output_begin_reply(&session->output, session->protocol, 0);
-    reply_error(&reply, "ERR %s",
-                session->has_bad_input ? session->input.parser.error
-                                       : "Protocol error: the forwarded request is incomplete");
-    input_free(&session->input);
-    session->has_bad_input = false;
-    session_discard_transaction(session);
-    session->proxy->replies_left = 1;
-    proxy_finish_request(session, NULL, 0);
-    output_finish_reply(&session->output, NULL, 0);
 }
 
 /* The errors for a transaction that has shown changes of another shard, which were lost. */

@@ -19,15 +19,10 @@ enum {
 };
 
 struct confirmation {
-    struct list link; /* list pubsub->confirming */
-    struct session *session;
     /* If subscriptions have changed: the epoch (pubsub/exchange.h) that all nodes must receive. */
     uint64_t epoch;
-    /* If records have changed: the log entry that all nodes must apply. Otherwise its index is
-     * 0. */
-    struct exec_gate gate;
-    uint64_t deadline_us; /* in microseconds since boot */
     confirmation_fn *complete;
+    struct exec_gate gate; /* If records have changed: the log entry that all nodes must apply. */
 };
 
 /* ---- delivery on this node ---- */
@@ -67,8 +62,8 @@ static void deliver_to_subscribers(const struct topic *topic, struct item *item)
         if (!own->is_active || session->is_closing || session->is_closing_soon)
             continue;
         output_push(&session->output, format_message(item, session->protocol), NULL);
-        /* client_write checks the output of a client that it will write to in this turn. So this is
-         * done here only for the first message, and if the unsent messages are large. */
+        /* The front end checks the output of a client that it will write to in this turn. So this
+         * is done here only for the first message, and if the unsent messages are large. */
         if (list_is_empty(&session->write_link) ||
             output_unsent_size(&session->output) > OUTPUT_KEPT_MAX)
             session_handle_output_change(session);
@@ -184,80 +179,75 @@ void pubsub_publish_committed(void *context, const struct exec_message *message)
 
 /* ---- requests that wait for other nodes ---- */
 
-static struct confirmation *begin_confirmation(struct session *session, confirmation_fn *complete)
+static bool cancel_confirmation(struct session *session, void *state)
 {
-    struct pubsub *pubsub = &session->server->pubsub;
-    ASSERT(session->confirmation == NULL && session->wait == NULL && !session->is_closed);
-    struct confirmation *confirmation = mem_zero(sizeof(*confirmation));
-    confirmation->session = session;
-    confirmation->deadline_us = session->server->now.boot_us + CONFIRM_MAX_US;
-    confirmation->complete = complete;
-    list_init(&confirmation->link);
-    list_push_back(&pubsub->confirming, &confirmation->link);
-    session->confirmation = confirmation;
-    session->request_state = REQUEST_WAITING;
-    list_remove(&session->run_link);
-    return confirmation;
+    (void)session;
+    mem_free(state);
+    return true;
+}
+
+static void begin_confirmation(struct session *session, const struct wait_kind *kind,
+                               struct confirmation confirmation)
+{
+    struct confirmation *copy = mem_alloc(sizeof(*copy));
+    *copy = confirmation;
+    session_wait(session, kind, copy, session->server->now.boot_us + CONFIRM_MAX_US);
+}
+
+static bool are_subscriptions_confirmed(struct session *session, void *state)
+{
+    const struct confirmation *confirmation = state;
+    return exchange_epoch_is_confirmed(&session->server->pubsub.exchange, confirmation->epoch);
+}
+
+static void complete_subscriptions(struct session *session, void *state)
+{
+    const struct confirmation *confirmation = state;
+    confirmation->complete(session);
+    mem_free(state);
 }
 
 bool pubsub_wait_for_nodes(struct session *session, confirmation_fn *complete)
 {
+    static const struct wait_kind kind = {.is_over = are_subscriptions_confirmed,
+                                          .resume = complete_subscriptions,
+                                          .cancel = cancel_confirmation};
     const struct exchange *exchange = &session->server->pubsub.exchange;
     if (exchange_epoch_is_confirmed(exchange, exchange->epoch))
         return false;
-    begin_confirmation(session, complete)->epoch = exchange->epoch;
+    begin_confirmation(session, &kind,
+                       (struct confirmation){.epoch = exchange->epoch, .complete = complete});
     return true;
 }
 
-static void complete_record_change(struct session *session)
+static bool is_record_change_confirmed(struct session *session, void *state)
 {
-    session_complete_confirmed_request(session);
+    const struct server *server = session->server;
+    const struct confirmation *confirmation = state;
+    return exec_gate_is_open(server->exec, confirmation->gate) &&
+           exchange_all_nodes_have_applied(&server->pubsub.exchange, confirmation->gate.index);
 }
+
+static void complete_record_change(struct session *session, void *state)
+{
+    const struct confirmation *confirmation = state;
+    session_complete_confirmed_request(session, confirmation->gate);
+    mem_free(state);
+}
+
+static const struct wait_kind record_wait = {.is_over = is_record_change_confirmed,
+                                             .resume = complete_record_change,
+                                             .cancel = cancel_confirmation};
 
 void pubsub_wait_for_record_change(struct session *session, struct exec_gate gate)
 {
     ASSERT(gate.index > 0);
-    begin_confirmation(session, complete_record_change)->gate = gate;
-    session->confirmed_gate = gate;
+    begin_confirmation(session, &record_wait, (struct confirmation){.gate = gate});
 }
 
-static bool is_confirmed(const struct server *server, const struct confirmation *confirmation)
+bool pubsub_awaits_record_change(const struct session *session)
 {
-    const struct exchange *exchange = &server->pubsub.exchange;
-    if (confirmation->gate.index == 0)
-        return exchange_epoch_is_confirmed(exchange, confirmation->epoch);
-    return exec_gate_is_open(server->exec, confirmation->gate) &&
-           exchange_all_nodes_have_applied(exchange, confirmation->gate.index);
-}
-
-void pubsub_free_confirmation(struct session *session)
-{
-    struct confirmation *confirmation = session->confirmation;
-    if (confirmation == NULL)
-        return;
-    list_remove(&confirmation->link);
-    mem_free(confirmation);
-    session->confirmation = NULL;
-}
-
-/* Completes the requests that the other nodes have confirmed or whose deadline has passed. The list
- * is sorted by epoch and by deadline, so only its first elements have to be checked. */
-static void complete_confirmed_requests(struct server *server)
-{
-    struct pubsub *pubsub = &server->pubsub;
-    while (!list_is_empty(&pubsub->confirming)) {
-        struct confirmation *first =
-            CONTAINER_OF(pubsub->confirming.next, struct confirmation, link);
-        pubsub->confirm_by_us = first->deadline_us;
-        if (!is_confirmed(server, first) && server->now.boot_us < first->deadline_us)
-            return;
-        struct session *session = first->session;
-        ASSERT(session->request_state == REQUEST_WAITING);
-        confirmation_fn *complete = first->complete;
-        pubsub_free_confirmation(session);
-        complete(session);
-    }
-    pubsub->confirm_by_us = UINT64_MAX;
+    return session->wait.kind == &record_wait;
 }
 
 /* ---- functions that are called once per turn ---- */
@@ -271,7 +261,6 @@ void pubsub_send_to_nodes(struct server *server)
 
 void pubsub_handle_applied_entries(struct server *server)
 {
-    complete_confirmed_requests(server);
     /* Send the messages of committed transactions and the keyspace events of this turn at once. */
     if (server->pubsub.exchange.link_count > 0)
         pubsub_send_to_nodes(server);
@@ -367,14 +356,11 @@ void pubsub_init(struct server *server, uint64_t seed)
     topics_init(&pubsub->topics, seed);
     exchange_init(&pubsub->exchange, &pubsub->topics, send_batch, deliver_message_from_node,
                   server);
-    list_init(&pubsub->confirming);
-    pubsub->confirm_by_us = UINT64_MAX;
 }
 
 void pubsub_fini(struct server *server)
 {
     struct pubsub *pubsub = &server->pubsub;
-    ASSERT(list_is_empty(&pubsub->confirming)); /* All clients must have been freed before. */
     exchange_fini(&pubsub->exchange);
     topics_fini(&pubsub->topics);
 }

@@ -11,10 +11,6 @@ struct call;
 struct pubsub {
     struct topics topics;
     struct exchange exchange;
-    /* struct confirmation: requests that wait until other nodes have received a change. */
-    struct list confirming;
-    /* The earliest deadline in `confirming`, in microseconds since boot; UINT64_MAX: none. */
-    uint64_t confirm_by_us;
 };
 
 void pubsub_init(struct server *server, uint64_t seed);
@@ -41,9 +37,6 @@ void pubsub_free_subscriber(struct session *session);
 /* Ends all subscriptions of the client. */
 void pubsub_unsubscribe_all(struct session *session);
 
-/* Frees client->confirmation, if there is one. */
-void pubsub_free_confirmation(struct session *session);
-
 /* Delays the completion of a request until the other nodes have received the changed subscriptions,
  * but for at most one second. Returns false if there is no node to wait for. Returns true if the
  * request must wait: `complete` is called later, and must complete it. */
@@ -54,11 +47,11 @@ bool pubsub_wait_for_nodes(struct session *session, confirmation_fn *complete);
  * change is applied, and until all linked nodes use the new records, but for at most one second.
  * `gate` is the log entry with the change. session_complete_confirmed_request is called later. */
 void pubsub_wait_for_record_change(struct session *session, struct exec_gate gate);
+bool pubsub_awaits_record_change(const struct session *session);
 
 /* Both functions are called in each turn. pubsub_send_to_nodes sends the new messages and changed
  * subscriptions to the other nodes, after requests were executed. pubsub_handle_applied_entries
- * sends the events and messages of applied entries, and completes requests that other nodes have
- * confirmed. */
+ * sends the events and messages of applied entries. */
 void pubsub_send_to_nodes(struct server *server);
 void pubsub_handle_applied_entries(struct server *server);
 

@@ -217,8 +217,7 @@ static void record_sizes(const struct session *session)
     struct server *server = session->server;
     const struct request *request = &session->request;
     const struct command *command = session->request_stats->command;
-    record_request_size(session, command, request->argv, request->argc,
-                        input_current(&session->input)->size);
+    record_request_size(session, command, request->argv, request->argc, session->parsed->size);
     if (session->is_closed)
         return;
     struct log_limit limit = {&server->large_replies, server->config->large_reply_bytes,

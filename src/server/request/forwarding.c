@@ -86,6 +86,14 @@ bool forwarding_must_hold(const struct session *session, const struct command *c
            session->lost_leaderships != exec_lost_leaderships(server->exec);
 }
 
+static bool have_messages_arrived(struct session *session, void *state)
+{
+    (void)state;
+    return session->order.message_epoch != 0 && !order_awaits_messages(session);
+}
+
+static const struct wait_kind held = {.is_over = have_messages_arrived};
+
 void forwarding_hold(struct session *session)
 {
     ASSERT(session->request_state == REQUEST_READY);
@@ -94,22 +102,13 @@ void forwarding_hold(struct session *session)
         output_finish_reply(&session->output, NULL, 0);
     }
     session->request.queue = NULL;
-    session->is_held = true;
-    list_remove(&session->run_link);
-    list_push_back(&session->server->forwarding.held, &session->run_link);
+    session_delay(session, &held, WAIT_NO_DEADLINE);
 }
 
 void forwarding_release(struct session *session)
 {
-    if (session->is_held)
+    if (session->wait.kind == &held)
         session_make_runnable(session);
-}
-
-static void release_all_clients(struct forwarding *forwarding)
-{
-    forwarding->is_full = false;
-    while (!list_is_empty(&forwarding->held))
-        forwarding_release(CONTAINER_OF(forwarding->held.next, struct session, run_link));
 }
 
 /* ---- sending ---- */
@@ -254,13 +253,28 @@ static void track_keys(struct session *session)
                                 request->queue[i].argc, NULL);
 }
 
+static bool is_blocked_at_leader(const struct session *session)
+{
+    return may_block(session->request.command);
+}
+
+static bool unblock_at_leader(struct session *session, void *state, const char *error)
+{
+    (void)state;
+    if (is_blocked_at_leader(session))
+        home_unblock(session->home, session->id, error != NULL);
+    return is_blocked_at_leader(session);
+}
+
+static const struct wait_kind answer_wait = {.is_blocked = is_blocked_at_leader,
+                                             .unblock = unblock_at_leader};
+
 /* Sends the request. The client waits for the answer. */
 static void send_and_wait(struct session *session, uint32_t shard)
 {
     ASSERT(session->forwarded == 0 && session->awaited_number == 0);
     track_keys(session);
-    session->request_state = REQUEST_WAITING;
-    list_remove(&session->run_link);
+    session_wait_for(session, &answer_wait);
     session->forward_shard = shard;
     session->awaited_number = send_request(session, shard);
 }
@@ -318,8 +332,7 @@ static bool has_lost_watches(const struct session *session)
 
 static void fail_transaction(struct session *session)
 {
-    session->request_state = REQUEST_WAITING;
-    struct reply reply = session_begin_delayed_reply(session);
+    struct reply reply = session_begin_reply(session);
     reply_null_array(&reply);
     session_discard_transaction(session);
     session->request.queue = NULL;
@@ -330,8 +343,7 @@ void forwarding_send_returned(struct session *session)
 {
     struct request *request = &session->request;
     uint32_t shard = request->result.redirect.shard;
-    ASSERT(session->request_state == REQUEST_WAITING && session->forwarded == 0);
-    session->request_state = REQUEST_READY;
+    ASSERT(session->request_state == REQUEST_READY && session->forwarded == 0);
     output_clear_unfinished_reply(&session->output);
     if (has_lost_watches(session)) {
         fail_transaction(session);
@@ -375,14 +387,15 @@ bool forwarding_find_written_shard(const struct session *session, uint32_t *shar
 
 /* Returns the buffer with the arguments of a large request if it has nothing else. Copying such a
  * request would stop the loop, and take the same memory again. */
-static struct buf *find_large_arguments(struct session *session)
+static struct buf *find_large_arguments(struct session *session, struct buf *taken)
 {
     const struct request *request = &session->request;
     if (request->queue != NULL)
         return session->transaction->bytes.size >= COPIED_MAX ? &session->transaction->bytes : NULL;
-    struct input *input = &session->input;
-    size_t size = input_current(input)->size;
-    return input_size(input) == size && size >= COPIED_MAX ? &input->bytes : NULL;
+    const struct front_end_functions *front_end = session->front_end->functions;
+    bool is_taken = session->parsed->size >= COPIED_MAX && front_end->take_arguments != NULL &&
+                    front_end->take_arguments(session, taken);
+    return is_taken ? taken : NULL;
 }
 
 void forwarding_order_behind_writes(struct session *session)
@@ -433,16 +446,15 @@ void forwarding_keep_request(struct session *session, int database)
                               (session->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                               (has_watches ? FORWARD_HAS_WATCHES : 0) |
                               (is_sent_once ? FORWARD_IS_SENT_ONCE : 0));
+    struct buf taken = {0};
     struct kept_options options = {.database = database,
                                    .arrived_us = session->arrived_us,
                                    .shard = gate->shard,
                                    .flags = flags,
                                    .user = &session->account->name,
-                                   .arguments = find_large_arguments(session)};
+                                   .arguments = find_large_arguments(session, &taken)};
     kept_requests_add(&session->output.kept, request, &options);
     session->output.begins_barrier = (request->command->flags & CMD_BLOCKING) != 0;
-    if (options.arguments == &session->input.bytes)
-        session->input.head = input_current(&session->input)->size = 0;
     session->lost_leaderships = exec_lost_leaderships(session->server->exec);
 }
 
@@ -497,8 +509,6 @@ static void append_reply(struct session *session, struct bytes reply)
     output_finish_reply(&session->output, NULL, 0);
     session->forwarded--;
     adapt_window(session, reply.size);
-    if (session->forwarded == 0 && (session->is_input_ended || session->has_bad_input))
-        session_make_runnable(session); /* closes the client if there is no further request */
 }
 
 /* Executes a command of a forwarded transaction on this node. */
@@ -560,9 +570,10 @@ static void complete_request(struct session *session, const struct home_answer *
     struct request *request = &session->request;
     ASSERT(session->request_state == REQUEST_WAITING && session->awaited_number == answer->number);
     session->awaited_number = 0;
+    session_end_wait(session);
     if (session->gather_end != 0 && continue_gathering(session, answer))
         return;
-    struct reply reply = session_begin_delayed_reply(session);
+    struct reply reply = session_begin_reply(session);
     if (session->gather_end != 0) {
         session->gather_end = 0;
         gather_finish(&session->gather, &reply);
@@ -621,16 +632,16 @@ void forwarding_handle_answers(struct server *server)
         if (session != NULL)
             handle_answer(session, &answer);
     }
-    if (has_answers && forwarding->is_full)
-        release_all_clients(forwarding);
+    if (has_answers && forwarding->is_full) {
+        forwarding->is_full = false;
+        waits_end_all(&server->waits, &held);
+    }
 }
 
 void forwarding_forget_client(struct session *session)
 {
     if (session->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
         home_forget_client(session->home, session->id);
-    if (session->awaited_number != 0)
-        session->request_state = REQUEST_NONE;
     session->forwarded = 0;
     session->awaited_number = 0;
 }

@@ -28,7 +28,6 @@ struct home;
 
 struct forwarding {
     struct home *home; /* NULL: requests are not forwarded */
-    struct list held;  /* clients whose next request is held */
     /* The home accepts no requests. All held clients try again when it has returned an answer. */
     bool is_full;
 };

@@ -27,6 +27,8 @@ static bool transaction_may_change_data(const struct server *server,
     return false;
 }
 
+static const struct wait_kind paused = {.is_blocked = wait_is_always_blocked};
+
 bool pause_delay_if_needed(struct session *session, const struct command *command)
 {
     struct server *server = session->server;
@@ -37,9 +39,7 @@ bool pause_delay_if_needed(struct session *session, const struct command *comman
         !may_change_data(server, command, request->argv) &&
         !(runs_transaction && transaction_may_change_data(server, session->transaction)))
         return false;
-    session->is_paused = true;
-    list_remove(&session->run_link);
-    list_push_back(&server->paused, &session->run_link);
+    session_delay(session, &paused, WAIT_NO_DEADLINE);
     return true;
 }
 
@@ -56,10 +56,5 @@ void pause_end(struct server *server)
 {
     server->pause = (struct pause){0};
     exec_keep_expired_keys(server->exec, false);
-    while (!list_is_empty(&server->paused)) {
-        struct session *session = CONTAINER_OF(server->paused.next, struct session, run_link);
-        ASSERT(session->is_paused && session->request_state == REQUEST_READY);
-        session->is_paused = false;
-        session_make_runnable(session);
-    }
+    waits_end_all(&server->waits, &paused);
 }

@@ -18,7 +18,7 @@ static void write_redirect_to_leader(const struct exec_redirect *redirect,
                                      const struct session *session, struct reply *reply)
 {
     uint16_t port = 0;
-    if (session != NULL && server_client_has_tls(session) && session->server->tls_port_fn != NULL)
+    if (session != NULL && session->peer.has_tls && session->server->tls_port_fn != NULL)
         port = session->server->tls_port_fn(session->server->tls_port_ctx, redirect->shard);
     const char *colon = strrchr(redirect->leader, ':');
     char code[sizeof("MOVED 16383")] = "REDIRECT";

@@ -21,28 +21,15 @@ static bool may_use_debug(const struct session *session)
     case CONFIG_DEBUG_YES:
         return true;
     case CONFIG_DEBUG_LOCAL:
-        return !session->has_socket || session->conn.is_loopback;
+        return session->peer.is_on_this_machine;
     }
     UNREACHABLE();
-}
-
-/* Returns whether a proxy only builds a forwarded transaction with this command. The home has
- * checked the command, and EXEC checks it again. If MULTI itself were refused, the commands behind
- * it would run one by one. */
-static bool builds_forwarded_transaction(const struct session *session,
-                                         const struct command *command)
-{
-    if (session->proxy == NULL)
-        return false;
-    return (command->runs & RUN_UNQUEUED) != 0 ? strcmp(command->name, "multi") == 0
-                                               : session->transaction != NULL;
 }
 
 static bool lacks_login(const struct session *session, const struct command *command)
 {
     return !session->is_authenticated && (command->flags & CMD_NO_AUTH) == 0 &&
-           !users_is_login_optional(session->server) &&
-           !builds_forwarded_transaction(session, command);
+           !users_is_login_optional(session->server);
 }
 
 static bool is_denied(struct refusal *refusal, const struct session *session,
@@ -68,8 +55,7 @@ static bool is_queued_command_denied(struct refusal *refusal, const struct sessi
 
 static bool is_denied_by_acl(struct refusal *refusal, const struct session *session)
 {
-    if (session->account->is_unrestricted ||
-        builds_forwarded_transaction(session, refusal->command))
+    if (session->account->is_unrestricted)
         return false;
     const struct request *request = &session->request;
     struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
@@ -108,28 +94,25 @@ static bool uses_keyspace(const struct session *session, const struct command *c
     return (flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE)) != 0;
 }
 
-/* Returns whether a write is refused when it is queued. The client of a proxy would not see this
- * error, so for a proxy only EXEC is refused. */
+/* Returns whether a write is refused when it is queued. */
 static bool lacks_replicas(const struct session *session, const struct command *command)
 {
     const struct config *config = session->server->config;
     if (config->min_replicas_to_write == 0 || config->min_replicas_max_lag_s == 0 ||
-        (command->flags & CMD_WRITE) == 0 || (command->runs & RUN_UNQUEUED) != 0 ||
-        session->proxy != NULL)
+        (command->flags & CMD_WRITE) == 0 || (command->runs & RUN_UNQUEUED) != 0)
         return false;
     int count = exec_count_good_replicas(session->server->exec);
     return count >= 0 && count < config->min_replicas_to_write;
 }
 
-/* Returns whether the command gets BUSY because a script blocks the only shard. For proxies, and
- * outside of MULTI for commands that use the shard, exec decides this. Unlike in Redis, commands
- * for operators still work, and so do those that change the connection: if SELECT were refused, the
- * rest of its pipeline could write to the wrong database. */
+/* Returns whether the command gets BUSY because a script blocks the only shard. Outside of MULTI,
+ * for commands that use the shard, exec decides this. Unlike in Redis, commands for operators still
+ * work, and so do those that change the connection: if SELECT were refused, the rest of its
+ * pipeline could write to the wrong database. */
 static bool is_blocked_by_script(const struct refusal *refusal, const struct session *session)
 {
     const struct command *command = refusal->command;
-    if ((session->transaction == NULL && (command->runs & RUN_LOCAL) == 0) ||
-        session->proxy != NULL)
+    if (session->transaction == NULL && (command->runs & RUN_LOCAL) == 0)
         return false;
     /* Of ONCE, only the inner command is refused: if that is EXEC, the transaction must end. */
     if ((command->flags & CMD_ALLOW_BUSY) != 0 || (command->runs & RUN_WRAPS) != 0 ||
@@ -165,7 +148,7 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_MEMORY;
     if (session->transaction != NULL && lacks_replicas(session, command))
         return REFUSAL_REPLICAS;
-    if (input_current(&session->input)->has_large_argument &&
+    if (session->parsed->has_large_argument &&
         call_has_long_key(command, session->request.argv, session->request.argc))
         return REFUSAL_LONG_KEY;
     if (pubsub_is_subscribed(session) && session->protocol == 2 &&
@@ -182,6 +165,17 @@ bool refusal_is_needed(struct refusal *refusal, const struct session *session)
 {
     refusal->reason = find_refusal_reason(refusal, session);
     return refusal->reason != REFUSAL_NONE;
+}
+
+bool refusal_permits_queueing(const struct session *session, const struct bytes *argv, int argc,
+                              const struct parsed_request *parsed)
+{
+    const struct command *command = parsed->command;
+    return command != NULL && command_arity_fits(command, argc) && command->function != NULL &&
+           (command->runs & RUN_UNQUEUED) == 0 && (command->flags & CMD_NO_MULTI) == 0 &&
+           ((command->flags & CMD_PROTECTED) == 0 || may_use_debug(session)) &&
+           ((command->runs & RUN_IN_CLUSTER) == 0 || session->server->config->cluster_enabled) &&
+           !(parsed->has_large_argument && call_has_long_key(command, argv, argc));
 }
 
 /* Appends at most `max` bytes of the text, up to the first NUL byte. */

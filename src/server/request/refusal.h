@@ -54,3 +54,8 @@ bool refusal_append_lost_permission(struct session *session, struct buf *out);
 /* Appends the full name of a command, such as "config|get", or just "get" if container is NULL. */
 void refusal_append_command_name(const struct command *command, const struct command *container,
                                  struct buf *out);
+
+/* Returns whether the command is valid inside a transaction, whatever the state of the node is. */
+struct parsed_request;
+bool refusal_permits_queueing(const struct session *session, const struct bytes *argv, int argc,
+                              const struct parsed_request *parsed);

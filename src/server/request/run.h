@@ -1,24 +1,34 @@
-/* Functions that complete waiting requests. */
+/* The one path of all requests, from any front end (server/session/front_end.h). */
 #pragma once
 
-#include "codec/resp_reply.h"
+#include "server/request/lookup.h"
 
-struct session;
+/* Executes a request that lookup_request has prepared. Borrows the arguments and `parsed` until
+ * front_end_functions.end_request, which is called at once or after a wait. If the state of the
+ * session is REQUEST_READY afterwards, the request is delayed: the front end calls session_continue
+ * when the session is runnable. REQUIRES: the session has no request, and may execute one. */
+void session_execute(struct session *session, const struct bytes *argv, int argc,
+                     struct parsed_request *parsed);
+void session_continue(struct session *session);
+
+/* Adds a command to the open transaction without a reply, for a front end that receives whole
+ * transactions. Copies the arguments. An invalid command makes EXEC fail. Permissions are checked
+ * by EXEC. */
+void session_queue_command(struct session *session, const struct bytes *argv, int argc,
+                           const struct parsed_request *parsed);
 
 /* Completes a request that exec_next_finished_request has returned. Its reply is in the output
  * buffer. */
 void session_complete_request(struct session *session);
 
-/* Replies with an error ("ERR …") to a waiting SHUTDOWN or WAIT, and completes the request. */
+/* For wait_kind.resume: completes the request with the reply that the caller has written after
+ * session_begin_reply, or with an error ("ERR …"). */
+void session_finish_delayed_reply(struct session *session);
 void session_fail_waiting_request(struct session *session, const char *error);
 
 /* Completes a request that was delayed by pubsub_wait_for_record_change. */
-void session_complete_confirmed_request(struct session *session);
+void session_complete_confirmed_request(struct session *session, struct exec_gate gate);
 
 /* Completes a request that was forwarded to another node and for which the client does not wait.
  * Its reply is added to the output later. */
 void session_finish_forwarded_request(struct session *session);
-
-/* These functions complete a waiting request. The caller writes the reply between the two calls. */
-struct reply session_begin_delayed_reply(struct session *session);
-void session_finish_delayed_reply(struct session *session);

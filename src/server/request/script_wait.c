@@ -14,7 +14,6 @@ enum {
 };
 
 struct script_wait {
-    struct list link; /* server->script_waits */
     struct session *session;
     /* If both are NULL, the client waits for the scripts in its arguments. */
     struct script_change *change;
@@ -23,70 +22,8 @@ struct script_wait {
     uint64_t applied_index;
     uint64_t deadline_us; /* in microseconds since boot */
     script_reply_fn *finish;
+    const char *error; /* why the command has failed; NULL: it has not */
 };
-
-static void begin_wait(struct call *c, struct script_change *change, uint64_t max_us,
-                       script_reply_fn *finish)
-{
-    struct session *session = c->session;
-    struct server *server = session->server;
-    ASSERT(!c->in_transaction && session->request_state == REQUEST_READY);
-    ASSERT(session->script_wait == NULL);
-    struct script_wait *wait = mem_zero(sizeof(*wait));
-    wait->session = session;
-    wait->change = change;
-    wait->deadline_us = server->now.boot_us + max_us;
-    wait->finish = finish;
-    list_init(&wait->link);
-    list_push_back(&server->script_waits, &wait->link);
-    session->script_wait = wait;
-    session->request_state = REQUEST_WAITING;
-    list_remove(&session->run_link);
-}
-
-void script_wait_for_change(struct call *c, struct script_change *change, script_reply_fn *finish)
-{
-    ASSERT(change != NULL);
-    const struct server *server = ((const struct session *)c->session)->server;
-    uint64_t max_us = (uint64_t)server->config->forward_timeout_ms * 1000;
-    if (exec_is_single_node(server->exec) || max_us > STORE_MAX_US)
-        max_us = STORE_MAX_US;
-    begin_wait(c, change, max_us, finish);
-}
-
-void script_wait_for_scripts(struct call *c, script_reply_fn *finish)
-{
-    begin_wait(c, NULL, CONFIRM_MAX_US, finish);
-}
-
-void script_wait_reply_ok(struct server *server, const struct bytes *argv, int argc,
-                          struct reply *reply)
-{
-    (void)server;
-    (void)argv;
-    (void)argc;
-    reply_ok(reply);
-}
-
-void script_wait_for_kill(struct call *c, struct script_kill *kill)
-{
-    begin_wait(c, NULL, STORE_MAX_US, script_wait_reply_ok);
-    c->session->script_wait->kill = kill;
-}
-
-void script_wait_free(struct session *session)
-{
-    struct script_wait *wait = session->script_wait;
-    if (wait == NULL)
-        return;
-    if (wait->change != NULL)
-        exec_free_script_change(wait->change);
-    if (wait->kill != NULL)
-        script_kill_free(wait->kill);
-    list_remove(&wait->link);
-    mem_free(wait);
-    session->script_wait = NULL;
-}
 
 /* Returns whether the client need not wait for the scripts in its arguments any more. */
 static bool are_script_states_known(const struct server *server, const struct request *request)
@@ -142,32 +79,81 @@ static bool has_ended(struct server *server, struct script_wait *wait, const cha
     UNREACHABLE();
 }
 
-static void end_wait(struct script_wait *wait, const char *error)
+static bool free_wait(struct session *session, void *state)
 {
-    struct session *session = wait->session;
-    const struct request *request = &session->request;
-    struct reply reply = session_begin_delayed_reply(session);
-    if (error != NULL)
-        reply_error(&reply, "%s", error);
+    struct script_wait *wait = state;
+    (void)session;
+    if (wait->change != NULL)
+        exec_free_script_change(wait->change);
+    if (wait->kill != NULL)
+        script_kill_free(wait->kill);
+    mem_free(wait);
+    return true;
+}
+
+static bool is_over(struct session *session, void *state)
+{
+    struct script_wait *wait = state;
+    bool is_ended = has_ended(session->server, wait, &wait->error);
+    session_set_deadline(session, wait->deadline_us);
+    return is_ended;
+}
+
+static void resume(struct session *session, void *state)
+{
+    struct script_wait *wait = state;
+    struct reply reply = session_begin_reply(session);
+    if (wait->error != NULL)
+        reply_error(&reply, "%s", wait->error);
     else
-        wait->finish(session->server, request->argv, request->argc, &reply);
-    script_wait_free(session);
+        wait->finish(session->server, session->request.argv, session->request.argc, &reply);
+    (void)free_wait(session, wait);
     session_finish_delayed_reply(session);
 }
 
-void script_wait_check_waiting_clients(struct server *server)
+static const struct wait_kind script_kind = {
+    .is_over = is_over, .resume = resume, .cancel = free_wait};
+
+static struct script_wait *begin_wait(struct call *c, struct script_change *change, uint64_t max_us,
+                                      script_reply_fn *finish)
 {
-    struct list *at, *after;
-    server->script_deadline_us = UINT64_MAX;
-    LIST_FOR_EACH(at, after, &server->script_waits)
-    {
-        struct script_wait *wait = CONTAINER_OF(at, struct script_wait, link);
-        const char *error;
-        if (wait->session->is_closing_soon)
-            continue;
-        if (has_ended(server, wait, &error))
-            end_wait(wait, error);
-        else if (wait->deadline_us < server->script_deadline_us)
-            server->script_deadline_us = wait->deadline_us;
-    }
+    struct session *session = c->session;
+    struct server *server = session->server;
+    ASSERT(!c->in_transaction && session->request_state == REQUEST_READY);
+    struct script_wait *wait = mem_zero(sizeof(*wait));
+    wait->session = session;
+    wait->change = change;
+    wait->deadline_us = server->now.boot_us + max_us;
+    wait->finish = finish;
+    session_wait(session, &script_kind, wait, wait->deadline_us);
+    return wait;
+}
+
+void script_wait_for_change(struct call *c, struct script_change *change, script_reply_fn *finish)
+{
+    ASSERT(change != NULL);
+    const struct server *server = ((const struct session *)c->session)->server;
+    uint64_t max_us = (uint64_t)server->config->forward_timeout_ms * 1000;
+    if (exec_is_single_node(server->exec) || max_us > STORE_MAX_US)
+        max_us = STORE_MAX_US;
+    (void)begin_wait(c, change, max_us, finish);
+}
+
+void script_wait_for_scripts(struct call *c, script_reply_fn *finish)
+{
+    (void)begin_wait(c, NULL, CONFIRM_MAX_US, finish);
+}
+
+void script_wait_reply_ok(struct server *server, const struct bytes *argv, int argc,
+                          struct reply *reply)
+{
+    (void)server;
+    (void)argv;
+    (void)argc;
+    reply_ok(reply);
+}
+
+void script_wait_for_kill(struct call *c, struct script_kill *kill)
+{
+    begin_wait(c, NULL, STORE_MAX_US, script_wait_reply_ok)->kill = kill;
 }

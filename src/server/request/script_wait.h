@@ -27,10 +27,3 @@ void script_wait_for_scripts(struct call *c, script_reply_fn *finish);
 /* Waits until the other nodes have answered SCRIPT KILL or FUNCTION KILL. Takes ownership of
  * `kill`. */
 void script_wait_for_kill(struct call *c, struct script_kill *kill);
-
-/* Completes the waits that have ended. To be called in each turn after entries were applied.
- * O(waiting clients). */
-void script_wait_check_waiting_clients(struct server *server);
-
-/* Frees client->script_wait, if there is one. */
-void script_wait_free(struct session *session);

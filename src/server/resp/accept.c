@@ -42,16 +42,16 @@ static void refuse_connection(struct server *server, struct conn *conn, const ch
 
 /* If the log has a change of the user "default" that is not applied yet, the decision is made later
  * (admission_apply_protected_mode). Until then, the requests of the connection wait. */
-static bool is_refused_by_protected_mode(const struct server *server, const struct conn *conn)
+static bool is_refused_by_protected_mode(const struct server *server, bool is_on_this_machine)
 {
     const struct account *standard = server->users.standard;
     return server->config->protected_mode && standard->user.has_no_password &&
-           !standard->has_unapplied_record && !conn->is_loopback;
+           !standard->has_unapplied_record && !is_on_this_machine;
 }
 
 void admission_apply_protected_mode(struct session *session)
 {
-    if (!session->has_socket || !is_refused_by_protected_mode(session->server, &session->conn))
+    if (!is_refused_by_protected_mode(session->server, session->peer.is_on_this_machine))
         return;
     admission_report_refused_connection(session->server, protected_reason);
     output_push(&session->output, bytes_of_string(protected_text), NULL);
@@ -92,23 +92,11 @@ void admission_accept_after_handshake(struct server *server, struct conn *conn)
         refuse_connection(server, conn, full_text, full_reason);
         return;
     }
-    if (is_refused_by_protected_mode(server, conn)) {
+    if (is_refused_by_protected_mode(server, conn->is_loopback)) {
         refuse_connection(server, conn, protected_text, protected_reason);
         return;
     }
-    struct session *session = session_new(server);
-    session->conn = *conn;
-    session->has_socket = server->io != NULL;
-    if (session->has_socket) {
-        session->link = io_link_new(server->io, session, conn);
-        return;
-    }
-    if (!loop_add(server->loop, &session->conn.source)) {
-        conn_close(&session->conn);
-        session_close_soon(session);
+    if (connection_new(&server->connections, conn) == NULL)
         admission_report_refused_connection(server,
                                             "epoll cannot register another file descriptor");
-        return;
-    }
-    session->has_socket = true;
 }

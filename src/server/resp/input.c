@@ -1,7 +1,6 @@
 #include "server/resp/input.h"
 
 #include "base/mem.h"
-#include "types/object.h"
 
 enum {
     REQUESTS_MIN = 1,              /* most clients send one request at a time */
@@ -85,17 +84,11 @@ static void store_request(struct input *input, const uint8_t *base)
     } else {
         copy_arguments(input, base);
     }
-    const struct bytes *args = input->args + input->arg_count;
-    size_t size_max = 0;
-    for (uint32_t i = 0; i < parser->arg_count && size_max <= OBJECT_KEY_MAX; i++)
-        size_max = args[i].size > size_max ? args[i].size : size_max;
     struct input_request *request = add_request(input);
-    request->size = parser->consumed;
     request->first_arg = input->arg_count;
     request->argc = parser->arg_count;
-    request->has_large_argument = size_max > OBJECT_KEY_MAX;
-    request->is_looked_up = false;
-    request->hashed.key.data = NULL;
+    parsed_request_init(&request->parsed, input->args + input->arg_count, (int)parser->arg_count,
+                        parser->consumed);
     input->arg_count += parser->arg_count;
 }
 
@@ -162,9 +155,20 @@ enum input_err input_parse(struct input *input, const struct input_rules *rules)
     return parse_requests(input);
 }
 
+bool input_take_only_request(struct input *input, struct buf *out)
+{
+    if (input_size(input) != input_current(input)->parsed.size || input->parser.is_inline)
+        return false;
+    *out = input->bytes;
+    input->bytes = (struct buf){0};
+    input->head = 0;
+    return true;
+}
+
+/* The buffer is missing after input_take_only_request. */
 void input_finish_request(struct input *input)
 {
-    size_t size = input_current(input)->size;
+    size_t size = input->bytes.data == NULL ? 0 : input_current(input)->parsed.size;
     input->next++;
     if (input->next == input->count) {
         forget_requests(input);

@@ -4,7 +4,7 @@
  *   head
  *
  * Several requests of a pipeline are parsed at once. So the server knows their keys early, and can
- * fetch them from memory while it executes the first request (parse.h).
+ * fetch them from memory while it executes the first request (requests.h).
  *
  * A request must be parsed under the rules that are valid when its turn has come: the requests
  * before it may change the limits (CONFIG SET) or log in (AUTH). If the rules have changed,
@@ -13,11 +13,9 @@
 
 #include "base/buf.h"
 #include "codec/resp_parser.h"
-#include "exec/exec.h"
 #include "net/conn.h"
+#include "server/request/lookup.h"
 #include "server/session/buf_pool.h"
-
-struct command_stats;
 
 enum {
     INPUT_AHEAD_MAX = 16, /* maximum number of requests that are parsed at once */
@@ -27,16 +25,9 @@ enum {
 
 /* A parsed request. Its arguments point into the input. */
 struct input_request {
-    size_t size; /* bytes of the request */
     uint32_t first_arg;
     uint32_t argc;
-    bool has_large_argument; /* an argument is longer than OBJECT_KEY_MAX */
-    /* The result of the look-up of the command (run.c). */
-    bool is_looked_up;
-    const struct command *command;
-    const struct command *container;
-    struct command_stats *stats;
-    struct exec_hashed_key hashed;
+    struct parsed_request parsed;
 };
 
 struct input_rules {
@@ -80,6 +71,10 @@ static inline struct input_request *input_current(const struct input *input)
 
 /* Removes the current request. */
 void input_finish_request(struct input *input);
+
+/* If the buffer has only the current request, moves it to *out, which is empty. The arguments stay
+ * valid. Otherwise returns false. */
+MUST_USE bool input_take_only_request(struct input *input, struct buf *out);
 
 /* Returns the size of the bytes that belong to no finished request. */
 static inline size_t input_size(const struct input *input)

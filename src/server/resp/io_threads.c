@@ -84,10 +84,10 @@ struct io_link {
     struct io_thread *thread;
 
     /* Only the loop uses these. */
-    struct session *session; /* NULL after io_link_close */
-    struct list link;        /* io->links */
-    uint64_t passed;         /* bytes of output that were passed on */
-    uint64_t notified;       /* value of `passed` at the last ORDER_NOTIFY */
+    struct connection *connection; /* NULL after io_link_close */
+    struct list link;              /* io->links */
+    uint64_t passed;               /* bytes of output that were passed on */
+    uint64_t notified;             /* value of `passed` at the last ORDER_NOTIFY */
 
     /* The owner of the input uses these. */
     struct input input;
@@ -608,7 +608,7 @@ void io_threads_free(struct io_threads *io)
     io_threads_stop(io);
     while (!list_is_empty(&io->links)) {
         struct io_link *link = CONTAINER_OF(io->links.next, struct io_link, link);
-        ASSERT(link->session == NULL);
+        ASSERT(link->connection == NULL);
         conn_close(&link->conn);
         free_link(link);
     }
@@ -649,11 +649,11 @@ bool io_threads_next_report(struct io_threads *io, struct io_report *report)
     while (io->taken_next < io->taken.count || take_reports(io)) {
         struct report *next = &io->taken.all[io->taken_next++];
         struct io_link *link = next->link;
-        *report = (struct io_report){.session = link->session, .events = next->events};
-        ASSERT(next->events != IO_CLOSED || link->session == NULL);
+        *report = (struct io_report){.connection = link->connection, .events = next->events};
+        ASSERT(next->events != IO_CLOSED || link->connection == NULL);
         if (next->events == IO_CLOSED)
             free_link(link);
-        else if (report->session != NULL)
+        else if (report->connection != NULL)
             return true;
     }
     io->reported = 0;
@@ -685,17 +685,18 @@ static struct io_thread *find_thread_with_fewest_links(struct io_threads *io)
 
 static struct order *give_order(struct io_link *link, enum order_kind kind)
 {
-    ASSERT(link->session != NULL);
+    ASSERT(link->connection != NULL);
     return add_order(&link->thread->collected, link, kind);
 }
 
-struct io_link *io_link_new(struct io_threads *io, struct session *session, const struct conn *conn)
+struct io_link *io_link_new(struct io_threads *io, struct connection *connection,
+                            const struct conn *conn)
 {
-    ASSERT(session != NULL && conn->source.what == 0);
+    ASSERT(connection != NULL && conn->source.what == 0);
     struct io_link *link = mem_zero(sizeof(*link));
     link->thread = find_thread_with_fewest_links(io);
     link->thread->link_count++;
-    link->session = session;
+    link->connection = connection;
     link->conn = *conn;
     list_push_back(&io->links, &link->link);
     (void)give_order(link, ORDER_BEGIN);
@@ -705,7 +706,7 @@ struct io_link *io_link_new(struct io_threads *io, struct session *session, cons
 void io_link_close(struct io_link *link)
 {
     (void)give_order(link, ORDER_CLOSE);
-    link->session = NULL;
+    link->connection = NULL;
 }
 
 void io_link_read(struct io_link *link, struct input *input, size_t size_max)

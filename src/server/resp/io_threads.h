@@ -19,7 +19,7 @@
 #include "net/conn.h"
 #include "server/resp/input.h"
 
-struct session;
+struct connection;
 struct io_link;
 struct io_threads;
 
@@ -36,7 +36,7 @@ enum io_event {
 };
 
 struct io_report {
-    struct session *session;
+    struct connection *connection;
     uint32_t events;
 };
 
@@ -67,7 +67,7 @@ struct io_counters io_threads_collect_counters(struct io_threads *io);
 
 /* Passes a connection on to the thread with the fewest connections. Takes ownership of the socket
  * and of the TLS session; the caller may use a copy of *conn only to query addresses. */
-struct io_link *io_link_new(struct io_threads *io, struct session *session,
+struct io_link *io_link_new(struct io_threads *io, struct connection *connection,
                             const struct conn *conn);
 
 /* Closes the connection. Output that is not written is lost. No report about it follows. */

@@ -6,9 +6,9 @@
 #include "server/request/pause.h"
 #include "server/state.h"
 
-static struct session *first_client(struct list *list)
+static struct connection *first_connection(struct list *list)
 {
-    return list_is_empty(list) ? NULL : CONTAINER_OF(list->next, struct session, age_link);
+    return list_is_empty(list) ? NULL : CONTAINER_OF(list->next, struct connection, age_link);
 }
 
 /* Returns whether the client waits for a reply. Such a client is not idle. */
@@ -18,28 +18,28 @@ static bool waits_for_reply(const struct session *session)
            session->forwarded > 0 || output_is_gated(&session->output);
 }
 
-static void move_client_to_list(struct list *list, struct session *session)
+static void move_to_list(struct list *list, struct connection *connection)
 {
-    list_remove(&session->age_link);
-    list_push_back(list, &session->age_link);
+    list_remove(&connection->age_link);
+    list_push_back(list, &connection->age_link);
 }
 
 static void free_idle_buffers(struct server *server)
 {
     for (int i = 0; i < SWEEP_CLIENTS_MAX; i++) {
-        struct session *session = first_client(&server->active);
-        if (session == NULL || session->last_active_us + IDLE_AFTER_US > server->now.boot_us)
+        struct connection *connection = first_connection(&server->connections.active);
+        if (connection == NULL || connection->last_active_us + IDLE_AFTER_US > server->now.boot_us)
             return;
-        if (waits_for_reply(session)) {
-            session->last_active_us = server->now.boot_us;
-            move_client_to_list(&server->active, session);
+        if (waits_for_reply(connection->session)) {
+            connection->last_active_us = server->now.boot_us;
+            move_to_list(&server->connections.active, connection);
             continue;
         }
-        client_free_idle_buffers(session);
-        if (pubsub_is_subscribed(session))
-            list_remove(&session->age_link); /* `timeout` does not apply to subscribers */
+        connection_free_idle_buffers(connection);
+        if (pubsub_is_subscribed(connection->session))
+            list_remove(&connection->age_link); /* `timeout` does not apply to subscribers */
         else
-            move_client_to_list(&server->idle, session);
+            move_to_list(&server->connections.idle, connection);
     }
 }
 
@@ -47,23 +47,24 @@ static void close_timed_out_clients(struct server *server)
 {
     uint64_t timeout_us = (uint64_t)server->config->timeout * 1000000;
     for (int i = 0; i < SWEEP_CLIENTS_MAX && timeout_us > 0; i++) {
-        struct session *session = first_client(&server->idle);
-        if (session == NULL || session->last_active_us + timeout_us > server->now.boot_us)
+        struct connection *connection = first_connection(&server->connections.idle);
+        if (connection == NULL || connection->last_active_us + timeout_us > server->now.boot_us)
             return;
         server->stats.timeout_closes++;
-        list_remove(&session->age_link); /* the next client becomes the first of the list */
-        session_close_soon(session);
+        list_remove(&connection->age_link); /* the next client becomes the first of the list */
+        session_close_soon(connection->session);
     }
 }
 
 static void close_clients_over_soft_limit(struct server *server)
 {
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->over_soft)
+    LIST_FOR_EACH(node, after, &server->connections.over_soft)
     {
-        struct session *session = CONTAINER_OF(node, struct session, soft_link);
+        struct connection *connection = CONTAINER_OF(node, struct connection, soft_link);
+        struct session *session = connection->session;
         uint64_t limit_us = (uint64_t)session_output_limit(session)->soft_seconds * 1000000;
-        if (session->over_soft_us + limit_us > server->now.boot_us)
+        if (session->is_closing_soon || connection->over_soft_us + limit_us > server->now.boot_us)
             continue; /* later clients may have a shorter limit */
         server->stats.output_limit_closes++;
         session_log_close_reason(
@@ -76,9 +77,9 @@ static void close_clients_over_soft_limit(struct server *server)
 
 void server_collect_io_counters(struct server *server)
 {
-    if (server->io == NULL)
+    if (server->connections.io == NULL)
         return;
-    struct io_counters more = io_threads_collect_counters(server->io);
+    struct io_counters more = io_threads_collect_counters(server->connections.io);
     struct stats *stats = &server->stats;
     stats->reads += more.reads;
     stats->writes += more.writes;
@@ -92,9 +93,9 @@ void server_run_maintenance(struct server *server)
 {
     if (server_is_paused(server) && server->now.boot_us >= server->pause.until_us)
         pause_end(server);
-    if (server->now.boot_us < server->next_sweep_us)
+    if (server->now.boot_us < server->connections.next_maintenance_us)
         return;
-    server->next_sweep_us = server->now.boot_us + SWEEP_EVERY_US;
+    server->connections.next_maintenance_us = server->now.boot_us + SWEEP_EVERY_US;
     server_collect_io_counters(server);
     stats_add_sample(&server->stats, server->now.boot_us);
     free_idle_buffers(server);

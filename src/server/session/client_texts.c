@@ -1,7 +1,6 @@
 /* CLIENT LIST has the fields and units of Redis, because monitoring tools parse them. */
 #include "server/session/client_texts.h"
 
-#include "server/proxy/proxy.h"
 #include "server/request/refusal.h"
 #include "server/state.h"
 
@@ -9,18 +8,14 @@ void session_format_peer_address(const struct session *session,
                                  char text[static NET_ADDRESS_TEXT_SIZE])
 {
     memcpy(text, "?:0", sizeof("?:0"));
-    if (session->proxy != NULL)
-        proxy_format_address(session, text);
-    if (session->has_socket)
-        conn_format_peer_address(&session->conn, text);
+    session->front_end->functions->format_address(session, false, text);
 }
 
 void session_format_local_address(const struct session *session,
                                   char text[static NET_ADDRESS_TEXT_SIZE])
 {
     memcpy(text, "?:0", sizeof("?:0"));
-    if (session->has_socket)
-        conn_format_local_address(&session->conn, text);
+    session->front_end->functions->format_address(session, true, text);
 }
 
 /* Appends the field "flags" of CLIENT LIST, with the letters of Redis:
@@ -49,7 +44,7 @@ void client_append_flags(const struct session *session, struct buf *out)
         {'B', tracking != NULL && tracking->is_broadcast},
         {'d', session->watches.is_dirty},
         {'c', session->is_closing},
-        {'U', session->has_socket && session->conn.is_unix},
+        {'U', session->peer.has_unix_socket},
         {'r', session->is_readonly},
         {'e', session->is_no_evict},
         {'T', session->request.keeps_access},
@@ -74,22 +69,24 @@ static const char *text_or_empty(const char *text)
     return text == NULL ? "" : text;
 }
 
-static void append_identity(const struct session *session, struct buf *out)
+static void append_identity(const struct session *session, const struct connection_figures *figures,
+                            struct buf *out)
 {
     char peer[NET_ADDRESS_TEXT_SIZE], local[NET_ADDRESS_TEXT_SIZE];
     session_format_peer_address(session, peer);
     session_format_local_address(session, local);
     buf_printf(out, "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=",
-               (unsigned long long)session->id, peer, local, session->conn.source.fd,
+               (unsigned long long)session->id, peer, local, figures->fd,
                text_or_empty(session->name),
                (unsigned long long)client_seconds_since(session, session->created_us),
-               (unsigned long long)client_seconds_since(session, session->last_active_us));
+               (unsigned long long)client_seconds_since(session, figures->last_active_us));
     client_append_flags(session, out);
 }
 
-static void append_buffers(const struct session *session, struct buf *out)
+static void append_buffers(const struct session *session, const struct connection_figures *figures,
+                           struct buf *out)
 {
-    size_t query_free = session->input.bytes.capacity - session->input.bytes.size;
+    size_t query_free = figures->input_capacity - figures->input_used;
     size_t queued = session->transaction == NULL ? 0 : transaction_memory(session->transaction);
     size_t unsent = session_unsent_size(session);
     /* A client of Redis has one output buffer of a fixed size and a list of further buffers. Here,
@@ -104,10 +101,10 @@ static void append_buffers(const struct session *session, struct buf *out)
         session->database, pubsub_subscription_count(session, TOPIC_CHANNEL),
         pubsub_subscription_count(session, TOPIC_PATTERN),
         pubsub_subscription_count(session, TOPIC_SHARD_CHANNEL),
-        session->transaction == NULL ? -1 : session->transaction->count,
-        input_size(&session->input), query_free, session->input.arg_capacity * sizeof(struct bytes),
-        queued, fixed, is_long ? fixed : unsent, is_long ? fixed : unsent, is_long,
-        is_long ? session_output_memory(session) - fixed : 0, session_memory(session));
+        session->transaction == NULL ? -1 : session->transaction->count, figures->input_size,
+        query_free, figures->argument_size, queued, fixed, is_long ? fixed : unsent,
+        is_long ? fixed : unsent, is_long, is_long ? session_output_memory(session) - fixed : 0,
+        session_memory(session));
 }
 
 void session_log_close_reason(const struct session *session, enum log_level level, const char *why)
@@ -120,10 +117,11 @@ void session_log_close_reason(const struct session *session, enum log_level leve
 
 void client_append_line(const struct session *session, struct buf *out)
 {
-    append_identity(session, out);
-    append_buffers(session, out);
-    buf_printf(out, " events=%s%s cmd=", session->is_reading ? "r" : "",
-               session->is_write_blocked ? "w" : "");
+    struct connection_figures figures = session_describe_connection(session);
+    append_identity(session, &figures, out);
+    append_buffers(session, &figures, out);
+    buf_printf(out, " events=%s%s cmd=", figures.is_reading ? "r" : "",
+               figures.is_write_blocked ? "w" : "");
     if (session->last_command == NULL)
         buf_append_string(out, "NULL");
     else

@@ -84,7 +84,7 @@ static bool has_lost_login(const struct session *session)
 {
     const struct account_change *change = &session->account->change;
     return change->is_deleted || (change->has_lost_password && session->is_login_unconfirmed &&
-                                  session->is_authenticated && session->proxy == NULL);
+                                  session->is_authenticated);
 }
 
 /* The client may wait for the reply to this very change, as after ACL DELUSER of its own user. It
@@ -93,8 +93,7 @@ static void end_connection(struct session *session)
 {
     bool awaits_change =
         session->request_state == REQUEST_WAITING &&
-        (session->confirmation != NULL ? (session->request.command->runs & RUN_LOCAL) == 0
-                                       : exec_request_changes_records(&session->request));
+        (pubsub_awaits_record_change(session) || exec_request_changes_records(&session->request));
     if (awaits_change)
         session->is_closing = true;
     else

@@ -103,15 +103,9 @@ bool order_awaits_messages(struct session *session)
     return order->has_sent_messages;
 }
 
-void order_release_clients(struct server *server)
+void order_end_pipeline(struct session *session)
 {
-    struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->forwarding.held)
-    {
-        struct session *session = CONTAINER_OF(at, struct session, run_link);
-        if (session->order.message_epoch != 0 && !order_awaits_messages(session))
-            forwarding_release(session);
-    }
+    session->order.has_failed_write = false;
 }
 
 /* ---- completed requests ---- */
@@ -164,11 +158,11 @@ void order_note_error(struct session *session, struct bytes reply, bool is_muted
 
 void order_note_failed_write(struct session *session, bool is_muted)
 {
-    if (session->proxy != NULL || session->is_closing_soon)
-        return; /* The home of a proxy receives the error. */
+    if (session->front_end->has_remote_clients || session->is_closing_soon)
+        return; /* The node with the connection receives the error. */
     if (!is_muted) {
-        session->order.has_failed_write =
-            input_size(&session->input) > 0 && !NODE_MUTANT(messages_follow_failed_writes);
+        session->order.has_failed_write = session_describe_connection(session).input_size > 0 &&
+                                          !NODE_MUTANT(messages_follow_failed_writes);
         return;
     }
     if (NODE_MUTANT(failed_muted_writes_are_hidden))

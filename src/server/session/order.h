@@ -51,8 +51,8 @@ bool order_holds_request(const struct session *session);
  * messages of the client are on their way. REQUIRES: no reply of the client waits at a gate. */
 bool order_awaits_messages(struct session *session);
 
-/* Lets the held clients continue whose messages have arrived. To be called in each turn. */
-void order_release_clients(struct server *server);
+/* To be called when all requests that were received are executed. */
+void order_end_pipeline(struct session *session);
 
 /* To be called for a request with gates, before output_finish_reply. */
 void order_note_gates(struct session *session, const struct exec_gate *gates, int gate_count);

@@ -67,12 +67,13 @@ static bool has_timeout_passed(const struct server *server, uint64_t since_us)
     return server->now.boot_us >= since_us + (uint64_t)server->config->forward_timeout_ms * 1000;
 }
 
+static const struct wait_kind users_wait = {0};
+
 static void retry_waiting_requests(struct server *server)
 {
     struct stale_users *stale = &server->stale_users;
     stale->retry_us = server->now.boot_us + RETRY_EVERY_US;
-    while (!list_is_empty(&stale->waiting))
-        session_make_runnable(CONTAINER_OF(stale->waiting.next, struct session, run_link));
+    waits_end_all(&server->waits, &users_wait);
 }
 
 static void end_staleness(struct server *server)
@@ -185,8 +186,7 @@ static bool is_local_administration(const struct session *session, const struct 
 {
     return (command->flags & CMD_ADMIN) != 0 &&
            !shows_users_or_keys(command, session->last_container) &&
-           is_only_configured(session->account) &&
-           (!session->has_socket || session->conn.is_loopback);
+           is_only_configured(session->account) && session->peer.is_on_this_machine;
 }
 
 /* The home executes the local commands of a forwarded transaction itself. */
@@ -250,7 +250,7 @@ bool stale_users_prevent_request(const struct session *session, const struct com
         return false;
     /* The users of the home may be stale, too, and it cannot check the commands of a script.
      * Blocked requests need no check, because no write that could wake them is executed. */
-    if (session->proxy != NULL)
+    if (session->front_end->has_remote_clients)
         return !is_harmless(command, session->last_container);
     if (is_login(session, command))
         return may_wait(session);
@@ -276,8 +276,7 @@ bool stale_users_delay_request(struct session *session)
         (session->last_command->runs & RUN_LOCAL) == 0 && exec_is_single_node(server->exec);
     if (!may_wait(session) && !waits_for_replay)
         return false;
-    list_remove(&session->run_link);
-    list_push_back(&server->stale_users.waiting, &session->run_link);
+    session_delay(session, &users_wait, WAIT_NO_DEADLINE);
     return true;
 }
 

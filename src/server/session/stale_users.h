@@ -22,7 +22,7 @@
 #define STALE_USERS_ERROR                                                                          \
     "CLUSTERDOWN This node cannot confirm with a leader that its users are up to date"
 
-/* All zero, with an initialised list: the users never become stale, as in tests without a node. */
+/* All zero: the users never become stale, as in tests without a node. */
 struct stale_users {
     bool are_stale;
     bool is_logged;  /* The log has a warning about the present time of stale users. */
@@ -33,7 +33,6 @@ struct stale_users {
     uint64_t leader_since_us; /* since when the node has had both stale users and a leader */
     uint64_t doubted_us; /* the last unconfirmed login while the users were not stale; 0: none */
     uint64_t retry_us;   /* when the waiting requests are checked again */
-    struct list waiting; /* clients whose request waits, by their run_link */
 };
 
 /* Decides whether the users are stale. To be called in each turn, after the records were applied

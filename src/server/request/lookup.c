@@ -1,0 +1,71 @@
+#include "server/request/lookup.h"
+
+#include "server/state.h"
+#include "types/object.h"
+
+void parsed_request_init(struct parsed_request *parsed, const struct bytes *argv, int argc,
+                         size_t size)
+{
+    parsed->size = size;
+    parsed->has_large_argument = parsed->is_looked_up = false;
+    parsed->hashed.key.data = NULL;
+    for (int i = 0; i < argc && size > OBJECT_KEY_MAX; i++)
+        parsed->has_large_argument |= argv[i].size > OBJECT_KEY_MAX;
+}
+
+void lookup_command(struct session *session, const struct bytes *argv, int argc,
+                    struct parsed_request *parsed)
+{
+    ASSERT(argc > 0);
+    struct server *server = session->server;
+    struct command_cache *cache = &session->cache;
+    struct bytes name = argv[0];
+    parsed->is_looked_up = true;
+    parsed->container = NULL;
+    parsed->command = cache->command;
+    parsed->stats = cache->stats;
+    if (name.size == cache->name_size && memcmp(name.data, cache->name, name.size) == 0)
+        return;
+    parsed->command = command_table_resolve(server->table, argv, argc, &parsed->container);
+    parsed->stats = NULL;
+    if (parsed->command == NULL)
+        return;
+    parsed->stats = stats_find_or_add_command(&server->stats, parsed->command, parsed->container);
+    if (parsed->container == NULL && parsed->command->subcommands == NULL && name.size > 0 &&
+        name.size <= COMMAND_CACHE_NAME_SIZE) {
+        memcpy(cache->name, name.data, name.size);
+        cache->name_size = (uint8_t)name.size;
+        cache->command = parsed->command;
+        cache->stats = parsed->stats;
+    }
+}
+
+/* Returns the argument that is the first key of the request, or NULL if it is not found at once. */
+static const struct bytes *find_first_key(const struct parsed_request *parsed,
+                                          const struct bytes *argv, int argc)
+{
+    const struct command *command = parsed->command;
+    if (command == NULL || (command->runs & RUN_LOCAL) != 0 ||
+        command->key_specs[0].begin != KEY_BEGIN_INDEX)
+        return NULL;
+    const struct key_spec *spec = &command->key_specs[0];
+    uint32_t position = (uint32_t)spec->begin_index;
+    if (spec->find == KEY_FIND_KEYNUM)
+        position += (uint32_t)spec->first_key;
+    return position < (uint32_t)argc && !parsed->has_large_argument ? &argv[position] : NULL;
+}
+
+void lookup_request(struct session *session, const struct bytes *argv, int argc,
+                    struct parsed_request *parsed)
+{
+    lookup_command(session, argv, argc, parsed);
+    const struct bytes *key = find_first_key(parsed, argv, argc);
+    if (key != NULL)
+        exec_prefetch_table(session->server->exec, session->database, *key, &parsed->hashed);
+}
+
+void lookup_fetch_object(const struct session *session, const struct parsed_request *parsed)
+{
+    if (parsed->hashed.key.data != NULL)
+        exec_prefetch_object(session->server->exec, session->database, &parsed->hashed);
+}

@@ -1,0 +1,598 @@
+/* Reads, writes and closes connections, and limits the size of their buffers. requests.c parses the
+ * input and executes it. */
+#include "server/resp/connection.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "server/request/lifetime.h"
+#include "server/session/client_texts.h"
+#include "server/state.h"
+
+enum {
+    WRITE_MAX = 4 * 1024 * 1024, /* maximum bytes that are written to a client per turn */
+    /* If an I/O thread has this much unwritten output of a client, no more is passed on. */
+    PASSED_MAX = 256 * 1024,
+};
+
+/* ---- sizes ---- */
+
+/* Returns the size of the input that is not executed yet, with the commands queued by MULTI. */
+static size_t query_size(const struct connection *connection)
+{
+    const struct transaction *transaction = connection->session->transaction;
+    return input_size(&connection->input) +
+           (transaction == NULL ? 0 : transaction_memory(transaction));
+}
+
+static size_t passed_size(const struct connection *connection)
+{
+    return connection->link == NULL ? 0 : io_link_unwritten_size(connection->link);
+}
+
+static size_t unsent_size(const struct connection *connection)
+{
+    return output_unsent_size(&connection->session->output) + passed_size(connection);
+}
+
+/* ---- output ---- */
+
+static bool is_above_limit(uint64_t size, uint64_t limit)
+{
+    return limit > 0 && size > limit;
+}
+
+/* Applies client-output-buffer-limit. A client above the hard limit is closed at once. A client
+ * above the soft limit is put on connections->over_soft, and maintenance.c closes it if it stays
+ * there for too long. */
+static void check_output_limits(struct connection *connection)
+{
+    struct session *session = connection->session;
+    ASSERT(!session->is_closing_soon);
+    struct server *server = session->server;
+    const struct config_output_limit *limit = session_output_limit(session);
+    size_t unsent = unsent_size(connection);
+    /* The limit for messages of channels also applies to invalidation messages. Replies are not
+     * counted. */
+    uint64_t messages_max = server->config->client_output_buffer_limit[CONFIG_CLIENT_PUBSUB].hard;
+    bool ignores_messages = is_above_limit(session->unread_messages, messages_max);
+    if (output_is_truncated(&session->output) || is_above_limit(unsent, limit->hard) ||
+        ignores_messages) {
+        server->stats.output_limit_closes++;
+        session_log_close_reason(session, LOG_LEVEL_WARNING,
+                                 "its unsent replies exceed client-output-buffer-limit");
+        session_close_soon(session);
+        return;
+    }
+    bool is_over = is_above_limit(unsent, limit->soft);
+    if (!is_over)
+        list_remove(&connection->soft_link);
+    if (!is_over || !list_is_empty(&connection->soft_link))
+        return;
+    connection->over_soft_us = server->now.boot_us;
+    list_push_back(&connection->connections->over_soft, &connection->soft_link);
+}
+
+/* Adds the link to the list if `belongs` is true, otherwise removes it. If the link is already on
+ * the list, it keeps its position. */
+static void set_list_membership(struct list *link, struct list *list, bool belongs)
+{
+    if (!belongs)
+        list_remove(link);
+    else if (list_is_empty(link))
+        list_push_back(list, link);
+}
+
+static bool must_stall(const struct connection *connection)
+{
+    return unsent_size(connection) > SERVER_OUTPUT_STALL_BYTES ||
+           connection->session->output.barrier_count >= OUTPUT_BARRIERS_FULL;
+}
+
+static bool may_resume(const struct connection *connection)
+{
+    return unsent_size(connection) <= SERVER_OUTPUT_RESUME_BYTES &&
+           connection->session->output.barrier_count <= OUTPUT_BARRIERS_FULL / 2;
+}
+
+static void update_stalled_state(struct connection *connection)
+{
+    if (!connection->is_stalled) {
+        connection->is_stalled = must_stall(connection);
+    } else if (may_resume(connection)) {
+        connection->is_stalled = false;
+        session_make_runnable(connection->session);
+    }
+}
+
+static bool is_write_blocked(const struct connection *connection)
+{
+    return connection->link == NULL ? connection->is_write_blocked
+                                    : io_link_unwritten_size(connection->link) >= PASSED_MAX;
+}
+
+/* The I/O thread does not report each reply that it has written. It does so only if the client
+ * waits for this: to be closed, to execute further requests, or to pass more output on.
+ *
+ * The thread may write while the loop examines the size of the unwritten output. So this size must
+ * not decide whether a report is needed: the client could wait for a report that nobody has
+ * requested. */
+static void request_written_report(struct connection *connection, bool is_blocked)
+{
+    ASSERT(connection->link != NULL);
+    bool waits = is_blocked || connection->session->is_closing || connection->is_stalled ||
+                 !list_is_empty(&connection->soft_link);
+    if (!waits || connection->awaits_written || !io_link_has_unreported_output(connection->link))
+        return;
+    connection->awaits_written = true;
+    io_link_notify_written(connection->link);
+}
+
+static void handle_output_change(struct connection *connection)
+{
+    struct session *session = connection->session;
+    if (!session->is_closing_soon)
+        check_output_limits(connection);
+    if (session->is_closing_soon)
+        return;
+    update_stalled_state(connection);
+    bool has_output = (connection->has_socket || connection->is_abandoned) &&
+                      output_sendable_bytes(&session->output).size > 0;
+    bool can_write = has_output && !is_write_blocked(connection);
+    set_list_membership(&session->write_link, &session->front_end->writable, can_write);
+    if (connection->link != NULL)
+        request_written_report(connection, has_output && !can_write);
+    bool awaits_reply = session->request_state == REQUEST_WAITING || session->forwarded > 0;
+    /* Muted and lost replies have no bytes, but their requests may have to be executed again. */
+    bool is_decided = !output_is_gated(&session->output) || NODE_MUTANT(closing_drops_lost_writes);
+    if (session->is_closing && !awaits_reply && unsent_size(connection) == 0 && is_decided)
+        session_close_soon(session);
+}
+
+/* ---- input ---- */
+
+/* Returns whether to read from the socket of the client now. While the client cannot execute
+ * requests, its input remains in the kernel, and TCP makes the sender slow down. */
+static bool accepts_input(const struct connection *connection)
+{
+    return connection_may_execute(connection) && !connection->is_input_ended &&
+           !connection->has_bad_input && connection->session->request_state == REQUEST_NONE &&
+           list_is_empty(&connection->session->run_link);
+}
+
+/* A blocking command counts from its start, also while it waits for a cold key. */
+static bool is_in_blocking_command(const struct connection *connection)
+{
+    const struct session *session = connection->session;
+    return session->request_state == REQUEST_WAITING &&
+           ((session->request.command->flags & CMD_BLOCKING) != 0 || session_is_blocked(session));
+}
+
+/* Passes the input on to the I/O thread if the client can execute its next request. */
+static void update_link(struct connection *connection)
+{
+    if (connection->is_reading)
+        return;
+    uint64_t limit = connection->session->server->config->client_query_buffer_limit;
+    size_t used = query_size(connection) - input_size(&connection->input);
+    if (accepts_input(connection)) {
+        connection->is_reading = true;
+        io_link_read(connection->link, &connection->input, limit > used ? limit - used : 0);
+    } else if (is_in_blocking_command(connection)) {
+        io_link_watch_hangup(connection->link);
+    }
+}
+
+void connection_update_events(struct connection *connection)
+{
+    struct session *session = connection->session;
+    if (connection->is_abandoned && is_in_blocking_command(connection))
+        session_close_soon(session);
+    if (!connection->has_socket || session->is_closing_soon)
+        return;
+    if (connection->link != NULL) {
+        update_link(connection);
+        return;
+    }
+    uint32_t what = connection->is_write_blocked ? conn_write_event(&connection->conn) : 0;
+    connection->is_reading = accepts_input(connection);
+    if (connection->is_reading)
+        what |= conn_read_event(&connection->conn);
+    else if (is_in_blocking_command(connection))
+        /* Without this event, BLPOP of a disconnected client would wait for ever. */
+        what |= NET_HANGUP;
+    loop_change_events(connection->connections->loop, &connection->conn.source, what);
+}
+
+bool connection_close_if_query_too_big(struct connection *connection)
+{
+    struct session *session = connection->session;
+    struct server *server = session->server;
+    uint64_t limit = server->config->client_query_buffer_limit;
+    if (query_size(connection) + input_positions_size(&connection->input) <= limit)
+        return false;
+    server->stats.query_limit_closes++;
+    session_log_close_reason(session, LOG_LEVEL_WARNING,
+                             "its request exceeds client-query-buffer-limit");
+    session_close_soon(session);
+    return true;
+}
+
+static void close_socket(struct connection *connection)
+{
+    ASSERT(connection->has_socket);
+    connection->has_socket = false;
+    if (connection->link != NULL) {
+        io_link_close(connection->link);
+        connection->link = NULL;
+        connection->conn.source.fd = -1;
+        return;
+    }
+    loop_remove(connection->connections->loop, &connection->conn.source);
+    conn_close(&connection->conn);
+}
+
+/* A last request that waits on this node does not count, so it is cancelled. */
+static bool has_unfinished_requests(const struct connection *connection)
+{
+    const struct session *session = connection->session;
+    bool waits_here = session->request_state == REQUEST_WAITING && session->awaited_number == 0;
+    size_t waiting_size = waits_here ? input_current(&connection->input)->parsed.size : 0;
+    return input_size(&connection->input) > waiting_size || session->forwarded > 0 ||
+           output_is_gated(&session->output);
+}
+
+static void handle_broken_socket(struct connection *connection)
+{
+    struct session *session = connection->session;
+    if (session->is_closing_soon || connection->is_abandoned)
+        return;
+    if (connection->is_stalled || session_is_blocked(session) ||
+        is_in_blocking_command(connection) || !has_unfinished_requests(connection)) {
+        session_close_soon(session);
+        return;
+    }
+    close_socket(connection);
+    connection->is_abandoned = connection->is_input_ended = true;
+    connection->is_reading = connection->is_write_blocked = false;
+    session_make_runnable(session);
+    handle_output_change(connection);
+}
+
+/* The peer sends nothing more. It may have closed only its sending direction, and still receive
+ * replies. */
+static void handle_end_of_input(struct connection *connection)
+{
+    connection->is_input_ended = true;
+    if (query_size(connection) == 0 && unsent_size(connection) == 0 &&
+        !has_unfinished_requests(connection)) {
+        session_close_soon(connection->session);
+        return;
+    }
+    session_make_runnable(connection->session);
+    connection_update_events(connection);
+}
+
+static void handle_input(struct connection *connection, size_t size, enum conn_err err)
+{
+    if (err == CONN_BROKEN)
+        handle_broken_socket(connection);
+    else if (err == CONN_ENDED)
+        handle_end_of_input(connection);
+    if (size > 0 && !connection->session->is_closing_soon &&
+        !connection_close_if_query_too_big(connection))
+        session_make_runnable(connection->session);
+}
+
+static void read_input(struct connection *connection)
+{
+    ASSERT(connection->has_socket && !connection->session->is_closing_soon);
+    if (!accepts_input(connection)) {
+        connection_update_events(connection);
+        return;
+    }
+    struct server *server = connection->session->server;
+    uint32_t awaited = conn_read_event(&connection->conn);
+    struct input_read read = input_read(&connection->input, &connection->conn, &server->pool);
+    server->stats.reads += read.calls;
+    server->stats.bytes_in += read.size;
+    if (conn_read_event(&connection->conn) != awaited)
+        connection_update_events(connection);
+    handle_input(connection, read.size, read.err);
+}
+
+void connection_handle_report(struct connection *connection, uint32_t events)
+{
+    if (connection->session->is_closing_soon)
+        return;
+    if ((events & IO_HAS_INPUT) != 0) {
+        ASSERT(connection->is_reading);
+        io_link_take_input(connection->link, &connection->input);
+        connection->is_reading = false;
+        handle_input(connection, input_size(&connection->input),
+                     (events & IO_INPUT_ENDED) != 0 ? CONN_ENDED : CONN_OK);
+    }
+    if ((events & IO_WRITTEN) != 0) {
+        connection->awaits_written = false;
+        handle_output_change(connection);
+    }
+    if ((events & IO_BROKEN) != 0)
+        handle_broken_socket(connection);
+}
+
+/* ---- writing ---- */
+
+/* Passes the output that may be sent on to the I/O thread. */
+static void pass_output(struct connection *connection)
+{
+    struct session *session = connection->session;
+    struct buf all = {0};
+    size_t size = output_sendable_bytes(&session->output).size;
+    if (size > BUF_POOL_SIZE && output_take_buffer(&session->output, &all)) {
+        io_link_write_buf(connection->link, &all);
+        handle_output_change(connection);
+        return;
+    }
+    while (size > 0 && !is_write_blocked(connection)) {
+        size = size < PASSED_MAX ? size : PASSED_MAX;
+        io_link_write(connection->link,
+                      bytes_of(output_sendable_bytes(&session->output).data, size));
+        output_remove_sent(&session->output, size);
+        size = output_sendable_bytes(&session->output).size;
+    }
+    handle_output_change(connection);
+}
+
+static void discard_output(struct connection *connection)
+{
+    for (size_t size; (size = output_sendable_bytes(&connection->session->output).size) > 0;)
+        output_remove_sent(&connection->session->output, size);
+    handle_output_change(connection);
+}
+
+void connection_write(struct connection *connection)
+{
+    struct session *session = connection->session;
+    if (connection->is_abandoned) {
+        discard_output(connection);
+        return;
+    }
+    ASSERT(connection->has_socket && !session->is_closing_soon);
+    if (connection->link != NULL) {
+        pass_output(connection);
+        return;
+    }
+    size_t total = 0;
+    while (total < WRITE_MAX) {
+        struct bytes bytes = output_sendable_bytes(&session->output);
+        if (bytes.size == 0)
+            break;
+        size_t put;
+        enum conn_err err = conn_write(&connection->conn, bytes.data, bytes.size, &put);
+        session->server->stats.writes += err == CONN_OK;
+        if (err == CONN_BROKEN) {
+            handle_broken_socket(connection);
+            return;
+        }
+        if (err == CONN_AGAIN) {
+            connection->is_write_blocked = true;
+            connection_update_events(connection);
+            break;
+        }
+        output_remove_sent(&session->output, put);
+        total += put;
+    }
+    session->server->stats.bytes_out += total;
+    handle_output_change(connection);
+}
+
+void connection_free_idle_buffers(struct connection *connection)
+{
+    struct session *session = connection->session;
+    if (!pubsub_is_subscribed(session))
+        pubsub_free_subscriber(session);
+    output_free_if_empty(&session->output);
+    if (session->request_state == REQUEST_NONE)
+        input_shrink(&connection->input);
+    if (connection->link != NULL)
+        io_link_shrink(connection->link);
+}
+
+void connection_stall_if_full(struct connection *connection)
+{
+    connection->is_stalled |= must_stall(connection);
+}
+
+void connection_handle_event(struct connection *connection, uint32_t what)
+{
+    if (connection->session->is_closing_soon)
+        return;
+    bool can_write = (what & conn_write_event(&connection->conn)) != 0;
+    if ((what & conn_read_event(&connection->conn)) != 0)
+        read_input(connection);
+    else if ((what & (NET_BROKEN | NET_HANGUP)) != 0)
+        handle_broken_socket(connection);
+    if (can_write) {
+        connection->is_write_blocked = false;
+        connection_update_events(connection);
+        handle_output_change(connection);
+    }
+}
+
+/* ---- the functions of the front end ---- */
+
+static void end_request(struct session *session, const struct exec_gate *gates, int gate_count)
+{
+    struct connection *connection = connection_of(session);
+    (void)gates;
+    (void)gate_count;
+    if (session->transaction != NULL &&
+        query_size(connection) > session->server->config->client_query_buffer_limit)
+        session_close_soon(session);
+    input_finish_request(&connection->input);
+}
+
+static void handle_output(struct session *session)
+{
+    struct connection *connection = connection_of(session);
+    if (connection->awaits_answers && session->forwarded == 0) {
+        connection->awaits_answers = false;
+        session_make_runnable(session);
+    }
+    if (session->is_closing)
+        connection_update_events(connection);
+    handle_output_change(connection);
+}
+
+static size_t unwritten_size(const struct session *session)
+{
+    return passed_size(connection_of(session));
+}
+
+static bool take_arguments(struct session *session, struct buf *out)
+{
+    return input_take_only_request(&connection_of(session)->input, out);
+}
+
+static void format_address(const struct session *session, bool is_own,
+                           char text[static NET_ADDRESS_TEXT_SIZE])
+{
+    const struct connection *connection = connection_of(session);
+    if (connection->has_socket && is_own)
+        conn_format_local_address(&connection->conn, text);
+    else if (connection->has_socket)
+        conn_format_peer_address(&connection->conn, text);
+}
+
+static void describe(const struct session *session, struct connection_figures *figures)
+{
+    const struct connection *connection = connection_of(session);
+    const struct input *input = &connection->input;
+    *figures = (struct connection_figures){
+        .fd = connection->conn.source.fd,
+        .is_reading = connection->is_reading,
+        .is_write_blocked = connection->is_write_blocked,
+        .last_active_us = connection->last_active_us,
+        .input_size = input_size(input),
+        .input_used = input->bytes.size,
+        .input_capacity = input->bytes.capacity,
+        .argument_size = input->arg_capacity * sizeof(struct bytes),
+        .output_memory = connection->link == NULL ? 0 : io_link_output_memory(connection->link),
+        .memory = sizeof(*connection) + input->bytes.capacity + input_argument_memory(input),
+    };
+}
+
+static const struct front_end_functions functions = {
+    .end_request = end_request,
+    .handle_output = handle_output,
+    .unwritten_size = unwritten_size,
+    .take_arguments = take_arguments,
+    .format_address = format_address,
+    .describe = describe,
+};
+
+/* ---- start and end of a connection ---- */
+
+static bool attach_socket(struct connection *connection, struct conn *conn)
+{
+    struct connections *connections = connection->connections;
+    connection->conn = *conn;
+    if (connections->io != NULL)
+        connection->link = io_link_new(connections->io, connection, conn);
+    connection->has_socket =
+        connection->link != NULL || loop_add(connections->loop, &connection->conn.source);
+    if (connection->has_socket)
+        return true;
+    conn_close(&connection->conn);
+    session_close_soon(connection->session);
+    return false;
+}
+
+struct connection *connection_new(struct connections *connections, struct conn *conn)
+{
+    struct connection *connection = mem_zero(sizeof(*connection));
+    struct session_peer peer = {.is_on_this_machine = conn == NULL || conn->is_loopback,
+                                .has_unix_socket = conn != NULL && conn->is_unix,
+                                .has_tls = conn != NULL && conn->session != NULL};
+    connection->connections = connections;
+    connection->conn.source.fd = -1;
+    connection->is_owned = conn == NULL;
+    list_init(&connection->age_link);
+    list_init(&connection->soft_link);
+    connection->session =
+        session_open(connections->server, &connections->front_end, connection, peer);
+    session_make_runnable(connection->session);
+    return conn == NULL || attach_socket(connection, conn) ? connection : NULL;
+}
+
+/* The request of an orphan still uses its arguments, so the input is freed only after it. */
+static void end_connection(struct connection *connection)
+{
+    list_remove(&connection->age_link);
+    list_remove(&connection->soft_link);
+    if (connection->has_socket)
+        close_socket(connection);
+    if (!session_disconnect(connection->session) || connection->is_owned)
+        return;
+    session_close(connection->session);
+    input_free(&connection->input);
+    mem_free(connection);
+}
+
+void connection_release(struct connection *connection)
+{
+    ASSERT(connection->is_owned);
+    connection->is_owned = false;
+    end_connection(connection);
+}
+
+/* ---- all connections ---- */
+
+void connections_init(struct connections *connections, struct server *server, struct loop *loop)
+{
+    *connections = (struct connections){.server = server, .loop = loop};
+    front_end_init(&connections->front_end, &functions, false);
+    list_init(&connections->active);
+    list_init(&connections->idle);
+    list_init(&connections->over_soft);
+}
+
+void connections_fini(struct connections *connections)
+{
+    const struct list *all = &connections->server->clients;
+    while (!list_is_empty(all)) {
+        struct session *session = CONTAINER_OF(all->next, struct session, all_link);
+        ASSERT(!connection_of(session)->is_owned); /* server_client_free must be called before */
+        end_connection(connection_of(session));
+    }
+    sessions_abandon_orphans(&connections->front_end);
+    connections_close_marked(connections);
+    io_threads_free(connections->io);
+}
+
+void connections_write(struct connections *connections)
+{
+    struct list batch; /* A session that becomes writable meanwhile waits for the next turn. */
+    list_move_all(&connections->front_end.writable, &batch);
+    while (!list_is_empty(&batch)) {
+        struct session *session = CONTAINER_OF(batch.next, struct session, write_link);
+        list_remove(&session->write_link);
+        connection_write(connection_of(session));
+    }
+}
+
+void connections_close_marked(struct connections *connections)
+{
+    struct list *closing = &connections->front_end.closing;
+    while (!list_is_empty(closing))
+        end_connection(connection_of(CONTAINER_OF(closing->next, struct session, closing_link)));
+}
+
+void connections_apply_keepalive(struct connections *connections)
+{
+    const struct server *server = connections->server;
+    for (const struct list *at = server->clients.next; at != &server->clients; at = at->next) {
+        struct connection *connection = connection_of(CONTAINER_OF(at, struct session, all_link));
+        if (connection->has_socket)
+            conn_set_keepalive(&connection->conn, (uint32_t)server->config->tcp_keepalive);
+    }
+}

@@ -1,0 +1,66 @@
+/* Clients without a socket, for the simulator and for tests (server/frontend.h). */
+#include "server/state.h"
+
+struct session *server_client_new(struct server *server)
+{
+    return connection_new(&server->connections, NULL)->session;
+}
+
+void server_client_free(struct session *session)
+{
+    connection_release(connection_of(session));
+}
+
+void server_client_disable_forwarding(struct session *session)
+{
+    ASSERT(session->forwarded == 0 && session->awaited_number == 0);
+    session->home = NULL;
+    session->output.keeps_requests = false;
+}
+
+bool server_client_add_input(struct session *session, struct bytes bytes)
+{
+    struct connection *connection = connection_of(session);
+    ASSERT(connection->is_owned);
+    if (!connection_may_execute(connection) || connection->is_input_ended ||
+        session->request_state != REQUEST_NONE)
+        return false;
+    input_move_to_front(&connection->input);
+    buf_append(&connection->input.bytes, bytes);
+    session->server->stats.bytes_in += bytes.size;
+    if (!connection_close_if_query_too_big(connection))
+        session_make_runnable(session);
+    return true;
+}
+
+void server_client_end_input(struct session *session)
+{
+    struct connection *connection = connection_of(session);
+    ASSERT(connection->is_owned);
+    connection->is_input_ended = true;
+    session_make_runnable(session);
+}
+
+size_t server_client_read_output(struct session *session, struct buf *out)
+{
+    struct connection *connection = connection_of(session);
+    ASSERT(connection->is_owned);
+    size_t before = out->size;
+    for (struct bytes bytes; (bytes = output_sendable_bytes(&session->output)).size > 0;) {
+        buf_append(out, bytes);
+        output_remove_sent(&session->output, bytes.size);
+    }
+    session->server->stats.bytes_out += out->size - before;
+    session_handle_output_change(session);
+    return out->size - before;
+}
+
+bool server_client_is_closed(const struct session *session)
+{
+    return session->is_closed || session->is_closing_soon;
+}
+
+size_t server_client_unsent_size(const struct session *session)
+{
+    return session_unsent_size(session);
+}

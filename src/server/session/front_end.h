@@ -1,0 +1,59 @@
+/* A front end receives requests, and sends their replies: server/resp/ for connections with the
+ * Redis protocol, and server/proxy/ for requests that other nodes forward. It creates a session for
+ * each of its clients, and calls session_execute (server/request/run.h). Everything behind the
+ * session is the same for all front ends. */
+#pragma once
+
+#include "base/list.h"
+#include "config/config.h"
+#include "exec/exec.h"
+#include "net/address.h"
+
+struct session;
+
+/* What CLIENT LIST and INFO show of a connection. Sizes are in bytes. */
+struct connection_figures {
+    int fd;                  /* -1: there is no socket */
+    bool is_reading;         /* The front end accepts input. */
+    bool is_write_blocked;   /* The socket is full. */
+    uint64_t last_active_us; /* in microseconds since boot; 0: never */
+    size_t input_size;       /* received, and not executed to the end */
+    size_t input_used, input_capacity;
+    size_t argument_size; /* the array of parsed arguments */
+    size_t output_memory; /* replies that have left the session, but are not written yet */
+    size_t memory;        /* everything but output_memory */
+};
+
+struct front_end_functions {
+    /* Called when the request is complete, while its reply is still open. The reply may be sent
+     * when the gates are open. The arguments of the request are not used afterwards. */
+    void (*end_request)(struct session *session, const struct exec_gate *gates, int gate_count);
+    /* Called after the output has changed, and when the session begins to close. */
+    void (*handle_output)(struct session *session);
+    /* Returns the bytes that have left the output of the session, but are not written yet. */
+    size_t (*unwritten_size)(const struct session *session);
+    /* Moves the buffer with the arguments of the request to *out, which is empty, if the buffer has
+     * nothing else. Otherwise returns false. NULL: always false. */
+    bool (*take_arguments)(struct session *session, struct buf *out);
+    /* Writes the address of the client, or that of this node, as "host:port". Leaves the text
+     * unchanged if the address is unknown. */
+    void (*format_address)(const struct session *session, bool is_own,
+                           char text[static NET_ADDRESS_TEXT_SIZE]);
+    /* Changes those figures that the front end has. */
+    void (*describe)(const struct session *session, struct connection_figures *figures);
+};
+
+/* The lists have sessions. The front end takes them from there in each turn. */
+struct front_end {
+    const struct front_end_functions *functions;
+    /* The clients are connected to another node, which lists, counts, limits and closes them, has
+     * checked their logins, and sends lost requests again. */
+    bool has_remote_clients;
+    struct list runnable; /* can continue with a delayed request, or begin the next one */
+    struct list writable; /* have output that the front end can send; only the front end adds */
+    struct list closing;  /* must be disconnected, or are orphans whose request is now complete */
+    struct list orphans;  /* are disconnected, but their request cannot be cancelled */
+};
+
+void front_end_init(struct front_end *front_end, const struct front_end_functions *functions,
+                    bool has_remote_clients);
