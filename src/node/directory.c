@@ -42,7 +42,7 @@ static void warn_about_redis_files(struct node *node)
         log_write(
             node->log, LOG_LEVEL_WARNING,
             "%s contains files of Redis (dump.rdb or appendonlydir). They are not read, so the "
-            "database is empty. README.md explains how to copy the keys from Redis",
+            "database is empty. conf/guide/starting.md explains how to copy the keys from Redis",
             dir);
 }
 

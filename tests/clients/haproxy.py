@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""HAProxy distributes clients over all nodes that work, with the settings of README.md.
+"""HAProxy distributes clients over all nodes that work, as conf/guide/clients.md says.
 
 Runs under Debian's own Python, for which python3-redis is installed.
 """

@@ -1,5 +1,7 @@
 #!/usr/bin/python3
-"""The examples and warnings of README.md that no other test covers.
+"""The promises and warnings of README.md and the guides that no other test covers.
+
+printed_examples.py runs the examples as they are printed.
 
 Runs under Debian's own Python, for which python3-redis is installed.
 """
@@ -79,8 +81,10 @@ def keys_are_copied_from_redis_and_a_wrong_password_is_an_error(_):
 def the_certificates_of_the_example_serve_clients_and_nodes(_):
     port = free_port()
     with tempfile.TemporaryDirectory() as directory:
-        same(shell(readme.example("openssl req"), directory).returncode, 0)
-        server, client = readme.example("--tls-port", port=("6379", port)).splitlines()
+        for words in ("-out ca.crt", "-out quoin.csr", "-out quoin.crt"):
+            same(shell(readme.example(words), directory).returncode, 0)
+        server = readme.example("--tls-port", port=("6379", port), line=("\\\n", ""), end=("&", ""))
+        client = readme.example("redis-cli --tls", command=(" ping", ""))
         words = [f"{directory}/{word}" if word.endswith((".crt", ".key")) else word
                  for word in shlex.split(server)[1:]]
         with Background(program("quoin"), *words, "--dir", f"{directory}/data"):

@@ -92,7 +92,7 @@ def a_thread_receives_messages_across_a_restart(server, r):
 
 @test(only="quoin")
 def increments_with_tokens_are_counted_once_across_restarts(server, r):
-    """The example of README.md: redis-py repeats a request after a lost connection."""
+    """As in conf/guide/once.md: redis-py repeats a request after a lost connection."""
     retry = Retry(ConstantBackoff(0.05), 200)
     replies = []
 

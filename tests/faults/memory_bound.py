@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The resident memory stays below the limit that README.md promises, whatever clients store.
+"""The resident memory stays below the limit that the guide promises, whatever clients store.
 
 With QUOIN_SOAK, each test writes much more, and prints the curve of the resident memory.
 
@@ -20,13 +20,13 @@ MIB = 1 << 20
 SOAK = bool(os.environ.get("QUOIN_SOAK"))
 MEMORY = 64 if SOAK else 16             # MiB
 DATA = MEMORY * (60 if SOAK else 6)     # MiB that each test writes
-LIMIT = (MEMORY * 5 // 4 + 96) * MIB    # README.md, "Memory"
+LIMIT = (MEMORY * 5 // 4 + 96) * MIB    # conf/guide/memory.md
 CURVE_POINTS = 60 if SOAK else 8
 BLOB = os.urandom(1 << 16)
 
 
 class Curve:
-    """The resident memory over time, without what README.md excludes from the limit: the key
+    """The resident memory over time, without what the guide excludes from the limit: the key
     filters, and a byte of LevelDB for each row on disk. The latter can be counted only if each
     written row is new (only_new_rows)."""
 

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 from collections import Counter
 
+from documents import documents_are_short, links_have_a_target, names_in_documents_exist
 from promises import promises_name_their_tests
 from structure import STRUCTURE_CHECKS
 from words import words_are_plain
@@ -353,4 +354,7 @@ CHECKS = [
     tests_are_named_as_sentences,
     sources_are_formatted,
     promises_name_their_tests,
+    documents_are_short,
+    links_have_a_target,
+    names_in_documents_exist,
 ]

@@ -1,9 +1,14 @@
-"""Compares README.md with tests/PROMISES.md, which names the tests of each of its paragraphs."""
+"""Compares README.md and the guides with tests/PROMISES.md, which names the tests of each of their
+paragraphs."""
 
 import re
 
-README, TABLE = "README.md", "tests/PROMISES.md"
+TABLE = "tests/PROMISES.md"
 ROW = re.compile(r"^\| (.+?) \| (.+) \|$")
+
+
+def is_for_users(path):
+    return path == "README.md" or (path.startswith("conf/guide/") and path.endswith(".md"))
 
 
 def paragraphs(text):
@@ -27,11 +32,15 @@ def is_caption(text):
 
 
 def rows(text):
-    """(line, quoted words, names of files and tests) of each row that is no heading."""
-    lines = text.splitlines()
-    return [(number, match.group(1), re.findall(r"`([^`]+)`", match.group(2)))
-            for number, line in enumerate(lines, 1)
-            if (match := ROW.match(line)) and lines[number:number + 1] != ["|---|---|"]]
+    """Document -> (line, quoted words, names of files and tests) of each row below its heading."""
+    found, document, lines = {}, None, text.splitlines()
+    for number, line in enumerate(lines, 1):
+        if line.startswith("## "):
+            document = line[3:]
+        elif (match := ROW.match(line)) and lines[number:number + 1] != ["|---|---|"]:
+            names = re.findall(r"`([^`]+)`", match.group(2))
+            found.setdefault(document, []).append((number, match.group(1), names))
+    return found
 
 
 def missing_tests(tree, names):
@@ -46,17 +55,28 @@ def missing_tests(tree, names):
             yield name
 
 
-def promises_name_their_tests(tree):
-    promises, table = paragraphs(tree.read(README)), rows(tree.read(TABLE))
-    complaints = [(README, line, f"no row of {TABLE} quotes this paragraph")
+def new_row(text):
+    words = " ".join(text.lstrip("*| ").split(" |")[0].split()[:7])
+    return f"| {words} | `protocol/FILE.py` `TEST` |"
+
+
+def complaints_about(tree, document, table):
+    promises = paragraphs(tree.read(document)) if document in tree.paths else []
+    complaints = [(document, line, f"{TABLE} needs a row below \"## {document}\": {new_row(text)}")
                   for line, text in promises
                   if not any(words in text for _, words, _ in table) and not is_caption(text)]
     for line, words, names in table:
         count = sum(words in text for _, text in promises)
         if count != 1:
-            complaints.append((TABLE, line, f"{count} paragraphs of {README} have these words"))
+            complaints.append((TABLE, line, f"{count} paragraphs of {document} have these words"))
         if not names:
             complaints.append((TABLE, line, "the row names no test"))
         complaints += [(TABLE, line, f"{name} does not exist")
                        for name in missing_tests(tree, names)]
     return complaints
+
+
+def promises_name_their_tests(tree):
+    tables = {path: [] for path in tree.paths if is_for_users(path)} | rows(tree.read(TABLE))
+    return [complaint for document, table in tables.items()
+            for complaint in complaints_about(tree, document, table)]

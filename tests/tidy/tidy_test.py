@@ -254,12 +254,27 @@ SAMPLES = [
      [("src/base/a.c", 2)]),  # at the end of the line before
     (checks.promises_name_their_tests,
      {"README.md": "# A\n\nRun:\n\n```\nmake\n\nmore\n```\n\n* It is\n  fast.\n",
-      "tests/PROMISES.md": "| README | tests |\n|---|---|\n| is fast | `a/b.py` `it_is_fast` |\n",
+      "tests/PROMISES.md": "## README.md\n| words | tests |\n|---|---|\n"
+                           "| is fast | `a/b.py` `it_is_fast` |\n",
       "tests/a/b.py": "def it_is_fast(r):\n"},
-     {"README.md": "* It is fast.\n* It is safe.\n",
-      "tests/PROMISES.md": "| is fast | `a/b.py` `it_is_slow` |\n| is small | `a/b.py` |\n",
+     {"README.md": "* It is fast.\n* It is safe.\n", "conf/guide/a.md": "It is fast.\n",
+      "tests/PROMISES.md": "## README.md\n| is fast | `a/b.py` `it_is_slow` |\n"
+                           "| is small | `a/b.py` |\n## gone.md\n| is fast | `a/b.py` |\n",
       "tests/a/b.py": "def it_is_fast(r):\n"},
-     [("README.md", 2), ("tests/PROMISES.md", 1), ("tests/PROMISES.md", 2)]),
+     [("README.md", 2), ("conf/guide/a.md", 1), ("tests/PROMISES.md", 2), ("tests/PROMISES.md", 3),
+      ("tests/PROMISES.md", 5)]),
+    (checks.documents_are_short,
+     {"README.md": "a" * 9216, "src/wal/FORMAT.md": "a" * 99999},
+     {"README.md": "a" * 9217, "src/exec/run/README.md": "a" * 9217},
+     [("README.md", 1), ("src/exec/run/README.md", 1)]),
+    (checks.links_have_a_target,
+     {"conf/a.md": "[b](../b.md#two-words) [c](https://example.org)\n", "b.md": "## Two words\n"},
+     {"conf/a.md": "[b](b.md)\n[b](../b.md#three)\n", "b.md": "## Two words\n"},
+     [("conf/a.md", 1), ("conf/a.md", 2)]),
+    (checks.names_in_documents_exist,
+     {"src/base/README.md": "`base/a.c`, a.c, `base/`, `a_b`\n", "src/base/a.c": "int a_b;\n"},
+     {"src/base/README.md": "`os/a.c`\nb.c\n`os/`\n`struct a_c`\n", "src/base/a.c": "int a_b;\n"},
+     [("src/base/README.md", line) for line in (1, 2, 3, 4)]),
 ]
 
 

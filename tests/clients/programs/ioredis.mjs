@@ -81,7 +81,7 @@ const tests = {
     await until(() => received.length >= 4, "messages after the new connection");
   },
 
-  // The caller kills each node of a cluster in plain mode and starts it again. As in README.md, the
+  // The caller kills each node of a cluster in plain mode and starts it again. As in the guide, the
   // client selects another node after each lost connection.
   async a_list_of_addresses(count, ...ports) {
     const redis = new Redis({
