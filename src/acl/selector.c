@@ -477,30 +477,18 @@ bool acl_selector_permits_channel(const struct acl_selector *selector, struct by
     return false;
 }
 
-/* The commands whose arguments are channels. Either all arguments from the first one on are
- * channels, or only the first one. */
-static const struct {
-    const char *name;
-    bool has_many, is_pattern;
-} channel_commands[] = {
-    {"publish", false, false},   {"spublish", false, false}, {"subscribe", true, false},
-    {"ssubscribe", true, false}, {"psubscribe", true, true},
-};
-
 static int find_denied_channel(const struct acl_selector *selector,
                                const struct acl_request *request)
 {
-    if (selector->has_all_channels || (request->command->flags & CMD_PUBSUB) == 0)
+    const struct command *command = request->command;
+    if (selector->has_all_channels ||
+        !command_has_trait(command, TRAIT_CHANNEL | TRAIT_CHANNELS | TRAIT_CHANNEL_PATTERNS))
         return 0;
-    for (size_t i = 0; i < COUNT_OF(channel_commands); i++) {
-        if (strcmp(channel_commands[i].name, request->command->name) != 0)
-            continue;
-        int end = channel_commands[i].has_many ? request->argc : 2;
-        for (int at = 1; at < end; at++) {
-            if (!acl_selector_permits_channel(selector, request->argv[at],
-                                              channel_commands[i].is_pattern))
-                return at;
-        }
+    bool is_pattern = command_has_trait(command, TRAIT_CHANNEL_PATTERNS);
+    int end = command_has_trait(command, TRAIT_CHANNEL) ? 2 : request->argc;
+    for (int at = 1; at < end; at++) {
+        if (!acl_selector_permits_channel(selector, request->argv[at], is_pattern))
+            return at;
     }
     return 0;
 }

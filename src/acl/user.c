@@ -294,9 +294,8 @@ bool acl_user_permits_channel(const struct acl_user *user, struct bytes name, bo
 static enum acl_denial check_sort_patterns(const struct acl_selector *selector,
                                            const struct acl_request *request)
 {
-    bool sorts = strcmp(request->command->name, "sort") == 0 ||
-                 strcmp(request->command->name, "sort_ro") == 0;
-    if (!sorts || acl_selector_permits_all_keys(selector, ACL_PERMISSION_READ))
+    if (!command_has_trait(request->command, TRAIT_KEY_PATTERNS) ||
+        acl_selector_permits_all_keys(selector, ACL_PERMISSION_READ))
         return ACL_PERMITTED;
     for (int i = 2; i + 1 < request->argc; i++) {
         struct bytes value = request->argv[i + 1];

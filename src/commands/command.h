@@ -65,6 +65,41 @@ enum command_run {
     RUN_EXTERNAL = 1 << 21, /* changes other servers, like MIGRATE */
 };
 
+/* Properties for which other components treat a few commands specially. No component compares the
+ * name of a command. Clients do not see these flags. */
+enum command_trait {
+    TRAIT_SELECTS = 1 << 0,  /* changes the database of the commands after it (SELECT) */
+    TRAIT_WATCHES = 1 << 1,  /* its keys are watched at their leader (WATCH) */
+    TRAIT_CURSOR = 1 << 2,   /* uses only the shard of the cursor in argument 1 (SCAN) */
+    TRAIT_ANY_NODE = 1 << 3, /* RUN_LOCAL, but has the same effect on every node (ECHO) */
+    TRAIT_PROBES = 1 << 4,   /* a health check, which gets BUSY during a long script (PING) */
+
+    TRAIT_WAITS_FOR_REPLICAS = 1 << 5, /* may wait long without CMD_BLOCKING (WAIT) */
+    TRAIT_WOKEN_BY_DELETION = 1 << 6,  /* stops blocking when its key is deleted (XREADGROUP) */
+
+    TRAIT_LOGS_IN = 1 << 7,        /* checks a password (AUTH) */
+    TRAIT_OPTIONS_LOG_IN = 1 << 8, /* may check a password if it has options (HELLO) */
+    TRAIT_QUITS = 1 << 9,          /* closes the connection (QUIT) */
+    /* Shows users, or what other clients do with keys (MONITOR). Includes all subcommands. */
+    TRAIT_REVEALS = 1 << 10,
+    TRAIT_KEY_PATTERNS = 1 << 11, /* the options BY and GET may name any key (SORT) */
+
+    TRAIT_WHILE_SUBSCRIBED = 1 << 12, /* permitted on a RESP2 connection with subscriptions */
+    TRAIT_UNSUBSCRIBES = 1 << 13,     /* only ends subscriptions */
+    TRAIT_CHANNEL = 1 << 14,          /* ACL checks argument 1 as a channel (PUBLISH) */
+    TRAIT_CHANNELS = 1 << 15,         /* ACL checks all arguments as channels (SUBSCRIBE) */
+    TRAIT_CHANNEL_PATTERNS = 1 << 16, /* ACL checks all arguments as patterns (PSUBSCRIBE) */
+};
+
+/* Which arguments may be passwords or user names. SLOWLOG, MONITOR and the log hide them. */
+enum command_secrets {
+    SECRETS_NONE,
+    SECRETS_ARGUMENTS,     /* all arguments from secrets_at on */
+    SECRETS_USER_OPTION,   /* two arguments after the option AUTH (HELLO) */
+    SECRETS_SERVER_OPTION, /* one argument after the option AUTH, two after AUTH2 (MIGRATE) */
+    SECRETS_DIRECTIVES,    /* the values of secret directives (CONFIG SET) */
+};
+
 enum { ONCE_ARGUMENTS = 2 }; /* ONCE and its token */
 
 enum command_group {
@@ -183,6 +218,7 @@ struct command {
     int arity;
     uint32_t flags;       /* enum command_flag */
     uint32_t runs;        /* enum command_run */
+    uint32_t traits;      /* enum command_trait */
     command_fn *function; /* NULL for a command that only has subcommands */
     struct key_spec key_specs[COMMAND_KEY_SPECS_MAX];
 
@@ -191,6 +227,9 @@ struct command {
      * a keyword or at an unknown position are only information for clients. */
     const struct key_option *key_options;
     int options_at;
+
+    enum command_secrets secrets;
+    int secrets_at; /* the first argument that is searched for secrets */
 
     const struct argument *arguments;      /* NULL if there is none */
     const struct command *subcommands;     /* NULL if there are none; ends with name NULL */
@@ -213,6 +252,12 @@ struct command {
      * NULL, the flags of the key spec are used. */
     uint32_t (*key_flags)(const struct bytes *argv, int argc);
 };
+
+/* Returns whether the command has any of these traits (enum command_trait). */
+static inline bool command_has_trait(const struct command *command, uint32_t traits)
+{
+    return (command->traits & traits) != 0;
+}
 
 /* Returns whether this is PUBLISH or SPUBLISH. */
 static inline bool command_publishes(const struct command *command)

@@ -210,6 +210,7 @@ const struct command admin_commands[] = {
         .arity = 1,
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_REVEALS,
         .function = monitor_command,
     },
     {
@@ -246,6 +247,7 @@ const struct command admin_commands[] = {
         .arity = 1,
         .flags = CMD_LOADING | CMD_STALE | CMD_FAST,
         .runs = RUN_LOCAL | RUN_UNORDERED,
+        .traits = TRAIT_ANY_NODE,
         .function = admin_time,
         .tips = time_tips,
     },

@@ -18,13 +18,6 @@ struct client_sums {
     struct buf keys_on_none; /* hashes of those keys whose deletion also wakes a client */
 };
 
-/* Returns whether a blocked command stops waiting when its key is deleted. Only XREADGROUP does,
- * and returns an error. */
-static bool is_woken_by_deletion(const struct command *command)
-{
-    return strcmp(command->name, "xreadgroup") == 0;
-}
-
 static void add_awaited_keys(struct client_sums *sums, const struct request *request)
 {
     int count = command_find_keys(request->command, request->argv, request->argc, NULL, 0);
@@ -39,7 +32,7 @@ static void add_awaited_keys(struct client_sums *sums, const struct request *req
             continue;
         uint64_t hash = hash_bytes(request->argv[keys[i].position], (uint64_t)request->database);
         buf_append(&sums->keys, bytes_of(&hash, sizeof(hash)));
-        if (is_woken_by_deletion(request->command))
+        if (command_has_trait(request->command, TRAIT_WOKEN_BY_DELETION))
             buf_append(&sums->keys_on_none, bytes_of(&hash, sizeof(hash)));
     }
     mem_free(keys);

@@ -687,7 +687,11 @@ static inline void fake_function(struct call *c)
 static const struct command fake_commands[] = {
     {.name = "get", .arity = 2, .flags = CMD_READONLY | CMD_FAST, .function = fake_function},
     {.name = "set", .arity = -3, .flags = CMD_WRITE | CMD_DENYOOM, .function = fake_function},
-    {.name = "waitset", .arity = 3, .flags = CMD_WRITE, .function = fake_function},
+    {.name = "waitset",
+     .arity = 3,
+     .flags = CMD_WRITE,
+     .traits = TRAIT_WAITS_FOR_REPLICAS,
+     .function = fake_function},
     {.name = "blpop", .arity = 3, .flags = CMD_WRITE | CMD_BLOCKING, .function = fake_function},
     {.name = "del", .arity = 2, .flags = CMD_WRITE, .function = fake_function},
     {.name = "incr", .arity = 2, .flags = CMD_WRITE, .function = fake_function},

@@ -696,6 +696,7 @@ const struct command stream_commands[] = {
         .group = GROUP_STREAM,
         .arity = -7,
         .flags = CMD_BLOCKING | CMD_WRITE,
+        .traits = TRAIT_WOKEN_BY_DELETION,
         .function = stream_xreadgroup,
         .key_specs = {{.begin = KEY_BEGIN_KEYWORD,
                        .begin_keyword = "STREAMS",

@@ -541,6 +541,7 @@ const struct command exec_keys_commands[] = {
      .arity = -2,
      .flags = CMD_READONLY | CMD_TOUCHES_ARBITRARY_KEYS,
      .runs = RUN_ALL_SHARDS | RUN_SUSPENDS | RUN_INTERLEAVED,
+     .traits = TRAIT_CURSOR,
      .function = scan_command,
      .arguments = SCAN_ARGUMENTS,
      .history = SCAN_HISTORY,

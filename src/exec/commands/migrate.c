@@ -453,6 +453,8 @@ const struct command exec_migrate_commands[] = {
      .arity = -6,
      .flags = CMD_WRITE,
      .runs = RUN_SUSPENDS | RUN_EXTERNAL,
+     .secrets = SECRETS_SERVER_OPTION,
+     .secrets_at = 4,
      .function = migrate_command,
      .key_specs = {{.begin = KEY_BEGIN_INDEX,
                     .begin_index = 3,

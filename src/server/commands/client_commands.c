@@ -376,7 +376,7 @@ static const struct command client_subcommands[] = {
      .arguments = capa_arguments},
     {CLIENT_ROW("tracking", "6.0.0", -3, SELF_FLAGS, client_tracking, "O(1)",
                 "Turns invalidation messages for keys that the client has read on or off."),
-     .arguments = tracking_arguments},
+     .traits = TRAIT_REVEALS, .arguments = tracking_arguments},
     {CLIENT_ROW("trackinginfo", "6.2.0", 2, SELF_FLAGS, client_trackinginfo, "O(1)",
                 "Returns the state of tracking of the connection.")},
     {CLIENT_ROW("getredir", "6.0.0", 2, SELF_FLAGS, client_getredir, "O(1)",

@@ -33,11 +33,8 @@ bool once_accepts_command(const struct command *command)
 
 static bool may_run_in_transaction(const struct command *command)
 {
-    static const char *const names[] = {"echo", "ping", "publish", "select", "spublish", "time"};
-    bool is_accepted = (command->runs & (RUN_LOCAL | RUN_ALL_SHARDS)) == 0;
-    for (size_t i = 0; i < COUNT_OF(names) && !is_accepted; i++)
-        is_accepted = strcmp(command->name, names[i]) == 0;
-    return is_accepted;
+    return (command->runs & (RUN_LOCAL | RUN_ALL_SHARDS)) == 0 ||
+           command_has_trait(command, TRAIT_ANY_NODE);
 }
 
 const struct command *once_find_refused_command(const struct transaction *transaction)

@@ -199,21 +199,6 @@ static void unsubscribe_shard_channels(struct call *c)
     unsubscribe(c, TOPIC_SHARD_CHANNEL);
 }
 
-bool pubsub_is_allowed_command(const struct command *command)
-{
-    static const char *const others[] = {"ping", "quit", "reset"};
-    for (size_t i = 0; i < COUNT_OF(others); i++) {
-        if (strcmp(command->name, others[i]) == 0)
-            return true;
-    }
-    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
-        if (strcmp(command->name, words[kind].subscribe) == 0 ||
-            strcmp(command->name, words[kind].unsubscribe) == 0)
-            return true;
-    }
-    return false;
-}
-
 void pubsub_reply_pong(struct call *c)
 {
     reply_array(&c->reply, 2);
@@ -473,6 +458,7 @@ const struct command pubsub_commands[] = {
         .arity = -2,
         .flags = SUBSCRIBES | CMD_SENTINEL,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_CHANNELS,
         .function = subscribe_channels,
         .arguments = subscribe_arguments,
     },
@@ -485,6 +471,7 @@ const struct command pubsub_commands[] = {
         .arity = -1,
         .flags = SUBSCRIBES | CMD_SENTINEL,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_UNSUBSCRIBES,
         .function = unsubscribe_channels,
         .arguments = unsubscribe_arguments,
     },
@@ -497,6 +484,7 @@ const struct command pubsub_commands[] = {
         .arity = -2,
         .flags = SUBSCRIBES | CMD_SENTINEL,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_CHANNEL_PATTERNS,
         .function = subscribe_patterns,
         .arguments = psubscribe_arguments,
     },
@@ -509,6 +497,7 @@ const struct command pubsub_commands[] = {
         .arity = -1,
         .flags = SUBSCRIBES | CMD_SENTINEL,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_UNSUBSCRIBES,
         .function = unsubscribe_patterns,
         .arguments = punsubscribe_arguments,
     },
@@ -521,6 +510,7 @@ const struct command pubsub_commands[] = {
         .arity = -2,
         .flags = SUBSCRIBES,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_CHANNELS,
         .function = subscribe_shard_channels,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_NOT_KEY)},
         .arguments = ssubscribe_arguments,
@@ -534,6 +524,7 @@ const struct command pubsub_commands[] = {
         .arity = -1,
         .flags = SUBSCRIBES,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_WHILE_SUBSCRIBED | TRAIT_UNSUBSCRIBES,
         .function = unsubscribe_shard_channels,
         .key_specs = {KEY_RANGE(1, -1, 1, KEY_NOT_KEY)},
         .arguments = sunsubscribe_arguments,
@@ -547,6 +538,7 @@ const struct command pubsub_commands[] = {
         .arity = 3,
         .flags = PUBLISHES | CMD_SENTINEL,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_ANY_NODE | TRAIT_CHANNEL,
         .function = publish_to_channel,
         .arguments = publish_arguments,
     },
@@ -559,6 +551,7 @@ const struct command pubsub_commands[] = {
         .arity = 3,
         .flags = PUBLISHES,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_ANY_NODE | TRAIT_CHANNEL,
         .function = publish_to_shard_channel,
         .key_specs = {KEY_RANGE(1, 0, 1, KEY_NOT_KEY)},
         .arguments = spublish_arguments,

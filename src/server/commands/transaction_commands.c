@@ -150,6 +150,7 @@ const struct command transaction_commands[] = {
         .arity = -2,
         .flags = TRANSACTION_FLAGS,
         .runs = RUN_LOCAL | RUN_UNQUEUED | RUN_UNORDERED,
+        .traits = TRAIT_WATCHES,
         .function = transaction_watch,
         .key_specs = {{.begin = KEY_BEGIN_INDEX,
                        .begin_index = 1,

@@ -64,23 +64,25 @@ static void redact_options(struct bytes *argv, int argc, int from, int auth_word
  * arguments of the command, which the slow log stores. */
 static void redact_secrets(const struct command *command, struct bytes *argv, int argc)
 {
-    const char *name = command->name;
-    if (strcmp(name, "auth") == 0) {
-        redact_arguments(argv, argc, 1, argc);
-    } else if (strcmp(name, "setuser") == 0 || strcmp(name, "deluser") == 0 ||
-               strcmp(name, "getuser") == 0) {
-        redact_arguments(argv, argc, 2, argc);
-    } else if (strcmp(name, "dryrun") == 0) {
-        redact_arguments(argv, argc, 4, argc); /* may be the arguments of AUTH */
-    } else if (strcmp(name, "hello") == 0) {
-        redact_options(argv, argc, 1, 2);
-    } else if (strcmp(name, "migrate") == 0) {
-        redact_options(argv, argc, 4, 1);
-    } else if (strcmp(name, "set") == 0 && command->group == GROUP_SERVER) {
-        for (int i = 2; i + 1 < argc; i += 2) {
+    int from = command->secrets_at;
+    switch (command->secrets) {
+    case SECRETS_NONE:
+        break;
+    case SECRETS_ARGUMENTS:
+        redact_arguments(argv, argc, from, argc);
+        break;
+    case SECRETS_USER_OPTION:
+        redact_options(argv, argc, from, 2);
+        break;
+    case SECRETS_SERVER_OPTION:
+        redact_options(argv, argc, from, 1);
+        break;
+    case SECRETS_DIRECTIVES:
+        for (int i = from; i + 1 < argc; i += 2) {
             if (is_secret_setting(argv[i]))
                 redact_arguments(argv, argc, i + 1, 1);
         }
+        break;
     }
 }
 

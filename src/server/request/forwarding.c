@@ -136,7 +136,7 @@ static struct bytes reply_of_answer(const struct home_answer *answer)
 static bool runs_on_this_node(const struct request *request, const struct command *command)
 {
     return request->token == NULL && (command->runs & RUN_LOCAL) != 0 &&
-           strcmp(command->name, "select") != 0 && !command_publishes(command);
+           !command_has_trait(command, TRAIT_SELECTS) && !command_publishes(command);
 }
 
 /* Allocates an array with those queued commands of a transaction that the leader executes. */
@@ -175,8 +175,8 @@ static bool changes_other_servers(const struct command *command)
 /* WAIT and WAITAOF are the only local commands that are forwarded and wait. */
 static bool may_block(const struct command *command)
 {
-    return command != NULL &&
-           ((command->flags & CMD_BLOCKING) != 0 || strncmp(command->name, "wait", 4) == 0);
+    return command != NULL && ((command->flags & CMD_BLOCKING) != 0 ||
+                               command_has_trait(command, TRAIT_WAITS_FOR_REPLICAS));
 }
 
 static bool is_script(const struct command *command)
@@ -303,7 +303,7 @@ static void begin_gathering(struct session *session)
 {
     const struct request *request = &session->request;
     const struct exec *exec = session->server->exec;
-    bool is_scan = strcmp(request->command->name, "scan") == 0;
+    bool is_scan = command_has_trait(request->command, TRAIT_CURSOR);
     uint32_t first = is_scan ? exec_shard_of_cursor(exec, request->argv[1]) : 0;
     session->gather_end = is_scan ? first + 1 : exec_shard_count(exec);
     send_and_wait(session, first);
@@ -561,7 +561,7 @@ static bool merge_transaction(struct session *session, struct bytes from_leader,
 
 static bool is_watch(const struct command *command)
 {
-    return strcmp(command->name, "watch") == 0;
+    return command_has_trait(command, TRAIT_WATCHES);
 }
 
 /* Completes the request for which the client waits. */

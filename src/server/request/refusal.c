@@ -6,7 +6,6 @@
 #include "commands/call.h"
 #include "exec/request/once.h"
 #include "server/commands/once_commands.h"
-#include "server/commands/pubsub_commands.h"
 #include "server/state.h"
 #include "server/commands/transaction_commands.h"
 #include "types/object.h"
@@ -119,8 +118,7 @@ static bool is_blocked_by_script(const struct refusal *refusal, const struct ses
         exec_get_busy_error(session->server->exec) == NULL)
         return false;
     return session->transaction != NULL || command->group == GROUP_SCRIPTING ||
-           command_publishes(command) || strcmp(command->name, "ping") == 0 ||
-           strcmp(command->name, "echo") == 0;
+           command_publishes(command) || command_has_trait(command, TRAIT_PROBES);
 }
 
 static enum refusal_reason find_refusal_reason(struct refusal *refusal,
@@ -152,7 +150,7 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         call_has_long_key(command, session->request.argv, session->request.argc))
         return REFUSAL_LONG_KEY;
     if (pubsub_is_subscribed(session) && session->protocol == 2 &&
-        !pubsub_is_allowed_command(command))
+        !command_has_trait(command, TRAIT_WHILE_SUBSCRIBED))
         return REFUSAL_SUBSCRIBED;
     if (is_blocked_by_script(refusal, session))
         return REFUSAL_BUSY;

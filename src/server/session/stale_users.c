@@ -2,7 +2,6 @@
 
 #include "base/mutants.h"
 #include "keyspace/records.h"
-#include "server/push/monitor.h"
 #include "server/session/login.h"
 #include "server/state.h"
 #include "server/commands/transaction_commands.h"
@@ -159,15 +158,15 @@ static bool is_only_configured(const struct account *account)
 
 static bool is_login(const struct session *session, const struct command *command)
 {
-    return strcmp(command->name, "auth") == 0 ||
-           (strcmp(command->name, "hello") == 0 && session->request.argc > 2);
+    return command_has_trait(command, TRAIT_LOGS_IN) ||
+           (command_has_trait(command, TRAIT_OPTIONS_LOG_IN) && session->request.argc > 2);
 }
 
 /* Returns whether the command shows users, or what other clients do with keys. */
 static bool shows_users_or_keys(const struct command *command, const struct command *container)
 {
-    return command->function == monitor_command || command->function == client_tracking ||
-           (container != NULL && strcmp(container->name, "acl") == 0);
+    return command_has_trait(command, TRAIT_REVEALS) ||
+           (container != NULL && command_has_trait(container, TRAIT_REVEALS));
 }
 
 /* Returns whether the command uses nothing that belongs to the cluster. SCRIPT KILL is included,
@@ -178,7 +177,7 @@ static bool is_harmless(const struct command *command, const struct command *con
         shows_users_or_keys(command, container))
         return false;
     if ((command->flags & CMD_PUBSUB) != 0)
-        return strstr(command->name, "unsubscribe") != NULL;
+        return command_has_trait(command, TRAIT_UNSUBSCRIBES);
     return command->group != GROUP_SCRIPTING || (command->flags & CMD_ALLOW_BUSY) != 0;
 }
 
@@ -255,7 +254,7 @@ bool stale_users_prevent_request(const struct session *session, const struct com
     if (is_login(session, command))
         return may_wait(session);
     if (!session->is_authenticated && session->account->has_unapplied_record)
-        return strcmp(command->name, "quit") != 0;
+        return !command_has_trait(command, TRAIT_QUITS);
     if (!session->is_authenticated && !users_is_login_optional(session->server))
         return false; /* The request gets the error NOAUTH. */
     bool has_unconfirmed_password = session->is_login_unconfirmed && session->is_authenticated;
