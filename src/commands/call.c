@@ -2,122 +2,36 @@
  * versions for WATCH, delete expired keys, and cache lookups. See call.h. */
 #include "commands/call.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
-#include "base/number.h"
+#include "commands/call_run.h"
 #include "keyspace/hot.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
 
 enum {
-    ERROR_SIZE_MAX = 512,
     /* Maximum number of attempts to read a cold key, because a disk error may be temporary. */
     READS_MAX = 5,
 };
-
-/* ---- errors ---- */
-
-void call_error(struct call *c, const char *format, ...)
-{
-    char text[ERROR_SIZE_MAX];
-    va_list args;
-    va_start(args, format);
-    (void)vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
-    c->has_failed = true;
-    reply_error(&c->reply, "%s", text);
-}
-
-void call_error_syntax(struct call *c)
-{
-    call_error(c, "ERR syntax error");
-}
-
-void call_error_wrong_type(struct call *c)
-{
-    call_error(c, "WRONGTYPE Operation against a key holding the wrong kind of value");
-}
-
-void call_error_not_integer(struct call *c)
-{
-    call_error(c, "ERR value is not an integer or out of range");
-}
-
-void call_error_not_float(struct call *c)
-{
-    call_error(c, "ERR value is not a valid float");
-}
-
-/* ---- arguments ---- */
-
-bool call_parse_int(struct call *c, int position, int64_t *value)
-{
-    if (number_parse_i64(c->argv[position], value))
-        return true;
-    call_error_not_integer(c);
-    return false;
-}
-
-bool call_parse_int_range(struct call *c, int position, int64_t min, int64_t max, int64_t *value,
-                          const char *error)
-{
-    int64_t parsed;
-    if (number_parse_i64(c->argv[position], &parsed) && parsed >= min && parsed <= max) {
-        *value = parsed;
-        return true;
-    }
-    if (error != NULL)
-        call_error(c, "%s", error);
-    else
-        call_error_not_integer(c);
-    return false;
-}
-
-bool call_check_timeout(struct call *c, int64_t timeout_ms)
-{
-    ASSERT(c->now_ms >= 0);
-    if (timeout_ms < 0)
-        call_error(c, "ERR timeout is negative");
-    else if (timeout_ms > INT64_MAX - c->now_ms)
-        call_error(c, "ERR timeout is out of range");
-    else
-        return true;
-    return false;
-}
-
-bool call_parse_timeout_ms(struct call *c, int position, int64_t *timeout_ms)
-{
-    return call_parse_int_range(c, position, INT64_MIN, INT64_MAX, timeout_ms,
-                                "ERR timeout is not an integer or out of range") &&
-           call_check_timeout(c, *timeout_ms);
-}
-
-bool call_parse_float(struct call *c, int position, long double *value)
-{
-    if (number_parse_long_double(c->argv[position], value))
-        return true;
-    call_error_not_float(c);
-    return false;
-}
-
-bool call_is_word(const struct call *c, int position, const char *word)
-{
-    return position < c->argc && bytes_is_word(c->argv[position], word);
-}
 
 /* ---- looking up keys ---- */
 
 /* Makes the reply wait until the log entry with this index is applied. */
 static void make_reply_wait_for(struct call *c, uint64_t index)
 {
-    if (index > c->gate)
-        c->gate = index;
+    if (index > c->shard.gate)
+        c->shard.gate = index;
 }
 
 void call_wait_for_all_changes(struct call *c)
 {
-    make_reply_wait_for(c, hot_last_change_index(c->hot));
+    make_reply_wait_for(c, hot_last_change_index(c->shard.hot));
+}
+
+void call_use_database(struct call *c, int database)
+{
+    ASSERT(database >= 0 && database < HOT_DATABASES);
+    c->database = database;
+    c->shard.keyspace = c->shard.hot == NULL ? NULL : c->shard.hot->databases[database];
+    call_clear_lookups(c); /* the same argument names another key in the new database */
 }
 
 /* Returns true if the key is an argument of the command. Only lookups of arguments are cached.
@@ -135,23 +49,16 @@ static bool is_argument(const struct call *c, struct bytes key)
 static void cache_lookup(struct call *c, struct bytes key, uint64_t order, bool has_value,
                          struct object *object)
 {
-    if (c->found_count == CALL_FOUND_MAX || !is_argument(c, key))
+    if (c->lookups.count == CALL_FOUND_MAX || !is_argument(c, key))
         return;
-    c->found[c->found_count++] =
+    c->lookups.found[c->lookups.count++] =
         (struct call_found){.key = key, .order = order, .has_value = has_value, .object = object};
-}
-
-/* Clears the cache of lookups. This is necessary after every change, because it may have moved any
- * object. */
-static void clear_lookups(struct call *c)
-{
-    c->found_count = 0;
 }
 
 static struct call_found *find_cached_lookup(struct call *c, struct bytes key, bool needs_value)
 {
-    for (int i = 0; i < c->found_count; i++) {
-        struct call_found *found = &c->found[i];
+    for (int i = 0; i < c->lookups.count; i++) {
+        struct call_found *found = &c->lookups.found[i];
         bool is_same = found->key.data == key.data && found->key.size == key.size;
         if (is_same && (found->has_value || !needs_value))
             return found;
@@ -172,7 +79,7 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
     if (object == NULL || !object_is_present(object) || !is_expired(c, object))
         return object;
     if (c->env->keeps_expired && (c->command->flags & CMD_WRITE) == 0) {
-        make_reply_wait_for(c, hot_object_change_index(c->hot, c->keyspace, object));
+        make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
         return NULL;
     }
     struct bytes key = object_key(object);
@@ -189,10 +96,10 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
         buf_append(&long_name, key);
         name_data = long_name.data;
     }
-    hot_delete_expired_key(c->hot, c->keyspace, object);
-    object = table_find(&c->keyspace->table, order, bytes_of(name_data, name_size));
+    hot_delete_expired_key(c->shard.hot, c->shard.keyspace, object);
+    object = table_find(&c->shard.keyspace->table, order, bytes_of(name_data, name_size));
     buf_free(&long_name);
-    clear_lookups(c);
+    call_clear_lookups(c);
     return object;
 }
 
@@ -209,12 +116,13 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
         uint64_t order = object->order;
         struct buf name = {0};
         buf_append(&name, key);
-        c->env->expired_subkeys += hot_expire_elements(c->hot, c->keyspace, object, c->now_ms);
-        object = table_find(&c->keyspace->table, order, buf_bytes(&name));
+        c->env->expired_subkeys +=
+            hot_expire_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
+        object = table_find(&c->shard.keyspace->table, order, buf_bytes(&name));
         if (object == NULL || !object_is_present(object))
             c->env->notify(c, 'g', "del", buf_bytes(&name));
         buf_free(&name);
-        clear_lookups(c);
+        call_clear_lookups(c);
     }
     return object;
 }
@@ -232,7 +140,7 @@ static struct object *hide_expired(struct call *c, struct object *object)
         return object;
     int64_t due_ms = value_earliest_expiry_ms(object_tail_pointer(object));
     if (due_ms != 0 && due_ms <= c->now_ms)
-        hot_hide_expired_elements(c->hot, c->keyspace, object, c->now_ms);
+        hot_hide_expired_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
     return value_must_be_deleted(object_tail_pointer(object)) ? NULL : object;
 }
 
@@ -242,9 +150,9 @@ static bool find_in_memory(struct call *c, struct bytes key, bool needs_value, u
                            struct object **object)
 {
     enum hot_need need = needs_value ? HOT_VALUE : HOT_HEAD;
-    enum hot_found found = hot_find(c->hot, c->keyspace, order, key, need, object);
+    enum hot_found found = hot_find(c->shard.hot, c->shard.keyspace, order, key, need, object);
     if (*object != NULL && !c->keeps_access && (c->command->runs & RUN_NO_TOUCH) == 0)
-        hot_touch_object(c->hot, *object, c->random ^ order << 16);
+        hot_touch_object(c->shard.hot, *object, c->random ^ order << 16);
     return found != HOT_COLD;
 }
 
@@ -257,8 +165,10 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
         *object = known->object;
         return true;
     }
-    bool is_hashed = c->hashed_key.data == key.data && c->hashed_key.size == key.size;
-    *order = is_hashed ? c->hashed_order : hot_key_order(c->hot, slot_of_key(key), key);
+    bool is_hashed =
+        c->lookups.hashed_key.data == key.data && c->lookups.hashed_key.size == key.size;
+    *order =
+        is_hashed ? c->lookups.hashed_order : hot_key_order(c->shard.hot, slot_of_key(key), key);
     if (!find_in_memory(c, key, needs_value, *order, object))
         return false;
     *object = c->is_replica ? hide_expired(c, *object)
@@ -273,7 +183,7 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
 static bool check_key_is_in_shard(struct call *c, uint64_t order)
 {
     uint64_t slot = order >> 48;
-    if (slot >= c->hot->first_slot && slot <= c->hot->last_slot)
+    if (slot >= c->shard.hot->first_slot && slot <= c->shard.hot->last_slot)
         return true;
     c->is_aborted = c->wrong_shard = true;
     return false;
@@ -284,13 +194,13 @@ static bool check_key_is_in_shard(struct call *c, uint64_t order)
 static struct object *find_object(struct call *c, struct bytes key, bool needs_value,
                                   uint64_t *order)
 {
-    ASSERT(c->hot != NULL && c->keyspace != NULL);
+    ASSERT(c->shard.hot != NULL && c->shard.keyspace != NULL);
     struct object *object;
     int failures = 0;
     if (c->is_aborted)
         return NULL;
     while (!call_find_in_memory(c, key, needs_value, order, &object)) {
-        clear_lookups(c);
+        call_clear_lookups(c);
         bool is_read = c->env->load_cold_key(c, *order, key, needs_value);
         c->is_aborted |= !is_read && ++failures == READS_MAX;
         if (c->is_aborted)
@@ -298,7 +208,7 @@ static struct object *find_object(struct call *c, struct bytes key, bool needs_v
     }
     if (!check_key_is_in_shard(c, *order))
         return NULL;
-    make_reply_wait_for(c, hot_object_change_index(c->hot, c->keyspace, object));
+    make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
     return object;
 }
 
@@ -422,9 +332,9 @@ bool call_read_string_part(struct call *c, struct object *string, size_t from, s
         if (!is_known) {
             ASSERT(may_read_string_parts(c) && to <= head->size);
             c->env->keyspace_hits--; /* the command runs again and counts the lookup again */
-            c->part_of = string;
-            c->part_from = from;
-            c->part_to = to;
+            c->missing_part.string = string;
+            c->missing_part.from = from;
+            c->missing_part.to = to;
             return false;
         }
     }
@@ -447,58 +357,6 @@ bool call_find_value(struct call *c, struct bytes key, enum object_type type,
     return false;
 }
 
-bool call_should_examine_keys(struct call *c, int first, int count, enum object_type type)
-{
-    c->awaited_type = (uint8_t)type;
-    bool is_answered = !c->was_blocked;
-    for (int i = first; i < first + count && !is_answered && !c->is_timed_out; i++) {
-        const struct object *object = call_find(c, c->argv[i]);
-        is_answered = object != NULL && object->type == (uint8_t)type;
-    }
-    return is_answered;
-}
-
-/* ---- limits ---- */
-
-bool call_check_string_size(struct call *c, uint64_t size)
-{
-    if (size <= c->env->string_size_max && size <= OBJECT_STRING_MAX)
-        return true;
-    call_error(c, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
-    return false;
-}
-
-bool call_check_entry_size(struct call *c, size_t size)
-{
-    /* Each chunk of a string is a row of its own: 64 bytes are added for its header and its key.
-     * open_size is the size of the earlier changes in the open entry, for example those of the same
-     * transaction. */
-    uint64_t rows = (uint64_t)size + (size / STRING_CHUNK_SIZE + 4) * 64;
-    if (c->hot->open_size + rows <= c->entry_size_max)
-        return true;
-    c->fails_run = true;
-    call_error(c, "ERR the change does not fit into one log entry (entry-max)");
-    return false;
-}
-
-bool call_check_value_size(struct call *c, const struct value *value)
-{
-    return call_check_entry_size(c, value_rows_size(value));
-}
-
-bool call_check_edit_size(struct call *c)
-{
-    size_t size = 0;
-    if (c->has_reserved)
-        return true;
-    if (!call_expect_work(c, (uint64_t)c->argc))
-        return false;
-    for (int i = 1; i < c->argc; i++)
-        size += c->argv[i].size + VALUE_ROW_OVERHEAD;
-    c->has_reserved = call_check_entry_size(c, size);
-    return c->has_reserved;
-}
-
 /* ---- changing keys ---- */
 
 /* Called after each change of a key. Clears the cache of lookups, counts the change, and makes the
@@ -506,9 +364,9 @@ bool call_check_edit_size(struct call *c)
 static void finish_change(struct call *c)
 {
     ASSERT(!c->is_replica);
-    clear_lookups(c);
+    call_clear_lookups(c);
     c->changes++;
-    make_reply_wait_for(c, c->hot->open_index);
+    make_reply_wait_for(c, c->shard.hot->open_index);
 }
 
 /* Returns true if an expiry is in the past, so that the key must be deleted. */
@@ -531,7 +389,7 @@ void call_set_string(struct call *c, struct bytes key, struct bytes value, int64
         (void)call_delete(c, key);
         return;
     }
-    (void)hot_set_string(c->hot, c->keyspace, order, key, object, value, expire_ms);
+    (void)hot_set_string(c->shard.hot, c->shard.keyspace, order, key, object, value, expire_ms);
     finish_change(c);
     if (!is_present)
         call_notify(c, 'n', "new", key);
@@ -545,7 +403,7 @@ void call_write_string(struct call *c, struct bytes key, size_t offset, struct b
     if (c->is_aborted)
         return;
     ASSERT(object != NULL && object_is_present(object));
-    (void)hot_write_string(c->hot, c->keyspace, object, offset, bytes);
+    (void)hot_write_string(c->shard.hot, c->shard.keyspace, object, offset, bytes);
     finish_change(c);
 }
 
@@ -556,7 +414,7 @@ void call_set_int(struct call *c, struct bytes key, int64_t value)
     if (c->is_aborted)
         return;
     ASSERT(object != NULL && object_is_present(object));
-    (void)hot_set_int(c->hot, c->keyspace, object, value);
+    (void)hot_set_int(c->shard.hot, c->shard.keyspace, object, value);
     finish_change(c);
 }
 
@@ -572,7 +430,7 @@ bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, st
     }
     if (!call_check_edit_size(c))
         return false;
-    hot_edit_begin(c->hot, object, type, edit);
+    hot_edit_begin(c->shard.hot, object, type, edit);
     edit->order = order;
     return true;
 }
@@ -582,13 +440,15 @@ void call_edit_end(struct call *c, struct bytes key, struct edit *edit, bool has
     struct object *object = edit->object;
     bool existed = object != NULL;
     if (!existed)
-        object = table_find(&c->keyspace->table, edit->order, key); /* a deleted key, or NULL */
-    object = hot_edit_end(c->hot, c->keyspace, edit->order, key, object, edit, has_changed);
+        object =
+            table_find(&c->shard.keyspace->table, edit->order, key); /* a deleted key, or NULL */
+    object =
+        hot_edit_end(c->shard.hot, c->shard.keyspace, edit->order, key, object, edit, has_changed);
     /* A key that did not exist before and does not exist now has no rows, so nothing has
      * changed. */
     bool exists = object != NULL && object_is_present(object);
     if (!has_changed || (!existed && !exists)) {
-        clear_lookups(c);
+        call_clear_lookups(c);
         return;
     }
     finish_change(c);
@@ -611,7 +471,7 @@ void call_set_value(struct call *c, struct bytes key, struct value *value, int64
         (void)call_delete(c, key);
         return;
     }
-    (void)hot_set_value(c->hot, c->keyspace, order, key, object, value, expire_ms);
+    (void)hot_set_value(c->shard.hot, c->shard.keyspace, order, key, object, value, expire_ms);
     finish_change(c);
     if (!is_present)
         call_notify(c, 'n', "new", key);
@@ -623,7 +483,7 @@ bool call_delete(struct call *c, struct bytes key)
     struct object *object = find_object(c, key, false, &order);
     if (c->is_aborted || object == NULL || !object_is_present(object))
         return false;
-    hot_delete_key(c->hot, c->keyspace, object);
+    hot_delete_key(c->shard.hot, c->shard.keyspace, object);
     finish_change(c);
     return true;
 }
@@ -637,9 +497,9 @@ void call_set_expire(struct call *c, struct bytes key, int64_t expire_ms)
         return;
     ASSERT(object != NULL && object_is_present(object));
     if (is_expiry_past(c, expire_ms))
-        hot_delete_key(c->hot, c->keyspace, object);
+        hot_delete_key(c->shard.hot, c->shard.keyspace, object);
     else
-        (void)hot_set_expire(c->hot, c->keyspace, object, expire_ms);
+        (void)hot_set_expire(c->shard.hot, c->shard.keyspace, object, expire_ms);
     finish_change(c);
 }
 
@@ -655,59 +515,37 @@ void call_rename(struct call *c, struct bytes from, struct bytes to)
     if (c->is_aborted)
         return;
     ASSERT(from_object != NULL && object_is_present(from_object) && from_object != to_object);
-    hot_rename_key(c->hot, c->keyspace, from_object, to_order, to, to_object);
+    hot_rename_key(c->shard.hot, c->shard.keyspace, from_object, to_order, to, to_object);
     finish_change(c);
     call_notify(c, 'n', "new", to);
 }
 
 static void finish_record_change(struct call *c, size_t size)
 {
-    c->hot->open_size += size;
+    c->shard.hot->open_size += size;
     finish_change(c);
 }
 
 bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data)
 {
-    ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->hot->is_open);
+    ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
     if (name.size > RECORD_NAME_MAX) {
         call_error(c, "ERR the name is longer than %d bytes", RECORD_NAME_MAX);
         return false;
     }
     if (!call_check_entry_size(c, name.size + data.size))
         return false;
-    records_put(c->hot->records, c->hot->open_index, (enum record_kind)kind, name, data);
+    records_put(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name,
+                data);
     finish_record_change(c, name.size + data.size);
     return true;
 }
 
 void call_delete_record(struct call *c, int kind, struct bytes name)
 {
-    ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->hot->is_open);
-    records_delete(c->hot->records, c->hot->open_index, (enum record_kind)kind, name);
+    ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
+    records_delete(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name);
     finish_record_change(c, name.size);
-}
-
-bool call_block(struct call *c, int64_t timeout_ms, struct bytes state)
-{
-    if (c->is_timed_out || c->in_transaction || c->block_state_out == NULL)
-        return false;
-    ASSERT(timeout_ms >= 0 && !c->has_failed);
-    c->blocks = true;
-    c->block_timeout_ms = timeout_ms;
-    if (state.data != c->block_state_out->data || state.size == 0) {
-        buf_clear(c->block_state_out);
-        buf_append(c->block_state_out, state);
-        c->has_new_state = state.size > 0;
-    }
-    return true;
-}
-
-void call_set_awaited_group(struct call *c, struct bytes group, bool claims)
-{
-    c->awaited_type = TYPE_STREAM;
-    c->awaits_group = true;
-    c->awaits_claims = claims;
-    c->awaited_group = group;
 }
 
 bool call_run_offloaded(struct call *c, struct call_offload *offload)
@@ -727,67 +565,4 @@ int64_t call_expire_ms(const struct call *c, const struct object *object)
 {
     (void)c;
     return object_expire_ms(object);
-}
-
-/* hot->clock and object->access are times in units of 2^16 µs (about 0.07 s). */
-int64_t call_idle_seconds(const struct call *c, const struct object *object)
-{
-    uint32_t idle = use_idle(&c->hot->policy, c->hot->clock, object->access);
-    return (int64_t)(((uint64_t)idle << 16) / 1000000);
-}
-
-bool call_counts_uses(const struct call *c)
-{
-    return use_is_counted(&c->hot->policy);
-}
-
-bool call_measures_idle_time(const struct call *c)
-{
-    return c->hot->policy.order != HOT_ORDER_FREQUENCY;
-}
-
-uint8_t call_use_counter(const struct call *c, const struct object *object)
-{
-    return use_counter(&c->hot->policy, c->hot->clock, object->access);
-}
-
-void call_set_use_counter(const struct call *c, struct object *object, int counter)
-{
-    ASSERT(counter >= -1 && counter <= UINT8_MAX);
-    if (call_counts_uses(c))
-        object->access = use_with_counter(&c->hot->policy, c->hot->clock,
-                                          counter < 0 ? USE_COUNTER_FIRST : (uint8_t)counter);
-}
-
-void call_set_idle_seconds(const struct call *c, struct object *object, int64_t seconds)
-{
-    ASSERT(seconds >= 0);
-    if (c->hot->policy.order == HOT_ORDER_FREQUENCY)
-        return;
-    const int64_t seconds_max = ((int64_t)UINT32_MAX << 16) / 1000000;
-    uint64_t idle_us = (uint64_t)(seconds < seconds_max ? seconds : seconds_max) * 1000000;
-    object->access = use_with_idle(&c->hot->policy, c->hot->clock, object->access,
-                                   (uint32_t)((idle_us + UINT16_MAX) >> 16));
-}
-
-void call_run(struct call *c)
-{
-    ASSERT(c->command->function != NULL && !c->is_aborted);
-    /* The offset at which the reply begins. It stays valid while the command is suspended; see
-     * server/session/output.h. */
-    size_t begin = c->reply.out->size;
-    call_fetch_keys(c);
-    c->command->function(c);
-    if (c->has_moved)
-        c->env->end_long_work(c);
-    if (!c->is_aborted)
-        return;
-    c->is_aborted = false;
-    c->fails_run = true;
-    c->reply.out->size = begin;
-    if (c->wrong_shard)
-        call_error(c, CALL_CROSS_SLOT);
-    else
-        call_error(c, "IOERR a value could not be read from disk; see the log");
-    c->wrong_shard = false;
 }

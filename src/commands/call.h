@@ -8,7 +8,9 @@
  *   - A pointer to an object is valid until the next call of a function of this header that takes
  *     the same key or changes anything, because a change may move objects.
  *   - It does not maintain versions for WATCH, the number of changes, the deletion of expired keys
- *     or the gate of the reply. The functions of this header do. */
+ *     or the gate of the reply. The functions of this header do.
+ *
+ * call_run.h has the functions that create and run a call. */
 #pragma once
 
 #include <stdatomic.h>
@@ -36,6 +38,52 @@ struct call_found {
     struct object *object; /* NULL if there is no such key */
 };
 
+/* The lookups that need not be repeated. */
+struct call_lookups {
+    /* An argument that was hashed before the run, and its result of hot_key_order. The argument is
+     * compared by address. data NULL: none. */
+    struct bytes hashed_key;
+    uint64_t hashed_order;
+    int count;
+    struct call_found found[CALL_FOUND_MAX];
+};
+
+/* The shard whose keys the command uses. */
+struct call_shard {
+    struct hot *hot;           /* NULL for RUN_LOCAL and RUN_ALL_SHARDS */
+    struct keyspace *keyspace; /* the keyspace of call.database */
+    /* Log index of the newest unapplied change that the reply depends on; see hot.h. */
+    uint64_t gate;
+    uint64_t entry_size_max; /* maximum size of the log entry, checked by call_check_entry_size */
+};
+
+/* The state of a blocking command; see call_block. */
+struct call_block {
+    /* These fields describe the earlier runs of the request. */
+    bool was_blocked;
+    bool is_timed_out; /* the request must not block again */
+    /* The state that an earlier run has passed to call_block, maybe on another node; else empty. */
+    struct bytes state;
+    struct buf *state_out; /* call_block stores the state here; NULL: the run must not block */
+
+    /* These fields are the result of this run. */
+    bool is_blocked;                  /* call_block returned true */
+    bool has_new_state;               /* call_block has stored a state that was not there before */
+    bool leaves_data;                 /* see call_leave_data */
+    uint8_t awaited_type;             /* type of the keys that the request waits for */
+    bool awaits_group, awaits_claims; /* see call_set_awaited_group */
+    struct bytes awaited_group;       /* name of the consumer group; points into the arguments */
+    int64_t timeout_ms;
+    int64_t retry_ms; /* see call_retry_after; 0: no retry */
+};
+
+/* The part of a string that must be read from LevelDB, after call_read_string_part returned
+ * false. */
+struct call_missing_part {
+    struct object *string; /* NULL if no part is missing */
+    size_t from, to;
+};
+
 /* A part of a string that was read from LevelDB for this run, because the string is not in
  * memory. */
 struct call_part {
@@ -53,6 +101,13 @@ struct call_offload {
     atomic_bool is_given_up; /* true if the run was cancelled; a long job should then stop */
 };
 
+/* Where a command continues that has announced long work. */
+enum call_thread {
+    CALL_SAME_THREAD,
+    CALL_HELPER_THREAD, /* the command has moved to a helper thread */
+    CALL_NEEDS_FIBER,   /* the command must return, and starts again on a fiber */
+};
+
 /* Functions and settings that exec/ provides to commands. */
 struct call_env {
     /* Suspends the run and reads the rows of a cold key. Returns false if the read failed; a later
@@ -61,8 +116,8 @@ struct call_env {
     /* See call_run_offloaded. */
     bool (*run_offloaded)(struct call *c, struct call_offload *offload);
     /* begin_long_work: see call_expect_work; NULL: every command stays on its thread. end_long_work
-     * is called after the command function has returned. */
-    bool (*begin_long_work)(struct call *c);
+     * is called after a command function has returned on a helper thread. */
+    enum call_thread (*begin_long_work)(struct call *c);
     void (*end_long_work)(struct call *c);
     void (*notify)(struct call *c, char event_class, const char *event, struct bytes key);
     void *context;            /* the run, if it can be suspended; otherwise NULL */
@@ -76,6 +131,7 @@ struct call_env {
     uint64_t keyspace_hits, keyspace_misses, expired_keys, expired_subkeys;
 };
 
+/* Commands read these fields. Only the files of this folder write them. */
 struct call {
     const struct bytes *argv;
     int argc;
@@ -102,52 +158,20 @@ struct call {
     bool fails_run;
     uint64_t changes;  /* number of keys changed so far */
     uint64_t gap_size; /* bytes of zeros that the run has added to strings without logging them */
-
-    /* The next fields are for a request that was blocked by call_block and now runs again. */
-    bool was_blocked;
-    bool is_timed_out; /* the request must not block again */
-    /* The state that an earlier run has passed to call_block, maybe on another node; else empty. */
-    struct bytes block_state;
-
-    /* The fields below are private to exec/ and to the functions in call.c. */
     const struct type_env *types; /* NULL if the command runs without a shard */
-    struct hot *hot;           /* hot memory of the shard; NULL for RUN_LOCAL and RUN_ALL_SHARDS */
-    struct keyspace *keyspace; /* the keyspace of `database` */
-    struct session *session;   /* the connection; only used by connection-local commands */
-    struct call_env *env;      /* provided by exec/ */
-    /* Log index of the newest unapplied change that the reply depends on; see hot.h. */
-    uint64_t gate;
+    struct session *session;      /* only used by connection-local commands */
+    struct call_env *env;         /* provided by exec/ */
+    struct call_block block;
+
+    /* Command functions do not use the fields below. */
+    struct call_shard shard;
     bool has_reserved; /* call_check_edit_size has already checked the size of the arguments */
     /* call_expect_work returned false, because the command must run on a fiber. */
     bool needs_fiber;
-    bool has_moved;     /* call_expect_work has moved the command to a helper thread */
-    bool blocks;        /* call_block returned true */
-    bool has_new_state; /* call_block has stored a state that was not there before */
-    int64_t block_timeout_ms;
-    /* The command sets this before call_block if other requests may find data in the keys in which
-     * this request has not found enough. Then the next blocked request runs, too. */
-    bool leaves_data;
-    /* The command sets this before call_block if it must run again after this time, even if no key
-     * has changed. 0: it need not. */
-    int64_t retry_ms;
-    uint8_t awaited_type;             /* type of the keys that a blocked request waits for */
-    bool awaits_group, awaits_claims; /* see call_set_awaited_group */
-    struct bytes awaited_group;       /* name of the consumer group; points into the arguments */
-    /* call_block stores the state of the request here. NULL if the run must not block. */
-    struct buf *block_state_out;
+    bool has_moved; /* call_expect_work has moved the command to a helper thread */
     struct call_part part;
-    /* The string of which a part must be read from LevelDB, after call_read_string_part returned
-     * false. */
-    struct object *part_of;
-    size_t part_from, part_to;
-    /* An argument that was hashed before the run, and its result of hot_key_order. The argument is
-     * compared by address. data NULL: none. */
-    struct bytes hashed_key;
-    uint64_t hashed_order;
-    uint64_t entry_size_max; /* maximum size of the log entry, checked by call_check_entry_size */
-    /* The last fields, because exec_prepare_call does not clear them. */
-    struct call_found found[CALL_FOUND_MAX];
-    int found_count;
+    struct call_missing_part missing_part;
+    struct call_lookups lookups; /* the last field, because call_init does not clear its array */
 };
 
 /* Returns the component that has added the command to the table (command_table_add). */
@@ -166,6 +190,28 @@ void call_error_syntax(struct call *c);      /* ERR syntax error */
 void call_error_wrong_type(struct call *c);  /* WRONGTYPE Operation against a key holding … */
 void call_error_not_integer(struct call *c); /* ERR value is not an integer or out of range */
 void call_error_not_float(struct call *c);   /* ERR value is not a valid float */
+
+/* Like call_error, for a reason that Redis does not have. It also ends the transaction or script
+ * (fails_run). */
+void call_error_and_fail_run(struct call *c, const char *text);
+
+/* Sets has_failed, after the caller has written an error to c->reply with other functions. */
+void call_note_error(struct call *c);
+
+/* Makes the command write to another reply, for example to a temporary buffer or with another
+ * version of RESP. Returns the previous reply. */
+static inline struct reply call_swap_reply(struct call *c, struct reply reply)
+{
+    struct reply previous = c->reply;
+    c->reply = reply;
+    return previous;
+}
+
+/* Sets the version of RESP for the reply of this command (HELLO, RESET). */
+void call_set_protocol(struct call *c, uint8_t protocol);
+
+/* Sets keeps_access for the commands that follow in the same transaction (CLIENT NO-TOUCH). */
+void call_set_keeps_access(struct call *c, bool keeps_access);
 
 /* These functions parse an argument. If it is invalid, they reply one of the errors above and
  * return false. call_parse_int_range replies `error`, or "value is not an integer …" if error is
@@ -192,10 +238,11 @@ bool call_check_timeout(struct call *c, int64_t timeout_ms);
 enum { CALL_LONG_WORK = 4000 };
 enum { CALL_READS_PER_WORK = 8, CALL_BYTES_PER_WORK = 1024 };
 
+bool call_begin_long_work(struct call *c); /* only for call_expect_work */
+
 static inline bool call_expect_work(struct call *c, uint64_t work)
 {
-    return work < c->env->long_work_min || c->env->begin_long_work == NULL ||
-           c->env->begin_long_work(c);
+    return work < c->env->long_work_min || call_begin_long_work(c);
 }
 
 /* The same for a command that only reads `count` elements. */
@@ -287,6 +334,10 @@ bool call_check_entry_size(struct call *c, size_t size);
  * this before changing a part of a string, with the size after the change. */
 bool call_check_string_size(struct call *c, uint64_t size);
 
+/* Counts `size` bytes of zeros that a string gains. They need memory but no room in the log entry.
+ * Replies an error and returns false if the run has added too many. */
+bool call_check_gap_size(struct call *c, uint64_t size);
+
 /* Returns true if a read-only command may store its result in the value, as PFCOUNT does with the
  * count. Returns false while writes are refused, or if `size` more bytes do not fit into the log
  * entry. */
@@ -327,10 +378,18 @@ void call_rename(struct call *c, struct bytes from, struct bytes to);
  * out.
  *
  * timeout_ms counts from the first run; 0 means no timeout. The next run finds a copy of `state` in
- * c->block_state. For example, XREAD stores the id there that `$` had in the first run. If another
+ * c->block.state. For example, XREAD stores the id there that `$` had in the first run. If another
  * node becomes the leader, the next run is on that node. So the format must not depend on the
  * machine, and the command must accept any bytes (L11). */
 bool call_block(struct call *c, int64_t timeout_ms, struct bytes state);
+
+/* Call this before call_block if other requests may find data in the keys in which this request has
+ * not found enough. Then the next blocked request runs, too. */
+void call_leave_data(struct call *c);
+
+/* Call this before call_block if the request must run again after this time, which is positive,
+ * even if no key has changed. */
+void call_retry_after(struct call *c, int64_t retry_ms);
 
 /* Call this before call_block if the request waits for new entries of a consumer group. Each entry
  * is delivered to one consumer only. So if several requests wait for the group and one of them
@@ -382,41 +441,7 @@ void call_set_idle_seconds(const struct call *c, struct object *object, int64_t 
  * GETDEL, must call this. Lookups of other commands are counted automatically. */
 void call_count_read(struct call *c, bool exists);
 
-/* Tells the processor to fetch the first keys of a command that uses several, so that the waits for
- * memory overlap. */
-void call_fetch_keys(const struct call *c);
-
-/* Makes the functions of this header use another database, which must exist. COPY and MOVE need
- * this. Objects that were looked up before stay valid until the next change. The command must
- * switch back at its end. */
+/* Makes the functions of this header use another database, which must exist. Objects that were
+ * looked up before stay valid until the next change. The session keeps the database that is in use
+ * when the command ends, so COPY and MOVE switch back, and SELECT does not. */
 void call_use_database(struct call *c, int database);
-
-/* ---- functions for exec/, not for commands ---- */
-
-/* Returns true if a key among the arguments is longer than OBJECT_KEY_MAX. keyspace/ asserts this
- * limit, so requests of clients must be checked before they run (L11). O(argc). */
-bool call_has_long_key(const struct command *command, const struct bytes *argv, int argc);
-
-/* Returns true if a run with these arguments needs the complete values of its keys in memory, not
- * only their heads. */
-static inline bool call_needs_values(const struct command *command, const struct bytes *argv,
-                                     int argc)
-{
-    if (command->needs_values != NULL)
-        return command->needs_values(argv, argc);
-    return (command->runs & RUN_HEAD_ONLY) == 0;
-}
-
-/* Looks up a key in memory, and caches the result for the command. Returns false if the key is
- * cold. *order becomes the key's position in the keyspace, and *object is its object in memory, or
- * NULL. */
-bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t *order,
-                         struct object **object);
-
-/* Runs the command function. If the run was aborted, its reply is replaced by an error. */
-void call_run(struct call *c);
-
-/* Makes the reply wait until all present changes of the shard are committed and applied. Needed for
- * replies that depend on the whole shard, such as that of DBSIZE. Also needed when EXEC fails
- * because a watched key has changed, because this reply reveals the change. */
-void call_wait_for_all_changes(struct call *c);

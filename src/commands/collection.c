@@ -100,11 +100,12 @@ void collection_scan(struct call *c, enum object_type type,
         return;
     if (!call_expect_reads(c, scan.count < value->count ? (uint64_t)scan.count : value->count))
         return;
-    struct buf *out = c->reply.out;
     struct buf elements = {0};
-    c->reply.out = &elements;
+    struct reply inner = c->reply;
+    inner.out = &elements;
+    struct reply outer = call_swap_reply(c, inner);
     uint64_t next = scan.cursor >> CURSOR_BITS != 0 ? 0 : step(value, &scan);
-    c->reply.out = out;
+    (void)call_swap_reply(c, outer);
     reply_scan(c, next, scan.reply_count, buf_bytes(&elements));
     buf_free(&elements);
 }

@@ -64,7 +64,7 @@ static void reply_redirect_if_any(struct call *c, struct exec_redirect redirect)
     if (redirect.reason == EXEC_REDIRECT_NONE)
         return;
     redirect_write_error(&redirect, c->session, &c->reply);
-    c->has_failed = true;
+    call_note_error(c);
 }
 
 static void cluster_count_keys(struct call *c)

@@ -69,7 +69,7 @@ struct box_client {
 
 BOX_UNUSED static void box_select(struct call *c)
 {
-    c->database = (int)strtol((const char *)c->argv[1].data, NULL, 10);
+    call_use_database(c, (int)strtol((const char *)c->argv[1].data, NULL, 10));
     reply_ok(&c->reply);
 }
 

@@ -10,7 +10,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
-#include "commands/call.h"
+#include "commands/call_run.h"
 #include "exec/exec.h"
 #include "exec/records/script_changes.h"
 #include "script/engine.h"
@@ -199,13 +199,15 @@ static inline void fake_run_queued(struct exec *exec, struct request *request,
         fake_run_one(exec, request, queued->command, queued->argv, &request->reply);
         return;
     }
-    struct call call = {.argv = queued->argv,
-                        .argc = queued->argc,
-                        .command = queued->command,
-                        .reply = request->reply,
-                        .database = request->result.database,
-                        .in_transaction = true,
-                        .session = request->session};
+    const struct call_setup setup = {.argv = queued->argv,
+                                     .argc = queued->argc,
+                                     .command = queued->command,
+                                     .reply = request->reply,
+                                     .database = request->result.database,
+                                     .in_transaction = true,
+                                     .session = request->session};
+    struct call call;
+    call_init(&call, &setup);
     queued->command->function(&call);
     request->result.database = call.database;
 }

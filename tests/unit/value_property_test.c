@@ -15,7 +15,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "commands/call.h"
+#include "commands/call_run.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
 #include "hot_box.h"
@@ -218,19 +218,18 @@ static void run_command(struct world *world)
     load_keys(world, command);
     open_entry(world);
     buf_clear(&world->reply);
-    struct call c = {.argv = drawn->argv,
-                     .argc = drawn->argc,
-                     .command = command,
-                     .table = world->table,
-                     .reply = {.out = &world->reply, .protocol = 3},
-                     .now_ms = world->now_ms,
-                     .now_us = world->now_ms * 1000,
-                     .random = prng_next(&world->prng),
-                     .types = &world->leader->env,
-                     .hot = world->leader,
-                     .keyspace = world->leader->databases[0],
-                     .env = &world->env,
-                     .entry_size_max = 1 << 24};
+    const struct call_setup setup = {.argv = drawn->argv,
+                                     .argc = drawn->argc,
+                                     .command = command,
+                                     .table = world->table,
+                                     .reply = {.out = &world->reply, .protocol = 3},
+                                     .now_us = (uint64_t)world->now_ms * 1000,
+                                     .random = prng_next(&world->prng),
+                                     .env = &world->env,
+                                     .entry_size_max = 1 << 24};
+    struct call c;
+    call_init(&c, &setup);
+    call_use_shard(&c, world->leader);
     call_run(&c);
     assert_true(world->reply.size > 0);
     world->runs++;

@@ -1,6 +1,7 @@
 /* SORT and SORT_RO. They reply the sorted elements of a list, set or sorted set, or the values of
  * other keys whose names contain these elements. All elements are copied first, because looking up
  * other keys may suspend the run. */
+#include <stdio.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -52,8 +53,10 @@ static bool pattern_is_allowed(struct call *c, const char *option, struct bytes 
 {
     if (!c->env->has_many_shards || !is_pattern(pattern))
         return true;
-    c->fails_run = true;
-    call_error(c, "ERR %s option of SORT is not supported with several shards", option);
+    char text[80];
+    (void)snprintf(text, sizeof(text), "ERR %s option of SORT is not supported with several shards",
+                   option);
+    call_error_and_fail_run(c, text);
     return false;
 }
 

@@ -186,7 +186,8 @@ void list_blmovem(struct call *c)
         try_move(c, move))
         return;
     /* A list that is too short for this request may be long enough for the next one. */
-    c->leaves_data = move.is_exact;
+    if (move.is_exact)
+        call_leave_data(c);
     if (!call_block(c, timeout_ms, bytes_of(NULL, 0)))
         reply_null_array(&c->reply);
 }

@@ -196,7 +196,7 @@ static void append_state(const struct read *read, struct buf *state)
 /* The state may come from another node. If it belongs to another request, it is ignored. */
 static bool has_state(const struct call *c, const struct read *read)
 {
-    return c->block_state.size == (size_t)read->stream_count * STATE_ID_SIZE &&
+    return c->block.state.size == (size_t)read->stream_count * STATE_ID_SIZE &&
            has_relative_ids(c, read);
 }
 
@@ -207,7 +207,7 @@ static bool parse_sources(struct call *c, struct read *read)
         if (!parse_source(c, read, i, &read->sources[i]))
             return false;
     }
-    struct fields state = fields_of(c->block_state);
+    struct fields state = fields_of(c->block.state);
     int known = has_state(c, read) ? read->stream_count : 0;
     for (int i = 0; i < known; i++) {
         read->sources[i].after.ms = read_u64(&state);
@@ -273,7 +273,7 @@ static void find_claimable_entries(struct call *c, const struct read *read)
         read->min_idle_ms > CLAIM_RETRY_MIN_MS ? read->min_idle_ms : CLAIM_RETRY_MIN_MS;
     for (int i = 0; i < read->stream_count && !c->has_failed; i++)
         wait_ms = find_claimable_entries_of_stream(c, read, i, wait_ms);
-    c->retry_ms = wait_ms > 0 ? wait_ms : 1;
+    call_retry_after(c, wait_ms > 0 ? wait_ms : 1);
 }
 
 /* Returns true if the command must examine its streams before it may block again. XREADGROUP must
@@ -504,7 +504,7 @@ static bool block(struct call *c, const struct read *read)
 {
     struct buf state = {0};
     if (has_state(c, read) || !has_relative_ids(c, read))
-        return call_block(c, read->timeout_ms, c->block_state);
+        return call_block(c, read->timeout_ms, c->block.state);
     append_state(read, &state);
     bool is_blocked = call_block(c, read->timeout_ms, buf_bytes(&state));
     buf_free(&state);
@@ -526,7 +526,7 @@ static void reply_or_block(struct call *c, struct read *read, bool *is_ready)
         count = find_ready_streams(c, read, is_ready);
         if (read->is_group && count > 0 && !call_check_edit_size(c))
             return;
-        if (read->is_group && (count > 0 || !c->was_blocked) &&
+        if (read->is_group && (count > 0 || !c->block.was_blocked) &&
             !update_consumers(c, read, is_ready))
             return;
     }
@@ -538,7 +538,7 @@ static void reply_or_block(struct call *c, struct read *read, bool *is_ready)
 
 static void run_read(struct call *c, struct read read)
 {
-    if (c->is_timed_out) {
+    if (c->block.is_timed_out) {
         reply_null_array(&c->reply);
         return;
     }

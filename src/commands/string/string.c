@@ -327,13 +327,13 @@ static const struct object *find_string_or_null(struct call *c, struct bytes key
 static void reserve_reply_space(struct call *c, int at)
 {
     enum { HEAD_SIZE = 16 };
-    uint64_t hits = c->env->keyspace_hits, misses = c->env->keyspace_misses;
     size_t size = 0;
-    for (int i = at; i < c->argc; i++)
-        size += string_size(find_string_or_null(c, c->argv[i])) + HEAD_SIZE;
+    for (int i = at; i < c->argc; i++) {
+        const struct object *object = call_find_again(c, c->argv[i]);
+        bool is_string = object != NULL && object->type == TYPE_STRING;
+        size += (is_string ? string_size(object) : 0) + HEAD_SIZE;
+    }
     reply_reserve(&c->reply, size);
-    c->env->keyspace_hits = hits;
-    c->env->keyspace_misses = misses;
 }
 
 void string_mget(struct call *c)

@@ -58,20 +58,6 @@ void string_getrange(struct call *c)
     reply_bulk(&c->reply, part);
 }
 
-/* The gaps in strings need memory but no room in the log entry, so entry-max does not limit them.
- */
-static bool check_gap_size(struct call *c, uint64_t size)
-{
-    enum { GAPS_SIZE_MAX = 1 << 30 };
-    if (c->gap_size + size <= GAPS_SIZE_MAX) {
-        c->gap_size += size;
-        return true;
-    }
-    c->fails_run = true;
-    call_error(c, "ERR a script or transaction may fill at most 1 GB of strings with zeros");
-    return false;
-}
-
 /* Checks the size that the change needs in the log entry. For a long string, the log entry contains
  * the written bytes, the rest of the first and the last chunk that they touch, and the chunk in
  * which the old value ended. Chunks of zeros in a gap are not logged. For a short string, the entry
@@ -84,7 +70,8 @@ bool string_check_part_size(struct call *c, uint64_t old_size, uint64_t new_size
         return false;
     size_t ends = new_size < ENDS_SIZE ? (size_t)new_size : ENDS_SIZE;
     uint64_t gap = new_size > old_size + written ? new_size - old_size - written : 0;
-    return call_check_entry_size(c, c->argv[1].size + written + ends) && check_gap_size(c, gap);
+    return call_check_entry_size(c, c->argv[1].size + written + ends) &&
+           call_check_gap_size(c, gap);
 }
 
 void string_append(struct call *c)

@@ -2,16 +2,17 @@
  * lock all shards, so no other request changes a key meanwhile. */
 #include <stdio.h>
 
+#include "commands/call_run.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/debug_digest.h"
-#include "exec/state/entry.h"
-#include "exec/state/gate.h"
+#include "exec/internal.h"
+#include "exec/request/prepare.h"
 #include "exec/run/key_walk.h"
 #include "exec/run/lend.h"
-#include "exec/state/load.h"
-#include "exec/request/prepare.h"
 #include "exec/run/suspend.h"
-#include "exec/internal.h"
+#include "exec/state/entry.h"
+#include "exec/state/gate.h"
+#include "exec/state/load.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 
@@ -81,7 +82,7 @@ static struct object *find_or_load_object(struct run *run, struct exec_shard *es
         }
         wake = exec_load_key_and_wait(run, es, keyspace, order, key, object, true);
     }
-    run->call.is_aborted = true; /* call_run replies with IOERR. */
+    call_abort(&run->call); /* call_run replies with IOERR. */
     return NULL;
 }
 
@@ -343,7 +344,7 @@ static void create_key(struct run *run, struct bytes key, struct bytes value)
     exec_open_entry(es);
     ASSERT(es->hot->is_open);
     call_set_string(&inner, key, value, CALL_NO_EXPIRE);
-    run->call.changes += inner.changes;
+    call_count_changes(&run->call, inner.changes);
     exec_add_gate(run, es, es->hot->open_index);
 }
 
@@ -384,7 +385,7 @@ void debug_populate(struct call *c)
     struct call first;
     exec_prepare_call(&run->exec->shards[0], &first, run->request);
     if (!call_check_entry_size(&first, prefix.size + (size_t)size)) {
-        c->has_failed = true;
+        call_note_error(c);
         return;
     }
     struct buf key = {0}, value = {0};

@@ -4,18 +4,19 @@
  * the script has run for longer than busy-reply-threshold, they get the error BUSY. */
 #include "base/mutants.h"
 #include "base/number.h"
-#include "exec/request/admit.h"
-#include "exec/state/entry.h"
+#include "commands/call_run.h"
+#include "exec/commands/tables.h"
 #include "exec/records/functions.h"
+#include "exec/records/script_changes.h"
+#include "exec/request/admit.h"
+#include "exec/request/route.h"
+#include "exec/request/transaction.h"
+#include "exec/run/suspend.h"
+#include "exec/run/undo.h"
+#include "exec/state/entry.h"
 #include "exec/state/gate.h"
 #include "exec/state/leader.h"
 #include "exec/state/queue.h"
-#include "exec/request/route.h"
-#include "exec/records/script_changes.h"
-#include "exec/run/suspend.h"
-#include "exec/commands/tables.h"
-#include "exec/request/transaction.h"
-#include "exec/run/undo.h"
 #include "keyspace/records.h"
 #include "placement/router.h"
 
@@ -123,25 +124,13 @@ static void run_command(struct evaluation *evaluation, const struct command *com
                         struct reply reply)
 {
     struct call *c = evaluation->call;
-    const struct call outer = *c;
-    ASSERT(!evaluation->run->is_aborted && command->function != NULL && !c->in_script);
+    ASSERT(!evaluation->run->is_aborted);
     evaluation->has_written |= (command->flags & CMD_WRITE) != 0;
-    c->argv = argv;
-    c->argc = argc;
-    c->command = command;
-    c->reply = reply;
-    c->in_transaction = c->in_script = true;
+    const struct call_outer outer = call_enter_script_command(c, command, argv, argc, reply);
     /* The time up to now was spent by the script itself, not by the command that it calls. */
     exec_add_busy_time(evaluation->run->exec, evaluation->run->request);
     exec_run_inner_command(evaluation->run, container);
-    c->argv = outer.argv;
-    c->argc = outer.argc;
-    c->command = outer.command;
-    c->reply = outer.reply;
-    c->in_transaction = outer.in_transaction;
-    c->in_script = false;
-    c->has_failed = false;
-    c->found_count = 0;
+    call_leave_script_command(c, &outer);
 }
 
 /* Reports a refused command to server/, which counts it as a rejected call in INFO commandstats. */
@@ -309,7 +298,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     list_remove(&evaluation.link);
     if (evaluation.is_killed)
         exec_fail_run_with_reply(run, reply_begin);
-    c->is_error_counted = evaluation.script.is_error_counted;
+    call_set_error_counted(c, evaluation.script.is_error_counted);
     call_use_database(c, database); /* A SELECT in the script has no effect after the script. */
 }
 

@@ -1,11 +1,12 @@
 /* FLUSHDB, FLUSHALL and SWAPDB. Each database refers to a keyspace by its id, and these commands
  * only change the ids, so they write O(1) rows. The rows of an unused id are deleted in the
  * background. */
+#include "commands/call_run.h"
+#include "exec/commands/tables.h"
+#include "exec/run/suspend.h"
 #include "exec/state/entry.h"
 #include "exec/state/gate.h"
 #include "exec/state/load.h"
-#include "exec/run/suspend.h"
-#include "exec/commands/tables.h"
 #include "keyspace/slot.h"
 #include "keyspace/watch.h"
 
@@ -81,7 +82,7 @@ static void flush_shard(struct call *c, struct exec_shard *es, int database)
     struct watched watched = {es->hot, database, c->now_ms};
     open_entry_for_databases(run_of(c), es);
     watch_notify_database(es->hot->watches, database, is_changed_by_removal, &watched);
-    c->changes += (uint64_t)es->hot->databases[database]->keys;
+    call_count_changes(c, (uint64_t)es->hot->databases[database]->keys);
     struct keyspace *old = hot_flush_database(es->hot, database);
     exec_abandon_loads(es, old);
     exec_add_gate(run_of(c), es, es->hot->open_index);
@@ -95,9 +96,7 @@ static void flush_databases(struct call *c, int first, int last)
         for (int database = first; database <= last && shard_set_has(&run->shards, id); database++)
             flush_shard(c, &run->exec->shards[id], database);
     }
-    c->found_count = 0;
-    if (c->hot != NULL)
-        c->keyspace = c->hot->databases[c->database];
+    call_use_database(c, c->database); /* The database has a new keyspace. */
     reply_ok(&c->reply);
 }
 
@@ -162,9 +161,8 @@ static void swapdb_command(struct call *c)
     }
     if (a != b)
         swap_databases(c, &exec->shards[0], a, b);
-    c->changes++;
-    c->found_count = 0;
-    c->keyspace = c->hot->databases[c->database];
+    call_count_changes(c, 1);
+    call_use_database(c, c->database); /* The database may have another keyspace. */
     reply_ok(&c->reply);
 }
 

@@ -131,16 +131,17 @@ void exec_wake_timed_out_requests(struct exec *exec)
 static void join_queues_of_keys(struct exec_shard *es, struct request *request,
                                 const struct call *c)
 {
-    ASSERT(c->awaited_type != TYPE_NONE);
+    ASSERT(c->block.awaited_type != TYPE_NONE);
     struct command_key_list list;
     command_key_list_init(&list, request->command, request->argv, request->argc);
     for (int i = 0; i < list.count; i++) {
         struct awaited awaited = {.database = request->database,
                                   .key = request->argv[list.keys[i].position],
-                                  .type = c->awaited_type,
-                                  .is_shared = c->awaited_type != TYPE_STREAM || c->awaits_group,
-                                  .group = c->awaited_group,
-                                  .is_claim = c->awaits_claims};
+                                  .type = c->block.awaited_type,
+                                  .is_shared =
+                                      c->block.awaited_type != TYPE_STREAM || c->block.awaits_group,
+                                  .group = c->block.awaited_group,
+                                  .is_claim = c->block.awaits_claims};
         if ((list.keys[i].flags & KEY_INSERT) == 0)
             waiters_add(es->waiters, &request->wait.block.waiter, &awaited);
     }
@@ -152,7 +153,7 @@ static void note_block_state(struct exec_shard *es, struct request *request, con
 {
     const struct exec_callbacks *callbacks = &es->exec->callbacks;
     struct exec_gate *gate = &request->wait.block.state_gate;
-    *gate = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c->gate};
+    *gate = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c->shard.gate};
     if (request->origin != NULL && callbacks->blocked != NULL)
         callbacks->blocked(callbacks->context, request->session, gate);
 }
@@ -180,14 +181,14 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
                                     const struct call *c)
 {
     struct request_block *block = &request->wait.block;
-    ASSERT(c->blocks && exec_leads(es) && request->queue == NULL);
+    ASSERT(c->block.is_blocked && exec_leads(es) && request->queue == NULL);
     if (!block->is_waiting) {
         block->is_waiting = true;
         block->shard = es->id;
         block->timeout_us = block->deadline_us = UINT64_MAX;
         waiter_init(&block->waiter);
         join_queues_of_keys(es, request, c);
-        uint64_t wait_ms = (uint64_t)c->block_timeout_ms, now_us = es->exec->now.boot_us;
+        uint64_t wait_ms = (uint64_t)c->block.timeout_ms, now_us = es->exec->now.boot_us;
         uint64_t waited_us = NODE_MUTANT(timeouts_begin_again) ? 0 : request->waited_us;
         if (wait_ms > 0 && wait_ms < (UINT64_MAX - now_us) / 1000) {
             uint64_t wait_us = wait_ms * 1000;
@@ -196,13 +197,13 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
         es->exec->blocked_count++;
         if (request->token != NULL)
             exec_add_blocked_token(es, request);
-    } else if (c->leaves_data) {
+    } else if (c->block.leaves_data) {
         waiters_pass_on(es->waiters, &block->waiter);
     }
-    if (c->has_new_state)
+    if (c->block.has_new_state)
         note_block_state(es, request, c);
     ASSERT(block->shard == es->id && list_is_empty(&request->wait.link));
-    set_deadline(es->exec, request, c->retry_ms);
+    set_deadline(es->exec, request, c->block.retry_ms);
     ASSERT(block->deadline_us <= block->timeout_us);
     request->wait.stage = STAGE_BLOCKED;
     list_push_back(&es->exec->blocked, &request->wait.link);

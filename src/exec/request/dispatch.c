@@ -2,16 +2,17 @@
 
 #include "base/mutants.h"
 
+#include "commands/call_run.h"
 #include "exec/request/admit.h"
 #include "exec/request/block.h"
+#include "exec/request/once.h"
+#include "exec/request/prepare.h"
+#include "exec/request/run.h"
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"
 #include "exec/state/gate.h"
 #include "exec/state/load.h"
-#include "exec/request/once.h"
-#include "exec/request/prepare.h"
 #include "exec/state/queue.h"
-#include "exec/request/run.h"
 #include "os/crash.h"
 
 /* ---- commands that run without a fiber ---- */
@@ -38,12 +39,12 @@ static enum exec_result wait_for_keys(struct exec *exec, struct request *request
 static enum exec_result wait_for_key_change(struct exec_shard *es, struct request *request,
                                             const struct call *c)
 {
-    ASSERT(c->blocks && request->queue == NULL);
+    ASSERT(c->block.is_blocked && request->queue == NULL);
     if (!c->is_replica)
         return exec_block_request(es, request, c);
     /* Only the leader can wake a request that waits for a key, so the request is redirected. The
      * leader may have newer entries, which a new state does not consider. */
-    if (c->has_new_state)
+    if (c->block.has_new_state)
         buf_free(&request->block_state);
     request->wait.needs_leader = true;
     exec_make_request_ready(es->exec, request);
@@ -70,7 +71,7 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         exec_check_block_state(es, request);
     exec_prepare_call(es, &c, request);
     exec->has_read_now = false;
-    if (!c.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
+    if (!c.shard.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
         return wait_for_keys(exec, request);
     exec_open_entry(es);
     exec->env.context = NULL;
@@ -85,9 +86,9 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         return run_on_fiber(es, request);
     }
     exec->counters.changes += c.changes;
-    if (c.blocks)
+    if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
-    if (c.part_of != NULL) {
+    if (c.missing_part.string != NULL) {
         exec_load_string_part(es, request, &c);
         return wait_for_loads(request);
     }
@@ -96,12 +97,13 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     request->result.database = c.database;
     request->result.has_failed = c.has_failed;
     request->result.changes = c.changes;
-    exec_record_effect(es, request, c.gate);
+    exec_record_effect(es, request, c.shard.gate);
     exec_close_full_entry(es);
-    if (c.gate == 0)
+    if (c.shard.gate == 0)
         return exec_complete_request(exec, request, 0);
-    ASSERT(exec_leads(es) && c.gate <= es->hot->open_index);
-    exec->gates[0] = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c.gate};
+    ASSERT(exec_leads(es) && c.shard.gate <= es->hot->open_index);
+    exec->gates[0] =
+        (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c.shard.gate};
     return exec_complete_request(exec, request, 1);
 }
 

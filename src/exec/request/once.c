@@ -13,11 +13,12 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "codec/resp_stored.h"
-#include "exec/state/entry.h"
+#include "commands/call_run.h"
 #include "exec/background/evict.h"
+#include "exec/request/route.h"
+#include "exec/state/entry.h"
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
-#include "exec/request/route.h"
 
 enum { DIGEST_SIZE = 16, HEAD_SIZE = DIGEST_SIZE + 1, ENTRY_SHARE = 8 };
 enum outcome { ONCE_STORED = 0, ONCE_TOO_LARGE = 1 };
@@ -210,11 +211,13 @@ void exec_begin_once(struct once_reply *once, const struct request *request, str
     *once = (struct once_reply){.reply = c->reply};
     if (c->reply.bound != NULL)
         once->bound = *c->reply.bound;
-    c->reply = (struct reply){.out = &once->stored,
-                              .protocol = REPLY_STORED,
-                              .bound = c->reply.bound == NULL ? NULL : &once->bound};
+    struct reply stored = {.out = &once->stored,
+                           .protocol = REPLY_STORED,
+                           .bound = c->reply.bound == NULL ? NULL : &once->bound};
+    (void)call_swap_reply(c, stored);
     /* The entry needs room for the reply. */
-    c->entry_size_max -= reply_size_max(CONTAINER_OF(c->env, struct exec, env)) + ONCE_TOKEN_MAX;
+    call_reserve_entry_size(c, reply_size_max(CONTAINER_OF(c->env, struct exec, env)) +
+                                   ONCE_TOKEN_MAX);
 }
 
 /* Returns whether a repeated request must get the same reply. EXEC has executed nothing if a
@@ -262,7 +265,7 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
     ASSERT(found == HOT_MISSING || (found == HOT_COLD && object == NULL));
     (void)hot_set_string(hot, tokens, order, *request->token, object, buf_bytes(&value),
                          end_of_token_ms(es));
-    c->gate = hot->open_index;
+    call_set_gate(c, hot->open_index);
     buf_free(&value);
 }
 
@@ -272,9 +275,9 @@ void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct 
     if (!has_token(request))
         return;
     ASSERT(c->reply.out == &once->stored);
-    c->reply = once->reply;
+    (void)call_swap_reply(c, once->reply);
     const struct run *run = request->wait.run;
-    bool is_complete = !c->blocks && !c->needs_fiber && c->part_of == NULL;
+    bool is_complete = !c->block.is_blocked && !c->needs_fiber && c->missing_part.string == NULL;
     bool has_reply = (run == NULL || !run->is_aborted) && is_complete;
     if (has_reply && must_store_reply(request, c, buf_bytes(&once->stored)) &&
         !NODE_MUTANT(tokens_are_not_stored))

@@ -1,5 +1,6 @@
 #include "exec/request/prepare.h"
 
+#include "commands/call_run.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
 #include "keyspace/watch.h"
@@ -11,10 +12,8 @@ enum { KEYS_PRELOADED_MAX = 32 };
 void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *request)
 {
     exec_prepare_call_without_shard(es->exec, c, request, exec_read_time_us(es));
-    c->types = &es->hot->env;
-    c->hot = es->hot;
-    c->keyspace = es->hot->databases[request->database];
-    ASSERT(c->keyspace->database == request->database);
+    call_use_shard(c, es->hot);
+    ASSERT(c->shard.keyspace->database == request->database);
 }
 
 void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct request *request,
@@ -22,31 +21,28 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
 {
     struct request_block *block = &request->wait.block;
     ASSERT(request->database >= 0 && request->database < HOT_DATABASES);
-    /* c->found needs no initial value. gcc would clear the whole struct with `rep stos`, which
-     * takes longer than the rest of this function. */
-    memset(c, 0, offsetof(struct call, found));
-    c->found_count = 0;
-    c->argv = request->argv;
-    c->argc = request->argc;
-    c->command = request->command;
-    c->table = exec->table;
-    c->reply = request->reply;
-    c->database = request->database;
-    c->now_ms = (int64_t)(now_us / 1000);
-    c->now_us = (int64_t)now_us;
-    c->is_replica = request->wait.reads_replica;
-    c->random = prng_next(&exec->prng);
-    c->session = request->session;
-    c->keeps_access = request->keeps_access;
-    c->env = &exec->env;
-    c->entry_size_max = exec->limits.entry_size_max;
-    c->was_blocked = block->is_waiting;
-    c->is_timed_out = block->is_timed_out;
-    c->block_state = buf_bytes(&request->block_state);
-    c->block_state_out = request->queue == NULL ? &request->block_state : NULL;
-    c->part = exec_get_loaded_part(request);
-    c->hashed_key = request->hashed.key;
-    c->hashed_order = request->hashed.order;
+    const struct call_setup setup = {
+        .argv = request->argv,
+        .argc = request->argc,
+        .command = request->command,
+        .table = exec->table,
+        .reply = request->reply,
+        .database = request->database,
+        .now_us = now_us,
+        .random = prng_next(&exec->prng),
+        .session = request->session,
+        .is_replica = request->wait.reads_replica,
+        .keeps_access = request->keeps_access,
+        .env = &exec->env,
+        .entry_size_max = exec->limits.entry_size_max,
+        .was_blocked = block->is_waiting,
+        .is_timed_out = block->is_timed_out,
+        .block_state = &request->block_state,
+        .part = exec_get_loaded_part(request),
+        .hashed_key = request->hashed.key,
+        .hashed_order = request->hashed.order,
+    };
+    call_init(c, &setup);
 }
 
 /* ---- commands that run without a fiber ---- */
@@ -64,22 +60,23 @@ static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request
         struct bytes key = c->argv[keys[i].position];
         if (call_find_in_memory(c, key, needs_value, &order, &object))
             continue;
-        struct load *load = takes_parts
-                                ? exec_load_short_string(es, c->keyspace, order, key, object,
-                                                         exec_partial_load_threshold(es->exec))
-                                : exec_load_key(es, c->keyspace, order, key, object, needs_value);
+        struct load *load =
+            takes_parts ? exec_load_short_string(es, c->shard.keyspace, order, key, object,
+                                                 exec_partial_load_threshold(es->exec))
+                        : exec_load_key(es, c->shard.keyspace, order, key, object, needs_value);
         if (load != NULL) {
             exec_join_load(load, request);
             is_loaded = false;
         }
-        c->found_count = 0; /* The load may have moved objects that an earlier look-up has found. */
+        call_clear_lookups(
+            c); /* The load may have moved objects that an earlier look-up has found. */
     }
     return is_loaded;
 }
 
 bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *request)
 {
-    ASSERT(!c->keyspace->is_complete && request->queue == NULL);
+    ASSERT(!c->shard.keyspace->is_complete && request->queue == NULL);
     struct command_key_list list;
     command_key_list_init(&list, c->command, c->argv, c->argc);
     exec_open_entry(es); /* call_find_in_memory deletes expired keys, which needs an open entry. */
@@ -107,10 +104,11 @@ static void preload_key(struct preload *preload, struct bytes key, bool needs_va
     struct call *c = &preload->call;
     uint64_t order;
     struct object *object;
-    c->found_count = 0;
-    if (c->keyspace->is_complete || call_find_in_memory(c, key, needs_value, &order, &object))
+    call_clear_lookups(c);
+    if (c->shard.keyspace->is_complete || call_find_in_memory(c, key, needs_value, &order, &object))
         return;
-    struct load *load = exec_load_key(preload->es, c->keyspace, order, key, object, needs_value);
+    struct load *load =
+        exec_load_key(preload->es, c->shard.keyspace, order, key, object, needs_value);
     if (load == NULL)
         return;
     exec_join_load(load, preload->request);
@@ -123,9 +121,9 @@ static void preload_watched_key(void *context, int database, struct bytes key)
 {
     ASSERT(database >= 0 && database < HOT_DATABASES);
     struct preload *preload = context;
-    preload->call.keyspace = preload->es->hot->databases[database];
+    call_use_database(&preload->call, database);
     preload_key(preload, key, false);
-    preload->call.keyspace = preload->es->hot->databases[preload->request->database];
+    call_use_database(&preload->call, preload->request->database);
 }
 
 static void preload_queued_command(struct preload *preload, const struct queued *queued)
@@ -149,7 +147,7 @@ bool exec_load_request_keys(struct exec_shard *es, struct request *request)
     struct preload preload = {.es = es, .request = request, .is_loaded = true};
     exec_prepare_call(es, &preload.call, request);
     /* Loading a key does not count as an access to the key. */
-    preload.call.keeps_access = true;
+    call_set_keeps_access(&preload.call, true);
     exec_open_entry(es);
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, preload_watched_key, &preload);

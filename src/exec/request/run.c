@@ -4,20 +4,21 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "commands/call_run.h"
 #include "exec/request/admit.h"
+#include "exec/request/once.h"
+#include "exec/request/prepare.h"
+#include "exec/request/transaction.h"
+#include "exec/run/lend.h"
+#include "exec/run/suspend.h"
+#include "exec/run/undo.h"
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
 #include "exec/state/leader.h"
-#include "exec/run/lend.h"
 #include "exec/state/load.h"
-#include "exec/request/once.h"
-#include "exec/request/prepare.h"
 #include "exec/state/queue.h"
-#include "exec/run/suspend.h"
-#include "exec/request/transaction.h"
-#include "exec/run/undo.h"
 
 /* ---- the shards of a run ---- */
 
@@ -113,17 +114,14 @@ static void discard_reply(struct run *run)
     ASSERT(run->is_aborted && request->reply.out->size >= run->reply_from);
     ASSERT(run->lost != NULL); /* exec_abort_run has recorded the reason. */
     request->reply.out->size = run->reply_from;
-    if (run->call.has_new_state)
+    if (run->call.block.has_new_state)
         buf_free(&request->block_state); /* Another node blocks the request. */
     if (run->lost_text != NULL)
         reply_error(&request->reply, "%s", run->lost_text);
     else
         request->result.redirect = run->shard == NULL ? exec_get_redirect_to_all(run->lost, request)
                                                       : exec_get_leader_redirect(run->lost, -1);
-    run->call.database = request->database;
-    run->call.has_failed = true;
-    run->call.is_error_counted = false;
-    run->call.changes = 0;
+    call_discard_result(&run->call, request->database);
 }
 
 /* Starts the request of a replica read again, because a snapshot has replaced the rows, or because
@@ -153,7 +151,7 @@ static enum exec_result end_run(struct run *run)
     struct exec *exec = run->exec;
     struct request *request = run->request;
     ASSERT(request->wait.run == run);
-    if (run->call.blocks && !run->is_aborted)
+    if (run->call.block.is_blocked && !run->is_aborted)
         exec_redirect_run(run); /* Only the leader can wake a request that waits for a key. */
     if (run->is_aborted && run->is_replica && !run->is_redirected && !request->result.is_culprit)
         return restart_request(run);

@@ -1,11 +1,12 @@
 #include "exec/request/transaction.h"
 
 #include "base/mutants.h"
-#include "exec/state/entry.h"
-#include "exec/run/lend.h"
+#include "commands/call_run.h"
 #include "exec/request/route.h"
+#include "exec/run/lend.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
+#include "exec/state/entry.h"
 #include "keyspace/slot.h"
 #include "keyspace/watch.h"
 #include "placement/router.h"
@@ -87,19 +88,13 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     /* This offset remains valid while the command is suspended; see server/session/output.h. */
     size_t reply_begin = c->reply.out->size;
     ASSERT(!run->is_aborted && !c->is_aborted);
-    ASSERT(c->database >= 0 && c->database < HOT_DATABASES);
-    c->keyspace = c->hot == NULL ? NULL : c->hot->databases[c->database];
-    c->found_count = 0;
-    c->has_reserved = c->has_failed = c->is_error_counted = false;
-    c->random = prng_next(&run->exec->prng);
     c->env->context = run;
     if ((c->command->runs & RUN_SCRIPT) != 0)
         report_script(run);
-    call_run(c);
+    bool may_continue = call_run_inner(c, prng_next(&run->exec->prng));
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
-    if (c->fails_run && exec_request_may_write(run->request))
+    if (!may_continue && exec_request_may_write(run->request))
         exec_fail_run_with_reply(run, reply_begin);
-    c->fails_run = false;
     run->has_published |= command_publishes(c->command);
     exec_add_busy_time(run->exec, run->request);
     if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
@@ -112,10 +107,7 @@ static void run_queued_command(struct run *run, const struct queued *queued)
 {
     ASSERT(run->call.in_transaction);
     ASSERT(queued->command != NULL && queued->argc > 0);
-    struct call *c = &run->call;
-    c->argv = queued->argv;
-    c->argc = queued->argc;
-    c->command = queued->command;
+    call_set_command(&run->call, queued->command, queued->argv, queued->argc);
     exec_run_inner_command(run, NULL);
 }
 
@@ -201,13 +193,12 @@ void exec_run_transaction(struct run *run)
     /* The changes of the transaction itself must not count as changes of watched keys. */
     if (request->watches != NULL)
         exec_unwatch_all(run->exec, request->watches);
-    c->in_transaction = true;
+    call_begin_transaction(c);
     /* The time up to now was spent by EXEC itself, not by its first queued command. */
     exec_add_busy_time(run->exec, request);
     reply_array(&c->reply, (size_t)request->queue_count);
     run_queued_commands(run);
-    /* EXEC itself succeeds even if a queued command has failed. */
-    c->has_failed = c->is_error_counted = false;
+    call_end_transaction(c);
 }
 
 /* ---- WATCH ---- */

@@ -2,9 +2,9 @@
 
 #include "base/mem.h"
 #include "exec/request/admit.h"
+#include "exec/run/suspend.h"
 #include "exec/state/ahead_order.h"
 #include "exec/state/gate.h"
-#include "exec/run/suspend.h"
 #include "keyspace/head_row.h"
 #include "store/row_key.h"
 
@@ -314,8 +314,8 @@ void key_slice_free(struct key_slice *slice)
 
 void key_slice_reply_error(struct call *c, const struct exec_shard *es)
 {
-    c->fails_run = exec_run_may_read_shard(run_of(c), es);
-    call_error(c, c->fails_run
-                      ? "IOERR keys could not be read from disk; see the log"
-                      : "TRYAGAIN This node lost the leadership of a shard while it read the keys");
+    if (exec_run_may_read_shard(run_of(c), es))
+        call_error_and_fail_run(c, "IOERR keys could not be read from disk; see the log");
+    else
+        call_error(c, "TRYAGAIN This node lost the leadership of a shard while it read the keys");
 }

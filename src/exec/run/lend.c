@@ -2,13 +2,14 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "commands/call_run.h"
+#include "exec/background/evict.h"
+#include "exec/background/memory.h"
+#include "exec/run/suspend.h"
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
-#include "exec/background/evict.h"
-#include "exec/background/memory.h"
 #include "exec/state/queue.h"
-#include "exec/run/suspend.h"
 #include "os/crash.h"
 
 /* A keyspace event that the command has reported on the helper thread. In lend->events, the key
@@ -220,12 +221,12 @@ static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct byt
     struct run *run = run_of(c);
     struct lend *lend = run->lend;
     return_to_loop(run);
-    c->env = lend->loop_env;
+    call_set_env(c, lend->loop_env);
     /* If the key cannot be loaded, the command changes nothing more and ends soon. */
     if (run->is_aborted || !exec_load_cold_key(c, order, key, needs_value))
         return false;
     if (move_to_helper(run))
-        c->env = &lend->env;
+        call_set_env(c, &lend->env);
     return true;
 }
 
@@ -282,49 +283,46 @@ static void prepare_lent_call(struct lend *lend, struct call *c)
 
 static void use_lent_call(struct lend *lend, struct call *c)
 {
-    c->env = &lend->env;
-    c->reply.out = &lend->reply;
-    c->reply.bound = lend->loop_reply.bound == NULL ? NULL : &lend->bound;
+    call_set_env(c, &lend->env);
+    struct reply reply = c->reply;
+    reply.out = &lend->reply;
+    reply.bound = lend->loop_reply.bound == NULL ? NULL : &lend->bound;
+    (void)call_swap_reply(c, reply);
 }
 
 /* A command without a fiber cannot be suspended. It returns at once and is started again on a fiber
  * (run_without_fiber). Two kinds of commands stay on the event loop: those that may wait for a key,
  * because a run cannot do this, and commands inside a run that uses all shards. */
-bool exec_move_command_to_helper(struct call *c)
+enum call_thread exec_move_command_to_helper(struct call *c)
 {
     struct run *run = run_of(c);
-    if (run == NULL) {
-        c->needs_fiber = (c->command->flags & CMD_BLOCKING) == 0;
-        return !c->needs_fiber;
-    }
+    if (run == NULL)
+        return (c->command->flags & CMD_BLOCKING) == 0 ? CALL_NEEDS_FIBER : CALL_SAME_THREAD;
     if (run->shard == NULL || !run->is_exclusive || run->lend != NULL)
-        return true;
+        return CALL_SAME_THREAD;
     ASSERT(c == &run->call);
     struct lend *lend = lend_new(run);
     prepare_lent_call(lend, c);
     if (!move_to_helper(run)) {
         lend_free(lend);
-        return true;
+        return CALL_SAME_THREAD;
     }
     use_lent_call(lend, c);
-    c->has_moved = true;
-    return true;
+    return CALL_HELPER_THREAD;
 }
 
 void exec_return_command_to_loop(struct call *c)
 {
     struct run *run = run_of(c);
     struct lend *lend = run->lend;
-    ASSERT(c->has_moved && lend != NULL);
-    c->has_moved = false;
     if (c->env == &lend->env)
         return_to_loop(run);
-    c->env = lend->loop_env;
+    call_set_env(c, lend->loop_env);
     c->env->keyspace_hits += lend->env.keyspace_hits;
     c->env->keyspace_misses += lend->env.keyspace_misses;
     c->env->expired_keys += lend->env.expired_keys;
     c->env->expired_subkeys += lend->env.expired_subkeys;
-    c->reply = lend->loop_reply;
+    (void)call_swap_reply(c, lend->loop_reply);
     if (lend->bound.is_exceeded)
         c->reply.bound->is_exceeded = true;
     reply_move_from(&c->reply, &lend->reply);

@@ -22,7 +22,7 @@ static inline bool exec_is_lent(const struct exec_shard *es)
 }
 
 /* Implements call_env.begin_long_work and call_env.end_long_work. */
-bool exec_move_command_to_helper(struct call *c);
+enum call_thread exec_move_command_to_helper(struct call *c);
 void exec_return_command_to_loop(struct call *c);
 
 /* Closes and proposes the open entry of the run. If the entry is large, a helper thread encodes its

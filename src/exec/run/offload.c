@@ -2,8 +2,8 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
-#include "exec/state/queue.h"
 #include "exec/run/suspend.h"
+#include "exec/state/queue.h"
 #include "keyspace/slot.h"
 #include "os/crash.h"
 
@@ -78,7 +78,8 @@ static void remove_keys_from_memory(const struct call *c)
     command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = c->argv[list.keys[i].position];
-        hot_drop_key(c->hot, c->keyspace, hot_key_order(c->hot, slot_of_key(key), key), key);
+        hot_drop_key(c->shard.hot, c->shard.keyspace,
+                     hot_key_order(c->shard.hot, slot_of_key(key), key), key);
     }
     command_key_list_fini(&list);
 }

@@ -1,6 +1,7 @@
 #include "exec/run/suspend.h"
 
 #include "base/mutants.h"
+#include "commands/call_run.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
 
@@ -21,7 +22,7 @@ static void divide_entry(struct run *run)
         return;
     exec_propose_earlier_changes(run->shard);
     if (hot_has_changes(hot))
-        run->call.gate = hot->open_index;
+        call_set_gate(&run->call, hot->open_index);
 }
 
 void exec_separate_earlier_changes(struct run *run)
@@ -53,7 +54,7 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
     else if (held != NULL && !run->is_aborted)
         divide_entry(run);
     /* The objects that the command has found may be freed when the entry is applied. */
-    run->call.found_count = 0;
+    call_clear_lookups(&run->call);
     run->keeps_objects = keeps == RUN_KEEPS_OBJECTS;
     exec->counters.suspensions++;
     exec->env.context = NULL;
@@ -112,11 +113,12 @@ enum run_wake exec_wait_until_committed(struct run *run)
     ASSERT(run->exec->env.context == run);
     struct exec_shard *es = run->shard;
     ASSERT(es != NULL && run->is_exclusive && run->call.changes == 0);
-    run->call.found_count = 0;
+    call_clear_lookups(&run->call);
     exec_close_entry(es);
     run->changes_from = es->hot->tail;
-    ASSERT(run->call.gate <= shard_last_index(es->shard)); /* Otherwise the wait would not end. */
-    while (shard_applied_index(es->shard) < run->call.gate && !es->stall.is_commit) {
+    ASSERT(run->call.shard.gate <=
+           shard_last_index(es->shard)); /* Otherwise the wait would not end. */
+    while (shard_applied_index(es->shard) < run->call.shard.gate && !es->stall.is_commit) {
         if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
             return RUN_ABORTED;
     }
@@ -137,9 +139,9 @@ bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
         return false;
     }
     ASSERT(c == &run->call && !run->is_aborted);
-    struct object *object = table_find(&c->keyspace->table, order, key);
+    struct object *object = table_find(&c->shard.keyspace->table, order, key);
     enum run_wake wake =
-        exec_load_key_and_wait(run, run->shard, c->keyspace, order, key, object, needs_value);
+        exec_load_key_and_wait(run, run->shard, c->shard.keyspace, order, key, object, needs_value);
     if (wake == RUN_FAILED && run->is_replica)
         exec_redirect_run(run); /* The leader may be able to read the key. */
     return wake == RUN_WOKEN;
@@ -149,7 +151,8 @@ void exec_abort_run(struct run *run, struct exec_shard *lost)
 {
     ASSERT(!run->is_aborted && lost != NULL);
     ASSERT(shard_set_has(&run->shards, lost->id));
-    run->is_aborted = run->call.is_aborted = true;
+    run->is_aborted = true;
+    call_abort(&run->call);
     run->lost = lost;
 }
 

@@ -1,8 +1,9 @@
 #include "exec/run/undo.h"
 
+#include "commands/call_run.h"
+#include "exec/run/suspend.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
-#include "exec/run/suspend.h"
 #include "keyspace/watch.h"
 
 void exec_set_savepoint(struct run *run)
@@ -67,7 +68,7 @@ static void undo_changes(struct run *run)
     hot_clear_savepoint(es->hot);
     watch_drop_held_notifications(es->watches);
     run->changes_from = es->hot->tail;
-    run->call.gate = 0;
+    call_set_gate(&run->call, 0);
     memset(run->gates, 0, run->exec->shard_count * sizeof(*run->gates));
 }
 
@@ -78,10 +79,8 @@ static void replace_reply_by_error(struct run *run, size_t reply_begin)
     c->reply.out->size = reply_begin;
     reply_error(&c->reply, "%s%.*s", is_transaction ? EXEC_DISCARDED : "",
                 (int)run->undo.error.size, (const char *)run->undo.error.data);
-    c->has_failed = true;
-    c->is_error_counted = !is_transaction && !run->undo.is_killed;
-    c->database = run->request->database;
-    c->changes = 0;
+    call_discard_result(c, run->request->database);
+    call_set_error_counted(c, !is_transaction && !run->undo.is_killed);
 }
 
 void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)

@@ -1,10 +1,11 @@
 #include "exec/state/effects.h"
 
 #include "base/mutants.h"
+#include "commands/call_run.h"
+#include "exec/request/route.h"
+#include "exec/run/lend.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
-#include "exec/run/lend.h"
-#include "exec/request/route.h"
 #include "forward/effect.h"
 
 /* Returns whether the run has published messages for a client of another node. The messages are an
@@ -83,7 +84,7 @@ void exec_add_entry_for_messages(struct run *run)
     if (!sends_messages(run) || run->request->result.is_recorded)
         return;
     exec_open_entry(run->shard);
-    run->call.gate = run->shard->hot->open_index;
+    call_set_gate(&run->call, run->shard->hot->open_index);
 }
 
 void exec_record_effect_of_run(struct run *run)

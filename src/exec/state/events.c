@@ -1,6 +1,7 @@
 #include "exec/state/events.h"
 
 #include "base/mutants.h"
+#include "commands/call_run.h"
 #include "store/row_key.h"
 
 /* A keyspace event or a message that waits until its log entry is applied. In a buffer, the key or
@@ -149,14 +150,14 @@ void exec_queue_events_of_run(struct run *run)
     if (events->size == 0)
         return;
     uint64_t index = es == NULL || run->is_replica ? 0 : find_newest_gate(es);
-    if (run->call.gate > index || NODE_MUTANT(script_messages_overtake_writes))
-        index = run->call.gate;
+    if (run->call.shard.gate > index || NODE_MUTANT(script_messages_overtake_writes))
+        index = run->call.shard.gate;
     if (index == 0) {
         if (!run->has_published) /* Otherwise the reply comes first. */
             exec_publish_messages(run->exec, run->request);
         return;
     }
-    run->call.gate = index;
+    call_set_gate(&run->call, index);
     for (size_t at = 0; at < events->size;) {
         struct waiting_event waiting = read_event(events, at);
         enqueue_event(es, waiting, index);

@@ -1,9 +1,9 @@
 #include "exec/state/gate.h"
 
 #include "base/mutants.h"
-#include "exec/state/entry.h"
-#include "exec/run/lend.h"
 #include "exec/request/route.h"
+#include "exec/run/lend.h"
+#include "exec/state/entry.h"
 
 enum { OUTCOME_WAIT_US = 5000000 }; /* the default of exec_limits.outcome_wait_us */
 
@@ -59,7 +59,7 @@ int exec_collect_gates(struct run *run)
     struct exec *exec = run->exec;
     int count = 0;
     if (run->shard != NULL)
-        exec_add_gate(run, run->shard, run->call.gate);
+        exec_add_gate(run, run->shard, run->call.shard.gate);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         if (run->gates[id].index == 0)
             continue;

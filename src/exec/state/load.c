@@ -2,9 +2,9 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
+#include "exec/request/route.h"
 #include "exec/run/lend.h"
 #include "exec/state/queue.h"
-#include "exec/request/route.h"
 #include "keyspace/head_row.h"
 #include "keyspace/watch.h"
 #include "store/row_key.h"
@@ -679,9 +679,10 @@ void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
 {
     struct exec *exec = es->exec;
     ASSERT(exec->has_read_now);
-    if (exec->is_memory_full && c->found_count == 1 && !exec_has_objects_in_use(es) &&
+    if (exec->is_memory_full && c->lookups.count == 1 && !exec_has_objects_in_use(es) &&
         prng_below(&exec->prng, KEPT_SHARE) != 0)
-        hot_drop_key(es->hot, c->keyspace, c->found[0].order, c->found[0].key);
+        hot_drop_key(es->hot, c->shard.keyspace, c->lookups.found[0].order,
+                     c->lookups.found[0].key);
 }
 
 struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keyspace,
@@ -759,19 +760,20 @@ static struct load *start_string_part_read(struct exec_shard *es, struct keyspac
 
 void exec_load_string_part(struct exec_shard *es, struct request *request, const struct call *c)
 {
-    ASSERT(c->part_of != NULL && c->part_from < c->part_to);
-    ASSERT(c->part_of->type == TYPE_STRING);
-    const struct string_raw *head = object_tail_pointer(c->part_of);
-    struct object *object = c->part_of;
+    ASSERT(c->missing_part.string != NULL && c->missing_part.from < c->missing_part.to);
+    ASSERT(c->missing_part.string->type == TYPE_STRING);
+    const struct string_raw *head = object_tail_pointer(c->missing_part.string);
+    struct object *object = c->missing_part.string;
     /* If the string changes during each load of a part, the whole string is loaded. On a leader the
      * string cannot change during this load. */
     bool is_part = object->state == OBJECT_HEAD &&
                    head->size > exec_partial_load_threshold(es->exec) &&
-                   c->part_to - c->part_from <= PART_SIZE_MAX &&
+                   c->missing_part.to - c->missing_part.from <= PART_SIZE_MAX &&
                    request->wait.load_rounds <= ROUTE_LOAD_ROUNDS_MAX;
-    struct load *load =
-        is_part ? start_string_part_read(es, c->keyspace, object, c->part_from, c->part_to)
-                : exec_load_key(es, c->keyspace, object->order, object_key(object), object, true);
+    struct load *load = is_part ? start_string_part_read(es, c->shard.keyspace, object,
+                                                         c->missing_part.from, c->missing_part.to)
+                                : exec_load_key(es, c->shard.keyspace, object->order,
+                                                object_key(object), object, true);
     exec_join_load(load, request);
 }
 

@@ -1,13 +1,13 @@
 /* The command table of CLIENT, and the subcommands for the caller's own connection. */
-#include "server/push/tracking.h"
 #include "server/commands/client_commands.h"
+#include "server/push/tracking.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "server/session/session.h"
 #include "server/session/client_names.h"
 #include "server/session/client_texts.h"
+#include "server/session/session.h"
 
 static void client_id(struct call *c)
 {
@@ -106,7 +106,7 @@ static void client_no_touch(struct call *c)
 {
     set_flag_from_argument(c, &c->session->request.keeps_access);
     /* Commands that follow in the same transaction read this copy of the flag. */
-    c->keeps_access = c->session->request.keeps_access;
+    call_set_keeps_access(c, c->session->request.keeps_access);
 }
 
 static void client_help(struct call *c)

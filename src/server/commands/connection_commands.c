@@ -5,9 +5,9 @@
 #include "codec/redis_version.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
-#include "server/session/client_names.h"
 #include "server/commands/pubsub_commands.h"
 #include "server/request/lifetime.h"
+#include "server/session/client_names.h"
 #include "server/session/login.h"
 #include "server/state.h"
 
@@ -42,7 +42,7 @@ static void connection_select(struct call *c)
         call_error(c, "ERR DB index is out of range");
         return;
     }
-    c->database = (int)database;
+    call_use_database(c, (int)database);
     reply_ok(&c->reply);
 }
 
@@ -55,8 +55,8 @@ void connection_quit(struct call *c)
 void connection_reset(struct call *c)
 {
     session_reset(c->session);
-    c->database = 0;
-    c->reply.protocol = 2;
+    call_use_database(c, 0);
+    call_set_protocol(c, 2);
     reply_simple(&c->reply, "RESET");
 }
 
@@ -172,7 +172,8 @@ static void connection_hello(struct call *c)
     if (options.name_at > 0 && !client_names_set(c, c->argv[options.name_at]))
         return;
     if (options.protocol > 0)
-        c->reply.protocol = session->protocol = (uint8_t)options.protocol;
+        session->protocol = (uint8_t)options.protocol;
+    call_set_protocol(c, session->protocol);
     reply_hello(c);
 }
 

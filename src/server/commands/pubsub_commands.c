@@ -3,7 +3,7 @@
 #include "server/commands/pubsub_commands.h"
 
 #include "base/glob.h"
-#include "commands/call.h"
+#include "commands/call_run.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "keyspace/slot.h"
@@ -114,7 +114,10 @@ void pubsub_end_subscription(struct session *session, struct subscription *subsc
 {
     enum topic_kind kind = subscription->topic->kind;
     struct buf name = {0}, message = {0};
-    struct call c = {.session = session, .reply = {.out = &message, .protocol = session->protocol}};
+    const struct call_setup setup = {.session = session,
+                                     .reply = {.out = &message, .protocol = session->protocol}};
+    struct call c;
+    call_init(&c, &setup);
     buf_append(&name, topic_name(subscription->topic)); /* The topic may be freed. */
     unsubscribe_one(&c, kind, buf_bytes(&name));
     output_push(&session->output, buf_bytes(&message), NULL);

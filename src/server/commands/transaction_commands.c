@@ -82,7 +82,7 @@ static void transaction_watch(struct call *c)
     }
     if (redirect.reason != EXEC_REDIRECT_NONE) {
         redirect_write_error(&redirect, session, &c->reply);
-        c->has_failed = true;
+        call_note_error(c);
         return;
     }
     for (int i = 1; i < c->argc; i++)

@@ -237,7 +237,7 @@ static bool read_commands(struct proxy *proxy, const struct forward_received *re
     if (!read_command(proxy, &rest, last) || rest.size > 0)
         return false;
     const struct command *command = proxy->parsed.command;
-    if (!keeps_watches && command != NULL && strcmp(command->name, "watch") == 0)
+    if (!keeps_watches && command != NULL && command_has_trait(command, TRAIT_WATCHES))
         session_discard_transaction(session);
     return true;
 }

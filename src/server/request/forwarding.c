@@ -3,13 +3,13 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "codec/resp_size.h"
-#include "commands/call.h"
+#include "commands/call_run.h"
 #include "forward/home.h"
 #include "server/request/command_stats.h"
-#include "server/session/client_texts.h"
 #include "server/request/permissions.h"
 #include "server/request/refusal.h"
 #include "server/request/run.h"
+#include "server/session/client_texts.h"
 #include "server/state.h"
 
 enum {
@@ -518,18 +518,19 @@ static void run_queued_command(struct session *session, const struct queued *que
     struct server *server = session->server;
     if (permissions_refuse_queued_command(server, session, queued, reply))
         return;
-    struct call call = {
+    const struct call_setup setup = {
         .argv = queued->argv,
         .argc = queued->argc,
         .command = queued->command,
         .table = server->table,
         .reply = *reply,
         .database = session->database,
-        .now_ms = (int64_t)(server->now.wall_us / 1000),
-        .now_us = (int64_t)server->now.wall_us,
+        .now_us = server->now.wall_us,
         .session = session,
         .in_transaction = true,
     };
+    struct call call;
+    call_init(&call, &setup);
     queued->command->function(&call);
 }
 

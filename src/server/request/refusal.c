@@ -3,11 +3,11 @@
 
 #include <ctype.h>
 
-#include "commands/call.h"
+#include "commands/call_run.h"
 #include "exec/request/once.h"
 #include "server/commands/once_commands.h"
-#include "server/state.h"
 #include "server/commands/transaction_commands.h"
+#include "server/state.h"
 #include "types/object.h"
 
 enum { SHOWN_MAX = 128 }; /* maximum number of bytes of the request that an error repeats */

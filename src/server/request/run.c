@@ -9,7 +9,7 @@
 #include "server/request/run.h"
 
 #include "base/mutants.h"
-#include "commands/call.h"
+#include "commands/call_run.h"
 #include "os/crash.h"
 #include "server/request/command_stats.h"
 #include "server/session/client_texts.h"
@@ -76,18 +76,19 @@ static void execute_without_shard(struct session *session, const struct command 
 {
     ASSERT(session->request_state == REQUEST_READY);
     struct server *server = session->server;
-    struct call call = {
+    const struct call_setup setup = {
         .argv = session->request.argv,
         .argc = session->request.argc,
         .command = command,
         .table = server->table,
         .reply = session_begin_reply(session),
         .database = session->database,
-        .now_ms = (int64_t)(server->now.wall_us / 1000),
-        .now_us = (int64_t)server->now.wall_us,
+        .now_us = server->now.wall_us,
         .session = session,
     };
     request_clear_result(&session->request);
+    struct call call;
+    call_init(&call, &setup);
     command->function(&call);
     session->database = call.database;
 }

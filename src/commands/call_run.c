@@ -1,0 +1,141 @@
+/* Runs the command of a call, alone or inside a transaction or script. See call_run.h. */
+#include "commands/call_run.h"
+
+#include "keyspace/slot.h"
+
+/* Tells the processor to fetch the first keys of a command that uses several, so that the waits for
+ * memory overlap. */
+static void fetch_keys(const struct call *c)
+{
+    enum { KEYS_MAX = 32 };
+    const struct key_spec *spec = &c->command->key_specs[0];
+    /* The first key was fetched before (exec/state/prefetch.c). */
+    if (spec->begin != KEY_BEGIN_INDEX || spec->find != KEY_FIND_RANGE || spec->last == 0 ||
+        c->argc <= spec->begin_index + spec->step || c->shard.keyspace == NULL)
+        return;
+    struct command_key keys[KEYS_MAX];
+    uint64_t orders[KEYS_MAX];
+    int count = command_find_keys(c->command, c->argv, c->argc, keys, KEYS_MAX);
+    count = count < KEYS_MAX ? count : KEYS_MAX;
+    for (int i = 0; i < count; i++) {
+        struct bytes key = c->argv[keys[i].position];
+        orders[i] = hot_key_order(c->shard.hot, slot_of_key(key), key);
+        table_prefetch(&c->shard.keyspace->table, orders[i]);
+    }
+    for (int i = 0; i < count; i++)
+        table_prefetch_object(&c->shard.keyspace->table, orders[i]);
+}
+
+void call_run(struct call *c)
+{
+    ASSERT(c->command->function != NULL && !c->is_aborted);
+    /* The offset at which the reply begins. It stays valid while the command is suspended; see
+     * server/session/output.h. */
+    size_t begin = c->reply.out->size;
+    fetch_keys(c);
+    c->command->function(c);
+    if (c->has_moved) {
+        c->has_moved = false;
+        c->env->end_long_work(c);
+    }
+    if (!c->is_aborted)
+        return;
+    c->is_aborted = false;
+    c->fails_run = true;
+    c->reply.out->size = begin;
+    if (c->wrong_shard)
+        call_error(c, CALL_CROSS_SLOT);
+    else
+        call_error(c, "IOERR a value could not be read from disk; see the log");
+    c->wrong_shard = false;
+}
+
+/* ---- while a command runs ---- */
+
+void call_set_gate(struct call *c, uint64_t index)
+{
+    c->shard.gate = index;
+}
+
+void call_count_changes(struct call *c, uint64_t count)
+{
+    c->changes += count;
+}
+
+void call_set_env(struct call *c, struct call_env *env)
+{
+    c->env = env;
+}
+
+void call_abort(struct call *c)
+{
+    c->is_aborted = true;
+}
+
+void call_set_error_counted(struct call *c, bool is_counted)
+{
+    c->is_error_counted = is_counted;
+}
+
+void call_discard_result(struct call *c, int database)
+{
+    c->has_failed = true;
+    c->is_error_counted = false;
+    c->database = database;
+    c->changes = 0;
+}
+
+/* ---- the commands inside a transaction or script ---- */
+
+void call_begin_transaction(struct call *c)
+{
+    ASSERT(!c->in_transaction);
+    c->in_transaction = true;
+}
+
+void call_end_transaction(struct call *c)
+{
+    c->has_failed = c->is_error_counted = false;
+}
+
+void call_set_command(struct call *c, const struct command *command, const struct bytes *argv,
+                      int argc)
+{
+    c->command = command;
+    c->argv = argv;
+    c->argc = argc;
+}
+
+struct call_outer call_enter_script_command(struct call *c, const struct command *command,
+                                            const struct bytes *argv, int argc, struct reply reply)
+{
+    ASSERT(!c->in_script);
+    struct call_outer outer = {.command = c->command,
+                               .argv = c->argv,
+                               .argc = c->argc,
+                               .reply = call_swap_reply(c, reply),
+                               .in_transaction = c->in_transaction};
+    call_set_command(c, command, argv, argc);
+    c->in_transaction = c->in_script = true;
+    return outer;
+}
+
+void call_leave_script_command(struct call *c, const struct call_outer *outer)
+{
+    call_set_command(c, outer->command, outer->argv, outer->argc);
+    c->reply = outer->reply;
+    c->in_transaction = outer->in_transaction;
+    c->in_script = c->has_failed = false;
+    call_clear_lookups(c);
+}
+
+bool call_run_inner(struct call *c, uint64_t random)
+{
+    call_use_database(c, c->database); /* FLUSHDB or SWAPDB may have replaced the keyspace. */
+    c->has_reserved = c->has_failed = c->is_error_counted = false;
+    c->random = random;
+    call_run(c);
+    bool may_continue = !c->fails_run;
+    c->fails_run = false;
+    return may_continue;
+}
