@@ -3,6 +3,7 @@
 #include "base/hash_index.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "rpc/batch_queue.h"
 
 /* A large message that is sent in parts, and the messages of the same client that follow it. They
  * are sent in sections of complete messages. So the receiver can handle each large message when it
@@ -31,8 +32,7 @@ struct channel {
     uint64_t last_stream;
     uint32_t part_count; /* parts that were sent so far */
     size_t streams_size; /* unsent bytes of all streams */
-    struct buf returned; /* a batch that could not be sent yet */
-    size_t unanswered;   /* bytes of batches that the other node has not answered */
+    struct batch_queue batches;
     struct assembly assemblies[TRANSPORT_STREAMS];
 };
 
@@ -75,7 +75,7 @@ static void clear_channel(struct channel *channel)
         free_stream(channel, CONTAINER_OF(channel->streams.next, struct stream, link));
     hash_index_fini(&channel->by_client);
     buf_free(&channel->small);
-    buf_free(&channel->returned);
+    batch_queue_fini(&channel->batches);
     for (size_t i = 0; i < TRANSPORT_STREAMS; i++)
         buf_free(&channel->assemblies[i].bytes);
     *channel = (struct channel){0};
@@ -103,6 +103,7 @@ bool transport_open_link(struct transport *transport, uint64_t node)
             continue;
         channel->node = node;
         list_init(&channel->streams);
+        batch_queue_init(&channel->batches, (struct batch_window){UINT64_MAX, TRANSPORT_WINDOW});
         return true;
     }
     return false;
@@ -259,18 +260,13 @@ static struct stream *choose_stream(struct channel *channel)
     return CONTAINER_OF(at, struct stream, link);
 }
 
-bool transport_next_batch(struct transport *transport, uint64_t node, struct buf *out)
+/* A batch is filled as late as possible, so that new small messages can pass the parts of large
+ * ones. A batch that the link has refused stays as it is. */
+static void fill_batch(struct channel *channel)
 {
-    ASSERT(out->data == NULL);
-    struct channel *channel = find_channel(transport, node);
-    if (channel == NULL || channel->unanswered >= TRANSPORT_WINDOW)
-        return false;
-    if (channel->returned.size > 0) {
-        *out = channel->returned;
-        channel->returned = (struct buf){0};
-        channel->unanswered += out->size;
-        return true;
-    }
+    struct buf *out = batch_queue_open(&channel->batches);
+    if (out->size > 0 || batch_queue_is_window_full(&channel->batches))
+        return;
     take_small_messages(channel, out);
     /* Each batch has at least one part, so that many small messages cannot stop the large ones. */
     while (!list_is_empty(&channel->streams)) {
@@ -278,25 +274,32 @@ bool transport_next_batch(struct transport *transport, uint64_t node, struct buf
         if (out->size >= TRANSPORT_BATCH)
             break;
     }
-    channel->unanswered += out->size;
-    return out->size > 0;
 }
 
-void transport_return_batch(struct transport *transport, uint64_t node, struct buf *batch)
+void transport_send_batches(struct transport *transport, struct rpc *rpc, uint64_t node)
 {
     struct channel *channel = find_channel(transport, node);
-    ASSERT(channel != NULL && channel->returned.size == 0 && batch->size <= channel->unanswered);
-    channel->unanswered -= batch->size;
-    channel->returned = *batch;
-    *batch = (struct buf){0};
+    if (channel == NULL)
+        return;
+    do
+        fill_batch(channel);
+    while (batch_queue_send(&channel->batches, rpc, node, RPC_FORWARD));
+}
+
+bool transport_next_batch(struct transport *transport, uint64_t node, struct buf *out)
+{
+    struct channel *channel = find_channel(transport, node);
+    if (channel == NULL)
+        return false;
+    fill_batch(channel);
+    return batch_queue_take(&channel->batches, out);
 }
 
 void transport_confirm_batch(struct transport *transport, uint64_t node, size_t size)
 {
     struct channel *channel = find_channel(transport, node);
-    /* The answer may belong to a link that was replaced. */
     if (channel != NULL)
-        channel->unanswered -= size < channel->unanswered ? size : channel->unanswered;
+        (void)batch_queue_confirm(&channel->batches, size);
 }
 
 /* ---- receiving ---- */

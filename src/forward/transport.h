@@ -1,5 +1,5 @@
-/* Queues messages for other nodes, and divides them into batches. Each batch is one request on the
- * forward channel (peers/peers.h), which the other node answers without a payload.
+/* Queues messages for other nodes, and divides them into batches. Each batch is one request of the
+ * kind RPC_FORWARD (rpc/batch_queue.h), which the other node answers without a payload.
  *
  * A large message must not delay the messages of other clients, although they share one connection.
  * So it is divided into parts, and each batch contains small messages as well as parts. Only
@@ -13,13 +13,14 @@
 #pragma once
 
 #include "forward/message.h"
+#include "rpc/rpc.h"
 
 enum {
-    TRANSPORT_PART = 64 << 10,   /* a larger message is divided into parts of this size */
-    TRANSPORT_BATCH = 256 << 10, /* a batch with more bytes than this is complete */
-    TRANSPORT_WINDOW = 1 << 20,  /* maximum bytes of batches that are not answered */
-    TRANSPORT_STREAMS = 16,      /* streams from which parts are sent at the same time */
-    TRANSPORT_NODES = 64,        /* maximum number of links */
+    TRANSPORT_PART = 64 << 10,           /* a larger message is divided into parts of this size */
+    TRANSPORT_BATCH = 256 << 10,         /* a batch with more bytes than this is complete */
+    TRANSPORT_WINDOW = 1 << 20,          /* maximum bytes of batches that are not answered */
+    TRANSPORT_STREAMS = 16,              /* streams from which parts are sent at the same time */
+    TRANSPORT_NODES = RPC_NODES_MAX + 1, /* maximum number of links, with that to this node */
 };
 
 struct transport;
@@ -43,11 +44,11 @@ void transport_send_to_all(struct transport *transport, uint64_t client,
 /* Returns the bytes that are queued for the node. */
 size_t transport_queued_size(const struct transport *transport, uint64_t node);
 
-/* Creates the next batch for the node; *out must be empty. Returns false if nothing is queued, or
- * if the other node has to answer earlier batches first. */
+/* Sends batches to the node until nothing is queued, or the node has to answer first. */
+void transport_send_batches(struct transport *transport, struct rpc *rpc, uint64_t node);
+/* Gives the next batch to a caller that delivers it without a link; *out must be empty. Returns
+ * false if nothing is queued, or if the node has to answer earlier batches first. */
 MUST_USE bool transport_next_batch(struct transport *transport, uint64_t node, struct buf *out);
-/* Takes back a batch that could not be sent yet. transport_next_batch returns it again. */
-void transport_return_batch(struct transport *transport, uint64_t node, struct buf *batch);
 /* The other node has answered a batch with this size. */
 void transport_confirm_batch(struct transport *transport, uint64_t node, size_t size);
 

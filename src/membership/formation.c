@@ -72,13 +72,10 @@ void formation_send_invitation(struct peers *peers, struct log *log,
 {
     struct formation formation = make_invitation(identity, members, store_id);
     struct buf payload = {0};
-    struct peers_request_id id;
     ASSERT(identity->cluster_id != 0 && identity->shards > 0);
     ASSERT(node != identity->node_id);
     formation_append(&payload, &formation);
-    bool is_sent =
-        peers_send_request(peers, node, PEERS_REQUEST_FORM, buf_bytes(&payload), &id) == PEERS_OK;
-    if (is_sent)
+    if (rpc_send(peers_rpc(peers), node, RPC_FORM, buf_bytes(&payload)))
         log_write(log, LOG_LEVEL_VERBOSE, "Formation: invited node %llu to join cluster %016llx",
                   (ull)node, (ull)identity->cluster_id);
     else
@@ -166,8 +163,7 @@ static bool handle_form_request(struct formation_wait *wait, const struct peers_
         log_write(options->log, LOG_LEVEL_WARNING,
                   "Formation: did not join the cluster of node %llu: %.*s", (ull)input->node,
                   (int)refusal.size, (const char *)refusal.data);
-    (void)peers_send_answer(options->peers, input->node, input->request.id, PEERS_REQUEST_FORM,
-                            buf_bytes(&refusal));
+    rpc_answer(peers_rpc(options->peers), &input->request, buf_bytes(&refusal));
     if (is_acceptable && !is_adopted)
         buf_append(error, buf_bytes(&refusal));
     buf_free(&refusal);
@@ -196,12 +192,10 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
     while (peers_next_input(wait->options.peers, &input)) {
         if (input.kind == PEERS_IN_LINK_UP)
             record_listed_node(wait, &input);
-        else if (input.kind == PEERS_IN_REQUEST && input.request.kind == PEERS_REQUEST_FORM &&
-                 wait->options.identity->cluster_id == 0 && is_ok)
+        if (input.kind != PEERS_IN_REQUEST || input.request.kind != RPC_FORM)
+            peers_pass_to_rpc(wait->options.peers, &input);
+        else if (wait->options.identity->cluster_id == 0 && is_ok)
             is_ok = handle_form_request(wait, &input, error);
-        else if (input.kind == PEERS_IN_REQUEST && input.request.kind != PEERS_REQUEST_FORM)
-            (void)peers_send_answer(wait->options.peers, input.node, input.request.id,
-                                    input.request.kind, bytes_of(NULL, 0));
     }
     return is_ok;
 }

@@ -83,6 +83,5 @@ void membership_balance_leaders(struct membership *membership);
 
 /* Reports the settings of this node to all members, once per second and when they change. */
 void reports_send(struct membership *membership);
-/* These record a setting that another node has reported. */
-void reports_handle_sync_mode(struct membership *membership, uint64_t node, struct bytes payload);
-void reports_handle_tls_port(struct membership *membership, uint64_t node, struct bytes payload);
+/* Begins to receive the settings that other nodes report. */
+void reports_register(struct membership *membership);

@@ -58,11 +58,8 @@ void membership_update_links(struct membership *membership);
  * not NULL. */
 void membership_step(struct membership *membership, uint64_t boot_us);
 
-/* These functions handle inputs of the kinds PEERS_IN_LINK_UP, PEERS_IN_REQUEST and
- * PEERS_IN_ANSWER. Every request is answered. */
+/* Handles an input of the kind PEERS_IN_LINK_UP: invites a node that has no cluster yet. */
 void membership_handle_link_up(struct membership *membership, const struct peers_input *input);
-void membership_handle_request(struct membership *membership, const struct peers_input *input);
-void membership_handle_answer(struct membership *membership, const struct peers_input *input);
 
 /* ---- requests of operators; REQUIRES: this node leads shard 0 ---- */
 

@@ -14,19 +14,16 @@ void membership_set_own_tls_port(struct membership *membership, uint16_t port)
     membership->own_tls_port = port;
 }
 
-static void send_to_members(const struct membership *membership, enum peers_request_kind kind,
+static void send_to_members(const struct membership *membership, enum rpc_kind kind,
                             struct bytes payload)
 {
     ASSERT(membership->options.peers != NULL && payload.size > 0);
     const struct membership_options *options = &membership->options;
     const struct members *members = membership_first_shard_members(membership);
     for (uint32_t i = 0; i < members->count; i++) {
-        struct peers_request_id id;
-        if (members->at[i].node == options->identity->node_id)
-            continue;
-        enum peers_err err =
-            peers_send_request(options->peers, members->at[i].node, (uint8_t)kind, payload, &id);
-        (void)err; /* if there is no link, the next report has the setting */
+        /* If there is no link, the next report has the setting. */
+        if (members->at[i].node != options->identity->node_id)
+            (void)rpc_send(peers_rpc(options->peers), members->at[i].node, kind, payload);
     }
 }
 
@@ -45,8 +42,8 @@ void reports_send(struct membership *membership)
     membership->sent_report = current;
     uint8_t mode = (uint8_t)current.mode, port[sizeof(uint16_t)];
     put_le16(port, current.tls_port);
-    send_to_members(membership, PEERS_REQUEST_SYNC_MODE, bytes_of(&mode, 1));
-    send_to_members(membership, PEERS_REQUEST_TLS_PORT, bytes_of(port, sizeof(port)));
+    send_to_members(membership, RPC_SYNC_MODE, bytes_of(&mode, 1));
+    send_to_members(membership, RPC_TLS_PORT, bytes_of(port, sizeof(port)));
 }
 
 /* Returns the report of the node. If there is none yet, replaces an unused one, or that of a node
@@ -67,18 +64,24 @@ static struct report *find_or_add_report(struct membership *membership, uint64_t
     return place;
 }
 
-void reports_handle_sync_mode(struct membership *membership, uint64_t node, struct bytes payload)
+static enum rpc_outcome receive_report(void *ctx, const struct rpc_message *request,
+                                       struct buf *answer)
 {
-    ASSERT(node != 0);
-    if (payload.size == 1 && payload.data[0] <= WAL_SYNC_NO) /* a later version may have more */
-        find_or_add_report(membership, node)->mode = (enum wal_sync)payload.data[0];
+    (void)answer;
+    struct bytes payload = request->payload;
+    /* A later version may have more modes. */
+    if (request->kind == RPC_SYNC_MODE && payload.size == 1 && payload.data[0] <= WAL_SYNC_NO)
+        find_or_add_report(ctx, request->node)->mode = (enum wal_sync)payload.data[0];
+    else if (request->kind == RPC_TLS_PORT && payload.size == sizeof(uint16_t))
+        find_or_add_report(ctx, request->node)->tls_port = get_le16(payload.data);
+    return RPC_ANSWERED;
 }
 
-void reports_handle_tls_port(struct membership *membership, uint64_t node, struct bytes payload)
+void reports_register(struct membership *membership)
 {
-    ASSERT(node != 0);
-    if (payload.size == sizeof(uint16_t))
-        find_or_add_report(membership, node)->tls_port = get_le16(payload.data);
+    static const struct rpc_handler handler = {.name = "Membership", .on_request = receive_report};
+    rpc_register(peers_rpc(membership->options.peers), RPC_SYNC_MODE, &handler, membership);
+    rpc_register(peers_rpc(membership->options.peers), RPC_TLS_PORT, &handler, membership);
 }
 
 enum wal_sync membership_weakest_sync(const struct membership *membership)

@@ -1,30 +1,11 @@
 /* Handles the requests of operators to add and to remove nodes. This file only checks and records
  * them. Commands run while a shard may have an open entry, so upkeep.c proposes the changes later,
  * when there is no open entry. */
-#include "base/mem.h"
 #include "membership/internal.h"
 #include "membership/links.h"
 #include "membership/plan.h"
 
 typedef unsigned long long ull;
-
-struct membership *membership_new(const struct membership_options *options)
-{
-    ASSERT(options->shard_count > 0 && options->shards != NULL && options->identity != NULL);
-    ASSERT(options->has_open_entry != NULL);
-    struct membership *membership = mem_zero(sizeof(*membership));
-    membership->options = *options;
-    membership->upkeep = mem_zero(options->shard_count * sizeof(*membership->upkeep));
-    return membership;
-}
-
-void membership_free(struct membership *membership)
-{
-    if (membership == NULL)
-        return;
-    mem_free(membership->upkeep);
-    mem_free(membership);
-}
 
 void membership_set_own_address(struct membership *membership, const struct member *self)
 {

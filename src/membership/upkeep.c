@@ -1,5 +1,6 @@
 /* A leader regularly proposes changes of members. In shard 0, these are the changes that operators
  * have requested. In the other shards, they make the members equal to those of shard 0. */
+#include "base/mem.h"
 #include "membership/formation.h"
 #include "membership/internal.h"
 #include "membership/plan.h"
@@ -283,33 +284,53 @@ void membership_handle_link_up(struct membership *membership, const struct peers
                                   input->link.store_id);
 }
 
-void membership_handle_answer(struct membership *membership, const struct peers_input *input)
+static void receive_invitation_answer(void *ctx, const struct rpc_message *answer)
 {
-    struct bytes text = input->request.payload;
-    ASSERT(input->kind == PEERS_IN_ANSWER);
-    if (input->request.kind != PEERS_REQUEST_FORM)
-        return;
+    struct membership *membership = ctx;
+    struct bytes text = answer->payload;
     for (size_t i = 0; text.size == 0 && i < membership->joining_count; i++) {
-        if (membership->joining[i].member.node == input->node)
+        if (membership->joining[i].member.node == answer->node)
             membership->joining[i].is_formed = true;
     }
     if (text.size > 0)
         log_write(membership->options.log, LOG_LEVEL_WARNING,
-                  "Membership: node %llu refused to join this cluster: %.*s", (ull)input->node,
+                  "Membership: node %llu refused to join this cluster: %.*s", (ull)answer->node,
                   (int)(text.size < 200 ? text.size : 200), (const char *)text.data);
 }
 
-void membership_handle_request(struct membership *membership, const struct peers_input *input)
+static enum rpc_outcome refuse_invitation(void *ctx, const struct rpc_message *request,
+                                          struct buf *answer)
 {
-    struct bytes answer = BYTES_LITERAL("already belongs to a cluster");
-    ASSERT(input->kind == PEERS_IN_REQUEST);
-    if (input->request.kind == PEERS_REQUEST_SYNC_MODE) {
-        reports_handle_sync_mode(membership, input->node, input->request.payload);
-        answer = bytes_of(NULL, 0);
-    } else if (input->request.kind == PEERS_REQUEST_TLS_PORT) {
-        reports_handle_tls_port(membership, input->node, input->request.payload);
-        answer = bytes_of(NULL, 0);
-    }
-    (void)peers_send_answer(membership->options.peers, input->node, input->request.id,
-                            input->request.kind, answer);
+    (void)ctx;
+    (void)request;
+    buf_append_string(answer, "already belongs to a cluster");
+    return RPC_ANSWERED;
+}
+
+static void register_invitations(struct membership *membership)
+{
+    static const struct rpc_handler handler = {.name = "Membership",
+                                               .on_request = refuse_invitation,
+                                               .on_answer = receive_invitation_answer};
+    rpc_register(peers_rpc(membership->options.peers), RPC_FORM, &handler, membership);
+}
+
+/* ---- start and end ---- */
+
+struct membership *membership_new(const struct membership_options *options)
+{
+    struct membership *membership = mem_zero(sizeof(*membership));
+    membership->options = *options;
+    membership->upkeep = mem_zero(options->shard_count * sizeof(*membership->upkeep));
+    register_invitations(membership);
+    reports_register(membership);
+    return membership;
+}
+
+void membership_free(struct membership *membership)
+{
+    if (membership == NULL)
+        return;
+    mem_free(membership->upkeep);
+    mem_free(membership);
 }

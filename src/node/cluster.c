@@ -189,69 +189,17 @@ static bool is_valid_shard(const struct node *node, uint32_t group)
     return group < node->shard_count;
 }
 
-/* Reports a new link to the components that send something at the start of a link. Subscriptions
- * and published messages use only the forward channel, so server/ is told only about this one. */
-static void handle_link_up(struct node *node, const struct peers_input *input)
-{
-    ASSERT(input->kind == PEERS_IN_LINK_UP && input->node != node->identity.node_id);
-    if (input->link.channel == PEERS_FORWARD) {
-        server_pubsub_handle_link(node->server, input->node, true);
-        node_handle_forward_link(node, input->node, true);
-    }
-    membership_handle_link_up(node->membership, input);
-}
-
-/* Resets the state of a channel when its link is closed: Raft probes the logs again, subscriptions
- * are reported again, and snapshots are aborted. */
+/* Resets the state of a channel when its link is closed: Raft probes the logs again, and
+ * snapshots are aborted. */
 static void handle_link_down(struct node *node, const struct peers_input *input)
 {
     ASSERT(input->kind == PEERS_IN_LINK_DOWN && input->node != node->identity.node_id);
     for (uint32_t id = 0; input->link.channel == PEERS_APPEND && id < node->shard_count; id++)
         shard_handle_link_down(node->shards[id], input->node);
-    if (input->link.channel == PEERS_FORWARD) {
-        server_pubsub_handle_link(node->server, input->node, false);
-        node_handle_forward_link(node, input->node, false);
-    }
     if (input->link.channel == PEERS_CONTROL)
         home_handle_lost_node(node->home, input->node);
     if (input->link.channel == PEERS_BULK)
         transfer_handle_link_down(node->transfer, node->now.boot_us, input->node);
-}
-
-/* Every request gets an answer: membership/ answers all kinds that no other component handles. */
-static void handle_request(struct node *node, const struct peers_input *input)
-{
-    ASSERT(input->kind == PEERS_IN_REQUEST);
-    if (input->request.kind == PEERS_REQUEST_PUBSUB)
-        node_handle_published_messages(node, input);
-    else if (input->request.kind == PEERS_REQUEST_SCRIPT)
-        node_handle_script_change(node, input);
-    else if (input->request.kind == PEERS_REQUEST_KILL)
-        node_handle_kill(node, input);
-    else if (input->request.kind == PEERS_REQUEST_FORWARD)
-        node_handle_forwarded_batch(node, input);
-    else if (input->request.kind == PEERS_REQUEST_COMMIT_INDEX)
-        node_handle_commit_question(node, input);
-    else
-        membership_handle_request(node->membership, input);
-}
-
-/* Passes an answer to the component that has sent the request. */
-static void handle_answer(struct node *node, const struct peers_input *input)
-{
-    ASSERT(input->kind == PEERS_IN_ANSWER);
-    if (input->request.kind == PEERS_REQUEST_PUBSUB)
-        server_pubsub_handle_answer(node->server, input->node);
-    else if (input->request.kind == PEERS_REQUEST_SCRIPT)
-        exec_receive_script_answer(node->exec, input->request.payload);
-    else if (input->request.kind == PEERS_REQUEST_KILL)
-        server_receive_kill_answer(node->server, input->node, input->request.payload);
-    else if (input->request.kind == PEERS_REQUEST_FORWARD)
-        node_handle_forward_answer(node, input);
-    else if (input->request.kind == PEERS_REQUEST_COMMIT_INDEX)
-        node_handle_commit_answer(node, input);
-    else
-        membership_handle_answer(node->membership, input);
 }
 
 /* True if the sender is a member of the shard with the same data directory, according to the newest
@@ -331,6 +279,7 @@ static void handle_pulse(struct node *node, const struct peers_input *input)
 static void handle_input(struct node *node, struct peers_input *input)
 {
     ASSERT(input->node != 0 && input->node != node->identity.node_id);
+    peers_pass_to_rpc(node->peers, input);
     switch (input->kind) {
     case PEERS_IN_MESSAGE:
         handle_message(node, input);
@@ -343,7 +292,7 @@ static void handle_input(struct node *node, struct peers_input *input)
         node_handle_notice(node, input);
         break;
     case PEERS_IN_LINK_UP:
-        handle_link_up(node, input);
+        membership_handle_link_up(node->membership, input);
         break;
     case PEERS_IN_LINK_DOWN:
         handle_link_down(node, input);
@@ -353,11 +302,8 @@ static void handle_input(struct node *node, struct peers_input *input)
             shard_resume_append(node->shards[id], input->node);
         break;
     case PEERS_IN_REQUEST:
-        handle_request(node, input);
-        break;
     case PEERS_IN_ANSWER:
-        handle_answer(node, input);
-        break;
+        break; /* see rpc_register */
     case PEERS_IN_STREAM_OPEN:
     case PEERS_IN_STREAM_CHUNK:
     case PEERS_IN_STREAM_END:
@@ -492,11 +438,15 @@ void node_handle_raft_output(struct node *node)
  * each write to a socket is a system call. */
 void node_flush_links(struct node *node)
 {
-    ASSERT(node->peers != NULL || !node->has_late_requests);
     node->collect_first++;
-    node->has_late_requests = false;
     if (node->peers != NULL)
         peers_flush(node->peers);
+}
+
+void node_flush_late_messages(struct node *node)
+{
+    if (node->peers != NULL)
+        peers_flush_new_requests(node->peers);
 }
 
 /* ---- leaders ---- */

@@ -14,8 +14,7 @@ enum { QUESTIONS_MAX = 4096 }; /* Further questions get no useful answer. */
 
 /* A question that waits for a heartbeat round. */
 struct commit_question {
-    uint64_t node;
-    struct peers_request_id id;
+    struct rpc_message request; /* without its payload */
     uint32_t shard;
     uint64_t number;                     /* commit round of the replica */
     uint64_t heartbeat_round, lead_term; /* confirms that this node leads */
@@ -27,16 +26,15 @@ static void send_answer(struct node *node, const struct commit_question *questio
     put_u32(&answer, question->shard);
     put_u64(&answer, question->number);
     put_u64(&answer, commit);
-    (void)peers_send_answer(node->peers, question->node, question->id, PEERS_REQUEST_COMMIT_INDEX,
-                            buf_bytes(&answer));
+    rpc_answer(peers_rpc(node->peers), &question->request, buf_bytes(&answer));
     buf_free(&answer);
 }
 
-void node_handle_commit_question(struct node *node, const struct peers_input *input)
+static void handle_question(struct node *node, const struct rpc_message *request)
 {
-    ASSERT(input->kind == PEERS_IN_REQUEST);
-    struct fields fields = fields_of(input->request.payload);
-    struct commit_question question = {.node = input->node, .id = input->request.id};
+    struct fields fields = fields_of(request->payload);
+    struct commit_question question = {
+        .request = {.node = request->node, .id = request->id, .kind = request->kind}};
     question.shard = read_u32(&fields);
     question.number = read_u64(&fields);
     if (!fields_are_complete(&fields) || question.shard >= node->shard_count) {
@@ -94,12 +92,10 @@ static void send_question(struct node *node, uint32_t id)
     if (round == 0)
         return;
     struct buf question = {0};
-    struct peers_request_id request;
     put_u32(&question, id);
     put_u64(&question, round);
-    enum peers_err err = peers_send_request(node->peers, leader, PEERS_REQUEST_COMMIT_INDEX,
-                                            buf_bytes(&question), &request);
-    (void)err; /* exec/ begins another round if there is no answer. */
+    /* exec/ begins another round if there is no answer. */
+    (void)rpc_send(peers_rpc(node->peers), leader, RPC_READ_INDEX, buf_bytes(&question));
     buf_free(&question);
 }
 
@@ -112,12 +108,27 @@ void node_exchange_commit_indexes(struct node *node)
         send_question(node, id);
 }
 
-void node_handle_commit_answer(struct node *node, const struct peers_input *input)
+static enum rpc_outcome receive_question(void *node, const struct rpc_message *request,
+                                         struct buf *answer)
 {
-    ASSERT(input->kind == PEERS_IN_ANSWER);
-    struct fields fields = fields_of(input->request.payload);
+    (void)answer;
+    handle_question(node, request);
+    return RPC_DEFERRED;
+}
+
+static void receive_answer(void *ctx, const struct rpc_message *answer)
+{
+    struct node *node = ctx;
+    struct fields fields = fields_of(answer->payload);
     uint32_t shard = read_u32(&fields);
     uint64_t round = read_u64(&fields), commit = read_u64(&fields);
     if (fields_are_complete(&fields) && shard < node->shard_count && commit > 0)
         exec_end_commit_round(node->exec, shard, round, commit);
+}
+
+void node_register_read_index(struct node *node)
+{
+    static const struct rpc_handler handler = {
+        .name = "ReadIndex", .on_request = receive_question, .on_answer = receive_answer};
+    rpc_register(peers_rpc(node->peers), RPC_READ_INDEX, &handler, node);
 }

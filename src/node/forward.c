@@ -1,16 +1,13 @@
-/* Connects the home of forwarded requests (forward/home.h) and the leader's side of them
- * (forward/serving.h) with the links to other nodes. */
+/* Opens the components of forward/, and reports leaders and problems to them in each turn. */
 #include "base/mutants.h"
 #include "forward/home.h"
+#include "forward/links.h"
 #include "forward/serving.h"
 #include "node/internal.h"
 
-/* This node may lead a shard and also be the home of requests for it, so there is a link from this
- * node to itself. */
 void node_open_forwarding(struct node *node)
 {
     ASSERT(node->exec != NULL && node->server != NULL && node->home == NULL);
-    struct peers_status status;
     if (node->peers == NULL)
         return;
     node->transport = transport_new();
@@ -26,110 +23,36 @@ void node_open_forwarding(struct node *node)
     exec_set_home(node->exec, node->home);
     server_set_serving(node->server, node->serving);
     server_set_home(node->server, node->home);
-    node_handle_forward_link(node, node->identity.node_id, true);
-    for (size_t i = 0; i < peers_count(node->peers); i++) {
-        uint64_t peer = peers_node_at(node->peers, i);
-        if (peers_status(node->peers, peer, &status) && status.is_linked[PEERS_FORWARD])
-            node_handle_forward_link(node, peer, true);
-    }
+    struct forward_links_options links = {
+        .rpc = peers_rpc(node->peers),
+        .transport = node->transport,
+        .home = node->home,
+        .serving = node->serving,
+        .node = node->identity.node_id,
+    };
+    node->forward_links = forward_links_new(&links);
 }
 
 /* To be called after the server and exec were freed, because both use the home. */
 void node_close_forwarding(struct node *node)
 {
+    forward_links_free(node->forward_links);
     serving_free(node->serving);
     home_free(node->home);
     transport_free(node->transport);
+    node->forward_links = NULL;
     node->serving = NULL;
     node->home = NULL;
     node->transport = NULL;
 }
 
-void node_handle_forward_link(struct node *node, uint64_t peer, bool is_up)
-{
-    if (node->home == NULL)
-        return;
-    transport_close_link(node->transport, peer);
-    serving_handle_link_down(node->serving, peer);
-    if (is_up && !transport_open_link(node->transport, peer))
-        log_write(node->log, LOG_LEVEL_WARNING,
-                  "Forwarding: too many links, node %llu cannot be used", (unsigned long long)peer);
-    home_handle_link(node->home, peer, transport_has_link(node->transport, peer));
-}
-
-/* ---- messages ---- */
-
-/* Handles the messages of a batch. Returns false if the other node has violated the format. */
-static bool handle_batch(struct node *node, uint64_t from, struct bytes batch)
-{
-    struct forward_message message;
-    enum transport_result result;
-    while ((result = transport_receive(node->transport, from, &batch, &message)) ==
-           TRANSPORT_MESSAGE) {
-        if (!home_receive(node->home, from, &message) &&
-            !serving_receive(node->serving, from, &message))
-            return false;
-    }
-    return result == TRANSPORT_END;
-}
-
-void node_handle_forwarded_batch(struct node *node, const struct peers_input *input)
-{
-    ASSERT(input->kind == PEERS_IN_REQUEST && input->request.kind == PEERS_REQUEST_FORWARD);
-    if (node->home != NULL && !handle_batch(node, input->node, input->request.payload))
-        log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
-                          "Forwarding: ignored malformed messages from node %llu",
-                          (unsigned long long)input->node);
-    (void)peers_send_answer(node->peers, input->node, input->request.id, input->request.kind,
-                            bytes_of(NULL, 0));
-}
-
-void node_handle_forward_answer(struct node *node, const struct peers_input *input)
-{
-    ASSERT(input->kind == PEERS_IN_ANSWER);
-    if (node->home == NULL)
-        return;
-    transport_confirm_batch(node->transport, input->node, input->request.id.size);
-    serving_retry_stalled_clients(node->serving);
-}
-
-/* Sends one batch to another node. Returns false if none can be sent now. If the link is lost, so
- * is the batch: the homes on both sides then begin a new epoch. */
-static bool send_batch(struct node *node, uint64_t to)
-{
-    struct buf batch = {0};
-    struct peers_request_id id;
-    bool has_batch = transport_next_batch(node->transport, to, &batch);
-    if (has_batch && to == node->identity.node_id) {
-        bool is_valid = handle_batch(node, to, buf_bytes(&batch));
-        ASSERT(is_valid);
-        transport_confirm_batch(node->transport, to, batch.size);
-        serving_retry_stalled_clients(node->serving);
-    } else if (has_batch) {
-        enum peers_err err =
-            peers_send_request(node->peers, to, PEERS_REQUEST_FORWARD, buf_bytes(&batch), &id);
-        if (err == PEERS_FULL) /* Published messages use the same link. */
-            transport_return_batch(node->transport, to, &batch);
-        has_batch = err == PEERS_OK;
-        node->has_late_requests = true;
-    }
-    buf_free(&batch);
-    return has_batch;
-}
+/* ---- the phases of a turn ---- */
 
 void node_send_forwarded(struct node *node)
 {
-    if (node->home == NULL)
-        return;
-    while (send_batch(node, node->identity.node_id))
-        continue;
-    for (size_t i = 0; i < peers_count(node->peers); i++) {
-        while (send_batch(node, peers_node_at(node->peers, i)))
-            continue;
-    }
+    if (node->forward_links != NULL)
+        forward_links_send(node->forward_links);
 }
-
-/* ---- the phases of a turn ---- */
 
 static struct home_trouble find_trouble(const struct node *node, const struct shard *shard)
 {

@@ -101,6 +101,7 @@ struct node {
     struct transport *transport;
     struct home *home;       /* those of the clients of this node */
     struct serving *serving; /* those that this node executes for other nodes */
+    struct forward_links *forward_links;
     struct watchdog watchdog;
     struct buf commit_questions; /* struct commit_question: questions of other nodes */
     struct membership *membership;
@@ -120,8 +121,6 @@ struct node {
     /* For each shard: the log index that the snapshot mark must reach because of RAFT SNAPSHOT; 0:
      * there was no such command. */
     uint64_t *marks_wanted;
-    /* Published messages were queued for other nodes after node_flush_links. */
-    bool has_late_requests;
     /* Number of the shard whose Raft output is handled first (modulo shard_count). */
     uint32_t collect_first;
 
@@ -215,28 +214,18 @@ bool node_is_transferring_leadership(const struct node *node);
 /* Keeps now.wall_us near the median of a quorum's clocks (L10). Returns false while too few clocks
  * are known. A leader executes no commands during this time, which lasts about one heartbeat. */
 MUST_USE bool node_limit_clock_skew(struct node *node);
-
-/* pubsub.c: exchanges published messages with other nodes */
-/* Registers the links at the server; REQUIRES: node->server exists. */
-void node_connect_pubsub(struct node *node);
-/* Sends published messages that had to wait for a commit. */
+/* Sends the requests that were queued after node_flush_links, which would otherwise wait for the
+ * next turn. */
 void node_flush_late_messages(struct node *node);
-/* Handles a batch of published messages from another node. */
-void node_handle_published_messages(struct node *node, const struct peers_input *input);
 
-/* scripts.c: exchanges scripts that are to be stored, and commands that end scripts */
+/* scripts.c: exchanges scripts that are to be stored */
 void node_send_script_changes(struct node *node);
-void node_handle_script_change(struct node *node, const struct peers_input *input);
-void node_connect_kills(struct node *node);
-void node_handle_kill(struct node *node, const struct peers_input *input);
+void node_register_script_changes(struct node *node);
 
 /* forward.c: requests that one node forwards to another */
 /* REQUIRES: exec and the server exist. */
 void node_open_forwarding(struct node *node);
 void node_close_forwarding(struct node *node); /* after exec and the server were freed */
-void node_handle_forward_link(struct node *node, uint64_t peer, bool is_up);
-void node_handle_forwarded_batch(struct node *node, const struct peers_input *input);
-void node_handle_forward_answer(struct node *node, const struct peers_input *input);
 /* Reports the time and the leaders. To be called in each turn before commands are executed. */
 void node_update_forwarding(struct node *node);
 /* Accepts nodes that have begun to forward requests to this one. To be called after the entries of
@@ -250,8 +239,7 @@ bool node_has_forwarded_work(const struct node *node);
 /* commit_rounds.c: tells replicas the commit index of their leader (exec/executor.h) */
 /* Sends the questions of this node, and the answers to other nodes. To be called in each turn. */
 void node_exchange_commit_indexes(struct node *node);
-void node_handle_commit_question(struct node *node, const struct peers_input *input);
-void node_handle_commit_answer(struct node *node, const struct peers_input *input);
+void node_register_read_index(struct node *node);
 
 /* admin.c: registers the commands RAFT and CLUSTER */
 void node_register_admin(struct node *node);

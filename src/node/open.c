@@ -543,6 +543,7 @@ static bool open_server(struct node *node, struct buf *error)
         .table = node->table,
         .exec = node->exec,
         .log = node->log,
+        .rpc = peers_rpc(node->peers),
         .loop = node->options.has_sockets ? node->loop : NULL,
         .measure_us = node->options.measure_us,
         .seed = node->options.seed,
@@ -553,8 +554,8 @@ static bool open_server(struct node *node, struct buf *error)
     node_register_durability(node);
     node_register_saving(node);
     node_register_replication(node);
-    node_connect_pubsub(node);
-    node_connect_kills(node);
+    node_register_script_changes(node);
+    node_register_read_index(node);
     server_register_config_set_function(node->server, apply_changed_config, node);
     server_register_tls_port_function(node->server, find_tls_port_of_leader, node);
     if (!server_load_users(node->server, error) || !server_load_certificates(node->server, error))

@@ -39,7 +39,7 @@ void peer_reset_calls(struct peer *peer, enum peers_channel channel)
 
 /* ---- requests: sender ---- */
 
-static void append_request_or_answer(struct buf *out, struct peers_request_id id, uint8_t kind,
+static void append_request_or_answer(struct buf *out, struct rpc_id id, uint8_t kind,
                                      struct bytes payload)
 {
     put_u64(out, id.number);
@@ -57,7 +57,7 @@ static bool exceeds_request_limits(uint64_t count, uint64_t size, size_t more)
 }
 
 enum peers_err peers_send_request(struct peers *peers, uint64_t node, uint8_t kind,
-                                  struct bytes payload, struct peers_request_id *id)
+                                  struct bytes payload, struct rpc_id *id)
 {
     ASSERT(payload.size <= PEERS_REQUEST_MAX);
     struct peer *peer = peers_find(peers, node);
@@ -68,18 +68,19 @@ enum peers_err peers_send_request(struct peers *peers, uint64_t node, uint8_t ki
         return PEERS_NOT_LINKED;
     if (exceeds_request_limits(peer->requests_out, peer->requests_out_size, payload.size))
         return PEERS_FULL;
-    *id = (struct peers_request_id){.link = link->incarnation,
-                                    .number = ++peer->last_request_sent,
-                                    .size = (uint32_t)payload.size};
+    *id = (struct rpc_id){.link = link->incarnation,
+                          .number = ++peer->last_request_sent,
+                          .size = (uint32_t)payload.size};
     peer->requests_out++;
     peer->requests_out_size += payload.size;
     append_request_or_answer(link_begin_frame(link), *id, kind, payload);
     link_end_frame(link, FRAME_REQUEST);
+    peers->has_new_requests = true;
     peers->counters.frames_out++;
     return PEERS_OK;
 }
 
-static enum input_result receive_answer(struct peer *peer, struct peers_request_id id, uint8_t kind,
+static enum input_result receive_answer(struct peer *peer, struct rpc_id id, uint8_t kind,
                                         struct bytes payload, struct peers_input *out)
 {
     bool is_ours = id.number > 0 && id.number <= peer->last_request_sent &&
@@ -89,16 +90,14 @@ static enum input_result receive_answer(struct peer *peer, struct peers_request_
     peer->requests_out--;
     peer->requests_out_size -= id.size;
     out->kind = PEERS_IN_ANSWER;
-    out->request.id = id;
-    out->request.kind = kind;
-    out->request.payload = payload;
+    out->request = (struct rpc_message){peer->member.node, id, kind, payload};
     return INPUT_READY;
 }
 
 /* ---- requests: receiver ---- */
 
-enum peers_err peers_send_answer(struct peers *peers, uint64_t node, struct peers_request_id id,
-                                 uint8_t kind, struct bytes payload)
+enum peers_err peers_send_answer(struct peers *peers, uint64_t node, struct rpc_id id, uint8_t kind,
+                                 struct bytes payload)
 {
     ASSERT(payload.size <= PEERS_REQUEST_MAX);
     struct peer *peer = peers_find(peers, node);
@@ -128,15 +127,12 @@ static bool may_deliver_request(const struct peer *peer, struct link *link)
            link_unsent_bytes(link) <= POSTPONE_ABOVE;
 }
 
-static enum input_result deliver_request(struct peer *peer, struct peers_request_id id,
-                                         uint8_t kind, struct bytes payload,
-                                         struct peers_input *out)
+static enum input_result deliver_request(struct peer *peer, struct rpc_id id, uint8_t kind,
+                                         struct bytes payload, struct peers_input *out)
 {
     peer->requests_delivered++;
     out->kind = PEERS_IN_REQUEST;
-    out->request.id = id;
-    out->request.kind = kind;
-    out->request.payload = payload;
+    out->request = (struct rpc_message){peer->member.node, id, kind, payload};
     return INPUT_READY;
 }
 
@@ -148,7 +144,7 @@ bool peer_next_postponed_request(struct peer *peer, struct link *link, struct pe
         return false;
     struct fields fields = fields_of(bytes_of(peer->postponed.data + peer->postponed_delivered,
                                               peer->postponed.size - peer->postponed_delivered));
-    struct peers_request_id id = {.link = link->incarnation, .number = read_u64(&fields)};
+    struct rpc_id id = {.link = link->incarnation, .number = read_u64(&fields)};
     id.size = read_u32(&fields);
     uint8_t kind = read_u8(&fields);
     peer->postponed_delivered += CALL_HEAD + id.size;
@@ -172,9 +168,8 @@ static void postpone_request(struct peer *peer, struct bytes request)
     buf_append(&peer->postponed, request);
 }
 
-static enum input_result receive_request(struct peer *peer, struct link *link,
-                                         struct peers_request_id id, uint8_t kind,
-                                         struct bytes whole, struct peers_input *out)
+static enum input_result receive_request(struct peer *peer, struct link *link, struct rpc_id id,
+                                         uint8_t kind, struct bytes whole, struct peers_input *out)
 {
     struct bytes payload = bytes_of(whole.data + CALL_HEAD, whole.size - CALL_HEAD);
     if (id.number != peer->last_request_received + 1 || id.size != payload.size)
@@ -196,7 +191,7 @@ enum input_result peer_receive_call(struct peer *peer, struct link *link, const 
                                     struct peers_input *out)
 {
     struct fields fields = fields_of(frame->payload);
-    struct peers_request_id id = {.link = link->incarnation, .number = read_u64(&fields)};
+    struct rpc_id id = {.link = link->incarnation, .number = read_u64(&fields)};
     id.size = read_u32(&fields);
     uint8_t kind = read_u8(&fields);
     if (fields.is_short)
@@ -204,6 +199,40 @@ enum input_result peer_receive_call(struct peer *peer, struct link *link, const 
     if (frame->kind == FRAME_ANSWER)
         return receive_answer(peer, id, kind, fields.rest, out);
     return receive_request(peer, link, id, kind, frame->payload, out);
+}
+
+/* ---- requests: the table of their kinds ---- */
+
+static bool send_for_rpc(void *ctx, uint64_t node, uint8_t kind, struct bytes payload)
+{
+    struct rpc_id id;
+    return peers_send_request(ctx, node, kind, payload, &id) == PEERS_OK;
+}
+
+static void answer_for_rpc(void *ctx, const struct rpc_message *request, struct bytes payload)
+{
+    (void)peers_send_answer(ctx, request->node, request->id, request->kind, payload);
+}
+
+struct rpc_wire peers_rpc_wire(struct peers *peers)
+{
+    return (struct rpc_wire){.send = send_for_rpc, .answer = answer_for_rpc, .ctx = peers};
+}
+
+struct rpc *peers_rpc(const struct peers *peers)
+{
+    return peers == NULL ? NULL : peers->rpc;
+}
+
+void peers_pass_to_rpc(struct peers *peers, const struct peers_input *input)
+{
+    bool is_link = input->kind == PEERS_IN_LINK_UP || input->kind == PEERS_IN_LINK_DOWN;
+    if (input->kind == PEERS_IN_REQUEST)
+        (void)rpc_receive_request(peers->rpc, &input->request, peers->now.boot_us);
+    else if (input->kind == PEERS_IN_ANSWER)
+        rpc_receive_answer(peers->rpc, &input->request);
+    else if (is_link && input->link.channel == PEERS_FORWARD)
+        rpc_receive_link(peers->rpc, input->node, input->kind == PEERS_IN_LINK_UP);
 }
 
 /* ---- streams: sender ---- */

@@ -215,6 +215,8 @@ struct peers {
     raft_term leader_terms[PEERS_GROUPS_MAX];
     bool leadership_changed;
     struct pulse pulse;
+    struct rpc *rpc;
+    bool has_new_requests; /* a request was queued after the last peers_flush */
 
     struct peers_counters counters;
     struct refusal_log refusal_logs[LINK_REFUSED_BY_PEER + 1 + HELLO_VERDICTS];
@@ -305,5 +307,6 @@ bool peer_next_postponed_request(struct peer *peer, struct link *link, struct pe
 bool peer_can_deliver_postponed_request(const struct peer *peer);
 enum input_result peer_receive_stream(struct peer *peer, struct link *link,
                                       const struct frame *frame, struct peers_input *out);
+struct rpc_wire peers_rpc_wire(struct peers *peers);
 /* Resets requests or streams after the channel's link was lost. */
 void peer_reset_calls(struct peer *peer, enum peers_channel channel);

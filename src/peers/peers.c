@@ -86,6 +86,7 @@ bool peers_open(struct peers **out, const struct peers_options *options, uint64_
     peers->self = (struct hello_self){options->cluster_id, options->node, options->store_id};
     peers->now.boot_us = boot_us;
     list_init(&peers->resolutions);
+    peers->rpc = rpc_new(peers_rpc_wire(peers), options->log);
     pulse_init(&peers->pulse, options->tick_us, options->busy_max_us, boot_us);
     *out = peers;
     if (options->loop == NULL || open_network(peers, error))
@@ -147,6 +148,7 @@ void peers_close(struct peers *peers)
     message_scratch_free(&peers->scratch);
     peers_release_large_entry(peers);
     buf_free(&peers->secret);
+    rpc_free(peers->rpc);
     mem_free(peers);
 }
 

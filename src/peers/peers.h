@@ -3,7 +3,7 @@
  *
  *   control   votes, heartbeats, answers, pulses
  *   append    log entries, announcements of snapshots
- *   forward   requests and their answers; this module does not interpret them
+ *   forward   requests and their answers (rpc/rpc.h)
  *   bulk      streams of chunks (snapshots); the receiver controls the flow
  *
  * The node with the smaller id dials all four connections, and dials again when one fails. So a
@@ -39,9 +39,11 @@
 #include "net/loop.h"
 #include "net/tls.h"
 #include "raft/raft.h"
+#include "rpc/rpc.h"
 
 enum {
-    PEERS_MAX = 32, /* maximum number of peers; above it, peers_set_member returns PEERS_FULL */
+    /* maximum number of peers; above it, peers_set_member returns PEERS_FULL */
+    PEERS_MAX = RPC_NODES_MAX,
     PEERS_GROUPS_MAX = 4096,     /* maximum number of Raft groups; they are numbered from 0 */
     PEERS_HOST_SIZE = 256,       /* a host's name or address, with its terminator */
     PEERS_REQUEST_MAX = 1 << 30, /* maximum bytes of a request or an answer */
@@ -216,12 +218,6 @@ struct peers_notice {
     uint8_t kind;
 };
 
-struct peers_request_id {
-    uint64_t link;   /* incarnation of the forward link */
-    uint64_t number; /* number of the request on that link */
-    uint32_t size;   /* size of the request in bytes */
-};
-
 /* Pointers are valid until the next peers_next_input, peers_process_events, peers_tick or
  * peers_close. */
 struct peers_input {
@@ -250,12 +246,7 @@ struct peers_input {
             uint64_t cluster_id;
             uint64_t store_id; /* store id of the peer, proved by the handshake */
         } link;
-        struct {
-            struct peers_request_id id;
-            uint8_t kind; /* enum peers_request_kind, as passed to peers_send_request or
-                             peers_send_answer */
-            struct bytes payload;
-        } request; /* for PEERS_IN_REQUEST and PEERS_IN_ANSWER */
+        struct rpc_message request; /* for PEERS_IN_REQUEST and PEERS_IN_ANSWER */
         struct {
             uint64_t stream;
             uint32_t group;
@@ -317,28 +308,21 @@ void peers_set_tick_function(struct peers *peers, peers_tick_fn *function, void 
 /* Sets the term in which this node leads the group, for pulses. 0: it does not lead the group. */
 void peers_set_leadership(struct peers *peers, uint32_t group, raft_term term);
 
-/* The kinds of requests. cluster/ does not interpret them. All are listed here, so that no two
- * components use the same number. */
-enum peers_request_kind {
-    PEERS_REQUEST_FORM = 1,         /* see membership/formation.h */
-    PEERS_REQUEST_SYNC_MODE = 2,    /* payload: enum wal_sync:u8; the answer is empty */
-    PEERS_REQUEST_PUBSUB = 3,       /* payload: a batch of pubsub/exchange.h; the answer is empty */
-    PEERS_REQUEST_TLS_PORT = 4,     /* payload: port:le16; the answer is empty */
-    PEERS_REQUEST_SCRIPT = 5,       /* payload and answer: see exec/records/script_changes.c */
-    PEERS_REQUEST_COMMIT_INDEX = 7, /* payload and answer: see node/commit_rounds.c */
-    PEERS_REQUEST_FORWARD = 6, /* payload: a batch of forward/transport.h; the answer is empty */
-    PEERS_REQUEST_KILL = 12,   /* payload and answer: see server/request/script_kill.c */
-};
+/* Returns the table through which components send and receive requests. It exists until
+ * peers_close. Returns NULL if peers is NULL. */
+struct rpc *peers_rpc(const struct peers *peers);
+/* Passes an input to the table if it is a request, an answer, or a change of a forward link. */
+void peers_pass_to_rpc(struct peers *peers, const struct peers_input *input);
 
-/* Sends a request on the forward channel. The answer will have the same *id. If the link is lost
- * before the answer, nobody knows whether the request was executed. */
+/* Sends a request on the forward channel, for rpc_send. The answer will have the same *id. If the
+ * link is lost before the answer, nobody knows whether the request was executed. */
 MUST_USE enum peers_err peers_send_request(struct peers *peers, uint64_t node, uint8_t kind,
-                                           struct bytes payload, struct peers_request_id *id);
+                                           struct bytes payload, struct rpc_id *id);
 
 /* Answers a request. Each request must be answered exactly once. PEERS_NOT_LINKED: the link of the
  * request was lost, and the answer is discarded. */
-enum peers_err peers_send_answer(struct peers *peers, uint64_t node, struct peers_request_id id,
-                                 uint8_t kind, struct bytes payload);
+enum peers_err peers_send_answer(struct peers *peers, uint64_t node, struct rpc_id id, uint8_t kind,
+                                 struct bytes payload);
 
 /* The sender of a stream opens it, sends chunks as far as peers_stream_room allows, and ends it. */
 MUST_USE enum peers_err peers_stream_open(struct peers *peers, uint64_t node, uint32_t group,
@@ -361,6 +345,8 @@ void peers_stream_stop(struct peers *peers, uint64_t node, uint64_t stream, bool
 /* Writes queued bytes until the sockets are full. The other bytes are written when the sockets
  * become writable. */
 void peers_flush(struct peers *peers);
+/* Calls peers_flush if a request was queued after its last call. */
+void peers_flush_new_requests(struct peers *peers);
 
 /* Does the work of the pulse thread for one tick. For tests without this thread. */
 void peers_send_due_pulses(struct peers *peers, uint64_t boot_us);

@@ -329,6 +329,7 @@ static void send_answers(struct peers *peers, struct peer *peer, struct link *li
 
 void peers_flush(struct peers *peers)
 {
+    peers->has_new_requests = false;
     if (peers->leadership_changed)
         update_pulse_payload(peers);
     for (size_t i = 0; i < peers->peer_count; i++) {
@@ -345,4 +346,10 @@ void peers_flush(struct peers *peers)
                 link_write(link);
         }
     }
+}
+
+void peers_flush_new_requests(struct peers *peers)
+{
+    if (peers->has_new_requests)
+        peers_flush(peers);
 }

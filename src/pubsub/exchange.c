@@ -12,13 +12,6 @@ enum record {
     RECORD_APPLIED = 4, /* The sender has applied the cluster's records up to a log index. */
 };
 
-void exchange_init(struct exchange *exchange, struct topics *topics, exchange_send_fn *send,
-                   exchange_deliver_fn *deliver, void *ctx)
-{
-    *exchange = (struct exchange){
-        .topics = topics, .send = send, .deliver = deliver, .ctx = ctx, .epoch = 1};
-}
-
 static size_t find_link(const struct exchange *exchange, uint64_t node)
 {
     size_t at = 0;
@@ -29,9 +22,10 @@ static size_t find_link(const struct exchange *exchange, uint64_t node)
 
 static void remove_link(struct exchange *exchange, size_t at)
 {
+    ASSERT(at < exchange->link_count);
     struct exchange_link *link = exchange->links[at];
     exchange->links[at] = exchange->links[--exchange->link_count];
-    buf_free(&link->queue);
+    batch_queue_fini(&link->queue);
     mem_free(link);
 }
 
@@ -43,15 +37,14 @@ void exchange_fini(struct exchange *exchange)
 
 /* ---- sending ---- */
 
-/* Returns the queue to which the caller then adds a record. If the queue is empty, this record
- * becomes its oldest one, so queue_epoch is set to the current epoch. */
+/* Returns the open batch, to which the caller then adds a record. */
 static struct buf *get_send_queue(const struct exchange *exchange, struct exchange_link *link)
 {
-    if (link->queue.size == 0)
-        link->queue_epoch = exchange->epoch;
-    if (link->queue.size == 0 && link->batch_count == 0)
+    if (link->queue.open.size == 0)
+        link->epochs[link->queue.sent % COUNT_OF(link->epochs)] = exchange->epoch;
+    if (batch_queue_is_idle(&link->queue))
         link->waiting_since_us = exchange->now_us;
-    return &link->queue;
+    return batch_queue_open(&link->queue);
 }
 
 static void append_name(struct buf *out, struct bytes name)
@@ -77,13 +70,13 @@ static void queue_applied_index(const struct exchange *exchange, struct exchange
     put_u64(out, exchange->applied);
 }
 
-void exchange_handle_link_up(struct exchange *exchange, uint64_t node)
+/* The two nodes of a new link request all subscriber counts from each other. */
+static void add_link(struct exchange *exchange, uint64_t node)
 {
-    exchange_handle_link_down(exchange, node);
-    if (exchange->link_count == EXCHANGE_LINKS_MAX)
-        return;
+    ASSERT(exchange->link_count < RPC_NODES_MAX);
     struct exchange_link *link = mem_zero(sizeof(*link));
     link->node = node;
+    batch_queue_init(&link->queue, (struct batch_window){EXCHANGE_BATCHES_MAX, SIZE_MAX});
     exchange->links[exchange->link_count++] = link;
     put_u8(get_send_queue(exchange, link), RECORD_REPORT);
     queue_applied_index(exchange, link);
@@ -140,15 +133,6 @@ static void queue_all_subscriber_counts(struct exchange *exchange, uint64_t node
     }
 }
 
-void exchange_handle_link_down(struct exchange *exchange, uint64_t node)
-{
-    size_t at = find_link(exchange, node);
-    if (at == exchange->link_count)
-        return;
-    remove_link(exchange, at);
-    topics_delete_counts_of_node(exchange->topics, node);
-}
-
 void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic_kind kind,
                             struct bytes channel, struct bytes message)
 {
@@ -157,7 +141,7 @@ void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic
         return;
     struct exchange_link *link = exchange->links[at];
     size_t size = channel.size + message.size;
-    if (link->queue.size > 0 && link->queue.size + size > EXCHANGE_QUEUE_MAX) {
+    if (link->queue.open.size > 0 && link->queue.open.size + size > EXCHANGE_QUEUE_MAX) {
         exchange->dropped++;
         return;
     }
@@ -170,17 +154,6 @@ void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic
     exchange->sent++;
 }
 
-static void send_queued_batch(struct exchange *exchange, struct exchange_link *link)
-{
-    if (link->queue.size == 0 || link->batch_count == EXCHANGE_BATCHES_MAX ||
-        !exchange->send(exchange->ctx, link->node, buf_bytes(&link->queue)))
-        return;
-    uint32_t last = (link->first_batch + link->batch_count) % EXCHANGE_BATCHES_MAX;
-    link->epochs[last] = link->queue_epoch;
-    link->batch_count++;
-    buf_free(&link->queue);
-}
-
 void exchange_flush(struct exchange *exchange)
 {
     for (struct topic *topic; (topic = topics_pop_changed(exchange->topics)) != NULL;) {
@@ -189,27 +162,17 @@ void exchange_flush(struct exchange *exchange)
         topics_delete_if_unused(exchange->topics, topic);
     }
     for (size_t i = 0; i < exchange->link_count; i++)
-        send_queued_batch(exchange, exchange->links[i]);
+        (void)batch_queue_send(&exchange->links[i]->queue, exchange->rpc, exchange->links[i]->node,
+                               RPC_PUBSUB);
     exchange->epoch++;
-}
-
-void exchange_handle_answer(struct exchange *exchange, uint64_t node)
-{
-    size_t at = find_link(exchange, node);
-    if (at == exchange->link_count || exchange->links[at]->batch_count == 0)
-        return; /* The answer belongs to a link that was replaced meanwhile. */
-    struct exchange_link *link = exchange->links[at];
-    link->first_batch = (link->first_batch + 1) % EXCHANGE_BATCHES_MAX;
-    link->batch_count--;
-    link->waiting_since_us = exchange->now_us;
 }
 
 /* Returns the epoch of the oldest record that the node has not answered; UINT64_MAX: none. */
 static uint64_t oldest_unanswered_epoch(const struct exchange_link *link)
 {
-    if (link->batch_count > 0)
-        return link->epochs[link->first_batch];
-    return link->queue.size > 0 ? link->queue_epoch : UINT64_MAX;
+    if (batch_queue_is_idle(&link->queue))
+        return UINT64_MAX;
+    return link->epochs[link->queue.confirmed % COUNT_OF(link->epochs)];
 }
 
 bool exchange_epoch_is_confirmed(const struct exchange *exchange, uint64_t epoch)
@@ -291,12 +254,47 @@ static bool handle_record(struct exchange *exchange, uint64_t node, struct field
     }
 }
 
-bool exchange_handle_batch(struct exchange *exchange, uint64_t node, struct bytes batch)
+/* The rest of a malformed batch is ignored. */
+static enum rpc_outcome handle_batch(void *ctx, const struct rpc_message *request,
+                                     struct buf *answer)
 {
-    struct fields fields = fields_of(batch);
+    (void)answer;
+    struct fields fields = fields_of(request->payload);
     while (fields.rest.size > 0) {
-        if (!handle_record(exchange, node, &fields))
-            return false;
+        if (!handle_record(ctx, request->node, &fields))
+            return RPC_MALFORMED;
     }
-    return true;
+    return RPC_ANSWERED;
+}
+
+static void handle_answer(void *ctx, const struct rpc_message *answer)
+{
+    struct exchange *exchange = ctx;
+    size_t at = find_link(exchange, answer->node);
+    if (at < exchange->link_count &&
+        batch_queue_confirm(&exchange->links[at]->queue, answer->id.size))
+        exchange->links[at]->waiting_since_us = exchange->now_us;
+}
+
+static void handle_link(void *ctx, uint64_t node, bool is_up)
+{
+    struct exchange *exchange = ctx;
+    if (is_up) {
+        add_link(exchange, node);
+        return;
+    }
+    remove_link(exchange, find_link(exchange, node));
+    topics_delete_counts_of_node(exchange->topics, node);
+}
+
+void exchange_init(struct exchange *exchange, struct topics *topics, struct rpc *rpc,
+                   exchange_deliver_fn *deliver, void *ctx)
+{
+    static const struct rpc_handler handler = {.name = "Pub/sub",
+                                               .on_request = handle_batch,
+                                               .on_answer = handle_answer,
+                                               .on_link = handle_link};
+    *exchange =
+        (struct exchange){.topics = topics, .rpc = rpc, .deliver = deliver, .ctx = ctx, .epoch = 1};
+    rpc_register(rpc, RPC_PUBSUB, &handler, exchange);
 }

@@ -18,9 +18,9 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "pubsub/topics.h"
+#include "rpc/batch_queue.h"
 
 enum {
-    EXCHANGE_LINKS_MAX = 32,
     /* Maximum number of unanswered batches per node. Further records wait. */
     EXCHANGE_BATCHES_MAX = 64,
     /* Maximum number of bytes that wait for a node. Above this limit messages are dropped and
@@ -30,20 +30,16 @@ enum {
     EXCHANGE_SILENCE_MAX_US = 1000 * 1000,
 };
 
-/* Sends a batch to a node. Returns false if this is not possible now; the exchange then keeps the
- * batch and tries again. */
-typedef bool exchange_send_fn(void *ctx, uint64_t node, struct bytes batch);
-
 /* Delivers a message from another node to the subscribers on this node. */
 typedef void exchange_deliver_fn(void *ctx, enum topic_kind kind, struct bytes channel,
                                  struct bytes message);
 
 struct exchange_link {
     uint64_t node;
-    struct buf queue;                      /* records that wait to be sent */
-    uint64_t queue_epoch;                  /* the epoch of the oldest record in `queue` */
-    uint64_t epochs[EXCHANGE_BATCHES_MAX]; /* a ring with the epoch of each unanswered batch */
-    uint32_t first_batch, batch_count;
+    struct batch_queue queue;
+    /* A ring, indexed by the number of a batch: the epoch of the oldest record in each unanswered
+     * batch and in the open one. */
+    uint64_t epochs[EXCHANGE_BATCHES_MAX + 1];
     uint64_t applied; /* The node has applied the cluster's records up to this log index. */
     /* The node is late until it has applied the records up to this log index. */
     uint64_t late_index;
@@ -54,10 +50,10 @@ struct exchange_link {
 
 struct exchange {
     struct topics *topics;
-    exchange_send_fn *send;
+    struct rpc *rpc;
     exchange_deliver_fn *deliver;
-    void *ctx; /* the first argument of both functions */
-    struct exchange_link *links[EXCHANGE_LINKS_MAX];
+    void *ctx; /* the first argument of `deliver` */
+    struct exchange_link *links[RPC_NODES_MAX];
     size_t link_count;
     uint64_t applied; /* This node has applied the cluster's records up to this log index. */
     uint64_t epoch;   /* incremented by each exchange_flush */
@@ -65,16 +61,10 @@ struct exchange {
     uint64_t sent, received, dropped; /* numbers of messages, for all links together */
 };
 
-/* Borrows topics and ctx. */
-void exchange_init(struct exchange *exchange, struct topics *topics, exchange_send_fn *send,
+/* Registers RPC_PUBSUB. Borrows topics, rpc and ctx. */
+void exchange_init(struct exchange *exchange, struct topics *topics, struct rpc *rpc,
                    exchange_deliver_fn *deliver, void *ctx);
 void exchange_fini(struct exchange *exchange);
-
-/* Must be called when a link to the node was established, even if it replaces another one. The two
- * nodes then request all subscriber counts from each other. */
-void exchange_handle_link_up(struct exchange *exchange, uint64_t node);
-/* Must be called when the link to the node was lost. Deletes the subscriber counts of the node. */
-void exchange_handle_link_down(struct exchange *exchange, uint64_t node);
 
 /* Queues a message for the node. Drops the message if there is no link to the node. */
 void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic_kind kind,
@@ -99,13 +89,6 @@ bool exchange_timely_nodes_have_applied(const struct exchange *exchange, uint64_
 /* Sends all queued records, and the new subscriber counts of all topics that have changed. Must be
  * called at least once per turn. */
 void exchange_flush(struct exchange *exchange);
-
-/* Must be called when the node has answered the oldest batch that it had not answered yet. */
-void exchange_handle_answer(struct exchange *exchange, uint64_t node);
-
-/* Processes a batch from another node. Returns false if the batch is malformed; the rest of it is
- * then ignored. */
-MUST_USE bool exchange_handle_batch(struct exchange *exchange, uint64_t node, struct bytes batch);
 
 /* Returns whether every linked node has received all changes of subscriptions that were made in
  * this epoch or earlier. A new epoch begins with each call of exchange_flush. O(links). */

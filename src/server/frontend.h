@@ -22,6 +22,7 @@
 #include "config/config.h"
 #include "exec/exec.h"
 #include "net/loop.h"
+#include "rpc/rpc.h"
 #include "server/stats/latency_monitor.h"
 
 struct server;
@@ -43,6 +44,7 @@ struct server_options {
     const struct command_table *table;
     struct exec *exec;
     struct log *log;
+    struct rpc *rpc;   /* NULL: there are no other nodes */
     struct loop *loop; /* NULL: without sockets (simulator, unit tests) */
     /* Returns the time in microseconds, to measure the duration of commands. Called once per
      * request, which takes 20 to 25 ns. NULL: all durations are 0. */
@@ -127,30 +129,6 @@ bool server_client_is_closed(const struct session *session);
 
 /* Returns the bytes of unsent output, including replies that wait at gates. */
 size_t server_client_unsent_size(const struct session *session);
-
-/* Exchanges published messages with other nodes (pubsub/exchange.h).
- *
- * server_register_pubsub_sender registers the function that sends a batch to a node. That function
- * returns false if it cannot send now. The server calls it in server_execute and
- * server_handle_applied_entries. server_register_pubsub_sender is called once; without it, messages
- * reach only clients of this node.
- *
- * The node calls the other functions when a link is established or lost, when it receives a batch,
- * and when another node has answered a batch. The node itself answers the batches that it has
- * received. */
-typedef bool server_pubsub_fn(void *ctx, uint64_t node, struct bytes batch);
-void server_register_pubsub_sender(struct server *server, server_pubsub_fn *send, void *ctx);
-void server_pubsub_handle_link(struct server *server, uint64_t node, bool is_up);
-MUST_USE bool server_pubsub_receive(struct server *server, uint64_t node, struct bytes batch);
-void server_pubsub_handle_answer(struct server *server, uint64_t node);
-
-/* Exchanges SCRIPT KILL and FUNCTION KILL with other nodes (server/request/script_kill.h). The
- * registered function sends a message to a node, or returns false. That node passes the message to
- * server_receive_kill, which appends the answer for server_receive_kill_answer. */
-typedef bool server_send_fn(void *ctx, uint64_t node, struct bytes message);
-void server_register_kill_sender(struct server *server, server_send_fn *send, void *ctx);
-void server_receive_kill(struct server *server, struct bytes message, struct buf *answer);
-void server_receive_kill_answer(struct server *server, uint64_t node, struct bytes answer);
 
 /* Sets where the requests come from that other nodes forward to this node (forward/serving.h). To
  * be called once; without it, there are none. Borrows it until server_free. */

@@ -26,7 +26,6 @@ static void init_lists(struct server *server)
 {
     list_init(&server->clients);
     list_init(&server->gated);
-    list_init(&server->script_kills.waiting);
     list_init(&server->handshakes.all);
     list_init(&server->handshakes.ready_to_begin);
     list_init(&server->handshakes.ready_to_continue);
@@ -58,7 +57,8 @@ struct server *server_new(const struct server_options *options)
     slowlog_init(&server->large_requests);
     slowlog_init(&server->large_replies);
     info_init(&server->info, server);
-    pubsub_init(server, options->seed);
+    pubsub_init(server, options->rpc, options->seed);
+    script_kills_init(server, options->rpc);
     users_init(server);
     proxies_init(server);
     list_init(&server->monitors);

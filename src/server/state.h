@@ -113,9 +113,7 @@ struct server {
     struct forwarding forwarding;
     struct pubsub pubsub;
     struct tracking tracking;
-    struct list monitors;          /* clients that have sent MONITOR */
-    server_pubsub_fn *pubsub_send; /* NULL: there are no other nodes */
-    void *pubsub_ctx;
+    struct list monitors; /* clients that have sent MONITOR */
 };
 
 /* Adds what the I/O threads have read and written to the statistics. */

@@ -13,6 +13,7 @@
 #include "forward/home.h"
 #include "forward/notice.h"
 #include "forward/serving.h"
+#include "rpc_box.h"
 #include "store/row_buffer.h"
 
 enum { SELF = 1, LEADER = 2, CLIENT = 7, TIMEOUT_US = 1000000 };
@@ -564,12 +565,19 @@ static void batches_wait_until_earlier_ones_are_answered(void **state)
     size_t sent = 0;
     assert_true(transport_open_link(transport, 2));
     transport_send(transport, 2, 1, &message);
-    assert_true(transport_next_batch(transport, 2, &batch));
-    size_t first = batch.size;
-    transport_return_batch(transport, 2, &batch); /* The link was busy. */
-    assert_true(transport_next_batch(transport, 2, &batch));
-    assert_int_equal(batch.size, first);
-    transport_return_batch(transport, 2, &batch);
+    struct rpc_box wire;
+    rpc_box_init(&wire);
+    wire.is_full = true; /* The refused batch is kept, and no further one is created. */
+    size_t queued = transport_queued_size(transport, 2);
+    transport_send_batches(transport, wire.rpc, 2);
+    size_t first = queued - transport_queued_size(transport, 2);
+    transport_send_batches(transport, wire.rpc, 2);
+    assert_int_equal(queued - transport_queued_size(transport, 2), first);
+    wire.is_full = false;
+    transport_send_batches(transport, wire.rpc, 2);
+    sent = wire.sent[2].size;
+    assert_in_range(sent, first, first + TRANSPORT_BATCH / TRANSPORT_PART * FORWARD_HEAD_MAX);
+    rpc_box_fini(&wire);
     while (transport_next_batch(transport, 2, &batch)) {
         sent += batch.size;
         buf_free(&batch);

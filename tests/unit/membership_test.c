@@ -286,12 +286,9 @@ static void a_voter_is_not_removed_without_a_quorum_of_linked_nodes(void **state
 
 static void report_sync_mode(struct world *world, uint64_t node, uint8_t mode)
 {
-    struct peers_input input = {
-        .kind = PEERS_IN_REQUEST,
-        .node = node,
-        .request = {.kind = PEERS_REQUEST_SYNC_MODE, .payload = bytes_of(&mode, 1)},
-    };
-    membership_handle_request(world->membership, &input);
+    struct rpc_message request = {
+        .node = node, .kind = RPC_SYNC_MODE, .payload = bytes_of(&mode, 1)};
+    assert_int_equal(rpc_receive_request(peers_rpc(world->peers), &request, 0), RPC_ANSWERED);
 }
 
 static void the_weakest_sync_mode_is_that_of_any_voter(void **state)

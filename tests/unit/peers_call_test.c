@@ -28,7 +28,7 @@ static int end(void **state)
 static void requests_are_answered_by_number_in_any_order(void **state)
 {
     (void)state;
-    struct peers_request_id ids[3];
+    struct rpc_id ids[3];
     for (int i = 0; i < 3; i++) {
         uint8_t byte = (uint8_t)('a' + i);
         assert_int_equal(
@@ -64,12 +64,12 @@ static void requests_are_answered_by_number_in_any_order(void **state)
 static void unread_requests_of_a_replaced_link_are_discarded(void **state)
 {
     (void)state;
-    struct peers_request_id id;
+    struct rpc_id id;
     struct buf bytes = {0};
     assert_int_equal(peers_send_request(box.nodes[0].peers, 2, 1, BYTES_LITERAL("read"), &id),
                      PEERS_OK);
     wire_move(&box, 0, 1, PEERS_FORWARD, SIZE_MAX);
-    struct peers_request_id read = box_find(&box, 1, PEERS_IN_REQUEST, 0)->input.request.id;
+    struct rpc_id read = box_find(&box, 1, PEERS_IN_REQUEST, 0)->input.request.id;
     assert_int_equal(peers_send_request(box.nodes[0].peers, 2, 1, BYTES_LITERAL("unread"), &id),
                      PEERS_OK);
     peers_wire_take_output(box.nodes[0].peers, 2, PEERS_FORWARD, &bytes);
@@ -92,7 +92,7 @@ static void unread_requests_of_a_replaced_link_are_discarded(void **state)
 static void unanswered_requests_are_limited(void **state)
 {
     (void)state;
-    struct peers_request_id id;
+    struct rpc_id id;
     for (int i = 0; i < PEERS_REQUESTS_MAX; i++)
         assert_int_equal(peers_send_request(box.nodes[0].peers, 2, 0, (struct bytes){0}, &id),
                          PEERS_OK);
@@ -103,7 +103,7 @@ static void unanswered_requests_are_limited(void **state)
 static void bytes_of_unanswered_requests_are_limited(void **state)
 {
     (void)state;
-    struct peers_request_id id;
+    struct rpc_id id;
     struct bytes chunk = {.data = mem_zero(1 << 20), .size = 1 << 20};
     int sent = 0;
     while (sent < 31 && peers_send_request(box.nodes[0].peers, 2, 0, chunk, &id) == PEERS_OK)
@@ -118,7 +118,7 @@ static void bytes_of_unanswered_requests_are_limited(void **state)
                      PEERS_FULL);
     wire_move(&box, 0, 1, PEERS_FORWARD, SIZE_MAX);
     assert_int_equal(box_count(&box, 1, PEERS_IN_REQUEST), 33);
-    struct peers_request_id first = box_find(&box, 1, PEERS_IN_REQUEST, 0)->input.request.id;
+    struct rpc_id first = box_find(&box, 1, PEERS_IN_REQUEST, 0)->input.request.id;
     assert_int_equal(first.size, 1 << 20);
     assert_int_equal(peers_send_answer(box.nodes[1].peers, 1, first, 0, (struct bytes){0}),
                      PEERS_OK);
@@ -131,7 +131,7 @@ static void bytes_of_unanswered_requests_are_limited(void **state)
 static void a_single_request_may_exceed_the_limit(void **state)
 {
     (void)state;
-    struct peers_request_id id;
+    struct rpc_id id;
     size_t size = PEERS_REQUESTS_SIZE_MAX + 1;
     uint8_t *big = mem_zero(size);
     assert_int_equal(peers_send_request(box.nodes[0].peers, 2, 0, bytes_of(big, size), &id),
@@ -146,7 +146,7 @@ static void a_single_request_may_exceed_the_limit(void **state)
 static void requests_are_delivered_in_order_and_with_a_limit_per_tick(void **state)
 {
     (void)state;
-    struct peers_request_id id;
+    struct rpc_id id;
     size_t count = PEERS_REQUESTS_PER_TICK * 2 + 1;
     for (size_t i = 0; i < count; i++) {
         uint8_t low = (uint8_t)i;
@@ -171,7 +171,7 @@ static void requests_are_delivered_in_order_and_with_a_limit_per_tick(void **sta
 static void requests_are_postponed_while_answers_are_not_read(void **state)
 {
     (void)state;
-    struct peers_request_id id;
+    struct rpc_id id;
     size_t size = PEERS_FORWARD_QUEUE_MAX / 16;
     uint8_t *answer = mem_zero(size);
     for (size_t i = 0; i < 2; i++) {
@@ -183,7 +183,7 @@ static void requests_are_postponed_while_answers_are_not_read(void **state)
     wire_move(&box, 0, 1, PEERS_FORWARD, SIZE_MAX);
     wire_move(&box, 1, 0, PEERS_FORWARD, SIZE_MAX);
     for (size_t i = 0; i < 2; i++) {
-        struct peers_request_id asked = box_find(&box, i, PEERS_IN_REQUEST, 0)->input.request.id;
+        struct rpc_id asked = box_find(&box, i, PEERS_IN_REQUEST, 0)->input.request.id;
         assert_int_equal(
             peers_send_answer(box.nodes[i].peers, 2 - i, asked, 0, bytes_of(answer, size)),
             PEERS_OK);
@@ -194,7 +194,7 @@ static void requests_are_postponed_while_answers_are_not_read(void **state)
     for (size_t i = 0; i < 2; i++)
         peers_wire_take_output(box.nodes[i].peers, 2 - i, PEERS_FORWARD, &bytes[i]);
     for (size_t i = 0; i < 2; i++) {
-        struct peers_request_id asked = box_find(&box, i, PEERS_IN_REQUEST, 1)->input.request.id;
+        struct rpc_id asked = box_find(&box, i, PEERS_IN_REQUEST, 1)->input.request.id;
         assert_int_equal(
             peers_send_answer(box.nodes[i].peers, 2 - i, asked, 0, bytes_of(answer, size)),
             PEERS_OK);
@@ -220,7 +220,7 @@ static void requests_are_postponed_while_answers_are_not_read(void **state)
 static void answers_beyond_the_limit_end_the_link(void **state)
 {
     (void)state;
-    struct peers_request_id id;
+    struct rpc_id id;
     size_t quarter = PEERS_FORWARD_QUEUE_MAX / 4;
     size_t frame = FRAME_HEADER_SIZE + 13;
     uint8_t *answer = mem_zero(quarter);
@@ -229,7 +229,7 @@ static void answers_beyond_the_limit_end_the_link(void **state)
                          PEERS_OK);
     wire_move(&box, 0, 1, PEERS_FORWARD, SIZE_MAX);
     for (size_t i = 0; i < 5; i++) {
-        struct peers_request_id asked = box_find(&box, 1, PEERS_IN_REQUEST, i)->input.request.id;
+        struct rpc_id asked = box_find(&box, 1, PEERS_IN_REQUEST, i)->input.request.id;
         struct bytes payload = bytes_of(answer, i < 4 ? quarter - frame : 0);
         assert_int_equal(peers_send_answer(box.nodes[1].peers, 1, asked, 0, payload),
                          i < 4 ? PEERS_OK : PEERS_FULL);

@@ -192,7 +192,7 @@ static void a_newer_link_replaces_the_older(void **state)
     open_with_proxy();
     UNTIL(box_all_linked(&box));
     struct peers_status before = box_status(&box, 1, 0);
-    struct peers_request_id id;
+    struct rpc_id id;
     proxy_cut(&proxy);
     assert_int_equal(peers_send_request(box.nodes[0].peers, 2, 0, BYTES_LITERAL("lost"), &id),
                      PEERS_OK);

@@ -10,27 +10,18 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "pubsub/exchange.h"
+#include "rpc_box.h"
 
 enum { NODES = 3 };
 
-/* A node without sockets. The bytes that it sends are in `sent` until the test moves them. */
+/* A node without sockets. The bytes that it sends are in `wire` until the test moves them. */
 struct node {
     struct topics topics;
     struct exchange exchange;
     struct subscriber subscriber;
-    struct buf sent[NODES];
+    struct rpc_box wire;
     struct buf received; /* "channel=message;" */
-    bool is_full;
 };
-
-static bool send_batch(void *ctx, uint64_t to, struct bytes batch)
-{
-    struct node *node = ctx;
-    if (node->is_full || node->sent[to].size > 0)
-        return false;
-    buf_append(&node->sent[to], batch);
-    return true;
-}
 
 static void deliver(void *ctx, enum topic_kind kind, struct bytes channel, struct bytes message)
 {
@@ -47,7 +38,8 @@ static int open_nodes(void **state)
     struct node *nodes = mem_zero(NODES * sizeof(*nodes));
     for (int i = 0; i < NODES; i++) {
         topics_init(&nodes[i].topics, (uint64_t)i);
-        exchange_init(&nodes[i].exchange, &nodes[i].topics, send_batch, deliver, &nodes[i]);
+        rpc_box_init(&nodes[i].wire);
+        exchange_init(&nodes[i].exchange, &nodes[i].topics, nodes[i].wire.rpc, deliver, &nodes[i]);
         subscriber_init(&nodes[i].subscriber, &nodes[i]);
     }
     *state = nodes;
@@ -68,8 +60,7 @@ static int close_nodes(void **state)
         exchange_fini(&nodes[i].exchange);
         topics_fini(&nodes[i].topics);
         buf_free(&nodes[i].received);
-        for (int to = 0; to < NODES; to++)
-            buf_free(&nodes[i].sent[to]);
+        rpc_box_fini(&nodes[i].wire);
     }
     mem_free(nodes);
     return 0;
@@ -77,19 +68,27 @@ static int close_nodes(void **state)
 
 static void link_up(struct node *nodes, uint64_t a, uint64_t b)
 {
-    exchange_handle_link_up(&nodes[a].exchange, b);
-    exchange_handle_link_up(&nodes[b].exchange, a);
+    rpc_receive_link(nodes[a].wire.rpc, b, true);
+    rpc_receive_link(nodes[b].wire.rpc, a, true);
+}
+
+/* Returns whether the batch is well-formed. */
+static bool receive(struct node *node, uint64_t from, struct bytes batch)
+{
+    struct rpc_message request = {.node = from, .kind = RPC_PUBSUB, .payload = batch};
+    return rpc_receive_request(node->wire.rpc, &request, 0) == RPC_ANSWERED;
 }
 
 /* Moves one batch to the other node, which answers it. Returns false if there was none. */
 static bool move(struct node *nodes, uint64_t from, uint64_t to)
 {
-    struct buf batch = nodes[from].sent[to];
+    struct buf batch = nodes[from].wire.sent[to];
     if (batch.size == 0)
         return false;
-    nodes[from].sent[to] = (struct buf){0};
-    assert_true(exchange_handle_batch(&nodes[to].exchange, from, buf_bytes(&batch)));
-    exchange_handle_answer(&nodes[from].exchange, to);
+    nodes[from].wire.sent[to] = (struct buf){0};
+    assert_true(receive(&nodes[to], from, buf_bytes(&batch)));
+    struct rpc_message answer = {.node = to, .id.size = (uint32_t)batch.size, .kind = RPC_PUBSUB};
+    rpc_receive_answer(nodes[from].wire.rpc, &answer);
     buf_free(&batch);
     return true;
 }
@@ -159,7 +158,7 @@ static void nodes_learn_of_subscribers_before_and_after_the_link(void **state)
     topics_unsubscribe(&nodes[1].topics, late);
     settle(nodes);
     assert_int_equal(reported(nodes, 0, 1, "late"), 0);
-    exchange_handle_link_down(&nodes[0].exchange, 1);
+    rpc_receive_link(nodes[0].wire.rpc, 1, false);
     assert_int_equal(reported(nodes, 0, 1, "early"), 0);
     link_up(nodes, 0, 1); /* Only one node has detected that the link was lost. */
     settle(nodes);
@@ -185,16 +184,17 @@ static void a_change_is_known_when_every_linked_node_has_answered(void **state)
     assert_true(move(nodes, 0, 2));
     assert_true(exchange_epoch_is_confirmed(exchange, epoch));
 
-    nodes[0].is_full = true; /* The batch with the change is not sent yet. */
+    nodes[0].wire.is_full = true; /* The batch with the change is not sent yet. */
     (void)subscribe(&nodes[0], "b");
     epoch = exchange->epoch;
     exchange_flush(exchange);
     exchange_flush(exchange);
     assert_false(exchange_epoch_is_confirmed(exchange, epoch));
-    nodes[0].is_full = false;
+    nodes[0].wire.is_full = false;
     exchange_flush(exchange);
     assert_true(move(nodes, 0, 1));
-    exchange_handle_link_down(exchange, 2); /* The disconnected node need not confirm the change. */
+    rpc_receive_link(nodes[0].wire.rpc, 2,
+                     false); /* The disconnected node need not confirm the change. */
     assert_true(exchange_epoch_is_confirmed(exchange, epoch));
 }
 
@@ -247,13 +247,13 @@ static void messages_above_the_limit_are_dropped_and_counts_are_not(void **state
     memset(buf_extend(&big, EXCHANGE_QUEUE_MAX / 2), 'x', EXCHANGE_QUEUE_MAX / 2);
     link_up(nodes, 0, 1);
     settle(nodes);
-    nodes[0].is_full = true;
+    nodes[0].wire.is_full = true;
     for (int i = 0; i < 3; i++)
         exchange_queue_message(exchange, 1, TOPIC_CHANNEL, BYTES_LITERAL("c"), buf_bytes(&big));
     assert_int_equal(exchange->dropped, 2); /* The names also count for the limit. */
     (void)subscribe(&nodes[0], "a");
     exchange_flush(exchange);
-    nodes[0].is_full = false;
+    nodes[0].wire.is_full = false;
     settle(nodes);
     assert_int_equal(reported(nodes, 1, 0, "a"), 1);
     buf_free(&big);
@@ -268,18 +268,17 @@ static void malformed_batches_are_refused(void **state)
     exchange_queue_message(&nodes[0].exchange, 1, TOPIC_CHANNEL, BYTES_LITERAL("c"),
                            BYTES_LITERAL("m"));
     exchange_flush(&nodes[0].exchange);
-    buf_append(&batch, buf_bytes(&nodes[0].sent[1]));
+    buf_append(&batch, buf_bytes(&nodes[0].wire.sent[1]));
     for (size_t size = 1; size < batch.size; size++) {
         /* The first records of a link end at these positions. */
         bool is_whole = size == 1 || size == MESSAGE_AT;
-        assert_int_equal(exchange_handle_batch(&nodes[1].exchange, 0, bytes_of(batch.data, size)),
-                         is_whole);
+        assert_int_equal(receive(&nodes[1], 0, bytes_of(batch.data, size)), is_whole);
     }
-    assert_true(exchange_handle_batch(&nodes[1].exchange, 0, buf_bytes(&batch)));
+    assert_true(receive(&nodes[1], 0, buf_bytes(&batch)));
     batch.data[MESSAGE_AT + 1] = TOPIC_PATTERN; /* Messages cannot be published to a pattern. */
-    assert_false(exchange_handle_batch(&nodes[1].exchange, 0, buf_bytes(&batch)));
+    assert_false(receive(&nodes[1], 0, buf_bytes(&batch)));
     batch.data[0] = 9;
-    assert_false(exchange_handle_batch(&nodes[1].exchange, 0, buf_bytes(&batch)));
+    assert_false(receive(&nodes[1], 0, buf_bytes(&batch)));
     buf_free(&batch);
 }
 

@@ -76,7 +76,7 @@ static void deliver_to_subscribers(const struct topic *topic, struct item *item)
 
 struct receivers {
     int64_t count;
-    uint64_t nodes[EXCHANGE_LINKS_MAX]; /* ids of other nodes that have a subscriber */
+    uint64_t nodes[RPC_NODES_MAX]; /* ids of other nodes that have a subscriber */
     size_t node_count;
 };
 
@@ -86,7 +86,7 @@ static void add_receiving_node(struct receivers *receivers, uint64_t node)
         if (receivers->nodes[i] == node)
             return;
     }
-    ASSERT(receivers->node_count < EXCHANGE_LINKS_MAX);
+    ASSERT(receivers->node_count < RPC_NODES_MAX);
     receivers->nodes[receivers->node_count++] = node;
 }
 
@@ -315,47 +315,13 @@ void pubsub_unsubscribe_all(struct session *session)
     }
 }
 
-/* ---- messages from and to other nodes ---- */
-
-void server_register_pubsub_sender(struct server *server, server_pubsub_fn *send, void *ctx)
-{
-    ASSERT(server->pubsub_send == NULL);
-    server->pubsub_send = send;
-    server->pubsub_ctx = ctx;
-}
-
-static bool send_batch(void *ctx, uint64_t node, struct bytes batch)
-{
-    const struct server *server = ctx;
-    return server->pubsub_send != NULL && server->pubsub_send(server->pubsub_ctx, node, batch);
-}
-
-void server_pubsub_handle_link(struct server *server, uint64_t node, bool is_up)
-{
-    if (is_up)
-        exchange_handle_link_up(&server->pubsub.exchange, node);
-    else
-        exchange_handle_link_down(&server->pubsub.exchange, node);
-}
-
-bool server_pubsub_receive(struct server *server, uint64_t node, struct bytes batch)
-{
-    return exchange_handle_batch(&server->pubsub.exchange, node, batch);
-}
-
-void server_pubsub_handle_answer(struct server *server, uint64_t node)
-{
-    exchange_handle_answer(&server->pubsub.exchange, node);
-}
-
 /* ---- start and end of the server ---- */
 
-void pubsub_init(struct server *server, uint64_t seed)
+void pubsub_init(struct server *server, struct rpc *rpc, uint64_t seed)
 {
     struct pubsub *pubsub = &server->pubsub;
     topics_init(&pubsub->topics, seed);
-    exchange_init(&pubsub->exchange, &pubsub->topics, send_batch, deliver_message_from_node,
-                  server);
+    exchange_init(&pubsub->exchange, &pubsub->topics, rpc, deliver_message_from_node, server);
 }
 
 void pubsub_fini(struct server *server)

@@ -13,7 +13,7 @@ struct pubsub {
     struct exchange exchange;
 };
 
-void pubsub_init(struct server *server, uint64_t seed);
+void pubsub_init(struct server *server, struct rpc *rpc, uint64_t seed);
 void pubsub_fini(struct server *server);
 
 /* Sends a message to all subscribers of the channel and of matching patterns. Returns the number of

@@ -10,17 +10,10 @@ struct script_kill {
     struct list link; /* script_kills.waiting */
     uint64_t number;
     bool is_function;
-    enum exec_kill result;              /* the largest result so far */
-    uint64_t nodes[EXCHANGE_LINKS_MAX]; /* the nodes that have not answered yet */
+    enum exec_kill result;         /* the largest result so far */
+    uint64_t nodes[RPC_NODES_MAX]; /* the nodes that have not answered yet */
     size_t node_count;
 };
-
-void server_register_kill_sender(struct server *server, server_send_fn *send, void *ctx)
-{
-    ASSERT(server->script_kills.send == NULL);
-    server->script_kills.send = send;
-    server->script_kills.ctx = ctx;
-}
 
 /* A leader may fail after it has ended a script, and before the home has received the error. So
  * each home also makes sure that it does not send its scripts to the next leader. */
@@ -33,15 +26,14 @@ static enum exec_kill kill_on_this_node(struct server *server, bool is_function)
 
 static void send_to_nodes(struct server *server, struct script_kill *kill)
 {
-    const struct script_kills *kills = &server->script_kills;
-    const struct exchange *exchange = &server->pubsub.exchange;
+    struct rpc *rpc = server->script_kills.rpc;
     struct buf message = {0};
     put_u64(&message, kill->number);
     put_u8(&message, kill->is_function);
-    for (size_t i = 0; i < exchange->link_count && kills->send != NULL; i++) {
-        uint64_t node = exchange->links[i]->node;
+    for (size_t i = 0; i < rpc_node_count(rpc); i++) {
+        uint64_t node = rpc_node_at(rpc, i);
         /* If the link is full, the node counts as one that does not answer. */
-        (void)kills->send(kills->ctx, node, buf_bytes(&message));
+        (void)rpc_send(rpc, node, RPC_KILL, buf_bytes(&message));
         kill->nodes[kill->node_count++] = node;
     }
     buf_free(&message);
@@ -70,13 +62,15 @@ void script_kill_execute(struct call *c, bool is_function)
     script_kill_free(kill);
 }
 
-void server_receive_kill(struct server *server, struct bytes message, struct buf *answer)
+static enum rpc_outcome receive_kill(void *server, const struct rpc_message *request,
+                                     struct buf *answer)
 {
-    struct fields fields = fields_of(message);
+    struct fields fields = fields_of(request->payload);
     put_u64(answer, read_u64(&fields));
     uint8_t is_function = read_u8(&fields);
     bool is_valid = !fields.is_short && fields.rest.size == 0 && is_function <= 1;
     put_u8(answer, (uint8_t)(is_valid ? kill_on_this_node(server, is_function) : EXEC_KILL_NONE));
+    return is_valid ? RPC_ANSWERED : RPC_MALFORMED;
 }
 
 static void add_answer(struct script_kill *kill, uint64_t node, enum exec_kill result)
@@ -88,9 +82,10 @@ static void add_answer(struct script_kill *kill, uint64_t node, enum exec_kill r
     }
 }
 
-void server_receive_kill_answer(struct server *server, uint64_t node, struct bytes answer)
+static void receive_answer(void *ctx, const struct rpc_message *answer)
 {
-    struct fields fields = fields_of(answer);
+    struct server *server = ctx;
+    struct fields fields = fields_of(answer->payload);
     uint64_t number = read_u64(&fields);
     uint8_t result = read_u8(&fields);
     if (fields.is_short || fields.rest.size > 0 || result > EXEC_KILL_DONE)
@@ -100,18 +95,24 @@ void server_receive_kill_answer(struct server *server, uint64_t node, struct byt
     {
         struct script_kill *kill = CONTAINER_OF(at, struct script_kill, link);
         if (kill->number == number)
-            add_answer(kill, node, (enum exec_kill)result);
+            add_answer(kill, answer->node, (enum exec_kill)result);
     }
+}
+
+void script_kills_init(struct server *server, struct rpc *rpc)
+{
+    static const struct rpc_handler handler = {
+        .name = "Scripts", .on_request = receive_kill, .on_answer = receive_answer};
+    server->script_kills.rpc = rpc;
+    list_init(&server->script_kills.waiting);
+    rpc_register(rpc, RPC_KILL, &handler, server);
 }
 
 bool script_kill_is_answered(const struct server *server, const struct script_kill *kill)
 {
-    const struct exchange *exchange = &server->pubsub.exchange;
     for (size_t i = 0; i < kill->node_count; i++) {
-        for (size_t link = 0; link < exchange->link_count; link++) {
-            if (exchange->links[link]->node == kill->nodes[i])
-                return false;
-        }
+        if (rpc_is_linked(server->script_kills.rpc, kill->nodes[i]))
+            return false;
     }
     return true;
 }

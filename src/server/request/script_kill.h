@@ -10,11 +10,13 @@
 struct script_kill; /* one command that waits for the answers of other nodes */
 
 struct script_kills {
-    server_send_fn *send; /* NULL: there are no other nodes */
-    void *ctx;
+    struct rpc *rpc;
     uint64_t last_number;
     struct list waiting; /* struct script_kill */
 };
+
+/* Registers RPC_KILL. */
+void script_kills_init(struct server *server, struct rpc *rpc);
 
 /* Implements both commands. In a transaction, the reply has only the result of this node. */
 void script_kill_execute(struct call *c, bool is_function);

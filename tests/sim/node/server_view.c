@@ -19,7 +19,7 @@ bool server_view_has_silent_link(const struct server *server)
     const struct exchange *exchange = &server->pubsub.exchange;
     for (size_t i = 0; i < exchange->link_count; i++) {
         const struct exchange_link *link = exchange->links[i];
-        if ((link->batch_count > 0 || link->queue.size > 0) &&
+        if (!batch_queue_is_idle(&link->queue) &&
             exchange->now_us - link->waiting_since_us >= EXCHANGE_SILENCE_MAX_US)
             return true;
     }
