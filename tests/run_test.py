@@ -174,6 +174,38 @@ def a_stopped_runner_leaves_nothing_running(bench):
         wait_until_gone(pid)
 
 
+def run_with_durations(bench, *flags):
+    """The lines about three programs, of which the list calls the second and third slow."""
+    programs = [bench.script("echo ok 1 - a") for _ in range(3)]
+    with open(bench.folder + "/durations", "w") as file:
+        file.write(f"# seconds\n 5 {programs[1]}\n70 {programs[2]}\n")
+    done = subprocess.run([RUN, "--durations", file.name, *flags, *programs], capture_output=True,
+                          text=True)
+    return done.stdout.splitlines()[:-1]
+
+
+def the_longest_program_starts_first_and_progress_is_shown(bench):
+    lines = run_with_durations(bench)
+    assert [(line[:4], line[-1]) for line in lines] == \
+        [("[1/3", "3"), ("[2/3", "2"), ("[3/3", "1")], lines
+
+
+def a_quick_run_leaves_the_slow_programs_out(bench):
+    lines = run_with_durations(bench, "--quick")
+    assert [(line[:4], line[-1]) for line in lines] == [("[1/1", "1")], lines
+
+
+def a_background_program_runs_beside_the_others_and_is_counted(bench):
+    note = bench.folder + "/priority"
+    waiting = bench.script(f"while [ ! -s {note} ]; do sleep 0.01; done; echo ok 1 - a")
+    computing = bench.script(f"nice >{note}; echo 'not ok 1 - b'")
+    done = subprocess.run([RUN, "--timeout", "20", waiting, "--background", computing],
+                          capture_output=True, text=True)
+    assert done.stdout.splitlines()[-2:] == [f"failed: {computing}", "1 passed, 1 failed"], done
+    with open(note) as file:
+        assert file.read() == "19\n"
+
+
 TESTS = [
     passed_programs_are_added_up,
     a_not_ok_line_fails_and_its_output_is_shown,
@@ -194,6 +226,9 @@ TESTS = [
     what_a_finished_program_left_behind_is_killed,
     a_process_in_a_session_of_its_own_is_killed_too,
     a_stopped_runner_leaves_nothing_running,
+    the_longest_program_starts_first_and_progress_is_shown,
+    a_quick_run_leaves_the_slow_programs_out,
+    a_background_program_runs_beside_the_others_and_is_counted,
 ]
 
 
