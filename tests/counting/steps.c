@@ -53,7 +53,7 @@ bool __wrap_node_open(struct node **out, const struct node_options *options, str
     return __real_node_open(out, &counting, error);
 }
 
-/* The Makefile reads the names of the redirected functions from the lines below. `steps` may use
+/* tests.mk reads the names of the redirected functions from the lines below. `steps` may use
  * `result`. */
 #define COUNTED(name, type, parameters, arguments, steps)                                          \
     type __real_##name parameters;                                                                 \

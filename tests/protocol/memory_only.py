@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The memory-only mode (directive memory-only): what differs from a durable server. That all
-commands work in it is tested by running other files with --memory-only (Makefile)."""
+commands work in it is tested by running other files with --memory-only (tests.mk)."""
 
 import os
 import sys
