@@ -9,7 +9,7 @@ static void fetch_keys(const struct call *c)
 {
     enum { KEYS_MAX = 32 };
     const struct key_spec *spec = &c->command->key_specs[0];
-    /* The first key was fetched before (exec/state/prefetch.c). */
+    /* The first key was fetched before (exec/request/prefetch.c). */
     if (spec->begin != KEY_BEGIN_INDEX || spec->find != KEY_FIND_RANGE || spec->last == 0 ||
         c->argc <= spec->begin_index + spec->step || c->shard.keyspace == NULL)
         return;

@@ -1,6 +1,6 @@
 /* Creates an exec and changes its settings. The phases of a turn are in turn.c. */
 #include "base/mem.h"
-#include "exec/state/ahead_order.h"
+#include "keyspace/ahead_order.h"
 #include "exec/background/background.h"
 #include "exec/state/events.h"
 #include "exec/background/evict.h"

@@ -1,9 +1,9 @@
 /* The phases of a turn in their order, and the functions that report whether the loop may sleep. */
 #include "base/mutants.h"
 #include "exec/request/admit.h"
-#include "exec/state/ahead_order.h"
+#include "keyspace/ahead_order.h"
 #include "exec/background/background.h"
-#include "exec/request/block.h"
+#include "exec/state/block.h"
 #include "exec/background/defragment.h"
 #include "exec/state/events.h"
 #include "exec/background/evict.h"

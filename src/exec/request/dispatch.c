@@ -4,10 +4,10 @@
 
 #include "commands/call_run.h"
 #include "exec/request/admit.h"
-#include "exec/request/block.h"
+#include "exec/state/block.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
-#include "exec/request/run.h"
+#include "exec/run/run.h"
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"
 #include "exec/state/gate.h"

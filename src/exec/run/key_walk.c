@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "exec/request/admit.h"
 #include "exec/run/suspend.h"
-#include "exec/state/ahead_order.h"
+#include "keyspace/ahead_order.h"
 #include "exec/state/gate.h"
 #include "keyspace/head_row.h"
 #include "store/row_key.h"

@@ -38,7 +38,7 @@ struct watch_set {
     bool is_dirty; /* A watched key has changed, so EXEC will fail. */
 };
 
-/* State of a request that waits until a key changes (exec/request/block.h). */
+/* State of a request that waits until a key changes (exec/state/block.h). */
 struct request_block {
     struct waiter waiter;
     uint64_t timeout_us;  /* end of the wait, in microseconds since boot; UINT64_MAX: never */

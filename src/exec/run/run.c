@@ -1,4 +1,4 @@
-#include "exec/request/run.h"
+#include "exec/run/run.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "exec/request/block.h"
+#include "exec/state/block.h"
 
 #include "base/mem.h"
 #include "base/mutants.h"

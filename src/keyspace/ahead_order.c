@@ -1,4 +1,4 @@
-#include "exec/state/ahead_order.h"
+#include "keyspace/ahead_order.h"
 
 #include "base/endian.h"
 #include "base/mem.h"
