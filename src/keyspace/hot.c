@@ -22,7 +22,6 @@ struct keyspace *hot_keyspace_new(uint32_t id, int database)
     keyspace->id = id;
     keyspace->database = database;
     keyspace->is_complete = true;
-    keyspace->counted_until = UINT64_MAX;
     key_filter_init(&keyspace->filter);
     return keyspace;
 }

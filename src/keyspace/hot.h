@@ -68,12 +68,9 @@ struct keyspace {
     /* Bytes of all existing keys and values, in memory or not (hot_recorded_size). The changes of
      * the open entry are not included. */
     int64_t size;
-    /* `size` only includes the keys whose order is lower. UINT64_MAX: all keys. An older version of
-     * the server did not record the size, so a scan must count it (hot_end_filter_scan_slice). */
-    uint64_t counted_until;
     int64_t keys_applied; /* number of existing keys as of the applied index */
     int64_t expiring_applied;
-    int64_t size_applied;     /* -1: unknown */
+    int64_t size_applied;
     bool has_restored_counts; /* `keys` and `expiring` come from an N row, which may be wrong */
     uint64_t ahead_from;      /* no ring slot before this position refers to this keyspace */
     uint64_t memory;          /* bytes of its objects; the table and the filter are not included */
@@ -453,17 +450,12 @@ void hot_unpin_object(struct keyspace *keyspace, uint64_t order, struct bytes ke
  * memory. */
 void hot_cancel_load(struct hot *hot, struct keyspace *keyspace, struct object *object);
 
-/* Returns whether the K rows of the keyspace must be read: for its key filter, or because the
- * leader does not know the size of the keys. */
-bool hot_needs_key_scan(const struct hot *hot, const struct keyspace *keyspace);
-
-/* Calls key_filter_end_scan_slice, and counts the size of the keys if it is unknown. Changes during
- * the read of a slice may be missing in the size. If this call replaces a filter, a helper thread
- * will free the old one. */
+/* Calls key_filter_end_scan_slice. If this call replaces a filter, a helper thread will free the
+ * old one. */
 void hot_end_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, struct bytes rows,
                                struct bytes next);
 /* Ends a slice whose first row cannot be read, and leaves a gap of `width` orders (key_filter.h).
- * REQUIRES: the size of the keyspace is known, because the rows in the gap cannot be counted. */
+ */
 void hot_skip_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, uint64_t width);
 
 /* ---- memory ---- */

@@ -104,6 +104,3 @@ struct object *hot_set_encoded_value(struct hot *hot, struct keyspace *keyspace,
 
 /* Removes all references to a flushed keyspace from the ring. */
 void hot_clear_ring_slots(struct hot *hot, const struct keyspace *keyspace);
-
-/* Returns the result of hot_recorded_size for an object that has this key and K row. */
-uint64_t hot_recorded_size_of_row(struct bytes key, const struct head *head);

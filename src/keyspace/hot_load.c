@@ -236,37 +236,10 @@ void hot_unpin_object(struct keyspace *keyspace, uint64_t order, struct bytes ke
         object->pins--;
 }
 
-bool hot_needs_key_scan(const struct hot *hot, const struct keyspace *keyspace)
-{
-    const struct key_filter *filter = &keyspace->filter;
-    bool lacks_size = keyspace->counted_until != UINT64_MAX && !hot->is_replica;
-    return key_filter_needs_scan(filter) || (lacks_size && !filter->is_given_up);
-}
-
 /* Returns the order of the first key at a position of the scan. */
 static uint64_t order_at(struct bytes row_key)
 {
     return row_key.size < ROW_KEY_K_SIZE ? 0 : get_be64(row_key.data + 5);
-}
-
-/* Adds the sizes of the keys of a slice, if the keys before them are counted. Counting begins at
- * the first key. */
-static void count_sizes(struct keyspace *keyspace, uint64_t from, struct bytes rows,
-                        struct bytes next)
-{
-    ASSERT(keyspace->counted_until != UINT64_MAX);
-    if (from == 0)
-        keyspace->size = 0;
-    else if (from != keyspace->counted_until)
-        return;
-    struct row row;
-    while (rows_next(&rows, &row) == ROWS_OK) {
-        struct row_key key;
-        struct head head;
-        if (row_key_decode(row.key, &key) && head_row_decode(row.value, &head))
-            keyspace->size += (int64_t)hot_recorded_size_of_row(key.name, &head);
-    }
-    keyspace->counted_until = next.size == 0 ? UINT64_MAX : order_at(next);
 }
 
 /* A helper thread frees a replaced filter, because freeing hundreds of megabytes takes too long for
@@ -286,18 +259,12 @@ void hot_end_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, struc
                                struct bytes next)
 {
     ASSERT(keyspace->filter.is_reading);
-    uint64_t from = order_at(buf_bytes(&keyspace->filter.position));
-    struct filter *replaced = key_filter_end_scan_slice(&keyspace->filter, rows, next);
-    bool has_ended = next.size == 0 ? keyspace->filter.building == NULL
-                                    : bytes_equal(buf_bytes(&keyspace->filter.position), next);
-    if (has_ended && keyspace->counted_until != UINT64_MAX && !hot->is_replica)
-        count_sizes(keyspace, from, rows, next);
-    free_replaced_filter(hot, replaced);
+    free_replaced_filter(hot, key_filter_end_scan_slice(&keyspace->filter, rows, next));
 }
 
 void hot_skip_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, uint64_t width)
 {
-    ASSERT(keyspace->filter.is_reading && keyspace->counted_until == UINT64_MAX);
+    ASSERT(keyspace->filter.is_reading);
     const uint64_t end = (uint64_t)ROW_KEY_SLOTS << 48;
     ASSERT(width > 0 && width < 2 * end);
     struct key_filter_gap gap = {.from = order_at(buf_bytes(&keyspace->filter.position))};

@@ -19,7 +19,6 @@
 enum {
     MAP_VALUE_SIZE = 4 + 4 * HOT_DATABASES,
     COUNTS_VALUE_SIZE = 24,
-    COUNTS_VALUE_SIZE_4 = 16, /* without the size, which is not known yet */
 };
 
 enum {
@@ -49,14 +48,11 @@ static void append_key_counts(struct keyspace *keyspace, struct buf *rows)
 {
     uint8_t key[5] = {ROW_KIND_KEYSPACE};
     put_be32(key + 1, keyspace->id);
-    bool has_size = keyspace->counted_until == UINT64_MAX;
-    uint8_t *at = rows_append_space(rows, ROW_PUT, bytes_of(key, sizeof(key)),
-                                    has_size ? COUNTS_VALUE_SIZE : COUNTS_VALUE_SIZE_4);
+    uint8_t *at = rows_append_space(rows, ROW_PUT, bytes_of(key, sizeof(key)), COUNTS_VALUE_SIZE);
     ASSERT(keyspace->keys >= 0 && keyspace->expiring >= 0 && keyspace->expiring <= keyspace->keys);
     put_le64(at, (uint64_t)keyspace->keys);
     put_le64(at + 8, (uint64_t)keyspace->expiring);
-    if (has_size)
-        put_le64(at + 16, (uint64_t)keyspace->size);
+    put_le64(at + 16, (uint64_t)keyspace->size);
     keyspace->counts_changed = false;
 }
 
@@ -182,7 +178,7 @@ uint64_t hot_measure_object(struct object *object)
 void hot_record_size(const struct hot_slot *slot, uint64_t size)
 {
     struct keyspace *keyspace = slot->keyspace;
-    if (size == slot->logged_size || slot->object->order >= keyspace->counted_until)
+    if (size == slot->logged_size)
         return;
     keyspace->size += (int64_t)(size - slot->logged_size);
     if (keyspace->size < 0)
@@ -260,16 +256,15 @@ static struct hot_flushed *find_flushed_keyspace(const struct hot *hot, uint32_t
     return NULL;
 }
 
-/* Decodes the value of an N row. *size is -1 if the row has no size. Returns false if no leader can
- * have written the row. */
+/* Decodes the value of an N row. Returns false if no leader can have written the row. */
 static bool decode_key_counts(struct bytes value, int64_t *keys, int64_t *expiring, int64_t *size)
 {
-    if (value.size != COUNTS_VALUE_SIZE && value.size != COUNTS_VALUE_SIZE_4)
+    if (value.size != COUNTS_VALUE_SIZE)
         return false;
     *keys = (int64_t)get_le64(value.data);
     *expiring = (int64_t)get_le64(value.data + 8);
-    *size = value.size == COUNTS_VALUE_SIZE ? (int64_t)get_le64(value.data + 16) : -1;
-    return *keys <= KEYS_MAX && *expiring >= 0 && *expiring <= *keys && *size >= -1;
+    *size = (int64_t)get_le64(value.data + 16);
+    return *keys <= KEYS_MAX && *expiring >= 0 && *expiring <= *keys && *size >= 0;
 }
 
 /* Reads the counts of a keyspace from the value of its N row. If an entry that is not applied yet
@@ -482,11 +477,9 @@ static void assign_applied_keyspaces(struct hot *hot)
 /* Sets the counts of the keyspace to the counts as of the applied index. */
 static void reset_counts(struct keyspace *keyspace)
 {
-    bool has_size = keyspace->size_applied >= 0;
     keyspace->keys = keyspace->keys_applied;
     keyspace->expiring = keyspace->expiring_applied;
-    keyspace->size = has_size ? keyspace->size_applied : 0;
-    keyspace->counted_until = has_size ? UINT64_MAX : 0;
+    keyspace->size = keyspace->size_applied;
     keyspace->has_restored_counts = true;
 }
 

@@ -47,12 +47,6 @@ uint64_t hot_recorded_size(const struct object *object)
     return size + string_value(object, scratch).size;
 }
 
-uint64_t hot_recorded_size_of_row(struct bytes key, const struct head *head)
-{
-    size_t expiry_size = head->expire_ms != 0 ? sizeof(int64_t) : 0;
-    return KEY_OVERHEAD + key.size + expiry_size + head->size;
-}
-
 uint64_t hot_data_size(const struct hot *hot)
 {
     uint64_t size = 0;

@@ -91,6 +91,16 @@ static void record_change(struct key_filter *keys, const struct row *row)
         rows_append(&keys->notes, row->op, row->key, bytes_of(NULL, 0));
 }
 
+/* Gives up the filter for good. Each lookup of a key that does not exist then reads LevelDB, which
+ * is slow but correct. */
+/* Gives up the filter for good. */
+static void disable_filter(struct key_filter *keys)
+{
+    ASSERT(keys->building != NULL && !keys->is_given_up);
+    free_scan_state(keys);
+    keys->is_given_up = true;
+}
+
 void key_filter_apply_row(struct key_filter *keys, const struct row *row, uint64_t order)
 {
     ASSERT(row->key.size > 0 && row->key.data[0] == ROW_KIND_KEY && row->op != ROW_PUT);
@@ -112,7 +122,7 @@ void key_filter_apply_row(struct key_filter *keys, const struct row *row, uint64
         if (keys->is_reading)
             record_change(keys, row);
     } else if (!update_filter(keys->building, row->op, order)) {
-        key_filter_disable(keys);
+        disable_filter(keys);
     }
 }
 
@@ -180,7 +190,7 @@ struct filter *key_filter_end_scan_slice(struct key_filter *keys, struct bytes r
     }
     if (!add_hashes_of_rows(keys->building, rows) ||
         !apply_recorded_changes(keys->building, buf_bytes(&keys->notes), next)) {
-        key_filter_disable(keys);
+        disable_filter(keys);
         return NULL;
     }
     keys->is_reading = false;
@@ -227,13 +237,4 @@ void key_filter_cancel_scan_slice(struct key_filter *keys)
     ASSERT(keys->is_reading && keys->building != NULL);
     keys->is_reading = false;
     buf_free(&keys->notes);
-}
-
-/* Gives up the filter for good. Each lookup of a key that does not exist then reads LevelDB, which
- * is slow but correct. */
-void key_filter_disable(struct key_filter *keys)
-{
-    ASSERT(keys->building != NULL && !keys->is_given_up);
-    free_scan_state(keys);
-    keys->is_given_up = true;
 }

@@ -86,4 +86,3 @@ void key_filter_cancel_scan_slice(struct key_filter *keys);
  * key_filter_end_scan_slice. */
 struct filter *key_filter_skip_scan_slice(struct key_filter *keys, struct key_filter_gap gap,
                                           struct bytes next);
-void key_filter_disable(struct key_filter *keys); /* gives up the filter for good */

@@ -11,6 +11,7 @@
 
 enum {
     FORMAT_VERSION = 6,
+    FORMAT_VERSION_MIN = 5, /* Earlier formats did not record the size of the data. */
     APPLIED_SIZE = 24,
     IDENTITY_SIZE = 16,
 };
@@ -142,11 +143,16 @@ static enum store_err check_identity(const char *path, struct bytes value,
     if (version > FORMAT_VERSION) {
         buf_printf(error, "%s: format %u is newer than this program's %d", path, version,
                    FORMAT_VERSION);
-        return STORE_NEWER_FORMAT;
+        return STORE_UNKNOWN_FORMAT;
     }
     if (version == 0 || value.size != IDENTITY_SIZE) {
         buf_printf(error, "%s: the row M identity is malformed", path);
         return STORE_LOST;
+    }
+    if (version < FORMAT_VERSION_MIN) {
+        buf_printf(error, "%s: format %u is too old; this program reads formats from %d on", path,
+                   version, FORMAT_VERSION_MIN);
+        return STORE_UNKNOWN_FORMAT;
     }
     uint32_t shard = get_le32(value.data + 4);
     uint64_t identity = get_le64(value.data + 8);

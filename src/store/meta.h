@@ -34,7 +34,8 @@ void meta_put_installed(struct kv *kv, struct kv_batch *batch, uint64_t index);
 void meta_put_identity(struct kv *kv, struct kv_batch *batch, const struct meta_identity *identity);
 
 /* Reads the M rows of a database. Returns STORE_LOST if a row is missing or has a wrong size, and
- * STORE_FOREIGN or STORE_NEWER_FORMAT according to the identity row. The error text names path. */
+ * STORE_FOREIGN or STORE_UNKNOWN_FORMAT according to the identity row. The error text names path.
+ */
 MUST_USE enum store_err meta_read(struct kv *kv, const char *path,
                                   const struct meta_identity *identity, struct meta *out,
                                   struct buf *error);

@@ -29,8 +29,8 @@ const char *store_err_text(enum store_err err)
         return "rows are lost";
     case STORE_FOREIGN:
         return "rows of another cluster or shard";
-    case STORE_NEWER_FORMAT:
-        return "rows of a newer version";
+    case STORE_UNKNOWN_FORMAT:
+        return "rows in a format that this program does not read";
     case STORE_DAMAGED:
         return "rows are damaged";
     case STORE_LOCKED:

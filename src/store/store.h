@@ -38,12 +38,12 @@ enum store_err {
     /* Rows are lost (L4): generations exist without CURRENT, CURRENT names nothing readable, or the
      * applied index is missing or has decreased. */
     STORE_LOST,
-    STORE_FOREIGN,      /* the rows belong to another cluster or shard */
-    STORE_NEWER_FORMAT, /* the rows were written by a newer version */
-    STORE_DAMAGED,      /* LevelDB found damaged data */
-    STORE_LOCKED,       /* another process has the database open */
-    STORE_FULL,         /* the disk is full; nothing is lost, try again */
-    STORE_IO,           /* any other disk error */
+    STORE_FOREIGN,        /* the rows belong to another cluster or shard */
+    STORE_UNKNOWN_FORMAT, /* the rows have a newer or a too old format */
+    STORE_DAMAGED,        /* LevelDB found damaged data */
+    STORE_LOCKED,         /* another process has the database open */
+    STORE_FULL,           /* the disk is full; nothing is lost, try again */
+    STORE_IO,             /* any other disk error */
 };
 
 const char *store_err_text(enum store_err err);

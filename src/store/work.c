@@ -330,7 +330,7 @@ static bool error_is_permanent(enum store_err err)
     case STORE_LOST:
     case STORE_ABSENT:
     case STORE_FOREIGN:
-    case STORE_NEWER_FORMAT:
+    case STORE_UNKNOWN_FORMAT:
     case STORE_DAMAGED:
         return true;
     case STORE_OK:

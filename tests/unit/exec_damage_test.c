@@ -226,32 +226,6 @@ static void a_member_of_a_cluster_starts_without_rows_that_it_cannot_read(void *
     fixture_free(f);
 }
 
-/* Format 4 did not record the size of the data. It is counted in the background. */
-static void a_size_that_no_row_has_is_counted(void **state)
-{
-    (void)state;
-    struct fixture *f = fixture_new(1);
-    call(f, &f->a, "SET text some-text EX 1000");
-    call(f, &f->a, "HSET hash field value");
-    box_set_big(&f->box, &f->a, "chunked", 70000);
-    uint64_t size = exec_data_size(f->box.exec);
-    struct buf row = {0}, counts = {0};
-    row_key_append_keyspace(&row, f->box.exec->shards[0].hot->databases[0]->id);
-    put_le64(buf_extend(&counts, 8), 3);
-    put_le64(buf_extend(&counts, 8), 1);
-    put_on_disk(f, &row, buf_bytes(&counts));
-    box_turns(&f->box, 10);
-    assert_int_equal(exec_data_size(f->box.exec), size);
-    call(f, &f->a, "SET more 1");
-    assert_in_range(exec_data_size(f->box.exec), size + 1, size + 100);
-    size = exec_data_size(f->box.exec);
-    box_restart(&f->box); /* Now a row has the size. */
-    assert_int_equal(exec_data_size(f->box.exec), size);
-    buf_free(&row);
-    buf_free(&counts);
-    fixture_free(f);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,7 +237,6 @@ int main(void)
         cmocka_unit_test(a_filter_is_complete_after_a_read_that_has_failed),
         cmocka_unit_test(a_start_that_cannot_read_the_databases_reports_why),
         cmocka_unit_test(a_member_of_a_cluster_starts_without_rows_that_it_cannot_read),
-        cmocka_unit_test(a_size_that_no_row_has_is_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,7 +63,7 @@ static void a_map_or_counts_of_a_wrong_size_change_nothing(void **state)
     hot_restore_key_counts(hot, id, BYTES_LITERAL("abc"));
     assert_int_equal(hot->databases[0]->id, id);
     assert_int_equal(hot->databases[0]->keys, 0);
-    uint8_t counts[16] = {5};
+    uint8_t counts[24] = {5};
     hot_restore_key_counts(hot, 999,
                            bytes_of(counts, sizeof(counts))); /* no database has this id */
     for (int i = 0; i < HOT_DATABASES; i++)
@@ -87,7 +87,7 @@ static void no_database_gets_the_keyspace_of_the_tokens(void **state)
 
 static void restore_counts(struct hot *hot, int64_t keys, int64_t expiring)
 {
-    uint8_t counts[16];
+    uint8_t counts[24] = {0};
     put_le64(counts, (uint64_t)keys);
     put_le64(counts + 8, (uint64_t)expiring);
     hot_restore_key_counts(hot, hot->databases[0]->id, bytes_of(counts, sizeof(counts)));

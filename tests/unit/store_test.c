@@ -295,7 +295,7 @@ static void tamper(struct fixture *fixture, const char *key, const uint8_t *valu
     kv->ops->close(kv);
 }
 
-static void store_refuses_newer_formats_and_missing_meta(void **state)
+static void store_refuses_unknown_formats_and_missing_meta(void **state)
 {
     struct fixture *fixture = *state;
     must_open(fixture);
@@ -304,9 +304,13 @@ static void store_refuses_newer_formats_and_missing_meta(void **state)
     put_le64(identity + 8, 7);
     put_le32(identity, 7);
     tamper(fixture, "Midentity", identity, 16);
-    assert_int_equal(open_store(fixture, true), STORE_NEWER_FORMAT);
+    assert_int_equal(open_store(fixture, true), STORE_UNKNOWN_FORMAT);
     assert_error_has(fixture, "gen-00000001: format 7 is newer");
-    put_le32(identity, 1);
+    put_le32(identity, 4);
+    tamper(fixture, "Midentity", identity, 16);
+    assert_int_equal(open_store(fixture, true), STORE_UNKNOWN_FORMAT);
+    assert_error_has(fixture, "gen-00000001: format 4 is too old");
+    put_le32(identity, 5);
     tamper(fixture, "Midentity", identity, 15);
     assert_int_equal(open_store(fixture, true), STORE_LOST);
     tamper(fixture, "Midentity", identity, 16);
@@ -339,11 +343,11 @@ static void an_older_format_is_opened_and_gets_its_new_number_with_the_first_flu
     apply_put(fixture->store, "Ka", "1");
     assert_int_equal(flush(fixture->store), STORE_OK);
     store_free(fixture->store);
-    uint8_t identity[16] = {1};
+    uint8_t identity[16] = {5};
     put_le64(identity + 8, 7);
     tamper(fixture, "Midentity", identity, 16);
     must_open(fixture);
-    assert_int_equal(written_version(fixture), 1);
+    assert_int_equal(written_version(fixture), 5);
     apply_put(fixture->store, "Kb", "1");
     assert_int_equal(flush(fixture->store), STORE_OK);
     assert_int_equal(written_version(fixture), 6);
@@ -889,7 +893,7 @@ int main(void)
         TEST(store_refuses_a_current_that_names_nothing),
         TEST(store_deletes_a_generation_that_current_does_not_name),
         TEST(store_creation_may_be_cut_short_anywhere),
-        TEST(store_refuses_newer_formats_and_missing_meta),
+        TEST(store_refuses_unknown_formats_and_missing_meta),
         TEST(an_older_format_is_opened_and_gets_its_new_number_with_the_first_flush),
         TEST(store_meta_is_written_as_the_format_document_says),
         TEST(store_ignores_rows_of_its_own_names_in_entries),

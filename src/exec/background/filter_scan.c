@@ -6,10 +6,7 @@
  * Until the filter is complete, each key that is not in memory is searched in LevelDB. If a slice
  * is damaged, the scan approaches the damage with smaller slices, and then leaves a gap that
  * doubles until rows can be read again. So only the keys near the damage are searched in LevelDB
- * later.
- *
- * The same scan counts the size of all keys if an older version of the server has not recorded
- * it. */
+ * later. */
 #include "exec/background/background.h"
 
 #include "base/mem.h"
@@ -40,7 +37,7 @@ struct filter_scan {
 static struct keyspace *find_keyspace_to_scan(const struct hot *hot)
 {
     for (int i = 0; i < HOT_KEYSPACES; i++) {
-        if (hot_needs_key_scan(hot, hot->databases[i]))
+        if (key_filter_needs_scan(&hot->databases[i]->filter))
             return hot->databases[i];
     }
     return NULL;
@@ -71,7 +68,7 @@ static void set_read_range(struct filter_scan *scan, struct keyspace *keyspace)
         .to = buf_bytes(&scan->to),
         .rows_max = (size_t)FILTER_ROWS >> scan->rows_shift,
         .bytes_max = FILTER_SLICE_SIZE,
-        .heads_only = keyspace->counted_until == UINT64_MAX,
+        .heads_only = true,
     };
 }
 
@@ -104,9 +101,7 @@ static struct keyspace *find_scanned_keyspace(const struct filter_scan *scan)
 
 static void handle_damaged_slice(struct filter_scan *scan, struct keyspace *keyspace)
 {
-    if (keyspace->counted_until != UINT64_MAX) {
-        key_filter_disable(&keyspace->filter);
-    } else if (scan->rows_shift < SHIFT_MAX) {
+    if (scan->rows_shift < SHIFT_MAX) {
         int shift = scan->rows_shift + SHRINK_SHIFT;
         scan->rows_shift = shift < SHIFT_MAX ? shift : SHIFT_MAX;
         key_filter_cancel_scan_slice(&keyspace->filter);
