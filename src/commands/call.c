@@ -522,7 +522,7 @@ void call_rename(struct call *c, struct bytes from, struct bytes to)
 
 static void finish_record_change(struct call *c, size_t size)
 {
-    c->shard.hot->open_size += size;
+    hot_add_open_size(c->shard.hot, size);
     finish_change(c);
 }
 

@@ -10,7 +10,7 @@ enum {
 };
 
 /* Returns all counters of exec, including those of other structs. The call_env counts hits, misses
- * and expired keys, and hot memory counts the objects that were paged out. */
+ * and expired keys. */
 struct exec_counters exec_counters(const struct exec *exec)
 {
     struct exec_counters counters = exec->counters;
@@ -19,11 +19,6 @@ struct exec_counters exec_counters(const struct exec *exec)
     counters.expired_keys = exec->env.expired_keys;
     counters.expired_subkeys = exec->env.expired_subkeys;
     counters.freeing += exec_garbage_count(exec);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        const struct exec_shard *es = &exec->shards[id];
-        counters.paged_out +=
-            exec_is_lent(es) ? exec_lent_figures(es)->paged_out : es->hot->paged_out;
-    }
     return counters;
 }
 
@@ -41,10 +36,6 @@ void exec_reset_counters(struct exec *exec)
     exec->counters = (struct exec_counters){.freeing = exec->counters.freeing};
     exec->env.keyspace_hits = exec->env.keyspace_misses = 0;
     exec->env.expired_keys = exec->env.expired_subkeys = 0;
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        exec_take_shard_back(&exec->shards[id]);
-        exec->shards[id].hot->paged_out = 0;
-    }
 }
 
 struct hot_filters exec_key_filter_state(const struct exec *exec)

@@ -1,6 +1,5 @@
 /* Creates an exec and changes its settings. The phases of a turn are in turn.c. */
 #include "base/mem.h"
-#include "keyspace/ahead_order.h"
 #include "exec/background/background.h"
 #include "exec/state/events.h"
 #include "exec/background/evict.h"
@@ -132,16 +131,17 @@ static bool shard_init(struct exec *exec, struct exec_shard *es, const struct ex
     *es = (struct exec_shard){.exec = exec, .shard = options->shards[id], .id = id};
     es->hot = hot_new(options->hash_seed);
     es->records = es->hot->records;
-    es->watches = es->hot->watches;
-    es->waiters = es->hot->waiters;
+    es->watches = es->hot->signals.watches;
+    es->waiters = es->hot->signals.waiters;
     hot_set_encoding_limits(es->hot, &options->limits.types);
     hot_set_policy(es->hot, &options->limits.policy);
-    es->hot->first_slot = router_first_slot(options->shard_count, id);
-    if (id + 1 < options->shard_count)
-        es->hot->last_slot = (uint16_t)(router_first_slot(options->shard_count, id + 1) - 1);
-    ASSERT(es->hot->first_slot <= es->hot->last_slot);
-    es->hot->released = shard_applied_index(es->shard);
-    es->hot->is_only_copy = options->is_memory_only;
+    int end_slot =
+        id + 1 < exec->shard_count ? router_first_slot(exec->shard_count, id + 1) : SLOT_COUNT;
+    hot_set_shard(es->hot,
+                  (struct hot_shard){.first_slot = router_first_slot(exec->shard_count, id),
+                                     .last_slot = (uint16_t)(end_slot - 1),
+                                     .applied_index = shard_applied_index(es->shard),
+                                     .is_memory_only = options->is_memory_only});
     list_init(&es->queue);
     list_init(&es->loads);
     if (shard_has_lost_rows(es->shard) || restore_metadata(es, error))
@@ -213,7 +213,6 @@ static void shard_fini(struct exec_shard *es)
     exec_forget_large_entry(es);
     hash_index_fini(&es->loads_by_object);
     hash_index_fini(&es->blocked_tokens);
-    ahead_order_free(es->ahead_order);
     hot_free(es->hot);
     exec_free_expiry_scan(es);
     exec_free_filter_scan(es);

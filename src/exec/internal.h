@@ -146,10 +146,6 @@ struct exec_shard {
     struct lend *lent;
     struct job *held_jobs; /* finished reads that wait until the shard is returned */
 
-    /* Changes that are not applied yet, sorted for SCAN and KEYS. Exists only while it is needed.
-     */
-    struct ahead_order *ahead_order;
-
     /* Rows of the open entry about the effects of forwarded requests (effects.h). */
     struct buf effects;
 

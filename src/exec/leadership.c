@@ -84,7 +84,7 @@ static void change_leadership(struct exec_shard *es, uint64_t term)
     /* While another node led the shard, its changes were not compared with the watched keys. All
      * watched keys therefore count as changed. */
     for (int database = 0; database < HOT_DATABASES; database++)
-        watch_notify_database(es->hot->watches, database, NULL, NULL);
+        watch_notify_database(es->watches, database, NULL, NULL);
     es->lead_term = term;
     es->is_loss_noted = false;
     es->is_lease_checked = false;
@@ -131,10 +131,7 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
     if (exec->home != NULL)
         home_handle_snapshot(exec->home, shard, index);
     es->term_count = 0;
-    if (NODE_MUTANT(installs_keep_objects))
-        es->hot->released = index;
-    else
-        hot_replace_by_snapshot(es->hot, index, rows);
+    hot_replace_by_snapshot(es->hot, index, rows);
     if (!NODE_MUTANT(snapshots_invalidate_nothing))
         exec_report_all_keys_changed(es);
 }

@@ -1,7 +1,6 @@
 /* The phases of a turn in their order, and the functions that report whether the loop may sleep. */
 #include "base/mutants.h"
 #include "exec/request/admit.h"
-#include "keyspace/ahead_order.h"
 #include "exec/background/background.h"
 #include "exec/state/block.h"
 #include "exec/background/defragment.h"
@@ -54,7 +53,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
         struct exec_shard *es = &exec->shards[id];
         update_shard_time(es);
         if (!exec_is_lent(es))
-            es->hot->clock = (uint32_t)(now.boot_us >> 16);
+            hot_set_clock(es->hot, now.boot_us);
         es->is_lease_checked = false;
         if (!list_is_empty(&es->queue) && exec_should_wake_queue(es))
             exec_wake_queued_requests(es);
@@ -173,13 +172,6 @@ void exec_end_turn(struct exec *exec)
     ASSERT(exec->env.context == NULL);
     exec_reduce_memory(exec);
     exec_continue_defragmentation(exec);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
-        if (exec_is_lent(es) || es->hot->head != es->hot->tail)
-            continue;
-        ahead_order_free(es->ahead_order);
-        es->ahead_order = NULL;
-    }
 }
 
 /* ---- checks before the loop sleeps ---- */

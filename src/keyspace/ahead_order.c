@@ -21,13 +21,6 @@ struct ahead_order {
     uint64_t seen; /* All positions of the ring before this one are in the tree. */
 };
 
-struct ahead_order *ahead_order_new(void)
-{
-    struct ahead_order *order = mem_zero(sizeof(*order));
-    order->tree = tree_new();
-    return order;
-}
-
 /* Empties the tree. The next walk sorts the whole ring again. */
 static void clear_tree(struct ahead_order *order)
 {
@@ -45,7 +38,6 @@ void ahead_order_free(struct ahead_order *order)
 {
     if (order == NULL)
         return;
-    ASSERT(order->tree != NULL);
     clear_tree(order);
     tree_free(order->tree);
     mem_free(order);
@@ -87,10 +79,13 @@ static void add_new_changes(struct ahead_order *order, const struct hot *hot)
     order->seen = hot->tail;
 }
 
-struct ahead_walk ahead_order_begin_walk(struct ahead_order *order, const struct hot *hot,
-                                         uint32_t ksid, uint64_t from)
+struct ahead_walk ahead_order_begin_walk(struct hot *hot, uint32_t ksid, uint64_t from)
 {
-    ASSERT(order != NULL && hot != NULL);
+    if (hot->ahead_order == NULL) {
+        hot->ahead_order = mem_zero(sizeof(*hot->ahead_order));
+        hot->ahead_order->tree = tree_new();
+    }
+    struct ahead_order *order = hot->ahead_order;
     uint8_t key[KEY_SIZE];
     add_new_changes(order, hot);
     ASSERT(order->seen == hot->tail || hot->head == hot->tail);

@@ -11,7 +11,6 @@
 
 struct ahead_order;
 
-struct ahead_order *ahead_order_new(void);
 void ahead_order_free(struct ahead_order *order); /* NULL is legal */
 
 struct ahead_walk {
@@ -22,8 +21,7 @@ struct ahead_walk {
 
 /* Starts a walk over the changed keys of a keyspace, at the first key whose order number (slot and
  * hash) is `from` or larger. The walk is valid until a key of the shard changes in memory. */
-struct ahead_walk ahead_order_begin_walk(struct ahead_order *order, const struct hot *hot,
-                                         uint32_t ksid, uint64_t from);
+struct ahead_walk ahead_order_begin_walk(struct hot *hot, uint32_t ksid, uint64_t from);
 
 /* Returns the next changed key, or NULL at the end. A deleted key is returned as a tombstone. */
 const struct object *ahead_walk_next(struct ahead_walk *walk);

@@ -7,11 +7,10 @@
 
 #include "base/hash.h"
 #include "base/mutants.h"
+#include "keyspace/ahead_order.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
-#include "keyspace/waiters.h"
-#include "keyspace/watch.h"
 
 /* Creates the keyspace of an empty database. It is complete in memory, because it has no keys. */
 struct keyspace *hot_keyspace_new(uint32_t id, int database)
@@ -26,24 +25,6 @@ struct keyspace *hot_keyspace_new(uint32_t id, int database)
     return keyspace;
 }
 
-/* Helper threads call this function, because freeing a hundred million objects may take seconds. */
-void keyspace_free(struct keyspace *keyspace)
-{
-    uint64_t cursor = 0;
-    struct object *object = table_next(&keyspace->table, &cursor);
-    while (object != NULL) {
-        if (object->encoding == ENCODING_RAW)
-            string_raw_free(object_tail_pointer(object));
-        else if (object->encoding == ENCODING_VALUE)
-            value_free(object_tail_pointer(object));
-        mem_free(object);
-        object = table_next(&keyspace->table, &cursor);
-    }
-    table_free(&keyspace->table);
-    key_filter_fini(&keyspace->filter);
-    mem_free(keyspace);
-}
-
 struct hot *hot_new(uint64_t hash_seed)
 {
     struct hot *hot = mem_zero(sizeof(*hot));
@@ -54,8 +35,7 @@ struct hot *hot_new(uint64_t hash_seed)
     hot->ring = mem_zero(HOT_RING_MIN * sizeof(*hot->ring));
     hot->ring_mask = HOT_RING_MIN - 1;
     hot->head = hot->open_from = hot->tail = 1;
-    hot->watches = watch_table_new(hash_seed);
-    hot->waiters = waiters_new(hash_seed);
+    signals_init(&hot->signals, hash_seed);
     hot->records = records_new();
     for (int i = 0; i < HOT_KEYSPACES; i++) {
         hot->applied_ids[i] = hot_initial_keyspace_id(i);
@@ -66,33 +46,13 @@ struct hot *hot_new(uint64_t hash_seed)
     return hot;
 }
 
-void hot_garbage_free(struct buf *raws, struct buf *values)
+void hot_set_shard(struct hot *hot, struct hot_shard shard)
 {
-    ASSERT(raws->size % sizeof(struct string_raw *) == 0);
-    ASSERT(values->size % sizeof(struct value *) == 0);
-    for (size_t at = 0; at < raws->size; at += sizeof(struct string_raw *)) {
-        struct string_raw *raw;
-        memcpy(&raw, raws->data + at, sizeof(struct string_raw *));
-        string_raw_free(raw);
-    }
-    for (size_t at = 0; at < values->size; at += sizeof(struct value *)) {
-        struct value *value;
-        memcpy(&value, values->data + at, sizeof(struct value *));
-        value_free(value);
-    }
-    buf_free(raws);
-    buf_free(values);
-}
-
-/* Frees the garbage that no helper thread has freed yet. Used only when all hot memory is freed. */
-static void free_garbage(struct hot *hot)
-{
-    while (hot->garbage != NULL) {
-        struct keyspace *keyspace = hot->garbage;
-        hot->garbage = keyspace->next;
-        keyspace_free(keyspace);
-    }
-    hot_garbage_free(&hot->raw_garbage, &hot->value_garbage);
+    ASSERT(shard.first_slot <= shard.last_slot && hot->released == 0);
+    hot->first_slot = shard.first_slot;
+    hot->last_slot = shard.last_slot;
+    hot->released = shard.applied_index;
+    hot->is_only_copy = shard.is_memory_only;
 }
 
 void hot_free(struct hot *hot)
@@ -101,10 +61,10 @@ void hot_free(struct hot *hot)
         return;
     ASSERT(hot->head <= hot->tail);
     for (int i = 0; i < HOT_KEYSPACES; i++)
-        keyspace_free(hot->databases[i]);
-    free_garbage(hot);
-    watch_table_free(hot->watches);
-    waiters_free(hot->waiters);
+        garbage_add_keyspace(&hot->garbage, hot->databases[i]);
+    garbage_free(&hot->garbage);
+    signals_fini(&hot->signals);
+    ahead_order_free(hot->ahead_order);
     records_free(hot->records);
     cold_uses_free(hot->cold_uses);
     mem_free(hot->flushed);
@@ -296,7 +256,7 @@ static void free_value(struct hot *hot, struct keyspace *keyspace, struct value 
     ASSERT(memory <= keyspace->memory);
     keyspace->memory -= memory;
     if (memory >= HOT_GARBAGE_SIZE || value->count >= HOT_GARBAGE_COUNT)
-        buf_append(&hot->value_garbage, bytes_of(&value, sizeof(struct value *)));
+        garbage_add_value(&hot->garbage, value);
     else
         value_free(value);
 }
@@ -312,7 +272,7 @@ void hot_value_free(struct hot *hot, struct keyspace *keyspace, struct object *o
         ASSERT(string_raw_memory(raw) <= keyspace->memory);
         keyspace->memory -= string_raw_memory(raw);
         if (raw->capacity >= HOT_GARBAGE_SIZE)
-            buf_append(&hot->raw_garbage, bytes_of(&raw, sizeof(struct string_raw *)));
+            garbage_add_string(&hot->garbage, raw);
         else
             string_raw_free(raw);
     }

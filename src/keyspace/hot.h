@@ -26,7 +26,9 @@
 #pragma once
 
 #include "codec/rows.h"
+#include "keyspace/garbage.h"
 #include "keyspace/key_filter.h"
+#include "keyspace/signals.h"
 #include "keyspace/table.h"
 #include "keyspace/use.h"
 #include "types/object.h"
@@ -114,8 +116,7 @@ struct hot_savepoint {
     struct buf objects, rows, key_rows;
 };
 
-struct watch_table;
-struct waiters;
+struct ahead_order;
 struct records;
 
 struct hot {
@@ -139,6 +140,7 @@ struct hot {
     uint64_t head;
     uint64_t open_from;
     uint64_t tail;
+    struct ahead_order *ahead_order; /* exists from the first walk until the ring is empty */
 
     bool is_open;
     bool is_expiring;     /* the current change is the removal of an expired key */
@@ -161,25 +163,34 @@ struct hot {
     uint64_t object_prefix;  /* upper bits of new object ids: term << 40 */
     uint64_t object_count;   /* number of object ids assigned in this term */
     uint32_t clock;          /* current time in units of 2^16 µs, for object.access (use.h) */
-    uint64_t paged_out;      /* total number of objects dropped to save memory */
     struct records *records; /* records of the cluster; only the first shard has any */
     struct hot_policy policy;
     struct cold_uses *cold_uses; /* NULL until a key leaves memory while keys may be evicted */
-    struct watch_table *watches;
-    struct waiters *waiters;
-    bool holds_signals;       /* between hot_hold_signals and hot_release_signals */
-    bool has_listeners;       /* somebody watched a key or waited for one at hot_hold_signals */
-    struct buf held_signals;  /* the notifications that hot_release_signals will send */
-    struct keyspace *garbage; /* flushed keyspaces, which a helper thread will free */
-    struct buf raw_garbage;   /* pointers to struct string_raw, which a helper thread will free */
-    struct buf value_garbage; /* pointers to struct value, which a helper thread will free */
-    struct type_env env;      /* hot_new sets the defaults */
+    struct signals signals;
+    struct garbage garbage;
+    struct type_env env; /* hot_new sets the defaults */
 };
 
 /* hash_seed must be the same in the whole cluster and never change, because every K row contains a
  * hash. */
 struct hot *hot_new(uint64_t hash_seed);
 void hot_free(struct hot *hot); /* NULL is legal */
+
+/* The shard to which hot memory belongs. */
+struct hot_shard {
+    uint16_t first_slot, last_slot;
+    uint64_t applied_index;
+    bool is_memory_only;
+};
+/* To be called once, after hot_new. Without this call, hot memory has all slots, and an empty log.
+ */
+void hot_set_shard(struct hot *hot, struct hot_shard shard);
+
+/* Sets the time of the next uses of objects, in microseconds since boot. */
+static inline void hot_set_clock(struct hot *hot, uint64_t boot_us)
+{
+    hot->clock = (uint32_t)(boot_us >> 16);
+}
 
 /* Sets the size limits of compact encodings. The hash seed does not change. */
 void hot_set_encoding_limits(struct hot *hot, const struct type_env *env);
@@ -255,11 +266,20 @@ void hot_close_entry(struct hot *hot, struct buf *rows);
 
 bool hot_has_changes(const struct hot *hot); /* true if the open entry has changes */
 
-/* Between these two calls, changes do not notify watches and waiters. hot_release_signals sends
- * their notifications. Meanwhile a helper thread may change objects, while the event loop adds and
- * removes watches. */
-void hot_hold_signals(struct hot *hot);
-void hot_release_signals(struct hot *hot);
+/* Counts bytes that the caller adds to the entry by other means, for instance as a record. */
+static inline void hot_add_open_size(struct hot *hot, size_t size)
+{
+    hot->open_size += size;
+}
+
+/* Adds the deletion of a row that belongs to no object, such as an outdated T row. */
+void hot_delete_row(struct hot *hot, struct bytes row_key);
+
+/* With is_only_copy: sets whether entries name the changed keys, because clients track them. */
+static inline void hot_name_changed_keys(struct hot *hot, bool is_on)
+{
+    hot->names_changed_keys = is_on;
+}
 
 /* Prepares a change of an existing key and returns the object. Call this before the change, because
  * it records the time in the old T row, which is needed to delete that row. */
@@ -502,16 +522,9 @@ struct hot_filters {
 };
 struct hot_filters hot_filter_statistics(const struct hot *hot);
 
-/* Frees the strings and values whose addresses are in these buffers, and the buffers themselves.
- * Any thread may call it. */
-void hot_garbage_free(struct buf *raws, struct buf *values);
-
-/* Frees a keyspace and its objects. Any thread may call it. REQUIRES: no references are left. */
-void keyspace_free(struct keyspace *keyspace);
-
 /* Drops about `bytes` of objects that are not ahead, pinned or loading. Objects that were not used
  * for a long time are dropped first (approximately, by samples). Examines at most `tries` samples.
- * Returns the dropped bytes. */
+ * Returns the number of dropped objects. */
 uint64_t hot_page_out_objects(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random);
 /* The same, but drops only tokens of ONCE. */
 uint64_t hot_page_out_tokens(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random);
@@ -539,10 +552,11 @@ struct hot_victim {
 uint32_t hot_choose_victims(const struct hot *hot, uint64_t random, uint32_t wanted,
                             struct hot_victim *victims);
 
-/* Drops the object of the key, even if it is pinned, but not if it is ahead or loading. */
-void hot_drop_key(struct hot *hot, struct keyspace *keyspace, uint64_t order, struct bytes key);
+/* Drops the object of the key, even if it is pinned, but not if it is ahead or loading. Returns
+ * whether an object was dropped. */
+bool hot_drop_key(struct hot *hot, struct keyspace *keyspace, uint64_t order, struct bytes key);
 
-/* Drops every object that may be dropped (DEBUG RELOAD). */
-void hot_page_out_all(struct hot *hot);
+/* Drops every object that may be dropped (DEBUG RELOAD), and returns their number. */
+uint64_t hot_page_out_all(struct hot *hot);
 
 void hot_check_invariants(const struct hot *hot); /* checks every invariant; O(all objects) */

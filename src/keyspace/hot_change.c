@@ -9,7 +9,6 @@
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/waiters.h"
-#include "keyspace/watch.h"
 #include "store/row_key.h"
 
 enum {
@@ -65,68 +64,11 @@ struct object *hot_prepare_change(struct hot *hot, struct keyspace *keyspace, st
                              EDIT_SIGNALS_ALL);
 }
 
-/* A notification of watches and waiters. In hot->held_signals, the key follows the struct. */
-struct signal {
-    int database;
-    enum edit_signals signals;
-    bool is_expiring; /* An expired key is removed: only watches that were set before it expired are
-                       * notified. */
-    size_t key_size;
-};
-
-static void send_signal(struct hot *hot, const struct signal *signal, struct bytes key)
-{
-    ASSERT(!hot->holds_signals && key.size == signal->key_size);
-    bool is_watched = !watch_is_empty(hot->watches) && signal->signals == EDIT_SIGNALS_ALL;
-    if (is_watched && signal->is_expiring)
-        watch_notify_expired_key(hot->watches, signal->database, key);
-    else if (is_watched)
-        watch_notify_key(hot->watches, signal->database, key);
-    if (!waiters_is_empty(hot->waiters) && signal->signals != EDIT_SIGNALS_NOBODY)
-        waiters_wake_key(hot->waiters, signal->database, key);
-}
-
-/* Notifies the watches and waiters of a changed key, now or in hot_release_signals. */
-static void notify_of_change(struct hot *hot, const struct keyspace *keyspace,
-                             const struct object *object, enum edit_signals signals)
+void hot_delete_row(struct hot *hot, struct bytes row_key)
 {
     ASSERT(hot->is_open);
-    struct bytes key = object_key(object);
-    const struct signal signal = {.database = keyspace->database,
-                                  .signals = signals,
-                                  .is_expiring = hot->is_expiring,
-                                  .key_size = key.size};
-    if (!hot->holds_signals) {
-        send_signal(hot, &signal, key);
-    } else if (hot->has_listeners && signals != EDIT_SIGNALS_NOBODY) {
-        buf_append(&hot->held_signals, bytes_of(&signal, sizeof(signal)));
-        buf_append(&hot->held_signals, key);
-    }
-}
-
-/* If nobody listens now, nothing is collected. A watch that is set later need not report the
- * changes: no request can read the keys before hot_release_signals. */
-void hot_hold_signals(struct hot *hot)
-{
-    ASSERT(!hot->holds_signals && hot->held_signals.size == 0);
-    hot->holds_signals = true;
-    hot->has_listeners = !watch_is_empty(hot->watches) || !waiters_is_empty(hot->waiters);
-}
-
-void hot_release_signals(struct hot *hot)
-{
-    ASSERT(hot->holds_signals);
-    hot->holds_signals = false;
-    struct bytes rest = buf_bytes(&hot->held_signals);
-    while (rest.size > 0) {
-        struct signal signal;
-        ASSERT(rest.size >= sizeof(signal));
-        memcpy(&signal, rest.data, sizeof(signal));
-        send_signal(hot, &signal, bytes_of(rest.data + sizeof(signal), signal.key_size));
-        size_t size = sizeof(signal) + signal.key_size;
-        rest = bytes_of(rest.data + size, rest.size - size);
-    }
-    buf_free(&hot->held_signals);
+    rows_append(&hot->open_rows, ROW_DELETE, row_key, bytes_of(NULL, 0));
+    hot->open_size += ROWS_HEADER_SIZE + row_key.size;
 }
 
 struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, struct object *object,
@@ -135,7 +77,9 @@ struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, str
     ASSERT(hot->is_open);
     ASSERT(object->state != OBJECT_LOADING && object->state != OBJECT_LOADING_BODY);
     ASSERT(hot->databases[keyspace->database] == keyspace); /* the keyspace was not flushed */
-    notify_of_change(hot, keyspace, object, signals);
+    struct signal signal = {
+        .database = keyspace->database, .receivers = signals, .is_expiring = hot->is_expiring};
+    signals_send(&hot->signals, signal, object_key(object));
     /* An object has at most one ring slot for each entry, because the entry contains only the last
      * state of the key. */
     if (hot_is_in_open_entry(hot, object))
@@ -559,15 +503,14 @@ struct keyspace *hot_flush_database(struct hot *hot, int database)
     add_keyspace_sweep(hot, old->id);
     record_flushed_keyspace(hot, old);
     hot_clear_ring_slots(hot, old);
-    old->next = hot->garbage;
-    hot->garbage = old;
+    garbage_add_keyspace(&hot->garbage, old);
     struct keyspace *fresh = hot_keyspace_new(new_keyspace_id(hot, old->id), database);
     ASSERT(fresh->id !=
            old->id); /* otherwise the sweep of the old keyspace would delete new rows */
     fresh->counts_changed = true;
     fresh->ahead_from = hot->tail;
     hot->databases[database] = fresh;
-    waiters_wake_database(hot->waiters, database);
+    waiters_wake_database(hot->signals.waiters, database);
     return old;
 }
 
@@ -581,6 +524,6 @@ void hot_swap_databases(struct hot *hot, int a, int b)
     hot->databases[b] = first;
     hot->databases[a]->database = a;
     hot->databases[b]->database = b;
-    waiters_wake_database(hot->waiters, a);
-    waiters_wake_database(hot->waiters, b);
+    waiters_wake_database(hot->signals.waiters, a);
+    waiters_wake_database(hot->signals.waiters, b);
 }

@@ -251,8 +251,7 @@ static void free_replaced_filter(struct hot *hot, struct filter *replaced)
         return;
     struct keyspace *carrier = mem_zero(sizeof(*carrier));
     carrier->filter.complete = replaced;
-    carrier->next = hot->garbage;
-    hot->garbage = carrier;
+    garbage_add_keyspace(&hot->garbage, carrier);
 }
 
 void hot_end_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, struct bytes rows,

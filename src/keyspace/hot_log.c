@@ -9,6 +9,7 @@
 #include "base/endian.h"
 #include "base/mutants.h"
 #include "keyspace/head_row.h"
+#include "keyspace/ahead_order.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/watch.h"
@@ -334,7 +335,11 @@ static void update_key_filter(struct hot *hot, const struct row *row)
 static void shrink_ring(struct hot *hot)
 {
     ASSERT(hot->head <= hot->tail);
-    if (hot->head < hot->tail || hot->ring_mask < HOT_RING_KEPT)
+    if (hot->head < hot->tail)
+        return;
+    ahead_order_free(hot->ahead_order);
+    hot->ahead_order = NULL;
+    if (hot->ring_mask < HOT_RING_KEPT)
         return;
     mem_free(hot->ring);
     hot->ring = mem_zero(HOT_RING_MIN * sizeof(*hot->ring));
@@ -440,7 +445,7 @@ static void notify_changed_databases(struct hot *hot, struct keyspace *const *be
 {
     for (int i = 0; i < HOT_DATABASES; i++) {
         if (hot->databases[i] != before[i])
-            watch_notify_database(hot->watches, i, NULL, NULL);
+            watch_notify_database(hot->signals.watches, i, NULL, NULL);
     }
 }
 
@@ -469,8 +474,7 @@ static void assign_applied_keyspaces(struct hot *hot)
         if (old[j] == NULL)
             continue;
         hot_clear_ring_slots(hot, old[j]);
-        old[j]->next = hot->garbage;
-        hot->garbage = old[j];
+        garbage_add_keyspace(&hot->garbage, old[j]);
     }
 }
 
@@ -499,12 +503,12 @@ static void reset_to_applied_counts(struct hot *hot)
 static void notify_watches(struct hot *hot, const struct row *row, int database, struct bytes key)
 {
     ASSERT(database >= 0 && database < HOT_KEYSPACES);
-    if (watch_is_empty(hot->watches))
+    if (watch_is_empty(hot->signals.watches))
         return;
     if (row->op == ROW_DELETE)
-        watch_notify_expired_key(hot->watches, database, key);
+        watch_notify_expired_key(hot->signals.watches, database, key);
     else
-        watch_notify_key(hot->watches, database, key);
+        watch_notify_key(hot->signals.watches, database, key);
 }
 
 /* Drops the object of a changed key. An object that is being loaded is only marked as stale,
@@ -581,8 +585,7 @@ static void drop_all_objects(struct hot *hot, int database)
     fresh->ahead_from = hot->tail;
     hot->databases[database] = fresh;
     old->filter = (struct key_filter){0};
-    old->next = hot->garbage;
-    hot->garbage = old;
+    garbage_add_keyspace(&hot->garbage, old);
 }
 
 void hot_drop_changed_objects(struct hot *hot, struct bytes rows, size_t count)
@@ -592,7 +595,7 @@ void hot_drop_changed_objects(struct hot *hot, struct bytes rows, size_t count)
     struct row_key key;
     for (int i = 0; i < HOT_KEYSPACES && count > DROPPED_AT_ONCE; i++) {
         drop_all_objects(hot, i);
-        watch_notify_database(hot->watches, i, NULL, NULL);
+        watch_notify_database(hot->signals.watches, i, NULL, NULL);
     }
     while (count <= DROPPED_AT_ONCE && rows_next(&rows, &row) == ROWS_OK) {
         if (row_key_decode(row.key, &key))
@@ -698,8 +701,7 @@ static void replace_by_empty_databases(struct hot *hot)
     for (int i = 0; i < HOT_KEYSPACES; i++) {
         struct keyspace *old = hot->databases[i];
         hot_clear_ring_slots(hot, old);
-        old->next = hot->garbage;
-        hot->garbage = old;
+        garbage_add_keyspace(&hot->garbage, old);
         hot->databases[i] = hot_keyspace_new(hot->applied_ids[i], i);
     }
 }
@@ -710,6 +712,8 @@ void hot_replace_by_snapshot(struct hot *hot, uint64_t index, struct bytes rows)
     ASSERT(hot->head == hot->tail && !hot->is_open && hot->flushed_count == 0);
     struct row row;
     hot->released = index;
+    if (NODE_MUTANT(installs_keep_objects))
+        return;
     hot->applied_next_id = HOT_DATABASES + 1; /* the initial value, which an M row may replace */
     records_clear(hot->records);
     for (int i = 0; i < HOT_KEYSPACES; i++)
@@ -720,7 +724,7 @@ void hot_replace_by_snapshot(struct hot *hot, uint64_t index, struct bytes rows)
      * twice. */
     replace_by_empty_databases(hot);
     for (int i = 0; i < HOT_DATABASES; i++)
-        watch_notify_database(hot->watches, i, NULL, NULL); /* Any key may have changed. */
+        watch_notify_database(hot->signals.watches, i, NULL, NULL); /* Any key may have changed. */
     hot->next_id = hot->applied_next_id;
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
         (void)apply_meta_row(hot, &row);

@@ -142,7 +142,6 @@ static void page_out_object(struct hot *hot, struct keyspace *keyspace, struct o
         cold_uses_record(hot->cold_uses, &hot->policy, hot->clock, object->order,
                          (uint64_t)keyspace->keys, object->access);
     hot_object_drop(hot, keyspace, object);
-    hot->paged_out++;
 }
 
 /* ---- eviction ---- */
@@ -240,6 +239,10 @@ uint32_t hot_choose_victims(const struct hot *hot, uint64_t random, uint32_t wan
 
 /* ---- paging out ---- */
 
+struct dropped {
+    uint64_t objects, bytes;
+};
+
 /* Returns about how many objects have this many bytes, but at most HOT_VICTIMS_MAX. */
 static uint32_t count_objects_with_size(const struct hot *hot, uint64_t bytes)
 {
@@ -250,45 +253,44 @@ static uint32_t count_objects_with_size(const struct hot *hot, uint64_t bytes)
     return wanted < HOT_VICTIMS_MAX ? (uint32_t)wanted : HOT_VICTIMS_MAX;
 }
 
-/* Drops about `bytes` of the objects in a sample, but at most `wanted` objects. Returns the dropped
- * bytes. `only` is the keyspace of the sample; NULL: all. */
-static uint64_t page_out_sample(struct hot *hot, struct keyspace *only, struct prng *prng,
-                                uint32_t wanted, uint64_t bytes)
+/* Drops at most `wanted` objects of a sample, until *dropped has about `bytes`.
+ * `only` is the keyspace of the sample; NULL: all. */
+static void page_out_sample(struct hot *hot, struct keyspace *only, struct prng *prng,
+                            uint32_t wanted, uint64_t bytes, struct dropped *dropped)
 {
     struct hot_victim victims[HOT_VICTIMS_MAX];
     struct victim_list list = {.victims = victims, .max = wanted};
-    uint64_t dropped = 0;
     for (uint32_t i = 0; i < wanted * PAGE_OUT_SAMPLE; i += VICTIM_BATCH) {
         struct keyspace *keyspace =
             only != NULL ? only : choose_random_keyspace(hot, HOT_KEYSPACES, prng);
         if (keyspace != NULL && keyspace->table.count > 0)
             offer_random_objects(hot, prng, keyspace, &list);
     }
-    for (uint32_t i = 0; i < list.count && dropped < bytes; i++) {
+    for (uint32_t i = 0; i < list.count && dropped->bytes < bytes; i++) {
         struct keyspace *keyspace = victims[i].keyspace;
         uint64_t before = keyspace->memory;
         page_out_object(hot, keyspace, victims[i].object);
         ASSERT(keyspace->memory < before);
-        dropped += before - keyspace->memory;
+        dropped->bytes += before - keyspace->memory;
+        dropped->objects++;
     }
-    return dropped;
 }
 
 static uint64_t page_out_samples(struct hot *hot, struct keyspace *only, uint64_t bytes,
                                  uint32_t tries, uint64_t random)
 {
     struct prng prng = prng_init(random);
-    uint64_t dropped = 0;
+    struct dropped dropped = {0};
     uint32_t misses = 0;
-    while (tries > 0 && dropped < bytes && misses < PAGE_OUT_MISSES_MAX) {
-        uint32_t wanted = count_objects_with_size(hot, bytes - dropped);
+    while (tries > 0 && dropped.bytes < bytes && misses < PAGE_OUT_MISSES_MAX) {
+        uint32_t wanted = count_objects_with_size(hot, bytes - dropped.bytes);
+        uint64_t before = dropped.objects;
         wanted = wanted < tries ? wanted : tries;
-        uint64_t size = page_out_sample(hot, only, &prng, wanted, bytes - dropped);
-        misses = size == 0 ? misses + 1 : 0;
-        dropped += size;
+        page_out_sample(hot, only, &prng, wanted, bytes, &dropped);
+        misses = dropped.objects == before ? misses + 1 : 0;
         tries -= wanted;
     }
-    return dropped;
+    return dropped.objects;
 }
 
 uint64_t hot_page_out_objects(struct hot *hot, uint64_t bytes, uint32_t tries, uint64_t random)
@@ -301,16 +303,19 @@ uint64_t hot_page_out_tokens(struct hot *hot, uint64_t bytes, uint32_t tries, ui
     return page_out_samples(hot, hot->databases[HOT_TOKENS], bytes, tries, random);
 }
 
-void hot_drop_key(struct hot *hot, struct keyspace *keyspace, uint64_t order, struct bytes key)
+bool hot_drop_key(struct hot *hot, struct keyspace *keyspace, uint64_t order, struct bytes key)
 {
     struct object *object = table_find(&keyspace->table, order, key);
-    if (object != NULL && can_reload_object(hot, object))
-        page_out_object(hot, keyspace, object);
+    if (object == NULL || !can_reload_object(hot, object))
+        return false;
+    page_out_object(hot, keyspace, object);
+    return true;
 }
 
 /* The table must not change while it is iterated, so the objects are collected first. */
-void hot_page_out_all(struct hot *hot)
+uint64_t hot_page_out_all(struct hot *hot)
 {
+    uint64_t count = 0;
     for (int i = 0; i < HOT_KEYSPACES; i++) {
         struct keyspace *keyspace = hot->databases[i];
         struct buf clean = {0};
@@ -323,9 +328,11 @@ void hot_page_out_all(struct hot *hot)
             struct object *object;
             memcpy(&object, clean.data + at, sizeof(struct object *));
             page_out_object(hot, keyspace, object);
+            count++;
         }
         buf_free(&clean);
     }
+    return count;
 }
 
 uint64_t hot_object_memory(const struct object *object)

@@ -114,11 +114,11 @@ static void what_a_helper_reads_is_not_freed_when_the_lead_is_lost(void **state)
     assert_string_equal(box_call(&f->box, &f->b, "SET big other"), "+OK\r\n");
     box_turns(&f->box, 5);
     assert_int_equal(es->offload_count, 1);
-    assert_true(es->hot->raw_garbage.size > 0);
+    assert_true(es->hot->garbage.raws.size > 0);
     f->box.holds_readers = false; /* The helper thread now reads the value. */
     box_turns(&f->box, 5);
     assert_int_equal(es->offload_count, 0);
-    assert_int_equal(es->hot->raw_garbage.size, 0);
+    assert_int_equal(es->hot->garbage.raws.size, 0);
     fixture_free(f);
 }
 

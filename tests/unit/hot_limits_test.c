@@ -229,9 +229,9 @@ static void entries_of_other_leaders_notify_watches(void **state)
     list_init(&changed);
     list_init(&deleted);
     list_init(&other);
-    watch_add(hot->watches, &changed, &is_changed, 0, KEY, false);
-    watch_add(hot->watches, &deleted, &is_deleted, 0, BYTES_LITERAL("gone"), false);
-    watch_add(hot->watches, &other, &is_other, 0, BYTES_LITERAL("other"), false);
+    watch_add(hot->signals.watches, &changed, &is_changed, 0, KEY, false);
+    watch_add(hot->signals.watches, &deleted, &is_deleted, 0, BYTES_LITERAL("gone"), false);
+    watch_add(hot->signals.watches, &other, &is_other, 0, BYTES_LITERAL("other"), false);
     append_key_row(hot, &rows, ROW_PUT_NEW, ksid, KEY);
     append_key_row(hot, &rows, ROW_DELETE, ksid, BYTES_LITERAL("gone"));
     hot_apply_entry(hot, 1, buf_bytes(&rows));
@@ -253,8 +253,8 @@ static void the_removal_of_an_expired_key_notifies_only_watches_from_before(void
     hot_open_entry(hot, 1);
     struct object *object =
         hot_set_string(hot, hot->databases[0], order_of(hot, KEY), KEY, NULL, KEY, 1);
-    watch_add(hot->watches, &before, &is_before, 0, KEY, false);
-    watch_add(hot->watches, &after, &is_after, 0, KEY, true);
+    watch_add(hot->signals.watches, &before, &is_before, 0, KEY, false);
+    watch_add(hot->signals.watches, &after, &is_after, 0, KEY, true);
     hot_delete_expired_key(hot, hot->databases[0], object);
     assert_true(is_before);
     assert_false(is_after);
@@ -400,7 +400,7 @@ static void large_values_are_left_to_a_helper_thread(void **state)
         hot_set_string(hot, keyspace, order, KEY, NULL, bytes_of(bytes, HOT_GARBAGE_SIZE), 0);
     uint64_t large = keyspace->memory;
     object = hot_set_string(hot, keyspace, order, KEY, object, KEY, 0);
-    assert_int_equal(hot->raw_garbage.size, sizeof(struct string_raw *));
+    assert_int_equal(hot->garbage.raws.size, sizeof(struct string_raw *));
     assert_true(keyspace->memory < large / 100); /* The freed object does not count any more. */
     hot_delete_key(hot, keyspace, object);
 
@@ -410,10 +410,10 @@ static void large_values_are_left_to_a_helper_thread(void **state)
     for (uint32_t i = 0; i < 5000; i++)
         assert_true(set_add(&edit, bytes_of(&i, sizeof(i))));
     object = hot_edit_end(hot, keyspace, order_of(hot, set), set, NULL, &edit, true);
-    assert_int_equal(hot->value_garbage.size, 0);
+    assert_int_equal(hot->garbage.values.size, 0);
     hot_delete_key(hot, keyspace, object);
-    assert_int_equal(hot->value_garbage.size, sizeof(struct value *));
-    hot_garbage_free(&hot->raw_garbage, &hot->value_garbage);
+    assert_int_equal(hot->garbage.values.size, sizeof(struct value *));
+    garbage_free(&hot->garbage);
     hot_check_invariants(hot);
     mem_free(bytes);
 }
@@ -438,8 +438,8 @@ static void a_replaced_filter_is_left_to_a_helper_thread(void **state)
     key_filter_begin_scan_slice(filter, hot->databases[0]->id, 0, &from);
     hot_end_filter_scan_slice(hot, hot->databases[0], bytes_of(NULL, 0), bytes_of(NULL, 0));
     assert_true(key_filter_memory(filter) < large / 10);
-    assert_non_null(hot->garbage);
-    assert_int_equal(key_filter_memory(&hot->garbage->filter), large);
+    assert_non_null(hot->garbage.keyspaces);
+    assert_int_equal(key_filter_memory(&hot->garbage.keyspaces->filter), large);
     buf_free(&from);
 }
 

@@ -189,9 +189,7 @@ static void delete_expiry_row(struct exec_shard *es, struct bytes row_key)
 {
     ASSERT(exec_leads(es) && row_key.size > 0);
     exec_open_entry(es);
-    ASSERT(es->hot->is_open);
-    rows_append(&es->hot->open_rows, ROW_DELETE, row_key, bytes_of(NULL, 0));
-    es->hot->open_size += ROWS_HEADER_SIZE + row_key.size;
+    hot_delete_row(es->hot, row_key);
 }
 
 /* Deletes the key of a due T row, or the expired elements of that key, if the TTL in the row is

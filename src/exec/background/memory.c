@@ -14,8 +14,7 @@ enum {
 
 struct free_job {
     struct job job;
-    struct keyspace *keyspace;
-    struct buf raws, values;
+    struct garbage garbage;
     uint64_t count;
 };
 
@@ -64,8 +63,8 @@ static void page_out_tokens(struct exec_shard *es)
         return;
     uint64_t memory = hot_token_memory(es->hot), memory_max = exec_token_memory_max(es);
     if (memory > memory_max)
-        (void)hot_page_out_tokens(es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX,
-                                  prng_next(&es->exec->prng));
+        es->exec->counters.paged_out += hot_page_out_tokens(
+            es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX, prng_next(&es->exec->prng));
 }
 
 /* Reduces the memory of all objects to the limit. Each shard pages out a part in proportion to its
@@ -88,7 +87,8 @@ static void page_out_objects(struct exec *exec)
             continue;
         ASSERT(!exec_is_lent(&exec->shards[id]));
         uint64_t bytes = (uint64_t)((double)hot_memory(hot) * share) + 1;
-        (void)hot_page_out_objects(hot, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
+        exec->counters.paged_out +=
+            hot_page_out_objects(hot, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
     }
     if (exec->measure_us != NULL)
         exec->delays.page_out_us += exec->measure_us() - begin_us;
@@ -100,27 +100,14 @@ static void page_out_objects(struct exec *exec)
  * elements would block the loop for too long. */
 static void free_garbage_of_job(struct job *job)
 {
-    struct free_job *work = CONTAINER_OF(job, struct free_job, job);
-    while (work->keyspace != NULL) {
-        struct keyspace *keyspace = work->keyspace;
-        work->keyspace = keyspace->next;
-        keyspace_free(keyspace);
-    }
-    hot_garbage_free(&work->raws, &work->values);
+    garbage_free(&CONTAINER_OF(job, struct free_job, job)->garbage);
 }
 
 uint64_t exec_garbage_count_of_shard(const struct exec_shard *es)
 {
     if (exec_is_lent(es))
         return exec_lent_figures(es)->garbage_count;
-    const struct hot *hot = es->hot;
-    ASSERT(hot->raw_garbage.size % sizeof(struct string_raw *) == 0);
-    ASSERT(hot->value_garbage.size % sizeof(struct value *) == 0);
-    uint64_t count = hot->raw_garbage.size / sizeof(struct string_raw *) +
-                     hot->value_garbage.size / sizeof(struct value *);
-    for (const struct keyspace *at = hot->garbage; at != NULL; at = at->next)
-        count += at->table.count;
-    return count;
+    return garbage_count(&es->hot->garbage);
 }
 
 uint64_t exec_garbage_count(const struct exec *exec)
@@ -133,7 +120,6 @@ static void count_freed_garbage(struct job *job)
     struct free_job *work = CONTAINER_OF(job, struct free_job, job);
     struct exec *exec = job->owner;
     ASSERT(exec->counters.freeing >= work->count);
-    ASSERT(work->keyspace == NULL && work->raws.size == 0 && work->values.size == 0);
     exec->counters.freeing -= work->count;
     exec->counters.freed += work->count;
     mem_free(work);
@@ -146,7 +132,7 @@ static void start_garbage_job(struct exec_shard *es)
     struct hot *hot = es->hot;
     if (exec_is_lent(es))
         return;
-    if (hot->garbage == NULL && hot->raw_garbage.size == 0 && hot->value_garbage.size == 0)
+    if (garbage_is_empty(&hot->garbage) || worker_is_full(exec->freer))
         return;
     if (es->offload_count > 0)
         return; /* Do not free yet: an offload may still be reading one of these values. */
@@ -154,17 +140,9 @@ static void start_garbage_job(struct exec_shard *es)
     work->count = exec_garbage_count_of_shard(es);
     work->job =
         (struct job){.run = free_garbage_of_job, .done = count_freed_garbage, .owner = exec};
-    work->keyspace = hot->garbage;
-    work->raws = hot->raw_garbage;
-    work->values = hot->value_garbage;
-    if (!worker_submit(exec->freer, &work->job)) {
-        /* The job queue is full. The garbage remains in hot memory until a later turn. */
-        mem_free(work);
-        return;
-    }
-    hot->garbage = NULL;
-    hot->raw_garbage = (struct buf){0};
-    hot->value_garbage = (struct buf){0};
+    work->garbage = garbage_take(&hot->garbage);
+    bool is_submitted = worker_submit(exec->freer, &work->job);
+    ASSERT(is_submitted);
     exec->counters.freeing += work->count;
 }
 

@@ -204,7 +204,7 @@ void debug_reload(struct call *c)
             continue;
         /* Objects with changes that are not applied would stay in memory. */
         ASSERT(exec->shards[id].hot->head == exec->shards[id].hot->tail);
-        hot_page_out_all(exec->shards[id].hot);
+        exec->counters.paged_out += hot_page_out_all(exec->shards[id].hot);
         for (int database = 0; database < HOT_DATABASES && is_ok && !run->is_aborted; database++)
             is_ok = exec->shards[id].hot->databases[database]->keys == 0 ||
                     load_database(run, &exec->shards[id], database);

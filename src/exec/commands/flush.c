@@ -81,7 +81,7 @@ static void flush_shard(struct call *c, struct exec_shard *es, int database)
     ASSERT(exec_leads(es) && run_of(c)->is_exclusive);
     struct watched watched = {es->hot, database, c->now_ms};
     open_entry_for_databases(run_of(c), es);
-    watch_notify_database(es->hot->watches, database, is_changed_by_removal, &watched);
+    watch_notify_database(es->watches, database, is_changed_by_removal, &watched);
     call_count_changes(c, (uint64_t)es->hot->databases[database]->keys);
     struct keyspace *old = hot_flush_database(es->hot, database);
     exec_abandon_loads(es, old);
@@ -136,11 +136,11 @@ static void swap_databases(struct call *c, struct exec_shard *es, int a, int b)
     ASSERT(a != b && exec_leads(es) && run_of(c)->is_exclusive);
     open_entry_for_databases(run_of(c), es);
     struct watched in_a = {es->hot, a, c->now_ms}, in_b = {es->hot, b, c->now_ms};
-    watch_notify_database(es->hot->watches, a, is_changed_by_removal, &in_a);
-    watch_notify_database(es->hot->watches, b, is_changed_by_removal, &in_b);
+    watch_notify_database(es->watches, a, is_changed_by_removal, &in_a);
+    watch_notify_database(es->watches, b, is_changed_by_removal, &in_b);
     hot_swap_databases(es->hot, a, b);
-    watch_notify_database(es->hot->watches, a, is_present_after_swap, &in_a);
-    watch_notify_database(es->hot->watches, b, is_present_after_swap, &in_b);
+    watch_notify_database(es->watches, a, is_present_after_swap, &in_a);
+    watch_notify_database(es->watches, b, is_present_after_swap, &in_b);
     exec_add_gate(run_of(c), es, es->hot->open_index);
 }
 

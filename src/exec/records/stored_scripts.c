@@ -243,7 +243,7 @@ static void write_record(struct exec_shard *es, enum record_kind kind, struct by
 {
     ASSERT(es->id == 0 && es->hot->is_open && exec_leads(es));
     records_put(es->hot->records, es->hot->open_index, kind, name, data);
-    es->hot->open_size += name.size + data.size + STORED_SCRIPT_OVERHEAD;
+    hot_add_open_size(es->hot, name.size + data.size + STORED_SCRIPT_OVERHEAD);
 }
 
 static void delete_script(struct exec_shard *es, const char *sha)
@@ -251,7 +251,7 @@ static void delete_script(struct exec_shard *es, const char *sha)
     ASSERT(es->id == 0 && es->hot->is_open);
     struct bytes name = bytes_of(sha, SCRIPT_SHA_SIZE);
     records_delete(es->hot->records, es->hot->open_index, RECORD_SCRIPT, name);
-    es->hot->open_size += STORED_SCRIPT_OVERHEAD;
+    hot_add_open_size(es->hot, STORED_SCRIPT_OVERHEAD);
     update_script(es->exec, name);
     ASSERT(!exec_newest_records_have_script(es->exec, sha,
                                             false)); /* exec_write_script relies on this. */
@@ -294,7 +294,7 @@ void exec_write_script_flush(struct exec_shard *es)
         next = records_next(records, RECORD_SCRIPT, record);
         records_delete(es->hot->records, es->hot->open_index, RECORD_SCRIPT,
                        buf_bytes(&record->name));
-        es->hot->open_size += STORED_SCRIPT_OVERHEAD;
+        hot_add_open_size(es->hot, STORED_SCRIPT_OVERHEAD);
     }
     write_record(es, RECORD_SCRIPT_FLUSHES, FLUSHES_NAME, bytes_of(flushes, sizeof(flushes)));
     exec_reload_stored_scripts(es->exec);

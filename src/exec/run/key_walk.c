@@ -39,9 +39,7 @@ static struct ahead_keys copy_changed_keys(struct exec_shard *es, uint32_t ksid,
     struct ahead_keys ahead = {0};
     struct buf keys = {0};
     const struct object *object;
-    if (es->ahead_order == NULL)
-        es->ahead_order = ahead_order_new();
-    struct ahead_walk walk = ahead_order_begin_walk(es->ahead_order, es->hot, ksid, from);
+    struct ahead_walk walk = ahead_order_begin_walk(es->hot, ksid, from);
     for (uint64_t last = from; (object = ahead_walk_next(&walk)) != NULL; last = object->order) {
         ASSERT(object->order >= last);
         if (ahead.count >= keys_max && object->order != last) {

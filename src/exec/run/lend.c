@@ -96,7 +96,6 @@ static void note_figures(struct lend *lend)
     figures->data = hot_data_size(es->hot);
     figures->last_change_index = exec_last_change_index(es);
     figures->garbage_count = exec_garbage_count_of_shard(es);
-    figures->paged_out = es->hot->paged_out;
     figures->filters = hot_filter_statistics(es->hot);
     for (int i = 0; i < HOT_DATABASES; i++)
         figures->databases[i] = exec_database_counts_of_shard(es, i);
@@ -109,7 +108,7 @@ void exec_lend_shard(struct run *run)
     ASSERT(run->wants_helper && es->holder == run && !exec_is_lent(es));
     run->wants_helper = false;
     note_figures(lend);
-    hot_hold_signals(es->hot);
+    signals_hold(&es->hot->signals);
     es->lent = lend;
     es->hot = NULL;
     run->keeps_objects = true;
@@ -139,7 +138,7 @@ static void end_lend(struct lend *lend)
     es->lent = NULL;
     es->hot = lend->hot;
     lend->run->keeps_objects = true; /* until the fiber runs again */
-    hot_release_signals(es->hot);
+    signals_release(&es->hot->signals);
     handle_held_jobs(es);
     es->exec->wake_now = true; /* Deferred loads may have waited for the shard. */
     if (!exec_has_unprocessed_loss(es)) {
@@ -166,7 +165,7 @@ void exec_abandon_lend(struct exec_shard *es)
         return;
     es->lent = NULL;
     es->hot = lend->hot;
-    hot_release_signals(es->hot);
+    signals_release(&es->hot->signals);
     buf_free(&lend->reply);
     lend_free(lend);
 }

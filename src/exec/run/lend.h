@@ -52,7 +52,6 @@ struct lent_figures {
     uint64_t data;
     uint64_t garbage_count;
     uint64_t last_change_index;
-    uint64_t paged_out;
     struct hot_filters filters;
 };
 const struct lent_figures *exec_lent_figures(const struct exec_shard *es);

@@ -78,8 +78,9 @@ static void remove_keys_from_memory(const struct call *c)
     command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = c->argv[list.keys[i].position];
-        hot_drop_key(c->shard.hot, c->shard.keyspace,
-                     hot_key_order(c->shard.hot, slot_of_key(key), key), key);
+        run_of(c)->exec->counters.paged_out +=
+            hot_drop_key(c->shard.hot, c->shard.keyspace,
+                         hot_key_order(c->shard.hot, slot_of_key(key), key), key);
     }
     command_key_list_fini(&list);
 }

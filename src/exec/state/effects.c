@@ -74,7 +74,7 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
     size_t before = es->effects.size;
     buf_append(&es->effects, origin->earlier);
     effect_append_row(&es->effects, &effect);
-    es->hot->open_size += es->effects.size - before;
+    hot_add_open_size(es->hot, es->effects.size - before);
     request->result.is_recorded = true;
 }
 

@@ -681,8 +681,8 @@ void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
     ASSERT(exec->has_read_now);
     if (exec->is_memory_full && c->lookups.count == 1 && !exec_has_objects_in_use(es) &&
         prng_below(&exec->prng, KEPT_SHARE) != 0)
-        hot_drop_key(es->hot, c->shard.keyspace, c->lookups.found[0].order,
-                     c->lookups.found[0].key);
+        exec->counters.paged_out += hot_drop_key(
+            es->hot, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
 }
 
 struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keyspace,
