@@ -548,12 +548,6 @@ void call_delete_record(struct call *c, int kind, struct bytes name)
     finish_record_change(c, name.size);
 }
 
-bool call_run_offloaded(struct call *c, struct call_offload *offload)
-{
-    ASSERT((c->command->runs & RUN_SUSPENDS) != 0);
-    return c->env->run_offloaded(c, offload);
-}
-
 /* Commands report their events without checking whether the change was made. */
 void call_notify(struct call *c, char event_class, const char *event, struct bytes key)
 {

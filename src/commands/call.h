@@ -13,8 +13,6 @@
  * call_run.h has the functions that create and run a call. */
 #pragma once
 
-#include <stdatomic.h>
-
 #include "base/bytes.h"
 #include "codec/resp_reply.h"
 #include "commands/command.h"
@@ -92,15 +90,6 @@ struct call_part {
     struct bytes bytes;
 };
 
-/* A job for a helper thread during a run. This struct is embedded in another struct that contains
- * the data of the job. */
-struct call_offload {
-    void (*run)(struct call_offload *offload); /* called on the helper thread */
-    /* Frees the job. Called only if call_run_offloaded returned false, perhaps much later. */
-    void (*free)(struct call_offload *offload);
-    atomic_bool is_given_up; /* true if the run was cancelled; a long job should then stop */
-};
-
 /* Where a command continues that has announced long work. */
 enum call_thread {
     CALL_SAME_THREAD,
@@ -113,8 +102,6 @@ struct call_env {
     /* Suspends the run and reads the rows of a cold key. Returns false if the read failed; a later
      * call may succeed. */
     bool (*load_cold_key)(struct call *c, uint64_t order, struct bytes key, bool needs_value);
-    /* See call_run_offloaded. */
-    bool (*run_offloaded)(struct call *c, struct call_offload *offload);
     /* begin_long_work: see call_expect_work; NULL: every command stays on its thread. end_long_work
      * is called after a command function has returned on a helper thread. */
     enum call_thread (*begin_long_work)(struct call *c);
@@ -396,13 +383,6 @@ void call_retry_after(struct call *c, int64_t retry_ms);
  * finds no entry, exec/ does not run the others. Requests that can also claim pending entries
  * (`claims`) may find an entry when the others do not, so they have a queue of their own. */
 void call_set_awaited_group(struct call *c, struct bytes group, bool claims);
-
-/* For RUN_SUSPENDS commands: suspends this run and runs a job on a helper thread. No other request
- * changes the shard meanwhile, so all objects and values that the command has looked up stay valid.
- * The job may read values of at least HOT_GARBAGE_SIZE bytes, but no other data that the functions
- * of this header have returned. Returns false if the run was cancelled; the command must return,
- * and `offload` no longer belongs to it. */
-bool call_run_offloaded(struct call *c, struct call_offload *offload);
 
 /* These functions write or delete a record of the cluster: an ACL user or a function library
  * (keyspace/records.h). Only RUN_CHANGES_RECORDS commands may call these functions; they run on the

@@ -189,7 +189,6 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
     exec->hash_seed = options->hash_seed;
     exec->expires_actively = true;
     exec->env = (struct call_env){.load_cold_key = exec_load_cold_key,
-                                  .run_offloaded = exec_offload_work_of_call,
                                   .begin_long_work = exec_move_command_to_helper,
                                   .end_long_work = exec_return_command_to_loop,
                                   .notify = record_keyspace_event,

@@ -1,5 +1,6 @@
-/* Tests for offloads: work of a helper thread while the run and its shard are suspended. */
-#include "exec_box.h"
+/* Tests for offloads: work of a helper thread while the run and its shard are suspended. Also
+ * DUMP, which lends its shard instead. */
+#include "offload_command.h"
 
 #include "base/mem.h"
 #include "exec/internal.h"
@@ -17,6 +18,7 @@ static struct fixture *fixture_new(void)
     box_init(&f->box, 1);
     box_client_init(&f->a);
     box_client_init(&f->b);
+    box_add_offload_command(&f->box);
     box_serve(&f->box);
     box_set_big(&f->box, &f->a, "big", BIG);
     return f;
@@ -37,10 +39,10 @@ static void send(struct fixture *f, struct box_client *client, const char *line)
     box_end(&f->box);
 }
 
-static void start_dump(struct fixture *f)
+static void start_offload(struct fixture *f)
 {
     f->box.holds_readers = true;
-    send(f, &f->a, "DUMP big");
+    send(f, &f->a, "OFFLOAD big");
     box_turns(&f->box, 5);
     assert_false(f->a.is_done);
     assert_int_equal(f->box.exec->shards[0].offload_count, 1);
@@ -48,7 +50,7 @@ static void start_dump(struct fixture *f)
 
 /* Simulates the end of a leadership: changes that are not applied are dropped, and runs are
  * aborted. */
-static void lose_the_lead(struct fixture *f)
+static void lose_leadership(struct fixture *f)
 {
     f->box.exec->shards[0].lead_term = UINT64_MAX;
     f->box.exec->shards[0].hot->object_prefix = 0; /* the same term begins again */
@@ -56,7 +58,7 @@ static void lose_the_lead(struct fixture *f)
     assert_int_not_equal(f->box.exec->shards[0].lead_term, UINT64_MAX);
 }
 
-static void a_small_dump_sends_nobody(void **state)
+static void a_small_dump_needs_no_helper_thread(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
@@ -67,11 +69,30 @@ static void a_small_dump_sends_nobody(void **state)
     fixture_free(f);
 }
 
-static void a_big_dump_suspends_its_shard_until_the_helper_is_back(void **state)
+static void a_big_dump_lends_its_shard(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
-    start_dump(f);
+    f->box.holds_readers = true;
+    send(f, &f->a, "DUMP big");
+    send(f, &f->b, "SET big other");
+    box_turns(&f->box, 5);
+    assert_false(f->a.is_done);
+    assert_false(f->b.is_done);
+    assert_null(f->box.exec->shards[0].hot);
+    f->box.holds_readers = false;
+    box_turns(&f->box, 5);
+    assert_true(f->a.is_done);
+    assert_true(f->b.is_done);
+    assert_true(f->a.out.size > BIG);
+    fixture_free(f);
+}
+
+static void an_offload_suspends_its_shard_until_the_helper_has_finished(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new();
+    start_offload(f);
     send(f, &f->b, "SET big other");
     box_turns(&f->box, 5);
     assert_false(f->a.is_done);
@@ -85,7 +106,7 @@ static void a_big_dump_suspends_its_shard_until_the_helper_is_back(void **state)
     fixture_free(f);
 }
 
-static void a_dump_in_a_transaction_comes_at_its_place(void **state)
+static void a_big_dump_in_a_transaction_replies_in_order(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
@@ -100,13 +121,13 @@ static void a_dump_in_a_transaction_comes_at_its_place(void **state)
     fixture_free(f);
 }
 
-static void what_a_helper_reads_is_not_freed_when_the_lead_is_lost(void **state)
+static void an_offloaded_value_is_not_freed_when_leadership_is_lost(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
     const struct exec_shard *es = &f->box.exec->shards[0];
-    start_dump(f);
-    lose_the_lead(f);
+    start_offload(f);
+    lose_leadership(f);
     /* The run ends at once, although the helper thread is still working. */
     assert_true(f->a.is_done);
     assert_int_equal(f->a.out.data[0], '-');
@@ -123,16 +144,16 @@ static void what_a_helper_reads_is_not_freed_when_the_lead_is_lost(void **state)
 }
 
 /* Later commands must not change the value while the helper thread reads it. */
-static void what_a_helper_still_reads_leaves_memory_when_its_run_is_over(void **state)
+static void an_offloaded_key_leaves_memory_when_its_run_is_aborted(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
     const struct hot *hot = f->box.exec->shards[0].hot;
     f->box.wants_flush = true;
     box_turns(&f->box, 10);
-    start_dump(f);
+    start_offload(f);
     assert_int_equal(hot->databases[0]->table.count, 1);
-    lose_the_lead(f);
+    lose_leadership(f);
     assert_int_equal(f->box.exec->shards[0].offload_count, 1);
     assert_int_equal(hot->databases[0]->table.count, 0);
     hot_check_invariants(hot);
@@ -143,13 +164,13 @@ static void what_a_helper_still_reads_leaves_memory_when_its_run_is_over(void **
     fixture_free(f);
 }
 
-static void what_a_helper_reads_is_not_paged_out(void **state)
+static void an_offloaded_value_is_not_paged_out(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
     f->box.wants_flush = true;
     box_turns(&f->box, 10);
-    start_dump(f);
+    start_offload(f);
     struct exec_limits limits = f->box.limits;
     limits.memory_max = 1;
     exec_set_limits(f->box.exec, limits);
@@ -166,11 +187,11 @@ static void what_a_helper_reads_is_not_paged_out(void **state)
 }
 
 /* As node/ ends: the threads finish their jobs, and no job is taken back. */
-static void a_process_that_ends_frees_what_its_threads_have_finished(void **state)
+static void finished_offloads_are_freed_when_the_process_ends(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
-    start_dump(f);
+    start_offload(f);
     worker_free(f->box.readers);
     exec_abandon_runs(f->box.exec);
     assert_true(list_is_empty(&f->box.exec->runs));
@@ -182,13 +203,14 @@ static void a_process_that_ends_frees_what_its_threads_have_finished(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_small_dump_sends_nobody),
-        cmocka_unit_test(a_big_dump_suspends_its_shard_until_the_helper_is_back),
-        cmocka_unit_test(a_dump_in_a_transaction_comes_at_its_place),
-        cmocka_unit_test(what_a_helper_reads_is_not_freed_when_the_lead_is_lost),
-        cmocka_unit_test(what_a_helper_still_reads_leaves_memory_when_its_run_is_over),
-        cmocka_unit_test(what_a_helper_reads_is_not_paged_out),
-        cmocka_unit_test(a_process_that_ends_frees_what_its_threads_have_finished),
+        cmocka_unit_test(a_small_dump_needs_no_helper_thread),
+        cmocka_unit_test(a_big_dump_lends_its_shard),
+        cmocka_unit_test(an_offload_suspends_its_shard_until_the_helper_has_finished),
+        cmocka_unit_test(a_big_dump_in_a_transaction_replies_in_order),
+        cmocka_unit_test(an_offloaded_value_is_not_freed_when_leadership_is_lost),
+        cmocka_unit_test(an_offloaded_key_leaves_memory_when_its_run_is_aborted),
+        cmocka_unit_test(an_offloaded_value_is_not_paged_out),
+        cmocka_unit_test(finished_offloads_are_freed_when_the_process_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

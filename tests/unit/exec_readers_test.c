@@ -1,6 +1,7 @@
 /* The queue of the reader threads is full: whatever needs a read waits for a later turn, and no
  * request is lost. Also reads with more rows than one slice has. */
 #include "exec_rival.h"
+#include "offload_command.h"
 
 #include "exec/internal.h"
 
@@ -18,6 +19,7 @@ static struct fixture *crowded_new(void)
     }
     call(f, &f->a, "SET dying v PX 5000000");
     box_restart(&f->box);
+    box_add_offload_command(&f->box);
     box_set_big(&f->box, &f->b, "big", BIG);
     f->box.holds_readers = true;
     buf_append_string(&line, "MGET");
@@ -55,7 +57,7 @@ static void an_offload_waits_for_a_place(void **state)
 {
     (void)state;
     struct fixture *f = crowded_new();
-    send(f, &f->b, "DUMP big");
+    send(f, &f->b, "OFFLOAD big");
     box_turns(&f->box, 5);
     assert_false(f->b.is_done);
     assert_int_equal(f->box.exec->shards[0].offload_count, 0);
@@ -69,7 +71,7 @@ static void an_offload_that_waits_for_a_place_ends_with_the_leadership(void **st
 {
     (void)state;
     struct fixture *f = crowded_new();
-    send(f, &f->b, "DUMP big");
+    send(f, &f->b, "OFFLOAD big");
     exec_set_leader(f->box.exec, 0, "host:7003");
     lose(f, 0);
     assert_non_null(strstr(box_reply(&f->a), "MOVED"));

@@ -3,11 +3,9 @@
 #include "commands/generic/dump.h"
 
 #include "base/endian.h"
-#include "base/mem.h"
 #include "rdb/rdb.h"
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
-#include "keyspace/hot.h"
 #include "types/hash/hash.h"
 #include "types/list/list.h"
 #include "types/set/set.h"
@@ -119,12 +117,6 @@ struct dump_source dump_source_of(const struct object *object, char *scratch)
     return source;
 }
 
-bool dump_is_big(const struct dump_source *source)
-{
-    size_t size = source->value != NULL ? value_memory(source->value) : source->text.size;
-    return size >= HOT_GARBAGE_SIZE;
-}
-
 void dump_write(const struct dump_source *source, struct buf *out)
 {
     ASSERT(out->size == 0);
@@ -132,46 +124,9 @@ void dump_write(const struct dump_source *source, struct buf *out)
     rdb_put_footer(out, out->data[0] == RDB_HASH_DUE ? RDB_VERSION_DUE : RDB_VERSION_WRITTEN);
 }
 
-/* A job for a helper thread: serializes a large value. */
-struct dump {
-    struct call_offload offload; /* must be the first field, because its address is cast */
-    struct dump_source source;
-    struct reply reply;
-    struct buf bulk;
-};
-
-static void run_dump_job(struct call_offload *offload)
-{
-    struct dump *dump = (struct dump *)offload;
-    struct buf payload = {0};
-    dump_write(&dump->source, &payload);
-    dump->reply.out = &dump->bulk;
-    reply_bulk(&dump->reply, buf_bytes(&payload));
-    buf_free(&payload);
-}
-
-static void free_dump_job(struct call_offload *offload)
-{
-    struct dump *dump = (struct dump *)offload;
-    buf_free(&dump->bulk);
-    mem_free(dump);
-}
-
-static void reply_from_helper_thread(struct call *c, struct dump_source source)
-{
-    struct dump *dump = mem_zero(sizeof(*dump));
-    dump->offload.run = run_dump_job;
-    dump->offload.free = free_dump_job;
-    dump->source = source;
-    dump->reply.protocol = c->reply.protocol;
-    if (!call_run_offloaded(c, &dump->offload))
-        return;
-    reply_move_from(&c->reply, &dump->bulk);
-    free_dump_job(&dump->offload);
-}
-
 void generic_dump(struct call *c)
 {
+    enum { BYTES_PER_WORK = 256 }; /* Each byte is copied twice, and is part of the checksum. */
     const struct object *object = call_find(c, c->argv[1]);
     char scratch[STRING_INT_TEXT_MAX];
     struct buf payload = {0};
@@ -180,10 +135,9 @@ void generic_dump(struct call *c)
         return;
     }
     struct dump_source source = dump_source_of(object, scratch);
-    if (dump_is_big(&source)) {
-        reply_from_helper_thread(c, source);
+    size_t size = source.value != NULL ? value_memory(source.value) : source.text.size;
+    if (!call_expect_work(c, size / BYTES_PER_WORK))
         return;
-    }
     dump_write(&source, &payload);
     reply_bulk(&c->reply, buf_bytes(&payload));
     buf_free(&payload);

@@ -16,10 +16,6 @@ struct dump_source {
  * `scratch`, which has STRING_INT_TEXT_MAX bytes. */
 struct dump_source dump_source_of(const struct object *object, char *scratch);
 
-/* Returns true if the value is so large that a helper thread should serialize it. Helper threads
- * may read such values (see call_run_offloaded). */
-bool dump_is_big(const struct dump_source *source);
-
 /* Writes the reply of DUMP to the empty buffer `out`. May run on any thread. */
 void dump_write(const struct dump_source *source, struct buf *out);
 

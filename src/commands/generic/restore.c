@@ -11,13 +11,11 @@
 #include "commands/generic/dump.h"
 
 #include "base/endian.h"
-#include "base/mem.h"
 #include "base/number.h"
 #include "rdb/packed.h"
 #include "rdb/rdb.h"
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
-#include "keyspace/hot.h"
 #include "types/hash/hash.h"
 #include "types/list/list.h"
 #include "types/set/set.h"
@@ -413,25 +411,16 @@ static bool parse_restore(struct call *c, struct restore *restore)
     return false;
 }
 
-/* A payload and its decoded value. A helper thread decodes large payloads. */
+/* The decoded value of a payload. */
 struct restored {
-    struct call_offload offload; /* must be the first field, because its address is cast */
-    /* Copy of a large payload. The request, which contains the payload, may end before the helper
-     * thread does. */
-    struct buf copy;
-    struct bytes payload;
-    struct type_env env;
-
     const char *error; /* NULL if the payload was decoded to `text` or `value` */
     bool is_string;
     struct buf text;
     struct value *value;
 };
 
-static void run_decode_job(struct call_offload *offload)
+static void decode_payload(struct restored *restored, struct bytes rest, const struct type_env *env)
 {
-    struct restored *restored = (struct restored *)offload;
-    struct bytes rest = restored->payload;
     uint16_t version;
     uint8_t type;
     if (!rdb_read_footer(&rest, &version)) {
@@ -445,35 +434,9 @@ static void run_decode_job(struct call_offload *offload)
     restored->is_string = type == RDB_STRING;
     bool is_valid = restored->is_string
                         ? rdb_read_string(&rest, &restored->text) && rest.size == 0
-                        : (restored->value = restore_value(type, rest, &restored->env)) != NULL;
+                        : (restored->value = restore_value(type, rest, env)) != NULL;
     if (is_valid)
         restored->error = NULL;
-}
-
-static void free_restored(struct call_offload *offload)
-{
-    struct restored *restored = (struct restored *)offload;
-    value_free(restored->value);
-    buf_free(&restored->text);
-    buf_free(&restored->copy);
-    mem_free(restored);
-}
-
-/* Decodes the payload, on a helper thread if it is large. Returns NULL if the run was cancelled. */
-static struct restored *decode_payload(struct call *c)
-{
-    struct restored *restored = mem_zero(sizeof(*restored));
-    restored->offload.run = run_decode_job;
-    restored->offload.free = free_restored;
-    restored->payload = c->argv[3];
-    restored->env = *c->types;
-    if (restored->payload.size < HOT_GARBAGE_SIZE) {
-        run_decode_job(&restored->offload);
-        return restored;
-    }
-    buf_append(&restored->copy, restored->payload);
-    restored->payload = buf_bytes(&restored->copy);
-    return call_run_offloaded(c, &restored->offload) ? restored : NULL;
 }
 
 static void store_restored(struct call *c, struct restored *restored, int64_t expire_ms)
@@ -496,16 +459,16 @@ void generic_restore(struct call *c)
     enum { ELEMENT_SIZE = 16 }; /* approximate size of a small element */
     if (!parse_restore(c, &restore) || !call_expect_work(c, c->argv[3].size / ELEMENT_SIZE))
         return;
-    struct restored *restored = decode_payload(c);
-    if (restored == NULL)
-        return;
+    struct restored restored = {0};
+    decode_payload(&restored, c->argv[3], c->types);
     int64_t expire_ms = restore.ttl_ms;
     if (expire_ms != 0 && !restore.is_absolute &&
         __builtin_add_overflow(expire_ms, c->now_ms, &expire_ms))
         expire_ms = INT64_MAX;
     bool is_replaced = call_find_head(c, c->argv[1]) != NULL;
-    store_restored(c, restored, expire_ms);
-    free_restored(&restored->offload);
+    store_restored(c, &restored, expire_ms);
+    value_free(restored.value);
+    buf_free(&restored.text);
     if (c->has_failed)
         return;
     /* The key does not exist if its expiry has passed already. */

@@ -23,21 +23,21 @@ enum {
     ERROR_SIZE = 512,
 };
 
-/* A key that is sent to the target server. */
-struct parcel {
+/* A key that is sent to the target server, with its value in the format of DUMP. */
+struct payload {
     struct bytes key; /* borrowed from the request while the run is active */
     /* A copy for the worker, which may continue after the request was freed. */
     struct buf owned_key;
     int64_t ttl_ms; /* remaining time to live; 0: the key does not expire */
     struct dump_source source;
     /* The serialized value. The run serializes small values, the worker big ones. */
-    struct buf payload;
+    struct buf bytes;
     bool is_stored; /* The target server has stored the key. */
 };
 
 struct migration {
     /* Must be the first field: a pointer to it is converted to struct migration. */
-    struct call_offload work;
+    struct offload_work work;
 
     /* Arguments of the command. */
     char host[256];
@@ -47,7 +47,7 @@ struct migration {
     bool copies, replaces;
     bool has_user, has_password;
     struct buf user, password;
-    struct parcel *parcels;
+    struct payload *payloads;
     size_t count;
 
     /* Results. */
@@ -55,17 +55,24 @@ struct migration {
     char target_error[ERROR_SIZE]; /* the first error that the target server returned; "": none */
 };
 
+/* Returns true if the worker thread may read the value in hot memory (exec/run/offload.h). */
+static bool is_big(const struct dump_source *source)
+{
+    size_t size = source->value != NULL ? value_memory(source->value) : source->text.size;
+    return size >= HOT_GARBAGE_SIZE;
+}
+
 /* Frees the migration. Called on the loop thread, after the run has ended or the worker thread has
  * finished. */
-static void migration_free(struct call_offload *work)
+static void migration_free(struct offload_work *work)
 {
     struct migration *migration = (struct migration *)work;
-    ASSERT(migration->count == 0 || migration->parcels != NULL);
+    ASSERT(migration->count == 0 || migration->payloads != NULL);
     for (size_t i = 0; i < migration->count; i++) {
-        buf_free(&migration->parcels[i].owned_key);
-        buf_free(&migration->parcels[i].payload);
+        buf_free(&migration->payloads[i].owned_key);
+        buf_free(&migration->payloads[i].bytes);
     }
-    mem_free(migration->parcels);
+    mem_free(migration->payloads);
     buf_free(&migration->user);
     buf_free(&migration->password);
     mem_free(migration);
@@ -95,22 +102,21 @@ static void append_login_commands(const struct migration *migration, struct repl
     reply_bulk_int(out, migration->database);
 }
 
-static void append_restore_command(const struct migration *migration, struct parcel *parcel,
+static void append_restore_command(const struct migration *migration, struct payload *payload,
                                    struct reply *out)
 {
-    /* Only big values may be read on the worker thread (exec/run/offload.h). */
-    ASSERT(parcel->payload.size > 0 || dump_is_big(&parcel->source));
-    if (parcel->payload.size == 0)
-        dump_write(&parcel->source, &parcel->payload);
-    ASSERT(parcel->payload.size > 0);
+    ASSERT(payload->bytes.size > 0 || is_big(&payload->source));
+    if (payload->bytes.size == 0)
+        dump_write(&payload->source, &payload->bytes);
+    ASSERT(payload->bytes.size > 0);
     reply_array(out, migration->replaces ? 5 : 4);
     reply_bulk_string(out, "RESTORE");
-    reply_bulk(out, buf_bytes(&parcel->owned_key));
-    reply_bulk_int(out, parcel->ttl_ms);
-    reply_bulk(out, buf_bytes(&parcel->payload));
+    reply_bulk(out, buf_bytes(&payload->owned_key));
+    reply_bulk_int(out, payload->ttl_ms);
+    reply_bulk(out, buf_bytes(&payload->bytes));
     if (migration->replaces)
         reply_bulk_string(out, "REPLACE");
-    buf_free(&parcel->payload);
+    buf_free(&payload->bytes);
 }
 
 /* Sends all keys to the target server. Each big value is serialized just before it is sent, so that
@@ -123,7 +129,7 @@ static bool send_all_keys(struct migration *migration, struct exchange *exchange
     bool is_sent = true;
     append_login_commands(migration, &commands);
     for (size_t i = 0; i < migration->count && is_sent; i++) {
-        append_restore_command(migration, &migration->parcels[i], &commands);
+        append_restore_command(migration, &migration->payloads[i], &commands);
         if (out.size < SEND_SIZE && i + 1 < migration->count)
             continue;
         is_sent = exchange_send(exchange, buf_bytes(&out)) == EXCHANGE_OK;
@@ -170,11 +176,11 @@ static void read_all_answers(struct migration *migration, struct exchange *excha
     for (size_t i = 0; i < migration->count; i++) {
         if (!read_answer(migration, exchange, &is_ok))
             return;
-        migration->parcels[i].is_stored = is_ok && is_logged_in;
+        migration->payloads[i].is_stored = is_ok && is_logged_in;
     }
 }
 
-static void run_migration(struct call_offload *work)
+static void run_migration(struct offload_work *work)
 {
     struct migration *migration = (struct migration *)work;
     ASSERT(migration->count > 0 && migration->io_error == NULL);
@@ -287,32 +293,32 @@ static bool wait_until_committed(struct call *c, const struct bytes *keys, int c
     return !stall->is_commit;
 }
 
-static void prepare_parcel(struct call *c, struct migration *migration, struct bytes key,
-                           const struct object *object)
+static void prepare_payload(struct call *c, struct migration *migration, struct bytes key,
+                            const struct object *object)
 {
     ASSERT(object_is_present(object));
     char scratch[STRING_INT_TEXT_MAX];
-    struct parcel *parcel = &migration->parcels[migration->count++];
+    struct payload *payload = &migration->payloads[migration->count++];
     int64_t expire_ms = call_expire_ms(c, object);
-    *parcel = (struct parcel){.key = key, .source = dump_source_of(object, scratch)};
-    copy_argument(&parcel->owned_key, key);
+    *payload = (struct payload){.key = key, .source = dump_source_of(object, scratch)};
+    copy_argument(&payload->owned_key, key);
     if (expire_ms != 0)
-        parcel->ttl_ms = expire_ms > c->now_ms ? expire_ms - c->now_ms : 1;
-    if (!dump_is_big(&parcel->source))
-        dump_write(&parcel->source, &parcel->payload);
+        payload->ttl_ms = expire_ms > c->now_ms ? expire_ms - c->now_ms : 1;
+    if (!is_big(&payload->source))
+        dump_write(&payload->source, &payload->bytes);
 }
 
 /* Prepares all existing keys for the worker, which reads big values in hot memory. These values
  * remain there, because exec_offload_work keeps the objects of its run. */
-static bool prepare_parcels(struct call *c, struct migration *migration, const struct bytes *keys,
-                            int count)
+static bool prepare_payloads(struct call *c, struct migration *migration, const struct bytes *keys,
+                             int count)
 {
-    ASSERT(count >= 0 && migration->parcels == NULL);
-    migration->parcels = mem_zero(((size_t)count + 1) * sizeof(*migration->parcels));
+    ASSERT(count >= 0 && migration->payloads == NULL);
+    migration->payloads = mem_zero(((size_t)count + 1) * sizeof(*migration->payloads));
     for (int i = 0; i < count && !c->is_aborted; i++) {
         const struct object *object = call_find(c, keys[i]);
         if (object != NULL)
-            prepare_parcel(c, migration, keys[i], object);
+            prepare_payload(c, migration, keys[i], object);
     }
     ASSERT(migration->count <= (size_t)count);
     return !c->is_aborted;
@@ -325,9 +331,9 @@ static void finish_migration(struct call *c, const struct migration *migration)
     ASSERT(run_of(c)->is_exclusive);
     ASSERT(!c->is_aborted && migration->count > 0);
     for (size_t i = 0; i < migration->count && !migration->copies; i++) {
-        const struct parcel *parcel = &migration->parcels[i];
-        if (parcel->is_stored && call_delete(c, parcel->key))
-            call_notify(c, 'g', "del", parcel->key);
+        const struct payload *payload = &migration->payloads[i];
+        if (payload->is_stored && call_delete(c, payload->key))
+            call_notify(c, 'g', "del", payload->key);
     }
     if (migration->target_error[0] != 0)
         call_error(c, "ERR Target instance replied with error: %s", migration->target_error);
@@ -346,7 +352,7 @@ static bool migrate_keys(struct call *c, struct migration *migration)
     if (!parse_arguments(c, migration, &first, &count))
         return true;
     const struct bytes *keys = c->argv + first;
-    if (!wait_until_committed(c, keys, count) || !prepare_parcels(c, migration, keys, count))
+    if (!wait_until_committed(c, keys, count) || !prepare_payloads(c, migration, keys, count))
         return true;
     if (migration->count == 0) {
         reply_simple(&c->reply, "NOKEY");

@@ -229,14 +229,6 @@ static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct byt
     return true;
 }
 
-/* The command is on a helper thread already. */
-static bool run_offload_at_once(struct call *c, struct call_offload *offload)
-{
-    (void)c;
-    offload->run(offload);
-    return true;
-}
-
 static void hold_event(struct call *c, char event_class, const char *event, struct bytes key)
 {
     struct lend *lend = run_of(c)->lend;
@@ -271,7 +263,6 @@ static void prepare_lent_call(struct lend *lend, struct call *c)
     lend->loop_env = c->env;
     lend->env = *c->env;
     lend->env.load_cold_key = load_cold_key_from_helper;
-    lend->env.run_offloaded = run_offload_at_once;
     lend->env.notify = hold_event;
     lend->env.keyspace_hits = lend->env.keyspace_misses = 0;
     lend->env.expired_keys = lend->env.expired_subkeys = 0;

@@ -10,7 +10,7 @@
 struct offload {
     struct job job;
     struct list link; /* list exec->offloads */
-    struct call_offload *work;
+    struct offload_work *work;
     struct exec_shard *es;
     struct run *run; /* NULL: the run was aborted, and the result will be discarded */
     /* For the report of a crash on the helper thread; NULL like `run`. */
@@ -28,7 +28,7 @@ static void run_offload_job(struct job *job)
 
 static void end_offload_job(struct job *job);
 
-static struct offload *offload_new(struct run *run, struct call_offload *work)
+static struct offload *offload_new(struct run *run, struct offload_work *work)
 {
     ASSERT(run->shard != NULL && run->is_exclusive && work->run != NULL && work->free != NULL);
     struct offload *offload = mem_zero(sizeof(*offload));
@@ -100,7 +100,7 @@ static void abandon_offload(struct offload *offload, const struct call *c)
     remove_keys_from_memory(c);
 }
 
-bool exec_offload_work(struct run *run, struct worker *worker, struct call_offload *work)
+bool exec_offload_work(struct run *run, struct worker *worker, struct offload_work *work)
 {
     ASSERT(run->exec->env.context == run);
     struct offload *offload = offload_new(run, work);
@@ -114,18 +114,6 @@ bool exec_offload_work(struct run *run, struct worker *worker, struct call_offlo
     }
     ASSERT(offload->is_done);
     offload_free(offload);
-    return true;
-}
-
-/* Does the work on a helper thread if the command runs on a fiber. Any other command cannot be
- * suspended, so the loop thread does the work itself. */
-bool exec_offload_work_of_call(struct call *c, struct call_offload *work)
-{
-    struct run *run = run_of(c);
-    ASSERT(run == NULL || c == &run->call);
-    if (run != NULL && run->shard != NULL)
-        return exec_offload_work(run, run->exec->readers, work);
-    work->run(work);
     return true;
 }
 
