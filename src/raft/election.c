@@ -11,17 +11,6 @@
  * last contact, so it refuses for the first election_min_us after the start. */
 #include "raft/internal.h"
 
-/* Starts a new random election timeout. It is random so that votes are rarely split twice (thesis
- * 3.4). It is at least election_min_us, because the lease of the last leader can be valid until
- * then, and this node must neither vote for another leader nor campaign. */
-void raft_restart_election_timer(struct raft *raft)
-{
-    ASSERT(raft->config.election_min_us < raft->config.election_max_us);
-    raft->election_deadline_us =
-        raft->now_us +
-        prng_between(&raft->prng, raft->config.election_min_us, raft->config.election_max_us - 1);
-}
-
 /* Returns whether this node started so recently that it must not vote or campaign yet. Before the
  * restart, it may have confirmed the lease of a leader (L9), so it waits until that lease has
  * certainly ended. A lone voter need not wait: any other leader is not in its own newest
@@ -301,17 +290,17 @@ static void become_leader(struct raft *raft)
     raft_set_role(raft, RAFT_LEADER);
     raft->counters.elections_won++;
     raft_reset_peers(raft);
-    raft->rounds_confirmed = raft->round;
-    raft->lease_round_min = raft->round + 1;
-    raft->round_due = true;
-    raft->round_wanted = false;
-    raft->heartbeat_due_us = raft->now_us;
-    raft->transfer_to = 0;
-    raft->has_resigned = false;
+    raft->rounds.confirmed = raft->rounds.newest;
+    raft->rounds.lease_min = raft->rounds.newest + 1;
+    raft->rounds.is_due = true;
+    raft->rounds.is_wanted = false;
+    raft->rounds.due_us = raft->now_us;
+    raft->leadership.transfer_to = 0;
+    raft->leadership.has_resigned = false;
     raft->timeouts_skipped = 0;
     raft_log_append(&raft->log, raft->hard.term);
-    raft->noop = raft->log.last;
-    raft->noop_due = true;
+    raft->leadership.noop = raft->log.last;
+    raft->leadership.noop_due = true;
 }
 
 /* Counts the votes of the newest configuration. A quorum of pre-votes starts the real campaign; a
@@ -379,7 +368,8 @@ void raft_on_timeout_now(struct raft *raft)
 bool raft_campaign_after_failed_transfer(struct raft *raft)
 {
     ASSERT(raft->role == RAFT_LEADER);
-    if (!raft_has_given_up_lease(raft) || raft->transfer_to != 0 || raft->commit < raft->noop)
+    if (!raft_has_given_up_lease(raft) || raft->leadership.transfer_to != 0 ||
+        raft->commit < raft->leadership.noop)
         return false;
     if (!raft_is_voter(raft) || !may_campaign(raft) || must_wait_after_start(raft) ||
         !raft_quorum_is_in_contact(raft, raft->config.election_min_us))
@@ -387,15 +377,6 @@ bool raft_campaign_after_failed_transfer(struct raft *raft)
     raft_become_follower(raft, raft->hard.term, 0);
     start_campaign(raft, true);
     return true;
-}
-
-/* Tells the target of a transfer to campaign (TIMEOUT_NOW) if it has stored the whole log of this
- * leader (thesis 3.10). */
-void raft_continue_transfer(struct raft *raft, struct raft_peer *peer)
-{
-    ASSERT(raft->role == RAFT_LEADER);
-    if (raft->transfer_to == peer->id && peer->match == raft->log.last)
-        peer->timeout_now_due = true;
 }
 
 /* The leader gives up its lease before TIMEOUT_NOW can be sent, because the target may win its
@@ -408,11 +389,11 @@ enum raft_err raft_transfer_leadership(struct raft *raft, uint64_t now_us, raft_
         return RAFT_NOT_LEADER;
     if (peer == NULL || !peer->is_voter || to == raft->config.id)
         return RAFT_UNKNOWN;
-    if (raft->transfer_to != 0 || raft->noop_due)
+    if (raft->leadership.transfer_to != 0 || raft->leadership.noop_due)
         return RAFT_NOT_YET;
     raft_give_up_lease(raft);
-    raft->transfer_to = to;
-    raft->transfer_deadline_us = now_us + raft->config.election_max_us;
+    raft->leadership.transfer_to = to;
+    raft->leadership.transfer_deadline_us = now_us + raft->config.election_max_us;
     raft_continue_transfer(raft, peer);
     raft->is_dirty = true;
     return RAFT_OK;
@@ -420,8 +401,8 @@ enum raft_err raft_transfer_leadership(struct raft *raft, uint64_t now_us, raft_
 
 bool raft_is_transferring(const struct raft *raft)
 {
-    ASSERT(raft->transfer_to == 0 || raft->role == RAFT_LEADER);
-    return raft->transfer_to != 0;
+    ASSERT(raft->leadership.transfer_to == 0 || raft->role == RAFT_LEADER);
+    return raft->leadership.transfer_to != 0;
 }
 
 /* Only records the request, so the caller may call this function in the middle of a turn. The next
@@ -429,7 +410,7 @@ bool raft_is_transferring(const struct raft *raft)
 void raft_resign(struct raft *raft)
 {
     ASSERT(!raft->in_ready);
-    raft->has_resigned = raft->role == RAFT_LEADER;
+    raft->leadership.has_resigned = raft->role == RAFT_LEADER;
 }
 
 void raft_set_electable(struct raft *raft, bool is_electable)

@@ -1,13 +1,17 @@
 /* Declarations that the files of the Raft core share. No file outside src/raft includes this
  * header.
  *
- * raft.c       construction, dispatch of messages, terms and roles
+ * A file calls only the files below it:
+ *
+ * raft.c       construction, dispatch of messages
  * ready.c      output: raft_ready, raft_advance, raft_note_stored
  * election.c   timeouts, pre-vote, vote, leadership transfer
  * replicate.c  append and heartbeat on both sides, commit, snapshots
- * progress.c   the leader's state for each peer
  * lease.c      heartbeat rounds, lease, reads
  * members.c    configurations
+ * progress.c   the leader's state for each peer
+ * outbox.c     messages, and answers that wait for the disk
+ * state.c      time, terms and roles
  * log.c        the term of each index */
 #pragma once
 
@@ -146,6 +150,7 @@ void raft_window_remove_acknowledged(const struct raft *raft, struct raft_peer *
                                      raft_index index);
 bool raft_peer_note_match(struct raft *raft, struct raft_peer *peer, raft_index index);
 void raft_peer_forget_acknowledgements(struct raft *raft, struct raft_peer *peer);
+void raft_continue_transfer(struct raft *raft, struct raft_peer *peer);
 /* Begins a catch-up round unless one is running. */
 void raft_peer_begin_catch_up(const struct raft *raft, struct raft_peer *peer);
 bool raft_peer_is_caught_up(const struct raft *raft, const struct raft_peer *peer);
@@ -163,6 +168,46 @@ struct raft_answer {
     struct raft_message message;
     /* The answer is sent when this generation of the hard state is stored. */
     uint64_t hard_generation;
+};
+
+struct raft_outbox {
+    struct raft_answer answers[RAFT_ANSWERS_MAX];
+    uint32_t answer_count;
+    struct raft_message messages[RAFT_MESSAGES_MAX];
+    uint32_t message_count;
+};
+
+/* What a follower has received from its leader, and what it has yet to report. */
+struct raft_follower {
+    raft_index matched; /* up to here, this log equals the leader's log; >= commit */
+    raft_index acked;   /* the newest index acknowledged to this leader */
+    bool ack_due;
+    bool sickness_report_due; /* a heartbeat has arrived; see raft_report_sickness */
+    uint64_t leader_round;    /* the newest heartbeat round that was received from this leader */
+    bool entries_lost;        /* the field of the same name in the heartbeat of this round */
+    bool loss_report_due;     /* no raft_ready has reported yet that entries_lost was set */
+    raft_node offer_from;
+    struct raft_install offer;
+};
+
+/* The beginning and the end of a term in which this node leads. */
+struct raft_leadership {
+    raft_index noop; /* index of this leadership's no-op; 0 when not the leader */
+    bool noop_due;   /* no raft_ready has reported the no-op yet */
+    raft_node transfer_to;
+    uint64_t transfer_deadline_us;
+    bool has_resigned;
+};
+
+/* The heartbeat rounds of a leader, which confirm reads and extend the lease (lease.c). */
+struct raft_rounds {
+    uint64_t due_us;                    /* time of the next regular round */
+    bool is_wanted;                     /* a read waits for a new round */
+    bool is_due;                        /* the next regular round must be sent */
+    uint64_t newest;                    /* number of the newest round; never decreases */
+    uint64_t confirmed;                 /* newest round that a quorum answered */
+    uint64_t lease_min;                 /* older rounds do not extend the lease */
+    uint64_t sent_us[RAFT_ROUND_TIMES]; /* when the newest rounds were sent */
 };
 
 struct raft {
@@ -202,57 +247,33 @@ struct raft {
     bool has_contact;
     uint64_t contact_us;
 
-    /* Used by a follower. */
-    raft_index matched; /* up to here, this log equals the leader's log; >= commit */
-    raft_index acked;   /* the newest index acknowledged to this leader */
-    bool ack_due;
-    bool sickness_report_due; /* a heartbeat has arrived; see raft_report_sickness */
-    uint64_t leader_round;    /* the newest heartbeat round that was received from this leader */
-    bool entries_lost;        /* the field of the same name in the heartbeat of this round */
-    bool loss_report_due;     /* no raft_ready has reported yet that entries_lost was set */
-    raft_node offer_from;
-    struct raft_install offer;
-
-    /* Used by a candidate. */
-    bool campaign_is_transfer;
-
-    /* Used by a leader. */
-    raft_index noop; /* index of this leadership's no-op; 0 when not the leader */
-    bool noop_due;   /* no raft_ready has reported the no-op yet */
-    uint64_t heartbeat_due_us;
-    bool round_wanted;         /* a read waits for a new heartbeat round */
-    bool round_due;            /* the next regular heartbeat must be sent */
-    uint64_t round;            /* number of the newest heartbeat round; never decreases */
-    uint64_t rounds_confirmed; /* newest round that a quorum answered */
-    uint64_t lease_round_min;  /* older rounds do not extend the lease */
-    uint64_t round_sent_us[RAFT_ROUND_TIMES]; /* when the newest heartbeat rounds were sent */
-    raft_node transfer_to;
-    uint64_t transfer_deadline_us;
-    bool has_resigned;
+    struct raft_follower follower;
+    bool campaign_is_transfer; /* used by a candidate */
+    struct raft_leadership leadership;
+    struct raft_rounds rounds;
 
     /* Output for raft_ready. */
     bool is_dirty; /* raft_ready may have something to report */
     bool in_ready; /* raft_ready was called, but not raft_advance yet */
     bool role_changed;
     bool members_changed;
-    struct raft_answer answers[RAFT_ANSWERS_MAX];
-    uint32_t answer_count;
-    struct raft_message messages[RAFT_MESSAGES_MAX];
-    uint32_t message_count;
+    struct raft_outbox outbox;
     struct raft_counters counters;
 };
 
-/* functions of raft.c */
+/* functions of state.c */
 /* Sets the current time of the core. Every public function with the parameter now_us calls it
  * first. */
 void raft_set_time(struct raft *raft, uint64_t now_us);
+void raft_restart_election_timer(struct raft *raft);
 void raft_become_follower(struct raft *raft, raft_term term, raft_node leader);
 void raft_set_role(struct raft *raft, enum raft_role role);
 void raft_set_hard_state(struct raft *raft, raft_term term, raft_node vote);
 /* Counts a message that no correct peer sends. */
 void raft_count_refused_message(struct raft *raft);
 
-/* functions of ready.c */
+/* functions of outbox.c */
+void raft_begin_messages(struct raft *raft); /* call first in each raft_ready */
 /* Queues an answer, which is sent once the current hard state is durable. Replaces an older answer
  * of the same kind to the same peer. */
 void raft_queue_answer(struct raft *raft, const struct raft_message *answer);
@@ -261,7 +282,6 @@ void raft_queue_answer(struct raft *raft, const struct raft_message *answer);
 struct raft_message *raft_add_message(struct raft *raft, enum raft_message_kind kind, raft_node to);
 
 /* functions of election.c */
-void raft_restart_election_timer(struct raft *raft);
 void raft_start_election(struct raft *raft); /* call when the election timeout has expired */
 bool raft_leader_may_have_lease(const struct raft *raft);
 void raft_note_leader_contact(struct raft *raft);
@@ -273,7 +293,6 @@ void raft_on_timeout_now(struct raft *raft);
 void raft_on_vote_stored(struct raft *raft);
 void raft_count_votes(struct raft *raft);
 void raft_send_vote_requests(struct raft *raft);
-void raft_continue_transfer(struct raft *raft, struct raft_peer *peer);
 /* Returns true if this node has started an election. */
 bool raft_campaign_after_failed_transfer(struct raft *raft);
 

@@ -32,20 +32,20 @@ uint64_t raft_next_heartbeat_us(const struct raft *raft)
 void raft_send_heartbeat_round(struct raft *raft)
 {
     ASSERT(raft->role == RAFT_LEADER);
-    bool has_place = raft->round - raft->rounds_confirmed < RAFT_READ_ROUNDS_MAX;
-    if (!raft->round_due && !(raft->round_wanted && has_place))
+    bool has_place = raft->rounds.newest - raft->rounds.confirmed < RAFT_READ_ROUNDS_MAX;
+    if (!raft->rounds.is_due && !(raft->rounds.is_wanted && has_place))
         return;
-    raft->round_due = raft->round_wanted = false;
-    raft->round++;
-    raft->round_sent_us[raft->round % RAFT_ROUND_TIMES] = raft->now_us;
-    raft->heartbeat_due_us = raft_next_heartbeat_us(raft);
+    raft->rounds.is_due = raft->rounds.is_wanted = false;
+    raft->rounds.newest++;
+    raft->rounds.sent_us[raft->rounds.newest % RAFT_ROUND_TIMES] = raft->now_us;
+    raft->rounds.due_us = raft_next_heartbeat_us(raft);
     for (uint32_t i = 0; i < raft->membership.members.count; i++) {
         struct raft_peer *peer = &raft->peers[i];
         if (peer->id == raft->config.id)
             continue;
         struct raft_message *message = raft_add_message(raft, RAFT_HEARTBEAT, peer->id);
         message->heartbeat =
-            (struct raft_heartbeat){.round = raft->round,
+            (struct raft_heartbeat){.round = raft->rounds.newest,
                                     .commit = raft->commit,
                                     .entries_lost = peer->match < peer->lost_match};
         /* Repeat TIMEOUT_NOW: the first one may have been lost. */
@@ -58,13 +58,13 @@ void raft_send_heartbeat_round(struct raft *raft)
 void raft_confirm_rounds(struct raft *raft)
 {
     ASSERT(raft->role == RAFT_LEADER);
-    uint64_t reached = raft_find_quorum_value(raft, newest_answered_round, raft->round);
-    ASSERT(reached <= raft->round);
-    if (reached <= raft->rounds_confirmed)
+    uint64_t reached = raft_find_quorum_value(raft, newest_answered_round, raft->rounds.newest);
+    ASSERT(reached <= raft->rounds.newest);
+    if (reached <= raft->rounds.confirmed)
         return;
-    raft->rounds_confirmed = reached;
+    raft->rounds.confirmed = reached;
     if (RAFT_MUTANT(raft, lease_counts_from_answer))
-        raft->round_sent_us[reached % RAFT_ROUND_TIMES] = raft->now_us;
+        raft->rounds.sent_us[reached % RAFT_ROUND_TIMES] = raft->now_us;
 }
 
 static uint64_t last_contact_us(const struct raft_peer *peer)
@@ -104,10 +104,10 @@ bool raft_has_lease(const struct raft *raft, uint64_t now_us)
         return true;
     /* The members may have changed since the answers arrived. Only a quorum of the current ones
      * counts. */
-    uint64_t round = raft_find_quorum_value(raft, newest_answered_round, raft->round);
-    if (round < raft->lease_round_min || raft->round - round >= RAFT_ROUND_TIMES)
+    uint64_t round = raft_find_quorum_value(raft, newest_answered_round, raft->rounds.newest);
+    if (round < raft->rounds.lease_min || raft->rounds.newest - round >= RAFT_ROUND_TIMES)
         return false;
-    uint64_t sent_us = raft->round_sent_us[round % RAFT_ROUND_TIMES];
+    uint64_t sent_us = raft->rounds.sent_us[round % RAFT_ROUND_TIMES];
     ASSERT(sent_us <= now_us);
     return now_us - sent_us < raft->lease_us;
 }
@@ -117,9 +117,9 @@ uint64_t raft_leadership_confirmed_us(const struct raft *raft, uint64_t now_us)
     ASSERT(raft->role == RAFT_LEADER);
     if (raft_is_lone_voter(raft))
         return now_us;
-    uint64_t round = raft_find_quorum_value(raft, newest_answered_round, raft->round);
-    bool is_known = round > 0 && raft->round - round < RAFT_ROUND_TIMES;
-    return is_known ? raft->round_sent_us[round % RAFT_ROUND_TIMES] : 0;
+    uint64_t round = raft_find_quorum_value(raft, newest_answered_round, raft->rounds.newest);
+    bool is_known = round > 0 && raft->rounds.newest - round < RAFT_ROUND_TIMES;
+    return is_known ? raft->rounds.sent_us[round % RAFT_ROUND_TIMES] : 0;
 }
 
 /* Ends the lease for the rest of this term, because the voters elect the target of a transfer
@@ -131,24 +131,24 @@ void raft_give_up_lease(struct raft *raft)
     if (RAFT_MUTANT(raft, transfer_keeps_lease))
         return;
     if (RAFT_MUTANT(raft, transfer_keeps_open_round))
-        raft->lease_round_min = raft->rounds_confirmed + 1;
+        raft->rounds.lease_min = raft->rounds.confirmed + 1;
     else if (RAFT_MUTANT(raft, transfer_keeps_later_rounds))
-        raft->lease_round_min = raft->round + 1;
+        raft->rounds.lease_min = raft->rounds.newest + 1;
     else
-        raft->lease_round_min = UINT64_MAX;
+        raft->rounds.lease_min = UINT64_MAX;
 }
 
 bool raft_has_given_up_lease(const struct raft *raft)
 {
     ASSERT(raft->role == RAFT_LEADER);
-    return raft->lease_round_min == UINT64_MAX;
+    return raft->rounds.lease_min == UINT64_MAX;
 }
 
 bool raft_is_ready_leader(const struct raft *raft)
 {
-    ASSERT(raft->role != RAFT_LEADER || raft->noop > 0);
+    ASSERT(raft->role != RAFT_LEADER || raft->leadership.noop > 0);
     return raft->role == RAFT_LEADER &&
-           (raft->applied >= raft->noop || RAFT_MUTANT(raft, serve_before_noop));
+           (raft->applied >= raft->leadership.noop || RAFT_MUTANT(raft, serve_before_noop));
 }
 
 /* A heartbeat round that was sent before the read arrived proves nothing for this read, so the read
@@ -161,8 +161,8 @@ struct raft_read raft_read(struct raft *raft, uint64_t now_us, bool may_use_leas
     if (raft_is_lone_voter(raft) || (may_use_lease && raft_has_lease(raft, now_us)))
         return (struct raft_read){RAFT_READ_NOW, 0};
     if (RAFT_MUTANT(raft, read_confirmed_by_older_round))
-        return (struct raft_read){RAFT_READ_WAIT, raft->round};
-    raft->round_wanted = true;
+        return (struct raft_read){RAFT_READ_WAIT, raft->rounds.newest};
+    raft->rounds.is_wanted = true;
     raft->is_dirty = true;
-    return (struct raft_read){RAFT_READ_WAIT, raft->round + 1};
+    return (struct raft_read){RAFT_READ_WAIT, raft->rounds.newest + 1};
 }

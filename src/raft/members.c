@@ -115,9 +115,9 @@ static enum raft_err check_change_is_allowed(const struct raft *raft)
 {
     if (raft->role != RAFT_LEADER)
         return RAFT_NOT_LEADER;
-    if (raft->transfer_to != 0 || raft->noop_due)
+    if (raft->leadership.transfer_to != 0 || raft->leadership.noop_due)
         return RAFT_NOT_YET;
-    if (raft->commit < raft->noop && !RAFT_MUTANT(raft, change_before_noop))
+    if (raft->commit < raft->leadership.noop && !RAFT_MUTANT(raft, change_before_noop))
         return RAFT_NOT_YET;
     if (raft->commit < raft->membership.index && !RAFT_MUTANT(raft, two_open_changes))
         return RAFT_NOT_YET;

@@ -193,7 +193,7 @@ bool raft_peer_note_match(struct raft *raft, struct raft_peer *peer, raft_index 
     bool has_advanced = index > peer->match;
     if (has_advanced) {
         peer->match = index;
-        peer->match_round = raft->round;
+        peer->match_round = raft->rounds.newest;
         peer->stalls = 0;
     }
     if (peer->next <= peer->match)
@@ -212,8 +212,8 @@ void raft_peer_forget_acknowledgements(struct raft *raft, struct raft_peer *peer
     if (peer->lost_match < peer->match)
         peer->lost_match = peer->match;
     peer->match = peer->received = 0;
-    peer->ack_round_min = raft->round + 1;
-    peer->loss_report_due = raft->round_wanted = true;
+    peer->ack_round_min = raft->rounds.newest + 1;
+    peer->loss_report_due = raft->rounds.is_wanted = true;
     peer->timeout_now_due = peer->last_round_was_short = false;
     raft_peer_begin_catch_up(raft, peer);
 }
@@ -277,4 +277,13 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
         };
     }
     return count;
+}
+
+/* Tells the target of a transfer to campaign (TIMEOUT_NOW) if it has stored the whole log of this
+ * leader (thesis 3.10). */
+void raft_continue_transfer(struct raft *raft, struct raft_peer *peer)
+{
+    ASSERT(raft->role == RAFT_LEADER);
+    if (raft->leadership.transfer_to == peer->id && peer->match == raft->log.last)
+        peer->timeout_now_due = true;
 }

@@ -1,4 +1,4 @@
-/* Construction, dispatch of messages, terms and roles.
+/* Construction, and dispatch of messages.
  *
  * raft_step handles a message in three steps. message_is_sane detects messages that no correct peer
  * sends (L11). If the message has a later term, this node becomes a follower (thesis 3.3). Then the
@@ -62,7 +62,7 @@ static void restore_state(struct raft *raft, const struct raft_restored *restore
         raft->commit = raft->log.base_index;
     /* No leader has confirmed anything yet. Only committed entries are certain to equal the log of
      * the next leader. */
-    raft->matched = raft->commit;
+    raft->follower.matched = raft->commit;
     restore_members(raft, restored);
 }
 
@@ -96,81 +96,6 @@ void raft_free(struct raft *raft)
     raft_log_fini(&raft->log);
     mem_free(raft->windows);
     mem_free(raft);
-}
-
-void raft_set_time(struct raft *raft, uint64_t now_us)
-{
-    ASSERT(!raft->in_ready);
-    ASSERT(now_us >= raft->now_us);
-    raft->now_us = now_us;
-}
-
-void raft_count_refused_message(struct raft *raft)
-{
-    raft->counters.messages_refused++;
-}
-
-/* ---- terms and roles ---- */
-
-/* Changes the term and the vote. Each change gets a number (hard_generation). Answers that depend
- * on the change wait until raft_note_stored confirms this number. */
-void raft_set_hard_state(struct raft *raft, raft_term term, raft_node vote)
-{
-    ASSERT(term >= raft->hard.term && term <= RAFT_TERM_MAX);
-    if (term > raft->hard.term)
-        raft->role_changed = true;
-    raft->hard = (struct raft_hard_state){term, vote};
-    raft->hard_generation++;
-    raft->is_dirty = true;
-}
-
-void raft_set_role(struct raft *raft, enum raft_role role)
-{
-    ASSERT(role != RAFT_LEADER || raft->role == RAFT_CANDIDATE);
-    if (raft->role == RAFT_LEADER && role != RAFT_LEADER)
-        raft->counters.step_downs++;
-    raft->role = role;
-    raft->role_changed = true;
-    raft->is_dirty = true;
-}
-
-/* Clears the state of a leader that steps down. If no raft_ready has reported the no-op yet, the
- * log of the caller does not contain it, so it is removed here as well. This happens if a node is
- * elected and deposed by messages of a single turn. */
-static void clear_leader_state(struct raft *raft)
-{
-    ASSERT(raft->role == RAFT_LEADER);
-    if (raft->noop_due)
-        raft_log_remove_from(&raft->log, raft->noop);
-    raft->noop = 0;
-    raft->noop_due = false;
-    raft->transfer_to = 0;
-    raft->round_due = raft->round_wanted = false;
-    raft_restart_election_timer(raft);
-}
-
-/* Makes this node a follower of `leader` in `term`; leader 0 means that the leader is unknown
- * (thesis 3.3). Only a leader that steps down restarts its election timer; other nodes keep the
- * running timer. */
-void raft_become_follower(struct raft *raft, raft_term term, raft_node leader)
-{
-    ASSERT(term >= raft->hard.term);
-    if (raft->role == RAFT_LEADER)
-        clear_leader_state(raft);
-    if (term > raft->hard.term)
-        raft_set_hard_state(raft, term, 0);
-    raft_set_role(raft, RAFT_FOLLOWER);
-    raft->leader = leader;
-    /* Only committed entries are certain to equal the new leader's log. */
-    raft->matched = raft->commit;
-    /* The follower sends no acknowledgement until the new leader's first append. An acknowledgement
-     * of the commit index would end the leader's probing there, and the leader would send all later
-     * entries again. */
-    raft->acked = raft->matched;
-    raft->ack_due = false;
-    raft->leader_round = 0;
-    raft->entries_lost = false;
-    raft->offer_from = 0;
 }
 
 /* ---- messages ---- */
@@ -311,20 +236,21 @@ struct raft_accepted raft_step(struct raft *raft, uint64_t now_us,
 static void tick_leader(struct raft *raft)
 {
     ASSERT(raft->role == RAFT_LEADER);
-    if (raft->has_resigned || !raft_quorum_is_in_contact(raft, raft->config.election_max_us)) {
+    if (raft->leadership.has_resigned ||
+        !raft_quorum_is_in_contact(raft, raft->config.election_max_us)) {
         raft_become_follower(raft, raft->hard.term, 0);
         return;
     }
-    if (raft->transfer_to != 0 && raft->now_us >= raft->transfer_deadline_us)
+    if (raft->leadership.transfer_to != 0 && raft->now_us >= raft->leadership.transfer_deadline_us)
         /* Thesis 3.10: the leader aborts the transfer. It has no lease for the rest of the term
          * (L9). */
-        raft->transfer_to = 0;
+        raft->leadership.transfer_to = 0;
     if (raft_campaign_after_failed_transfer(raft))
         return;
-    if (raft->now_us < raft->heartbeat_due_us)
+    if (raft->now_us < raft->rounds.due_us)
         return;
-    raft->round_due = true;
-    raft->heartbeat_due_us = raft_next_heartbeat_us(raft);
+    raft->rounds.is_due = true;
+    raft->rounds.due_us = raft_next_heartbeat_us(raft);
     raft->is_dirty = true;
 }
 
@@ -345,7 +271,7 @@ uint64_t raft_deadline(const struct raft *raft)
 {
     if (raft->promises_lost)
         return UINT64_MAX;
-    return raft->role == RAFT_LEADER ? raft->heartbeat_due_us : raft->election_deadline_us;
+    return raft->role == RAFT_LEADER ? raft->rounds.due_us : raft->election_deadline_us;
 }
 
 /* ---- reports of the caller ---- */
@@ -355,7 +281,7 @@ uint64_t raft_deadline(const struct raft *raft)
 raft_index raft_reserve_next_index(struct raft *raft)
 {
     ASSERT(!raft->in_ready);
-    if (raft->role != RAFT_LEADER || raft->noop_due)
+    if (raft->role != RAFT_LEADER || raft->leadership.noop_due)
         return 0;
     raft_log_append(&raft->log, raft->hard.term);
     raft->is_dirty = true;
@@ -460,13 +386,13 @@ static void check_leader(const struct raft *raft)
 {
     ASSERT(raft->hard.vote == raft->config.id && raft->leader == raft->config.id);
     ASSERT(raft->hard_stored == raft->hard_generation);
-    ASSERT(raft->noop > 0 && raft->noop <= raft->log.last);
+    ASSERT(raft->leadership.noop > 0 && raft->leadership.noop <= raft->log.last);
     ASSERT(raft_log_last_term(&raft->log) == raft->hard.term);
-    ASSERT(raft->rounds_confirmed <= raft->round);
+    ASSERT(raft->rounds.confirmed <= raft->rounds.newest);
     for (uint32_t i = 0; i < raft->membership.members.count; i++) {
         const struct raft_peer *peer = &raft->peers[i];
         ASSERT(peer->match <= raft->log.last && peer->next <= raft->log.last + 1);
-        ASSERT(peer->next > peer->match && peer->round_acked <= raft->round);
+        ASSERT(peer->next > peer->match && peer->round_acked <= raft->rounds.newest);
         ASSERT(peer->window_count <= raft->config.inflight_max);
     }
 }
@@ -485,13 +411,13 @@ void raft_check(const struct raft *raft)
     ASSERT(raft->hard_submitted <= raft->hard_generation);
     ASSERT(raft->has_contact ? raft->contact_us <= raft->now_us : true);
     if (raft->role == RAFT_FOLLOWER) {
-        ASSERT(raft->matched >= raft->commit && raft->matched <= raft->log.last);
-        ASSERT(raft->acked <= raft->matched);
+        ASSERT(raft->follower.matched >= raft->commit && raft->follower.matched <= raft->log.last);
+        ASSERT(raft->follower.acked <= raft->follower.matched);
     }
     if (raft->role == RAFT_LEADER)
         check_leader(raft);
     else
-        ASSERT(raft->noop == 0);
+        ASSERT(raft->leadership.noop == 0);
     if (raft->role == RAFT_CANDIDATE)
         ASSERT(raft->hard.vote == raft->config.id);
 }

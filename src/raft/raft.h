@@ -234,6 +234,8 @@ struct raft_install {
     raft_term index_term;
 };
 
+/* Plain data: the core fills in the messages that it sends, and the caller those that it receives.
+ */
 struct raft_message {
     enum raft_message_kind kind;
     raft_node from;

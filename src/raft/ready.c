@@ -2,80 +2,11 @@
  *
  * Order of durability: raft_ready reports the hard state and the entries to store, and the caller
  * writes them as one batch. A vote or another answer that depends on the hard state (term and vote)
- * waits in `answers` until raft_note_stored has confirmed this state. Then the next raft_ready
+ * waits in the outbox until raft_note_stored has confirmed this state. Then the next raft_ready
  * contains the answer. raft_send_ack acknowledges only stored entries. So the caller may send every
  * message that raft_ready lists at once: no message can promise something that a crash would
  * undo. */
 #include "raft/internal.h"
-
-/* Returns the place for an answer, or NULL if the list is full. A newer answer replaces an older
- * one of the same kind to the same peer. */
-static struct raft_answer *find_answer_place(struct raft *raft, const struct raft_message *answer)
-{
-    ASSERT(raft->answer_count <= RAFT_ANSWERS_MAX);
-    for (uint32_t i = 0; i < raft->answer_count; i++) {
-        struct raft_answer *held = &raft->answers[i];
-        if (held->message.to == answer->to && held->message.kind == answer->kind)
-            return held;
-    }
-    if (raft->answer_count == RAFT_ANSWERS_MAX)
-        return NULL;
-    return &raft->answers[raft->answer_count++];
-}
-
-/* If the list of answers is full, the answer is dropped. The peer then repeats its request, as it
- * does after a lost message. */
-void raft_queue_answer(struct raft *raft, const struct raft_message *answer)
-{
-    ASSERT(answer->to != 0 && answer->to != raft->config.id);
-    ASSERT(answer->term > 0 || answer->kind == RAFT_PRE_VOTE_ANSWER);
-    struct raft_answer *place = find_answer_place(raft, answer);
-    if (place == NULL) {
-        raft->counters.answers_dropped++;
-        return;
-    }
-    place->message = *answer;
-    place->message.from = raft->config.id;
-    place->hard_generation = RAFT_MUTANT(raft, vote_before_stored) ? 0 : raft->hard_generation;
-    raft->is_dirty = true;
-}
-
-/* The number of messages in one raft_ready has an upper bound: all answers, and for each other
- * member an append, a heartbeat or vote request, an INSTALL and a TIMEOUT_NOW. */
-_Static_assert(RAFT_ANSWERS_MAX + 4 * (RAFT_MEMBERS_MAX - 1) + 1 <= RAFT_MESSAGES_MAX,
-               "the outbox holds what one ready can send");
-
-struct raft_message *raft_add_message(struct raft *raft, enum raft_message_kind kind, raft_node to)
-{
-    ASSERT(raft->in_ready && raft->message_count < RAFT_MESSAGES_MAX);
-    ASSERT(to != 0 && to != raft->config.id);
-    struct raft_message *message = &raft->messages[raft->message_count++];
-    *message = (struct raft_message){
-        .kind = kind,
-        .from = raft->config.id,
-        .to = to,
-        .term = raft->hard.term,
-    };
-    return message;
-}
-
-/* Sends the answers whose hard state (term and vote) is durable. The others stay in the list
- * (thesis 3.8). */
-static void send_answers(struct raft *raft)
-{
-    ASSERT(raft->in_ready && raft->hard_stored <= raft->hard_generation);
-    uint32_t held = 0;
-    for (uint32_t i = 0; i < raft->answer_count; i++) {
-        const struct raft_answer *answer = &raft->answers[i];
-        if (answer->hard_generation <= raft->hard_stored) {
-            ASSERT(raft->message_count < RAFT_MESSAGES_MAX);
-            raft->messages[raft->message_count++] = answer->message;
-        } else {
-            raft->answers[held++] = *answer;
-        }
-    }
-    raft->answer_count = held;
-}
 
 static void send_install_notice(struct raft *raft, struct raft_peer *peer)
 {
@@ -101,7 +32,7 @@ static void send_to_peer(struct raft *raft, struct raft_peer *peer)
     if (!peer->timeout_now_due)
         return;
     peer->timeout_now_due = false;
-    if (raft->transfer_to == peer->id)
+    if (raft->leadership.transfer_to == peer->id)
         (void)raft_add_message(raft, RAFT_TIMEOUT_NOW, peer->id);
 }
 
@@ -120,8 +51,7 @@ static void send_as_leader(struct raft *raft)
  * heartbeats and appends. */
 static void send_messages(struct raft *raft)
 {
-    raft->message_count = 0;
-    send_answers(raft);
+    raft_begin_messages(raft);
     switch (raft->role) {
     case RAFT_FOLLOWER:
         raft_send_ack(raft);
@@ -159,11 +89,11 @@ static void report_state_to_store(const struct raft *raft, struct raft_ready *ou
 static void report_snapshots(struct raft *raft, struct raft_ready *out)
 {
     ASSERT(raft->in_ready);
-    out->offer.from = raft->offer_from;
+    out->offer.from = raft->follower.offer_from;
     out->offer.term = raft->hard.term;
-    out->offer.index = raft->offer.index;
-    out->offer.index_term = raft->offer.index_term;
-    raft->offer_from = 0;
+    out->offer.index = raft->follower.offer.index;
+    out->offer.index_term = raft->follower.offer.index_term;
+    raft->follower.offer_from = 0;
     if (raft->role != RAFT_LEADER)
         return;
     for (uint32_t i = 0; i < raft->membership.members.count; i++) {
@@ -179,9 +109,9 @@ static void report_snapshots(struct raft *raft, struct raft_ready *out)
 static void report_lost_entries(struct raft *raft, struct raft_ready *out)
 {
     ASSERT(raft->in_ready && out->entries_lost_count == 0);
-    if (raft->loss_report_due)
+    if (raft->follower.loss_report_due)
         out->entries_lost[out->entries_lost_count++] = raft->config.id;
-    raft->loss_report_due = false;
+    raft->follower.loss_report_due = false;
     for (uint32_t i = 0; raft->role == RAFT_LEADER && i < raft->membership.members.count; i++) {
         if (raft->peers[i].loss_report_due && out->entries_lost_count < RAFT_MEMBERS_MAX)
             out->entries_lost[out->entries_lost_count++] = raft->peers[i].id;
@@ -195,14 +125,14 @@ static void report_role_and_commit(struct raft *raft, struct raft_ready *out)
 {
     ASSERT(raft->in_ready && raft->commit <= raft->log.last);
     out->commit = raft->commit;
-    out->reads_confirmed = raft->rounds_confirmed;
+    out->reads_confirmed = raft->rounds.confirmed;
     out->role_changed = raft->role_changed;
     out->role = raft->role;
     out->term = raft->hard.term;
     out->leader = raft->leader;
-    out->noop = raft->noop_due ? raft->noop : 0;
+    out->noop = raft->leadership.noop_due ? raft->leadership.noop : 0;
     out->members_changed = raft->members_changed;
-    raft->role_changed = raft->members_changed = raft->noop_due = false;
+    raft->role_changed = raft->members_changed = raft->leadership.noop_due = false;
 }
 
 bool raft_has_output(const struct raft *raft)
@@ -224,8 +154,8 @@ void raft_ready(struct raft *raft, uint64_t now_us, struct raft_ready *out)
     report_snapshots(raft, out);
     report_lost_entries(raft, out);
     report_role_and_commit(raft, out);
-    out->messages = raft->messages;
-    out->message_count = raft->message_count;
+    out->messages = raft->outbox.messages;
+    out->message_count = raft->outbox.message_count;
 }
 
 /* The caller has processed everything that the last raft_ready listed, so all entries and the hard

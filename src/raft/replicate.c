@@ -181,7 +181,7 @@ static void refuse_append(struct raft *raft, const struct raft_message *message)
                 .index = append->prev_index,
                 .rows_lost = raft->rows_lost,
                 .sickness = raft->sickness,
-                .round = raft->leader_round,
+                .round = raft->follower.leader_round,
                 .hint_index = hint,
                 .hint_term = raft_log_term(&raft->log, hint),
             },
@@ -217,7 +217,8 @@ static bool may_truncate(const struct raft *raft, raft_index first)
     ASSERT(first > raft->log.base_index && first <= raft->log.last);
     if (RAFT_MUTANT(raft, truncate_without_conflict))
         return first > raft->log.base_index;
-    return first > raft->commit && first > raft->matched && raft_members_can_undo_from(raft, first);
+    return first > raft->commit && first > raft->follower.matched &&
+           raft_members_can_undo_from(raft, first);
 }
 
 /* Appends the entries of the message from `first` on and returns the index of the last one. If the
@@ -266,8 +267,9 @@ static bool previous_entry_matches(const struct raft *raft, const struct raft_ap
  * may end with entries of a deposed leader. */
 static void raise_commit(struct raft *raft, raft_index commit)
 {
-    ASSERT(raft->role == RAFT_FOLLOWER && raft->matched <= raft->log.last);
-    raft_index known = RAFT_MUTANT(raft, commit_beyond_match) ? raft->log.last : raft->matched;
+    ASSERT(raft->role == RAFT_FOLLOWER && raft->follower.matched <= raft->log.last);
+    raft_index known =
+        RAFT_MUTANT(raft, commit_beyond_match) ? raft->log.last : raft->follower.matched;
     if (commit > known)
         /* thesis 3.5, figure 3.1 */
         commit = known;
@@ -300,11 +302,11 @@ struct raft_accepted raft_on_append(struct raft *raft, const struct raft_message
     }
     if (first <= last)
         last = append_received_entries(raft, append, first);
-    if (last > raft->log.base_index && last > raft->matched)
-        raft->matched = last;
-    ASSERT(raft->matched <= raft->log.last);
+    if (last > raft->log.base_index && last > raft->follower.matched)
+        raft->follower.matched = last;
+    ASSERT(raft->follower.matched <= raft->log.last);
     raise_commit(raft, append->commit);
-    raft->ack_due = true;
+    raft->follower.ack_due = true;
     return (struct raft_accepted){first, last};
 }
 
@@ -318,9 +320,9 @@ void raft_send_ack(struct raft *raft)
     raft_index durable = raft->log.stored;
     if (RAFT_MUTANT(raft, acknowledge_before_stored))
         durable = raft->log.last;
-    raft_index index = raft->matched < durable ? raft->matched : durable;
-    bool is_all = index == raft->matched;
-    if (index <= raft->acked && !(raft->ack_due && is_all))
+    raft_index index = raft->follower.matched < durable ? raft->follower.matched : durable;
+    bool is_all = index == raft->follower.matched;
+    if (index <= raft->follower.acked && !(raft->follower.ack_due && is_all))
         return;
     struct raft_message *message = raft_add_message(raft, RAFT_APPEND_ANSWER, raft->leader);
     message->append_answer = (struct raft_append_answer){
@@ -328,11 +330,11 @@ void raft_send_ack(struct raft *raft)
         .is_accepted = true,
         .rows_lost = raft->rows_lost,
         .sickness = raft->sickness,
-        .round = raft->leader_round,
+        .round = raft->follower.leader_round,
     };
-    raft->acked = index;
+    raft->follower.acked = index;
     if (is_all)
-        raft->ack_due = false;
+        raft->follower.ack_due = false;
 }
 
 /* Answers a leader of an earlier term with the current term, so that it steps down (thesis 3.3). */
@@ -471,7 +473,7 @@ void raft_on_append_answer(struct raft *raft, const struct raft_message *message
         return;
     bool is_sane = answer->is_accepted ? answer->index <= raft->log.last
                                        : answer->index > 0 && answer->hint_index < answer->index;
-    if (!is_sane || answer->round > raft->round) {
+    if (!is_sane || answer->round > raft->rounds.newest) {
         raft_count_refused_message(raft);
         return;
     }
@@ -492,10 +494,10 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
     ASSERT(raft->role == RAFT_FOLLOWER && raft->leader == message->from);
     const struct raft_heartbeat *heartbeat = &message->heartbeat;
     raise_commit(raft, heartbeat->commit);
-    if (heartbeat->round > raft->leader_round) {
-        raft->leader_round = heartbeat->round;
-        raft->loss_report_due |= heartbeat->entries_lost && !raft->entries_lost;
-        raft->entries_lost = heartbeat->entries_lost;
+    if (heartbeat->round > raft->follower.leader_round) {
+        raft->follower.leader_round = heartbeat->round;
+        raft->follower.loss_report_due |= heartbeat->entries_lost && !raft->follower.entries_lost;
+        raft->follower.entries_lost = heartbeat->entries_lost;
     }
     struct raft_message answer = {
         .kind = RAFT_HEARTBEAT_ANSWER,
@@ -505,12 +507,12 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
             {
                 .round = heartbeat->round,
                 .sickness = raft->sickness,
-                .received = raft->matched,
+                .received = raft->follower.matched,
                 .rows_lost = raft->rows_lost,
             },
     };
     raft_queue_answer(raft, &answer);
-    raft->sickness_report_due = true;
+    raft->follower.sickness_report_due = true;
 }
 
 /* A node whose disk is full or stalled may be unable to store the term of its leader. Then all its
@@ -518,9 +520,9 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
 void raft_report_sickness(struct raft *raft)
 {
     ASSERT(raft->role == RAFT_FOLLOWER);
-    bool is_due = raft->sickness_report_due && raft->sickness != 0 && raft->leader != 0 &&
+    bool is_due = raft->follower.sickness_report_due && raft->sickness != 0 && raft->leader != 0 &&
                   raft->hard_stored != raft->hard_generation;
-    raft->sickness_report_due = false;
+    raft->follower.sickness_report_due = false;
     if (is_due)
         raft_add_message(raft, RAFT_HEARTBEAT_ANSWER, raft->leader)->heartbeat_answer.sickness =
             raft->sickness;
@@ -563,7 +565,7 @@ void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *mess
     struct raft_peer *peer = raft_peer_find(raft, message->from);
     if (raft->role != RAFT_LEADER || peer == NULL)
         return;
-    if (answer->round > raft->round || answer->received > raft->log.last) {
+    if (answer->round > raft->rounds.newest || answer->received > raft->log.last) {
         raft_count_refused_message(raft);
         return;
     }
@@ -656,10 +658,10 @@ void raft_on_install(struct raft *raft, const struct raft_message *message)
         return;
     }
     if (needs_snapshot(raft, install->index)) {
-        raft->offer_from = message->from;
-        raft->offer = *install;
+        raft->follower.offer_from = message->from;
+        raft->follower.offer = *install;
     } else {
-        raft->ack_due = true;
+        raft->follower.ack_due = true;
     }
 }
 
@@ -699,8 +701,8 @@ bool raft_note_snapshot_installed(struct raft *raft, raft_index index, raft_term
         raft->commit = index;
     if (raft->applied < index)
         raft->applied = index;
-    if (raft->matched < raft->commit)
-        raft->matched = raft->commit; /* committed entries are in the leader's log */
-    raft->ack_due = raft->is_dirty = true;
+    if (raft->follower.matched < raft->commit)
+        raft->follower.matched = raft->commit; /* committed entries are in the leader's log */
+    raft->follower.ack_due = raft->is_dirty = true;
     return true;
 }
