@@ -17,24 +17,14 @@ enum {
     POSTPONE_ABOVE = PEERS_FORWARD_QUEUE_MAX / 16,
 };
 
-static void reset_requests(struct peer *peer)
-{
-    peer->requests_out = peer->requests_in = peer->last_request_sent = peer->last_request_received =
-        0;
-    peer->requests_out_size = peer->requests_in_size = 0;
-    buf_clear(&peer->postponed);
-    peer->postponed_delivered = 0;
-}
-
 void peer_reset_calls(struct peer *peer, enum peers_channel channel)
 {
-    if (channel == PEERS_FORWARD)
-        reset_requests(peer);
-    if (channel != PEERS_BULK)
-        return;
-    memset(peer->streams_out, 0, sizeof(peer->streams_out));
-    memset(peer->streams_in, 0, sizeof(peer->streams_in));
-    peer->last_stream_opened = peer->last_stream_received = 0;
+    if (channel == PEERS_FORWARD) {
+        buf_clear(&peer->requests.postponed);
+        peer->requests = (struct peer_requests){.postponed = peer->requests.postponed};
+    }
+    if (channel == PEERS_BULK)
+        peer->streams = (struct peer_streams){0};
 }
 
 /* ---- requests: sender ---- */
@@ -66,13 +56,13 @@ enum peers_err peers_send_request(struct peers *peers, uint64_t node, uint8_t ki
     struct link *link = peer_active_link(peer, PEERS_FORWARD);
     if (link == NULL)
         return PEERS_NOT_LINKED;
-    if (exceeds_request_limits(peer->requests_out, peer->requests_out_size, payload.size))
+    if (exceeds_request_limits(peer->requests.out_count, peer->requests.out_size, payload.size))
         return PEERS_FULL;
     *id = (struct rpc_id){.link = link->incarnation,
-                          .number = ++peer->last_request_sent,
+                          .number = ++peer->requests.last_sent,
                           .size = (uint32_t)payload.size};
-    peer->requests_out++;
-    peer->requests_out_size += payload.size;
+    peer->requests.out_count++;
+    peer->requests.out_size += payload.size;
     append_request_or_answer(link_begin_frame(link), *id, kind, payload);
     link_end_frame(link, FRAME_REQUEST);
     peers->has_new_requests = true;
@@ -83,12 +73,12 @@ enum peers_err peers_send_request(struct peers *peers, uint64_t node, uint8_t ki
 static enum input_result receive_answer(struct peer *peer, struct rpc_id id, uint8_t kind,
                                         struct bytes payload, struct peers_input *out)
 {
-    bool is_ours = id.number > 0 && id.number <= peer->last_request_sent &&
-                   peer->requests_out > 0 && id.size <= peer->requests_out_size;
+    bool is_ours = id.number > 0 && id.number <= peer->requests.last_sent &&
+                   peer->requests.out_count > 0 && id.size <= peer->requests.out_size;
     if (!is_ours)
         return INPUT_INVALID;
-    peer->requests_out--;
-    peer->requests_out_size -= id.size;
+    peer->requests.out_count--;
+    peer->requests.out_size -= id.size;
     out->kind = PEERS_IN_ANSWER;
     out->request = (struct rpc_message){peer->member.node, id, kind, payload};
     return INPUT_READY;
@@ -104,10 +94,11 @@ enum peers_err peers_send_answer(struct peers *peers, uint64_t node, struct rpc_
     struct link *link = peer == NULL ? NULL : peer_active_link(peer, PEERS_FORWARD);
     if (link == NULL || link->incarnation != id.link)
         return PEERS_NOT_LINKED;
-    ASSERT(id.number > 0 && id.number <= peer->last_request_received && peer->requests_in > 0);
-    ASSERT(id.size <= peer->requests_in_size);
-    peer->requests_in--;
-    peer->requests_in_size -= id.size;
+    ASSERT(id.number > 0 && id.number <= peer->requests.last_received &&
+           peer->requests.in_count > 0);
+    ASSERT(id.size <= peer->requests.in_size);
+    peer->requests.in_count--;
+    peer->requests.in_size -= id.size;
     size_t size = FRAME_HEADER_SIZE + CALL_HEAD + payload.size;
     if (!link_has_room(link, size, PEERS_FORWARD_QUEUE_MAX)) {
         /* If the answer were only dropped, the sender of the request would wait for it for ever.
@@ -140,14 +131,16 @@ static enum input_result deliver_request(struct peer *peer, struct rpc_id id, ui
  * still busy. The fields of the request were checked when it was received. */
 bool peer_next_postponed_request(struct peer *peer, struct link *link, struct peers_input *out)
 {
-    if (peer->postponed_delivered == peer->postponed.size || !may_deliver_request(peer, link))
+    if (peer->requests.postponed_delivered == peer->requests.postponed.size ||
+        !may_deliver_request(peer, link))
         return false;
-    struct fields fields = fields_of(bytes_of(peer->postponed.data + peer->postponed_delivered,
-                                              peer->postponed.size - peer->postponed_delivered));
+    struct fields fields =
+        fields_of(bytes_of(peer->requests.postponed.data + peer->requests.postponed_delivered,
+                           peer->requests.postponed.size - peer->requests.postponed_delivered));
     struct rpc_id id = {.link = link->incarnation, .number = read_u64(&fields)};
     id.size = read_u32(&fields);
     uint8_t kind = read_u8(&fields);
-    peer->postponed_delivered += CALL_HEAD + id.size;
+    peer->requests.postponed_delivered += CALL_HEAD + id.size;
     (void)deliver_request(peer, id, kind, read_bytes(&fields, id.size), out);
     return true;
 }
@@ -155,33 +148,34 @@ bool peer_next_postponed_request(struct peer *peer, struct link *link, struct pe
 bool peer_can_deliver_postponed_request(const struct peer *peer)
 {
     struct link *link = peer_active_link(peer, PEERS_FORWARD);
-    return peer->postponed_delivered < peer->postponed.size && link != NULL &&
+    return peer->requests.postponed_delivered < peer->requests.postponed.size && link != NULL &&
            link_unsent_bytes(link) <= POSTPONE_ABOVE;
 }
 
 static void postpone_request(struct peer *peer, struct bytes request)
 {
     ASSERT(request.size >= CALL_HEAD);
-    if (peer->postponed_delivered > 0)
-        buf_consume(&peer->postponed, peer->postponed_delivered);
-    peer->postponed_delivered = 0;
-    buf_append(&peer->postponed, request);
+    if (peer->requests.postponed_delivered > 0)
+        buf_consume(&peer->requests.postponed, peer->requests.postponed_delivered);
+    peer->requests.postponed_delivered = 0;
+    buf_append(&peer->requests.postponed, request);
 }
 
 static enum input_result receive_request(struct peer *peer, struct link *link, struct rpc_id id,
                                          uint8_t kind, struct bytes whole, struct peers_input *out)
 {
     struct bytes payload = bytes_of(whole.data + CALL_HEAD, whole.size - CALL_HEAD);
-    if (id.number != peer->last_request_received + 1 || id.size != payload.size)
+    if (id.number != peer->requests.last_received + 1 || id.size != payload.size)
         return INPUT_INVALID;
-    if (exceeds_request_limits(peer->requests_in, peer->requests_in_size, id.size)) {
+    if (exceeds_request_limits(peer->requests.in_count, peer->requests.in_size, id.size)) {
         link_fail(link, LINK_LIMIT_EXCEEDED, "too many unanswered requests");
         return INPUT_NONE;
     }
-    peer->last_request_received++;
-    peer->requests_in++;
-    peer->requests_in_size += id.size;
-    if (may_deliver_request(peer, link) && peer->postponed_delivered == peer->postponed.size)
+    peer->requests.last_received++;
+    peer->requests.in_count++;
+    peer->requests.in_size += id.size;
+    if (may_deliver_request(peer, link) &&
+        peer->requests.postponed_delivered == peer->requests.postponed.size)
         return deliver_request(peer, id, kind, payload, out);
     postpone_request(peer, whole);
     return INPUT_NONE;
@@ -240,8 +234,8 @@ void peers_pass_to_rpc(struct peers *peers, const struct peers_input *input)
 static struct stream_out *find_outgoing_stream(struct peer *peer, uint64_t stream)
 {
     for (int i = 0; i < PEERS_STREAMS_MAX; i++) {
-        if (peer->streams_out[i].id == stream)
-            return &peer->streams_out[i];
+        if (peer->streams.out[i].id == stream)
+            return &peer->streams.out[i];
     }
     return NULL;
 }
@@ -249,8 +243,8 @@ static struct stream_out *find_outgoing_stream(struct peer *peer, uint64_t strea
 static struct stream_in *find_incoming_stream(struct peer *peer, uint64_t stream)
 {
     for (int i = 0; i < PEERS_STREAMS_MAX; i++) {
-        if (peer->streams_in[i].id == stream)
-            return &peer->streams_in[i];
+        if (peer->streams.in[i].id == stream)
+            return &peer->streams.in[i];
     }
     return NULL;
 }
@@ -283,7 +277,7 @@ enum peers_err peers_stream_open(struct peers *peers, uint64_t node, uint32_t gr
     if (free_slot == NULL ||
         !link_has_room(link, FRAME_HEADER_SIZE + 12 + payload.size, PEERS_BULK_QUEUE_MAX))
         return PEERS_FULL;
-    *free_slot = (struct stream_out){.id = ++peer->last_stream_opened, .credit = PEERS_WINDOW};
+    *free_slot = (struct stream_out){.id = ++peer->streams.last_opened, .credit = PEERS_WINDOW};
     *stream = free_slot->id;
     struct buf *out = link_begin_frame(link);
     put_u64(out, *stream);
@@ -370,7 +364,7 @@ void peers_stream_stop(struct peers *peers, uint64_t node, uint64_t stream, bool
         return;
     struct stream_out *ours = is_ours ? find_outgoing_stream(peer, stream) : NULL;
     struct stream_in *theirs = is_ours ? NULL : find_incoming_stream(peer, stream);
-    bool is_known = is_ours ? ours != NULL : stream <= peer->last_stream_received;
+    bool is_known = is_ours ? ours != NULL : stream <= peer->streams.last_received;
     if (!is_known)
         return;
     if (ours != NULL)
@@ -389,13 +383,13 @@ static enum input_result receive_stream_open(struct peer *peer, struct link *lin
 {
     uint32_t group = read_u32(fields);
     struct stream_in *place = find_incoming_stream(peer, 0);
-    if (fields->is_short || group >= PEERS_GROUPS_MAX || stream != peer->last_stream_received + 1)
+    if (fields->is_short || group >= PEERS_GROUPS_MAX || stream != peer->streams.last_received + 1)
         return INPUT_INVALID;
     if (place == NULL) {
         link_fail(link, LINK_LIMIT_EXCEEDED, "too many streams");
         return INPUT_NONE;
     }
-    peer->last_stream_received = stream;
+    peer->streams.last_received = stream;
     *place = (struct stream_in){.id = stream, .group = group, .allowed = PEERS_WINDOW};
     out->kind = PEERS_IN_STREAM_OPEN;
     out->stream.group = group;
@@ -443,7 +437,7 @@ static enum input_result receive_credit(struct peer *peer, uint64_t stream, stru
         return INPUT_INVALID;
     struct stream_out *found = stream == 0 ? NULL : find_outgoing_stream(peer, stream);
     if (found == NULL)
-        return result_of_late_frame(stream, peer->last_stream_opened);
+        return result_of_late_frame(stream, peer->streams.last_opened);
     found->credit += size;
     return found->credit <= PEERS_WINDOW ? INPUT_NONE : INPUT_INVALID;
 }
@@ -456,11 +450,11 @@ static enum input_result receive_stop(struct peer *peer, uint64_t stream, struct
         return INPUT_INVALID;
     if (is_theirs) {
         struct stream_in *found = find_incoming_stream(peer, stream);
-        return found == NULL ? result_of_late_frame(stream, peer->last_stream_received)
+        return found == NULL ? result_of_late_frame(stream, peer->streams.last_received)
                              : end_incoming_stream(found, PEERS_IN_STREAM_STOP, out);
     }
     struct stream_out *found = find_outgoing_stream(peer, stream);
-    if (stream > peer->last_stream_opened)
+    if (stream > peer->streams.last_opened)
         return INPUT_INVALID;
     /* The receiver may send STOP after the end of the stream, if it could not use what it
      * received. */
@@ -487,7 +481,7 @@ enum input_result peer_receive_stream(struct peer *peer, struct link *link,
         return receive_stop(peer, stream, &fields, out);
     struct stream_in *found = find_incoming_stream(peer, stream);
     if (found == NULL)
-        return result_of_late_frame(stream, peer->last_stream_received);
+        return result_of_late_frame(stream, peer->streams.last_received);
     if (frame->kind == FRAME_STREAM_CHUNK)
         return receive_chunk(link, found, fields.rest, out);
     return fields_are_complete(&fields) ? end_incoming_stream(found, PEERS_IN_STREAM_END, out)

@@ -1,13 +1,17 @@
-/* Structs and functions that the files of src/cluster share. Other folders include peers/peers.h.
+/* Structs and functions that the files of peers/ share. Other folders include peers/peers.h. A file
+ * calls only the files below it:
  *
- * peers.c      opening, the list of peers, status
- * tick.c       accepting, dialling, timeouts and closing of links
- * watch.c      finds connections that are dead
+ * peers.c      opening, closing, status
+ * wire.c       links without sockets
+ * tick.c       accepting, dialling, timeouts
  * handshake.c  turns a connection into a link
  * views.c      members that only the newer logs of other nodes name
+ * members.c    the list of peers
+ * channel.c    the start and the end of a link
  * receive.c    received frames become inputs
- * send.c       Raft messages, heartbeats, flush
  * call.c       requests and streams
+ * send.c       Raft messages, heartbeats, flush
+ * watch.c      finds connections that are dead
  * pulse.c      the helper thread that sends pulses
  * link.c       one connection */
 #pragma once
@@ -115,6 +119,23 @@ struct received_view {
     struct members members;
 };
 
+/* The requests of one forward link, in both directions. */
+struct peer_requests {
+    uint64_t out_count, in_count;      /* number of unanswered requests */
+    uint64_t out_size, in_size;        /* bytes of the unanswered requests */
+    uint64_t last_sent, last_received; /* numbers of the last requests */
+    /* Requests that were received while this node was busy, and are delivered later. */
+    struct buf postponed;
+    size_t postponed_delivered; /* bytes of `postponed` that were already delivered */
+};
+
+/* The streams of one bulk link, in both directions. */
+struct peer_streams {
+    struct stream_out out[PEERS_STREAMS_MAX];
+    struct stream_in in[PEERS_STREAMS_MAX];
+    uint64_t last_opened, last_received; /* numbers of the last streams */
+};
+
 struct peer {
     struct peers_member member; /* the record in use: `reported` if there is one, else `listed` */
     bool is_listed;
@@ -150,17 +171,9 @@ struct peer {
     /* Entries were refused because the link is sending a large entry. They may be sent after it. */
     bool has_refused_behind_large;
 
-    uint64_t requests_out, requests_in; /* number of unanswered requests, by direction */
-    /* Bytes of the unanswered requests, by direction. */
-    uint64_t requests_out_size, requests_in_size;
+    struct peer_requests requests;
     uint32_t requests_delivered; /* requests delivered since the last tick */
-    /* Requests that were received while this node was busy, and are delivered later. */
-    struct buf postponed;
-    size_t postponed_delivered; /* bytes of `postponed` that were already delivered */
-    uint64_t last_request_sent, last_request_received; /* numbers of the last requests */
-    struct stream_out streams_out[PEERS_STREAMS_MAX];
-    struct stream_in streams_in[PEERS_STREAMS_MAX];
-    uint64_t last_stream_opened, last_stream_received; /* numbers of the last streams */
+    struct peer_streams streams;
 
     struct peers_clock clock;
     uint64_t contact_us, rtt_us;
@@ -222,9 +235,19 @@ struct peers {
     struct refusal_log refusal_logs[LINK_REFUSED_BY_PEER + 1 + HELLO_VERDICTS];
 };
 
-/* ---- functions of peers.c ---- */
+/* Returns NULL if the node is not a peer. */
+static inline struct peer *peers_find(const struct peers *peers, uint64_t node)
+{
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        if (peers->peers[i]->member.node == node)
+            return peers->peers[i];
+    }
+    return NULL;
+}
 
-struct peer *peers_find(const struct peers *peers, uint64_t node);
+/* ---- functions of members.c ---- */
+
+void peers_free_all(struct peers *peers); /* closes all links, and frees all peers */
 /* returns NULL if PEERS_MAX is reached */
 struct peer *peers_add(struct peers *peers, uint64_t node);
 void peers_delete(struct peers *peers, struct peer *peer); /* closes its links and frees it */
@@ -245,8 +268,11 @@ bool peers_store_view(struct peers *peers, uint64_t sender, uint64_t store_id,
                       const struct peers_view *view);
 void peers_apply_views(struct peers *peers); /* adds the members that the received views name */
 
-/* ---- functions of tick.c ---- */
+/* ---- functions of channel.c ---- */
 
+bool peers_is_log_message_due(const struct peers *peers, uint64_t *logged_us);
+bool link_is_routine_refusal(const struct link *link);
+void peers_schedule_dial(struct peers *peers, const struct peer *peer, struct channel *channel);
 /* Dials all channels of the peer without waiting for the delay. */
 void peers_dial_now(struct peers *peers, struct peer *peer);
 /* Makes a link whose handshake is complete the link of its channel, and closes the previous one. */

@@ -1,5 +1,6 @@
-/* Creates, dials, times out and closes links. Links are freed only in peers_tick, or when the
- * caller changes the members. They are never freed while events are processed. */
+/* Accepts and dials connections, and closes those that have failed or timed out. Links are freed
+ * only in peers_tick, or when the caller changes the members. They are never freed while events are
+ * processed. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,184 +8,6 @@
 #include "base/mem.h"
 #include "peers/internal.h"
 #include "net/dial.h"
-
-/* ---- logging ---- */
-
-/* Returns whether an error that may repeat should be logged now. If so, sets *logged_us to the
- * current time. */
-static bool is_log_message_due(const struct peers *peers, uint64_t *logged_us)
-{
-    uint64_t now_us = peers->now.boot_us;
-    if (*logged_us != 0 && now_us - *logged_us < LOG_INTERVAL_US)
-        return false;
-    *logged_us = now_us > 0 ? now_us : 1;
-    return true;
-}
-
-static size_t refusal_log_index(const struct link *link)
-{
-    return link->reason == LINK_REFUSED ? (size_t)LINK_REFUSED_BY_PEER + 1 + link->verdict
-                                        : (size_t)link->reason;
-}
-
-/* Anyone can connect to the port, so each reason is logged at most once per interval. Otherwise a
- * port scanner could fill the disk with log messages. */
-static void log_refused_connection(struct peers *peers, const struct link *link)
-{
-    struct refusal_log *kept = &peers->refusal_logs[refusal_log_index(link)];
-    if (!is_log_message_due(peers, &kept->logged_us)) {
-        kept->suppressed++;
-        return;
-    }
-    struct buf why = {0};
-    link_append_reason(link, &why);
-    if (kept->suppressed > 0)
-        buf_printf(&why, " (%llu more since the last message)",
-                   (unsigned long long)kept->suppressed);
-    log_write(peers->log, LOG_LEVEL_WARNING, "Cluster port: connection from %s failed: %.*s",
-              link->remote_address, (int)why.size, (const char *)why.data);
-    kept->suppressed = 0;
-    buf_free(&why);
-}
-
-/* Returns whether the refusal is part of normal operation: one of the two nodes dials again and
- * succeeds. */
-static bool is_routine_refusal(const struct link *link)
-{
-    bool is_refusal = link->reason == LINK_REFUSED || link->reason == LINK_REFUSED_BY_PEER;
-    return is_refusal && (link->verdict == HELLO_DIAL_REQUEST || link->verdict == HELLO_RETRY);
-}
-
-/* Returns whether the link ended because of an error, and not because a newer link replaced it or
- * this node closed it. */
-static bool has_failed(const struct link *link)
-{
-    return link->reason != LINK_SUPERSEDED && link->reason != LINK_DROPPED &&
-           !is_routine_refusal(link);
-}
-
-static void log_closed_link(struct peers *peers, struct peer *peer, const struct link *link)
-{
-    bool is_loss = link->state == LINK_UP && link->channel == PEERS_CONTROL;
-    struct buf why = {0};
-    link_append_reason(link, &why);
-    if (has_failed(link))
-        (void)snprintf(peer->error, sizeof(peer->error), "%.*s", (int)why.size,
-                       (const char *)why.data);
-    if (link->reason == LINK_DEAD)
-        log_write_limited(peers->log, peers->now.boot_us, LOG_LEVEL_WARNING,
-                          "Node %llu at %.100s:%u: %s connection lost: %.*s. Connecting again",
-                          (unsigned long long)peer->member.node, peer->member.host,
-                          peer->member.port, peers_channel_name(link->channel), (int)why.size,
-                          (const char *)why.data);
-    else if (is_loss || (has_failed(link) && is_log_message_due(peers, &peer->logged_us)))
-        log_write(peers->log, has_failed(link) ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
-                  "Node %llu at %.100s:%u: %s: %.*s", (unsigned long long)peer->member.node,
-                  peer->member.host, peer->member.port, is_loss ? "link lost" : "no link",
-                  (int)why.size, (const char *)why.data);
-    buf_free(&why);
-}
-
-/* ---- start and end of a link ---- */
-
-static void start_control_link(struct peers *peers, struct peer *peer, struct link *link)
-{
-    pulse_add_link(&peers->pulse, link);
-    peer->contact_us = peers->now.boot_us;
-    peer->heartbeat_due = true;
-    peer->error[0] = 0;
-    peers_dial_now(peers, peer); /* The peer is back, so the other channels need not wait. */
-    log_write(peers->log, LOG_LEVEL_NOTICE, "Node %llu: link established",
-              (unsigned long long)peer->member.node);
-}
-
-void peers_activate_link(struct peers *peers, struct peer *peer, struct link *link)
-{
-    struct channel *channel = &peer->channels[link->channel];
-    if (channel->link != NULL && channel->link != link) {
-        link_fail(channel->link, LINK_SUPERSEDED, NULL);
-        peers_close_link(peers, peer, link->channel);
-    }
-    link->state = LINK_UP;
-    link->incarnation = ++peers->links_made;
-    link->up_us = peers->now.boot_us;
-    channel->link = link;
-    channel->run = link->run;
-    channel->dialled = link->dial;
-    channel->up_due = true;
-    peer->links++;
-    watch_note_input(peers, peer, link);
-    if (link->channel == PEERS_CONTROL)
-        start_control_link(peers, peer, link);
-    link_write(link);
-}
-
-/* Sets the time of the next dial. The delay doubles with each failure. Its random part spreads the
- * dials of nodes that lost their links at the same moment. */
-static void schedule_dial(struct peers *peers, const struct peer *peer, struct channel *channel)
-{
-    uint64_t least_us = peers_is_dialler(peers, peer) ? DIAL_MIN_US : DIAL_REQUEST_US;
-    uint64_t most_us = least_us << channel->failures;
-    if (most_us >= DIAL_MAX_US)
-        most_us = DIAL_MAX_US;
-    else
-        channel->failures++;
-    channel->dial_at_us = peers->now.boot_us + prng_between(&peers->prng, most_us / 2, most_us);
-}
-
-void peers_dial_now(struct peers *peers, struct peer *peer)
-{
-    for (int i = 0; i < PEERS_CHANNELS; i++) {
-        if (peer->channels[i].link == NULL)
-            peer->channels[i].dial_at_us = peers->now.boot_us;
-    }
-}
-
-static void reset_control_channel(struct peer *peer)
-{
-    buf_clear(&peer->heartbeats);
-    buf_clear(&peer->answers);
-    peer->heartbeat_count = peer->answer_count = peer->batch_left = 0;
-    peer->heartbeat_due = peer->answer_due = false;
-}
-
-/* Adds the bytes and errors of a link to the counters of the peer, because the link is freed. */
-static void add_link_to_counters(struct peers *peers, struct peer *peer, const struct link *link)
-{
-    bool is_violation = link->reason == LINK_BAD_FRAME || link->reason == LINK_BAD_CONTENT ||
-                        link->reason == LINK_LIMIT_EXCEEDED;
-    bool is_refused = (link->reason == LINK_REFUSED || link->reason == LINK_REFUSED_BY_PEER ||
-                       link->reason == LINK_TLS) &&
-                      !is_routine_refusal(link);
-    peers->counters.frames_refused += is_violation;
-    peer->refused += is_violation || is_refused;
-    peer->sent_bytes += link->sent_bytes;
-    peer->received_bytes += link->received_bytes;
-}
-
-void peers_close_link(struct peers *peers, struct peer *peer, enum peers_channel at)
-{
-    struct channel *channel = &peer->channels[at];
-    struct link *link = channel->link;
-    ASSERT(link != NULL && link->reason != LINK_OK);
-    if (link->mutex != NULL)
-        pulse_remove_link(&peers->pulse, link);
-    channel->link = NULL;
-    channel->down_due |= channel->is_announced;
-    channel->is_announced = channel->up_due = false;
-    if (link->state == LINK_UP) {
-        if (at == PEERS_CONTROL)
-            reset_control_channel(peer);
-        peer_reset_calls(peer, at);
-        watch_note_closed_link(peers, peer, at, has_failed(link));
-        if (peers->now.boot_us - link->up_us >= STEADY_US)
-            channel->failures = 0;
-    }
-    add_link_to_counters(peers, peer, link);
-    log_closed_link(peers, peer, link);
-    schedule_dial(peers, peer, channel);
-    link_free(link);
-}
 
 /* ---- sockets ---- */
 
@@ -336,7 +159,7 @@ static void store_resolved_address(struct peers *peers, const struct resolution 
         return;
     }
     (void)snprintf(peer->error, sizeof(peer->error), "the host name cannot be resolved");
-    if (is_log_message_due(peers, &peer->logged_us))
+    if (peers_is_log_message_due(peers, &peer->logged_us))
         log_write(peers->log, LOG_LEVEL_WARNING,
                   "Node %llu: the host name %.200s cannot be resolved",
                   (unsigned long long)peer->member.node, peer->member.host);
@@ -372,7 +195,7 @@ static void dial_channel(struct peers *peers, struct peer *peer, enum peers_chan
         link = link_new(peers->loop, fd, peers->options.link_kind, LINK_CONNECTING);
     if (link == NULL) {
         (void)snprintf(peer->error, sizeof(peer->error), "cannot connect: %s", strerror(errno));
-        schedule_dial(peers, peer, channel);
+        peers_schedule_dial(peers, peer, channel);
         return;
     }
     link->is_dialler = true;
@@ -426,10 +249,36 @@ static void tick_peer(struct peers *peers, struct peer *peer, bool is_heartbeat_
     peer->heartbeat_due |= is_heartbeat_due && peer_active_link(peer, PEERS_CONTROL) != NULL;
 }
 
+static size_t refusal_log_index(const struct link *link)
+{
+    return link->reason == LINK_REFUSED ? (size_t)LINK_REFUSED_BY_PEER + 1 + link->verdict
+                                        : (size_t)link->reason;
+}
+
+/* Anyone can connect to the port, so each reason is logged at most once per interval. Otherwise a
+ * port scanner could fill the disk with log messages. */
+static void log_refused_connection(struct peers *peers, const struct link *link)
+{
+    struct refusal_log *kept = &peers->refusal_logs[refusal_log_index(link)];
+    if (!peers_is_log_message_due(peers, &kept->logged_us)) {
+        kept->suppressed++;
+        return;
+    }
+    struct buf why = {0};
+    link_append_reason(link, &why);
+    if (kept->suppressed > 0)
+        buf_printf(&why, " (%llu more since the last message)",
+                   (unsigned long long)kept->suppressed);
+    log_write(peers->log, LOG_LEVEL_WARNING, "Cluster port: connection from %s failed: %.*s",
+              link->remote_address, (int)why.size, (const char *)why.data);
+    kept->suppressed = 0;
+    buf_free(&why);
+}
+
 static void close_failed_handshake(struct peers *peers, struct link *link)
 {
     struct peer *peer = link->node == 0 ? NULL : peers_find(peers, link->node);
-    if (!is_routine_refusal(link)) {
+    if (!link_is_routine_refusal(link)) {
         if (peer != NULL)
             peer->refused++;
         peers->counters.connections_refused++;
