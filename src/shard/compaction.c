@@ -22,24 +22,24 @@ enum {
 
 static bool write_mark(struct shard *shard)
 {
-    ASSERT(shard->mark_state == SHARD_MARK_NONE);
+    ASSERT(shard->compaction.state == SHARD_MARK_NONE);
     struct store_meta flushed = NODE_MUTANT(mark_before_flush) ? store_applied(shard->fsm.store)
                                                                : store_flushed(shard->fsm.store);
-    if (flushed.applied_index <= shard->mark.index)
+    if (flushed.applied_index <= shard->compaction.mark.index)
         return false;
     ASSERT(flushed.applied_index <= entry_log_last(&shard->log) && flushed.applied_term > 0);
-    shard->marking = (struct wal_position){flushed.applied_index, flushed.applied_term};
-    DURABLE_STEP_VOID(mark_put,
-                      wal_put_mark(shard->wal, shard->id, shard->marking, flushed.members));
-    shard->mark_batch = wal_collecting_batch(shard->wal);
-    shard->mark_state = SHARD_MARK_WRITTEN;
+    shard->compaction.marking = (struct wal_position){flushed.applied_index, flushed.applied_term};
+    DURABLE_STEP_VOID(
+        mark_put, wal_put_mark(shard->wal, shard->id, shard->compaction.marking, flushed.members));
+    shard->compaction.batch = wal_collecting_batch(shard->wal);
+    shard->compaction.state = SHARD_MARK_WRITTEN;
     return true;
 }
 
 bool shard_mark_is_durable(const struct shard *shard)
 {
-    return shard->mark_state == SHARD_MARK_NONE &&
-           store_flushed(shard->fsm.store).applied_index <= shard->mark.index;
+    return shard->compaction.state == SHARD_MARK_NONE &&
+           store_flushed(shard->fsm.store).applied_index <= shard->compaction.mark.index;
 }
 
 /* ---- the base ---- */
@@ -54,13 +54,14 @@ static bool must_keep_tail(const struct shard *shard)
  * no snapshot. */
 static uint64_t find_tail_begin(const struct shard *shard)
 {
-    ASSERT(shard->mark.index <= entry_log_last(&shard->log));
+    ASSERT(shard->compaction.mark.index <= entry_log_last(&shard->log));
     if (!must_keep_tail(shard))
-        return shard->mark.index;
-    uint64_t index = entry_log_find_tail(&shard->log, shard->mark.index, shard->tail_max);
+        return shard->compaction.mark.index;
+    uint64_t index =
+        entry_log_find_tail(&shard->log, shard->compaction.mark.index, shard->tail_max);
     uint64_t least = raft_lowest_allowed_log_start(shard->raft);
     index = index > least ? index : least;
-    return index < shard->mark.index ? index : shard->mark.index;
+    return index < shard->compaction.mark.index ? index : shard->compaction.mark.index;
 }
 
 /* Moves the log start on disk. The tail is kept on disk as well. Otherwise a follower that lacks
@@ -68,19 +69,20 @@ static uint64_t find_tail_begin(const struct shard *shard)
  * it would keep additional segments on disk. */
 static void write_log_start(struct shard *shard)
 {
-    ASSERT(shard->mark_state == SHARD_MARK_NONE);
-    ASSERT(wal_synced_batch(shard->wal) >= shard->mark_batch); /* L3: the mark is durable */
+    ASSERT(shard->compaction.state == SHARD_MARK_NONE);
+    ASSERT(wal_synced_batch(shard->wal) >= shard->compaction.batch); /* L3: the mark is durable */
     uint64_t least = wal_log_start_for_newest_segments(shard->wal, shard->id);
     uint64_t index = find_tail_begin(shard);
     index = index > least ? index : least;
-    index = index < shard->mark.index ? index : shard->mark.index;
-    if (index <= shard->base.index)
+    index = index < shard->compaction.mark.index ? index : shard->compaction.mark.index;
+    if (index <= shard->compaction.base.index)
         return;
-    shard->basing = (struct wal_position){index, raft_term_at(shard->raft, index)};
-    ASSERT(shard->basing.index <= shard->mark.index && shard->basing.term > 0);
-    DURABLE_STEP_VOID(base_put, wal_put_base(shard->wal, shard->id, shard->basing));
-    shard->mark_batch = wal_collecting_batch(shard->wal);
-    shard->mark_state = SHARD_MARK_BASED;
+    shard->compaction.basing = (struct wal_position){index, raft_term_at(shard->raft, index)};
+    ASSERT(shard->compaction.basing.index <= shard->compaction.mark.index &&
+           shard->compaction.basing.term > 0);
+    DURABLE_STEP_VOID(base_put, wal_put_base(shard->wal, shard->id, shard->compaction.basing));
+    shard->compaction.batch = wal_collecting_batch(shard->wal);
+    shard->compaction.state = SHARD_MARK_BASED;
 }
 
 /* True if this shard keeps an old log segment, which would also keep all later segments of other
@@ -89,9 +91,10 @@ static void write_log_start(struct shard *shard)
  * its entries, so its log start does not move. */
 static bool keeps_old_segment(const struct shard *shard)
 {
-    ASSERT(shard->base.index <= shard->mark.index);
-    return shard->base.index < shard->mark.index && !shard_has_lost_rows(shard) &&
-           wal_log_start_for_newest_segments(shard->wal, shard->id) > shard->base.index;
+    ASSERT(shard->compaction.base.index <= shard->compaction.mark.index);
+    return shard->compaction.base.index < shard->compaction.mark.index &&
+           !shard_has_lost_rows(shard) &&
+           wal_log_start_for_newest_segments(shard->wal, shard->id) > shard->compaction.base.index;
 }
 
 /* ---- the log in memory ---- */
@@ -101,11 +104,11 @@ static bool keeps_old_segment(const struct shard *shard)
 static void set_compaction_limit(struct shard *shard)
 {
     uint64_t through = find_tail_begin(shard);
-    through = through < shard->base.index ? through : shard->base.index;
+    through = through < shard->compaction.base.index ? through : shard->compaction.base.index;
     if (shard->pin_index != 0 && shard->pin_index < through)
         through = shard->pin_index;
-    ASSERT(through <= shard->base.index);
-    shard->compact_to = through;
+    ASSERT(through <= shard->compaction.base.index);
+    shard->compaction.compact_to = through;
 }
 
 void shard_keep_log_above(struct shard *shard, uint64_t index)
@@ -131,12 +134,12 @@ static uint64_t choose_last_entry_to_free(const struct entry_log *log, uint64_t 
 
 static void free_compacted_entries(struct shard *shard)
 {
-    ASSERT(shard->compact_to <= entry_log_last(&shard->log));
+    ASSERT(shard->compaction.compact_to <= entry_log_last(&shard->log));
     /* memory keeps all entries that the disk keeps */
-    ASSERT(shard->compact_to <= shard->base.index);
+    ASSERT(shard->compaction.compact_to <= shard->compaction.base.index);
     struct entry_log *log = &shard->log, *replaced = &shard->replaced;
-    if (shard->compact_to > log->base) {
-        uint64_t through = choose_last_entry_to_free(log, shard->compact_to);
+    if (shard->compaction.compact_to > log->base) {
+        uint64_t through = choose_last_entry_to_free(log, shard->compaction.compact_to);
         raft_note_compacted(shard->raft, through);
         entry_log_compact(log, through);
     }
@@ -148,30 +151,33 @@ static void free_compacted_entries(struct shard *shard)
 
 static void advance_mark(struct shard *shard)
 {
-    ASSERT(shard->mark_state == SHARD_MARK_WRITTEN);
-    ASSERT(wal_synced_batch(shard->wal) >= shard->mark_batch);
-    ASSERT(shard->marking.index > shard->mark.index); /* L3: the mark never decreases */
-    shard->mark = shard->marking;
-    shard->mark_state = SHARD_MARK_NONE;
+    ASSERT(shard->compaction.state == SHARD_MARK_WRITTEN);
+    ASSERT(wal_synced_batch(shard->wal) >= shard->compaction.batch);
+    ASSERT(shard->compaction.marking.index >
+           shard->compaction.mark.index); /* L3: the mark never decreases */
+    shard->compaction.mark = shard->compaction.marking;
+    shard->compaction.state = SHARD_MARK_NONE;
     set_compaction_limit(shard);
 }
 
 static void advance_log_start(struct shard *shard)
 {
-    ASSERT(shard->mark_state == SHARD_MARK_BASED);
-    ASSERT(wal_synced_batch(shard->wal) >= shard->mark_batch);
-    ASSERT(shard->basing.index > shard->base.index && shard->basing.index <= shard->mark.index);
-    shard->base = shard->basing;
-    shard->mark_state = SHARD_MARK_NONE;
+    ASSERT(shard->compaction.state == SHARD_MARK_BASED);
+    ASSERT(wal_synced_batch(shard->wal) >= shard->compaction.batch);
+    ASSERT(shard->compaction.basing.index > shard->compaction.base.index &&
+           shard->compaction.basing.index <= shard->compaction.mark.index);
+    shard->compaction.base = shard->compaction.basing;
+    shard->compaction.state = SHARD_MARK_NONE;
     set_compaction_limit(shard);
 }
 
 static void continue_mark_steps(struct shard *shard)
 {
-    ASSERT(shard->mark_batch <= wal_collecting_batch(shard->wal));
-    if (shard->mark_state != SHARD_MARK_NONE && wal_synced_batch(shard->wal) < shard->mark_batch)
+    ASSERT(shard->compaction.batch <= wal_collecting_batch(shard->wal));
+    if (shard->compaction.state != SHARD_MARK_NONE &&
+        wal_synced_batch(shard->wal) < shard->compaction.batch)
         return;
-    switch (shard->mark_state) {
+    switch (shard->compaction.state) {
     case SHARD_MARK_NONE:
         if (!write_mark(shard) && keeps_old_segment(shard))
             write_log_start(shard);

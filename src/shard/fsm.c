@@ -20,10 +20,8 @@ enum store_err fsm_open(struct fsm *fsm, const struct store_options *options, st
 void fsm_close(struct fsm *fsm)
 {
     ASSERT(!fsm_is_busy(fsm));
-    if (fsm->flush_state == FSM_FLUSH_FROZEN) {
-        fsm->flush.err = STORE_IO; /* the flush did not run: the WAL still has the entries */
-        (void)store_flush_end(fsm->store, &fsm->flush);
-    }
+    if (fsm->flush_state == FSM_FLUSH_FROZEN)
+        store_flush_cancel(fsm->store, &fsm->flush);
     store_flush_fini(&fsm->flush);
     store_free(fsm->store);
     fsm->store = NULL;

@@ -15,6 +15,29 @@ struct shard_pending {
     bool is_log_reset;
 };
 
+/* The progress of the mark and of the log start after a flush (compaction.c). */
+struct shard_compaction {
+    enum shard_mark_state state;
+    uint64_t batch; /* the WAL batch with the mark or log start that is being written */
+    struct wal_position marking; /* the mark that is being written */
+    struct wal_position mark;    /* the last durable mark */
+    struct wal_position basing;  /* the log start that is being written */
+    struct wal_position base;    /* the last durable log start */
+    /* Entries up to this index are no longer needed in memory; each turn frees a part of them. */
+    uint64_t compact_to;
+};
+
+/* How the shard has started, for the server log and INFO. */
+struct shard_recovery {
+    enum shard_start kind;
+    struct buf reason;     /* why the rows were lost; with a terminating 0 */
+    uint64_t began_us;     /* in microseconds since boot */
+    uint64_t applied;      /* LevelDB's applied index at the start */
+    uint64_t replayed;     /* number of entries to replay */
+    uint64_t replay_us;    /* duration of the replay; 0: it is not complete, or there was none */
+    uint64_t reinstall_us; /* time from the start until a snapshot had replaced the lost rows */
+};
+
 struct shard {
     uint32_t id;
     uint64_t node_id;
@@ -44,14 +67,7 @@ struct shard {
     uint64_t pending_from, promised_to, pending_to;
     uint64_t synced_index; /* the last entry that the WAL has synced */
 
-    enum shard_mark_state mark_state; /* the progress of mark and log start; see compaction.c */
-    uint64_t mark_batch;
-    struct wal_position marking; /* the mark that is being written */
-    struct wal_position mark;    /* the last durable mark */
-    struct wal_position basing;  /* the log start that is being written */
-    struct wal_position base;    /* the last durable log start */
-    /* Entries up to this index are no longer needed in memory; each turn frees a part of them. */
-    uint64_t compact_to;
+    struct shard_compaction compaction;
 
     uint64_t reset_batch;     /* the WAL batch in which a snapshot replaced the log */
     uint64_t members_applied; /* the last MEMBERS entry that was applied since the start */
@@ -70,15 +86,8 @@ struct shard {
     /* newest time of an applied entry, or newest time given to a new entry (L10) */
     uint64_t stamp_us;
     uint64_t stamp_at_us; /* when stamp_us was last read or advanced, in microseconds since boot */
-    enum shard_start start;
-    bool has_lost_rows; /* nothing is applied until a snapshot brings new rows */
-    /* why the rows were lost when the shard started; with a terminating 0 */
-    struct buf start_reason;
-    uint64_t reinstall_us; /* time from the start until a snapshot had replaced the lost rows */
-    uint64_t start_replayed;
-    uint64_t start_applied; /* LevelDB's applied index at the start */
-    uint64_t start_at_us;
-    uint64_t replay_us; /* duration of the replay; 0: it is not complete, or there was none */
+    bool has_lost_rows;   /* nothing is applied until a snapshot brings new rows */
+    struct shard_recovery recovery;
 };
 
 /* ---- shard.c ---- */

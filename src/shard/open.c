@@ -209,9 +209,9 @@ static void load_entries(struct shard *shard, const struct wal_group_state *grou
     for (size_t i = 0; i < group->entry_count; i++)
         entry_log_append(&shard->log, entry_retain(group->entries[i]));
     shard->synced_index = last_index(group);
-    shard->mark = group->mark;
-    shard->base = group->base;
-    shard->compact_to = group->base.index;
+    shard->compaction.mark = group->mark;
+    shard->compaction.base = group->base;
+    shard->compaction.compact_to = group->base.index;
 }
 
 /* Returns the log with which the shard starts. After FIT_INSTALLED all recovered entries precede
@@ -259,7 +259,7 @@ static enum shard_start classify_start(const struct shard *shard,
         return SHARD_START_INSTALLED;
     if (options->wal_is_fresh)
         return SHARD_START_FRESH;
-    return shard->start_replayed == 0 ? SHARD_START_SKIPPED : SHARD_START_REPLAYED;
+    return shard->recovery.replayed == 0 ? SHARD_START_SKIPPED : SHARD_START_REPLAYED;
 }
 
 /* Reads the members that were valid at the applied index. If the rows are lost, the members are
@@ -287,8 +287,8 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
                          applied.applied_index, 0);
     load_entries(shard, &group);
     ASSERT(applied.applied_index <= last_index(&group)); /* compare_with_log has checked this */
-    shard->start_replayed = last_index(&group) - applied.applied_index;
-    shard->start = classify_start(shard, options, fit);
+    shard->recovery.replayed = last_index(&group) - applied.applied_index;
+    shard->recovery.kind = classify_start(shard, options, fit);
     shard->has_lost_rows = fit == FIT_ROWS_LOST; /* shard_reload_members depends on it */
     if (shard->has_lost_rows)
         shard_set_start_reason(shard, buf_bytes(error));
@@ -300,8 +300,8 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
     shard->pending_mask = MARKS_START - 1;
     shard->stamp_us = applied.stamp_us;
     shard->stamp_at_us = options->boot_us;
-    shard->start_at_us = options->boot_us;
-    shard->start_applied = applied.applied_index;
+    shard->recovery.began_us = options->boot_us;
+    shard->recovery.applied = applied.applied_index;
     if (fit == FIT_INSTALLED) {
         DURABLE_STEP_VOID(reset_put,
                           wal_put_reset(shard->wal, shard->id, group.base, applied.members));
@@ -315,9 +315,9 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
 void shard_set_start_reason(struct shard *shard, struct bytes why)
 {
     ASSERT(shard->has_lost_rows);
-    buf_clear(&shard->start_reason);
-    buf_append(&shard->start_reason, why);
-    buf_append_u8(&shard->start_reason, 0);
+    buf_clear(&shard->recovery.reason);
+    buf_append(&shard->recovery.reason, why);
+    buf_append_u8(&shard->recovery.reason, 0);
 }
 
 /* Opens LevelDB and compares it with the log. If LevelDB cannot be opened, the rows are lost:
@@ -351,7 +351,7 @@ bool shard_open(struct shard **out, const struct shard_options *options, struct 
     }
     if (shard->fsm.store != NULL)
         fsm_close(&shard->fsm);
-    buf_free(&shard->start_reason);
+    buf_free(&shard->recovery.reason);
     mem_free(shard);
     return false;
 }
@@ -366,6 +366,6 @@ void shard_close(struct shard *shard)
     entry_log_fini(&shard->replaced);
     raft_free(shard->raft);
     mem_free(shard->pending);
-    buf_free(&shard->start_reason);
+    buf_free(&shard->recovery.reason);
     mem_free(shard);
 }

@@ -136,7 +136,7 @@ bool shard_start_without_rows(struct shard *shard, struct bytes why)
     if (!shard_has_other_voters(shard) || store_damage_text(shard->fsm.store) == NULL ||
         !discard_rows(shard))
         return false;
-    shard->start = SHARD_START_ROWS_LOST;
+    shard->recovery.kind = SHARD_START_ROWS_LOST;
     shard_set_start_reason(shard, why);
     return true;
 }

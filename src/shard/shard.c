@@ -75,18 +75,19 @@ static void reset_log(struct shard *shard)
 {
     struct store_meta applied = store_applied(shard->fsm.store);
     ASSERT(raft_base_index(shard->raft) == applied.applied_index);
-    ASSERT(applied.applied_index >= shard->mark.index); /* L3: the mark never decreases */
+    ASSERT(applied.applied_index >=
+           shard->compaction.mark.index); /* L3: the mark never decreases */
     entry_log_fini(&shard->replaced);
     shard->replaced = shard->log;
     entry_log_init(&shard->log, applied.applied_index);
-    shard->mark = (struct wal_position){applied.applied_index, applied.applied_term};
-    shard->base = shard->mark;
-    shard->mark_state = SHARD_MARK_NONE;
-    shard->compact_to = applied.applied_index;
+    shard->compaction.mark = (struct wal_position){applied.applied_index, applied.applied_term};
+    shard->compaction.base = shard->compaction.mark;
+    shard->compaction.state = SHARD_MARK_NONE;
+    shard->compaction.compact_to = applied.applied_index;
     shard_note_truncation(shard, 0);
     if (!NODE_MUTANT(install_keeps_log))
-        DURABLE_STEP_VOID(reset_put,
-                          wal_put_reset(shard->wal, shard->id, shard->mark, applied.members));
+        DURABLE_STEP_VOID(reset_put, wal_put_reset(shard->wal, shard->id, shard->compaction.mark,
+                                                   applied.members));
     shard->reset_batch = wal_collecting_batch(shard->wal);
     record_wal_batch(shard, applied.applied_index, (struct raft_mark){0}, true);
 }
@@ -104,7 +105,7 @@ static void put_hard_state(struct shard *shard, const struct raft_ready *ready)
  * so that the crash tests can stop a node before and after it. */
 static void append_entry(struct shard *shard, struct entry *entry)
 {
-    ASSERT(entry->term > 0 && entry->index > shard->base.index);
+    ASSERT(entry->term > 0 && entry->index > shard->compaction.base.index);
     ASSERT(entry->term <= raft_term_now(shard->raft));
     if (entry->kind == ENTRY_MEMBERS)
         DURABLE_STEP_VOID(members_put, wal_append(shard->wal, shard->id, entry));
@@ -167,7 +168,7 @@ struct entry *const *shard_get_entries(struct shard *shard, uint64_t first, uint
  * same indexes must not count as synced. */
 void shard_note_truncation(struct shard *shard, uint64_t first)
 {
-    ASSERT(first == 0 || first > shard->base.index);
+    ASSERT(first == 0 || first > shard->compaction.base.index);
     uint64_t last = first == 0 ? 0 : first - 1;
     for (uint64_t at = shard->pending_from; at < shard->pending_to; at++) {
         struct shard_pending *pending = &shard->pending[at & shard->pending_mask];
@@ -260,11 +261,12 @@ static bool must_pause_applying(const struct shard *shard)
 static void record_replay_end(struct shard *shard, uint64_t index, uint64_t now_ms)
 {
     ASSERT(index == shard_applied_index(shard));
-    if (shard->replay_us != 0 || shard->start != SHARD_START_REPLAYED ||
-        index < shard->start_applied + shard->start_replayed)
+    if (shard->recovery.replay_us != 0 || shard->recovery.kind != SHARD_START_REPLAYED ||
+        index < shard->recovery.applied + shard->recovery.replayed)
         return;
     uint64_t now_us = now_ms * 1000;
-    shard->replay_us = now_us > shard->start_at_us ? now_us - shard->start_at_us : 1;
+    shard->recovery.replay_us =
+        now_us > shard->recovery.began_us ? now_us - shard->recovery.began_us : 1;
 }
 
 struct entry *shard_next_committed(struct shard *shard)
@@ -369,7 +371,7 @@ uint64_t shard_applied_index(const struct shard *shard)
 
 uint64_t shard_backlog_bytes(const struct shard *shard)
 {
-    return shard_log_bytes_above(shard, shard->mark.index);
+    return shard_log_bytes_above(shard, shard->compaction.mark.index);
 }
 
 bool shard_backlog_is_full(const struct shard *shard)
@@ -393,17 +395,18 @@ struct shard_status shard_status(const struct shard *shard)
 {
     ASSERT(raft_commit_index(shard->raft) <= raft_last_index(shard->raft));
     return (struct shard_status){
-        .start = shard->start,
-        .start_replayed = shard->start_replayed,
-        .start_applied = shard->start_applied,
-        .replay_us = shard->replay_us,
-        .start_reason = shard->start_reason.size == 0 ? "" : (const char *)shard->start_reason.data,
-        .reinstall_us = shard->reinstall_us,
+        .start = shard->recovery.kind,
+        .start_replayed = shard->recovery.replayed,
+        .start_applied = shard->recovery.applied,
+        .replay_us = shard->recovery.replay_us,
+        .start_reason =
+            shard->recovery.reason.size == 0 ? "" : (const char *)shard->recovery.reason.data,
+        .reinstall_us = shard->recovery.reinstall_us,
         .term = raft_term_now(shard->raft),
         .commit = raft_commit_index(shard->raft),
         .applied = shard_applied_index(shard),
         .flushed = store_flushed(shard->fsm.store).applied_index,
-        .mark = shard->mark.index,
+        .mark = shard->compaction.mark.index,
         .base = raft_base_index(shard->raft),
         .last = raft_last_index(shard->raft),
         .log_bytes = shard->log.bytes,

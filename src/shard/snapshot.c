@@ -61,7 +61,7 @@ void shard_set_frozen(struct shard *shard, bool is_frozen)
 
 bool shard_needs_snapshot(const struct shard *shard, uint64_t index)
 {
-    return index >= shard->mark.index &&
+    return index >= shard->compaction.mark.index &&
            (index > raft_commit_index(shard->raft) ||
             (shard->has_lost_rows && index >= shard_applied_index(shard)));
 }
@@ -133,9 +133,10 @@ void shard_import_adopt(struct shard *shard, struct store_import *import, uint64
     ASSERT(store_applied(shard->fsm.store).applied_index == shard_applied_index(shard));
     shard->has_lost_rows = false;
     shard_update_caught_up(shard);
-    if (shard->start == SHARD_START_ROWS_LOST) {
-        shard->start = SHARD_START_REINSTALLED;
-        shard->reinstall_us = boot_us > shard->start_at_us ? boot_us - shard->start_at_us : 1;
+    if (shard->recovery.kind == SHARD_START_ROWS_LOST) {
+        shard->recovery.kind = SHARD_START_REINSTALLED;
+        shard->recovery.reinstall_us =
+            boot_us > shard->recovery.began_us ? boot_us - shard->recovery.began_us : 1;
     }
     shard_reload_members(shard);
 }

@@ -214,6 +214,12 @@ enum store_err store_flush_end(struct store *store, struct store_flush *flush)
     return STORE_OK;
 }
 
+void store_flush_cancel(struct store *store, struct store_flush *flush)
+{
+    flush->err = STORE_IO;
+    (void)store_flush_end(store, flush);
+}
+
 void store_flush_fini(struct store_flush *flush)
 {
     ASSERT(flush->frozen == NULL);

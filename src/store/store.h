@@ -188,6 +188,8 @@ MUST_USE bool store_flush_begin(struct store *store, struct store_flush *flush);
  * Each later store_apply frees a few of the flushed entries. After an error the rows stay buffered,
  * LevelDB has to be opened again, and flush->error has the reason. */
 enum store_err store_flush_end(struct store *store, struct store_flush *flush);
+/* Ends a flush whose job has not run, like one that has failed. */
+void store_flush_cancel(struct store *store, struct store_flush *flush);
 
 /* Frees the error text; REQUIRES: the flush has ended. */
 void store_flush_fini(struct store_flush *flush);

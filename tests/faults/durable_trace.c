@@ -177,7 +177,8 @@ static void on_end(struct trace *trace, enum durable_step step)
     else if (step == DURABLE_STEP_store_reopened)
         tell("reopened");
     else if (step == DURABLE_STEP_mark_put)
-        printf("{\"e\":\"mark\",\"idx\":%llu}\n", (unsigned long long)shard->marking.index);
+        printf("{\"e\":\"mark\",\"idx\":%llu}\n",
+               (unsigned long long)shard->compaction.marking.index);
     else if (step == DURABLE_STEP_base_noted)
         tell("compacted");
     else

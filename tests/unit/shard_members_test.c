@@ -479,14 +479,14 @@ static void the_log_of_an_idle_shard_is_compacted_after_a_crash(void **state)
     uint64_t last = trio_propose(&trio, leader);
     trio_turns(&trio, 10);
     side->wants_flush = true;
-    for (int i = 0; i < 100 && side->shard->mark_state != SHARD_MARK_BASED; i++)
+    for (int i = 0; i < 100 && side->shard->compaction.state != SHARD_MARK_BASED; i++)
         trio_turns(&trio, 1);
-    assert_int_equal(side->shard->mark_state, SHARD_MARK_BASED);
+    assert_int_equal(side->shard->compaction.state, SHARD_MARK_BASED);
     sim_disk_cut_power_after(side->disk, 0);
     trio_crash(side);
     trio_open(&trio, side);
-    assert_int_equal(side->shard->mark.index, last);
-    assert_true(side->shard->base.index < last);
+    assert_int_equal(side->shard->compaction.mark.index, last);
+    assert_true(side->shard->compaction.base.index < last);
     for (int i = 0; i < 100; i++) {
         trio_write_other_shard(side, TRIO_SEGMENT_SIZE / 4);
         trio_turns(&trio, 3);

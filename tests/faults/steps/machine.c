@@ -48,22 +48,23 @@ static const char *judge_flush(const struct shard *shard)
 /* L3: flushed >= mark >= base, each durable before the next. */
 static const char *judge_mark(const struct shard *shard)
 {
-    if (shard->marking.index > shard->fsm.store->flushed.index)
+    if (shard->compaction.marking.index > shard->fsm.store->flushed.index)
         return "L3: the snapshot mark is above the flushed index";
-    return shard->marking.index <= shard->mark.index ? "L3: the snapshot mark does not increase"
-                                                     : NULL;
+    return shard->compaction.marking.index <= shard->compaction.mark.index
+               ? "L3: the snapshot mark does not increase"
+               : NULL;
 }
 
 static const char *judge_base(const struct shard *shard)
 {
-    return wal_synced_batch(shard->wal) < shard->mark_batch
+    return wal_synced_batch(shard->wal) < shard->compaction.batch
                ? "L3: the log is compacted before the mark is durable"
                : NULL;
 }
 
 static const char *judge_compaction(const struct shard *shard)
 {
-    return wal_synced_batch(shard->wal) < shard->mark_batch
+    return wal_synced_batch(shard->wal) < shard->compaction.batch
                ? "L3: entries leave memory before the log start is durable"
                : NULL;
 }
