@@ -1,16 +1,11 @@
 /* The cache of scripts, and the execution of the scripts of EVAL. See engine.h. */
 #include "script/engine.h"
 
-#include <ctype.h>
-#include <openssl/evp.h>
-
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/words.h"
 #include "script/internal.h"
 
 enum {
-    SHA_BYTES = 20,
     /* An interpreter keeps compiled scripts that have left the cache. It drops all its compiled
      * scripts when it has this many. */
     COMPILED_MAX = 2 * SCRIPT_CACHED_MAX,
@@ -49,18 +44,6 @@ uint64_t script_engine_script_count(const struct script_engine *engine)
 
 /* ---- the script cache ---- */
 
-void script_append_sha(struct buf *out, struct bytes text)
-{
-    static const char digits[] = "0123456789abcdef";
-    uint8_t sha[SHA_BYTES];
-    int is_ok = EVP_Digest(text.data, text.size, sha, NULL, EVP_sha1(), NULL);
-    ASSERT(is_ok == 1);
-    for (size_t i = 0; i < sizeof(sha); i++) {
-        buf_append_u8(out, (uint8_t)digits[sha[i] >> 4]);
-        buf_append_u8(out, (uint8_t)digits[sha[i] & 15]);
-    }
-}
-
 static struct script **find_bucket(const struct script_engine *engine, const char *sha)
 {
     uint32_t number = 0;
@@ -73,15 +56,6 @@ static void record_script_use(struct script *script)
 {
     list_remove(&script->link);
     list_push_back(&script->engine->scripts, &script->link);
-}
-
-bool script_copy_sha(struct bytes sha, char out[static SCRIPT_SHA_SIZE])
-{
-    if (sha.size != SCRIPT_SHA_SIZE)
-        return false;
-    for (size_t i = 0; i < SCRIPT_SHA_SIZE; i++)
-        out[i] = (char)tolower(sha.data[i]);
-    return true;
 }
 
 const struct script *script_find(struct script_engine *engine, struct bytes sha)
@@ -165,42 +139,6 @@ uint32_t script_flags(const struct script *script)
 
 /* ---- the first line of a script, such as "#!lua flags=no-writes,allow-stale" ---- */
 
-const char *const script_flag_names[] = {
-    "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", NULL};
-
-uint32_t script_find_flag(struct bytes name)
-{
-    for (int i = 0; script_flag_names[i] != NULL; i++) {
-        if (bytes_equal(name, bytes_of_string(script_flag_names[i])))
-            return UINT32_C(1) << i;
-    }
-    return 0;
-}
-
-bool script_has_valid_quotes(struct bytes line)
-{
-    struct buf word = {0};
-    enum words_err err;
-    while ((err = words_next(&line, &word)) == WORDS_OK)
-        buf_clear(&word);
-    buf_free(&word);
-    return err == WORDS_END;
-}
-
-bool script_next_word(struct bytes *line, struct buf *word)
-{
-    buf_clear(word);
-    (void)buf_reserve(word, 1); /* Even an empty word has an address. */
-    return words_next(line, word) == WORDS_OK;
-}
-
-size_t script_first_line_size(struct bytes text)
-{
-    const uint8_t *end = text.size == 0 ? NULL : memchr(text.data, '\n', text.size);
-    return end == NULL ? text.size : (size_t)(end - text.data);
-}
-
-/* Parses a list such as "no-writes,allow-stale". */
 static bool parse_flags(struct script *script, struct bytes list, struct buf *error)
 {
     while (list.size > 0) {

@@ -58,7 +58,9 @@ static inline void script_push_string(lua_State *lua, struct bytes text)
     lua_pushlstring(lua, (const char *)text.data, text.size);
 }
 
-/* ---- engine.c ---- */
+/* ---- text.c ---- */
+
+bool script_is_valid_name(struct bytes name); /* of a library or function; see SCRIPT_NAME_RULE */
 
 /* Returns the flag with this name, or 0 if there is none. */
 uint32_t script_find_flag(struct bytes name);
@@ -107,7 +109,22 @@ bool script_call(lua_State *lua, int argument_count);
 /* Like script_call, but writes the result or the error to run->out. */
 void script_call_and_reply(lua_State *lua, int argument_count);
 
-/* ---- library.c ---- */
+/* ---- register_function.c ---- */
+
+/* The field of the Lua registry with the table of the functions that are being registered. */
+#define SCRIPT_REGISTERED "registered functions"
+/* Redis uses the same text for the name of a function. */
+#define SCRIPT_NAME_RULE                                                                           \
+    "Library names can only contain letters, numbers, or underscores(_) and must be at least one " \
+    "character long"
+
+/* A library whose code is running in order to register its functions. */
+struct library_load {
+    struct buf *functions; /* receives the functions in the stored form; may be NULL */
+    size_t descriptions_size;
+    uint32_t function_count;
+};
+
 int script_push_register_function(lua_State *lua); /* pushes redis.register_function */
 
 /* ---- sandbox.c ---- */
