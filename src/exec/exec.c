@@ -15,7 +15,7 @@
 #include "keyspace/slot.h"
 #include "placement/router.h"
 #include "script/engine.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 static void record_keyspace_event(struct call *c, char event_class, const char *event,
                                   struct bytes key)

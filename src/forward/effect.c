@@ -2,7 +2,7 @@
 
 #include "codec/fields.h"
 #include "codec/rows.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum { VALUE_HEAD = 5 };
 

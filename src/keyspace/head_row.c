@@ -1,10 +1,10 @@
 /* Encodes and decodes K rows. Every change of a key writes a K row, so these functions write
- * directly into the buffer of the open entry and do not copy the key or the value. store/row_key.c
+ * directly into the buffer of the open entry and do not copy the key or the value. codec/row_key.c
  * encodes the same keys for the less frequent cases. */
 #include "keyspace/head_row.h"
 
 #include "base/endian.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "types/string/string.h"
 #include "types/value.h"
 

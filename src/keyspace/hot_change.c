@@ -9,7 +9,7 @@
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/waiters.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     /* While the open entry has fewer bytes than this, the rows of small strings are deleted one by

@@ -7,7 +7,7 @@
 #include "base/number.h"
 #include "keyspace/head_row.h"
 #include "keyspace/hot_internal.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 struct object *hot_begin_load(struct hot *hot, struct keyspace *keyspace, uint64_t order,
                               struct bytes key, struct object *object)

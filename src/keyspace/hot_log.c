@@ -13,7 +13,7 @@
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/watch.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 /*   M "databases" -> next_id:le32 id:le32{16}
  *   N ksid        -> keys:le64 expiring:le64 size:le64    */

@@ -3,7 +3,7 @@
  * key is "may exist". */
 #include "keyspace/key_filter.h"
 
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 void key_filter_init(struct key_filter *keys)
 {

@@ -4,7 +4,7 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 /*   M "r" kind:u8 digest:16 -> name_size:le32 name data
  *

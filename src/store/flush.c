@@ -7,7 +7,7 @@
 #include "base/mutants.h"
 #include "base/steps.h"
 #include "codec/rows.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "store/store_state.h"
 
 enum { LARGE_VALUE_MIN = 512 }; /* kv_values.h stores such values in value files */

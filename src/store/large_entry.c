@@ -6,7 +6,7 @@
  * between, the rows of the active buffer cannot change: the large entry is the next one to be
  * applied, and no flush begins. */
 #include "codec/rows.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "store/store_state.h"
 
 enum {

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 
 #include "base/endian.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     FORMAT_VERSION = 6,

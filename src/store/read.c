@@ -7,7 +7,7 @@
  * event loop continues to apply and flush. */
 #include "base/mem.h"
 #include "codec/rows.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "store/store_state.h"
 
 /* A buffered row. Its bytes are not copied: they stay in an entry that the row buffer retains. */

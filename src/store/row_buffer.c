@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "codec/rows.h"
 #include "store/meta.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     ENTRIES_AT_FIRST = 16,

@@ -5,7 +5,7 @@
 
 #include "codec/rows.h"
 #include "store/meta.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 /* The state of one slice, which is the work of one job. */
 struct slice {

@@ -6,7 +6,7 @@
 #include "base/steps.h"
 #include "codec/fields.h"
 #include "codec/rows.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "transfer/internal.h"
 
 /* Maximum bytes of M and N rows, which stay in memory until the snapshot is complete. They include

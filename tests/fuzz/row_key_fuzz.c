@@ -1,6 +1,6 @@
 /* Decodes any bytes as a row key. No assertion may fail, and a key that is decoded must be encoded
  * to the same bytes. */
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include "base/endian.h"
 #include "keyspace/slot.h"
 #include "store/kv/kv.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "store/store_state.h"
 
 /* Closes the box, puts one row into the database of shard 0, and opens the box again. */

@@ -3,7 +3,7 @@
 #include "exec_rival.h"
 
 #include "keyspace/slot.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 struct reply_case {
     const char *line, *reply;

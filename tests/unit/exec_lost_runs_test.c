@@ -3,7 +3,7 @@
  * L9). */
 #include "exec_rival.h"
 
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 /* ---- runs that are suspended in the middle ---- */
 

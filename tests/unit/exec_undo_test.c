@@ -3,7 +3,7 @@
 #include "exec_rival.h"
 
 #include "base/prng.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 #define ENDLESS   "EVAL while(true)do(pcall)(error)end 0"
 #define SLOW      "EVAL for(i)in(('x'):rep(20000):gmatch('.'))do(pcall)(error)end 0"

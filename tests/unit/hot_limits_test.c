@@ -16,7 +16,7 @@
 #include "keyspace/slot.h"
 #include "keyspace/waiters.h"
 #include "keyspace/watch.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "types/set/set.h"
 
 #define KEY BYTES_LITERAL("key")

@@ -15,7 +15,7 @@
 #include "base/prng.h"
 #include "hot_box.h"
 #include "keyspace/slot.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     DATABASES = 3,

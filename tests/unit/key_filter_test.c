@@ -10,7 +10,7 @@
 
 #include "base/prng.h"
 #include "keyspace/key_filter.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     KSID = 7,

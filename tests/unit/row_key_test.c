@@ -9,7 +9,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 /* Usually returns a small number, so that two keys often have equal fields at the start. */
 static uint64_t draw(struct prng *prng, uint64_t max)

@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "shard/fsm.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 static int setup(void **state)
 {

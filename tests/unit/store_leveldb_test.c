@@ -20,7 +20,7 @@
 #include "base/prng.h"
 #include "codec/rows.h"
 #include "store/kv/kv_leveldb.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "store/store.h"
 
 enum { PATH_SIZE = 256 };

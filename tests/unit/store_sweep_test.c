@@ -12,7 +12,7 @@
 #include "codec/rows.h"
 #include "kv_memory.h"
 #include "sim_disk.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "store/store.h"
 #include "store/sweep.h"
 

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "peers/peers.h"
 #include "codec/fields.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "transfer/transfer.h"
 
 enum { KIB = 1024, MIB = 1024 * KIB };

@@ -4,7 +4,7 @@
 #include "report.h"
 #include "scratch.h"
 #include "store/meta.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 static const char kinds[] = "EGKMNST";
 

@@ -12,7 +12,7 @@
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
 #include "exec/state/read.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     EXPIRY_PERIOD_US = 100000,

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "exec/state/read.h"
 #include "exec/run/lend.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     FILTER_ROWS = 4096,

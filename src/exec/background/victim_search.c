@@ -29,7 +29,7 @@
 #include "exec/run/lend.h"
 #include "keyspace/head_row.h"
 #include "store/kv/kv.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     SLICE_ROWS_MIN = 512, /* Starting a read costs as much as reading about a hundred rows. */

@@ -12,7 +12,7 @@
 #include "exec/commands/tables.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     KEYS_SLICE = 4096,

@@ -6,7 +6,7 @@
 #include "keyspace/ahead_order.h"
 #include "exec/state/gate.h"
 #include "keyspace/head_row.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum { LARGE_SLICE = 1000 }; /* number of objects that take about a tenth of a millisecond */
 

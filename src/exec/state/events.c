@@ -2,7 +2,7 @@
 
 #include "base/mutants.h"
 #include "commands/call_run.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 /* A keyspace event or a message that waits until its log entry is applied. In a buffer, the key or
  * channel and then the text of the message follow the struct. */

@@ -7,7 +7,7 @@
 #include "exec/state/queue.h"
 #include "keyspace/head_row.h"
 #include "keyspace/watch.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     BODY_SLICE_ROWS = 16384,

@@ -12,7 +12,7 @@
 #include "base/steps.h"
 #include "codec/fields.h"
 #include "store/kv/kv_values_state.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     /* Smaller values cost less in LevelDB than the pointer, the index entry and the extra read. */

@@ -8,7 +8,7 @@
 #include "exec/internal.h"
 #include "node/internal.h"
 #include "shard/internal.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 #include "store/store_state.h"
 
 enum { STAMP_SLACK_US = 200000 };

@@ -10,7 +10,7 @@
 #include "node/internal.h"
 #include "op.h"
 #include "server_view.h"
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 enum {
     MILLION = 1000000,

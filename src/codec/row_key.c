@@ -1,7 +1,7 @@
 /* Rows are encoded at every change of a key, so an encoder extends its buffer only once or twice.
  * The decoder reads the fields one after the other. struct reader records whether a field was
  * invalid, so row_key_decode needs only one check, at its end. */
-#include "store/row_key.h"
+#include "codec/row_key.h"
 
 #include "base/endian.h"
 
