@@ -42,6 +42,7 @@ class Cluster:
     """`count` nodes that know each other from their first start on; directives as of Server."""
 
     def __init__(self, count=3, start=True, **directives):
+        quoin.builds_cluster()
         self.directory = tempfile.mkdtemp(prefix="quoin-test-")
         self.secret = secrets.token_hex(32)
         self.ports = distinct_ports(2 * count)

@@ -15,10 +15,15 @@
 A parameter named r is a RESP2 client, r3 one that said HELLO 3, server the shared Server; others
 get None. `--target redis` runs the same tests against the reference (REFERENCE), which is how they
 were verified; `--only WORD` those whose name contains it; QUOIN_SERVER names the program.
+
+`--via-follower` makes each single Server a follower in a cluster of three (follower.py). A test
+that cannot pass there has the marker @test(single_node="..."), with the bold words of the entry in
+conf/guide/differences.md that explains why.
 """
 
 import argparse
 import atexit
+import collections
 import ctypes
 import functools
 import inspect
@@ -35,6 +40,7 @@ import traceback
 
 sys.dont_write_bytecode = True  # before the import below, which would write it
 
+from follower import BuildsCluster, Companions  # noqa: E402
 from resp import Client, ConnectionClosed, Error, Simple, typed  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -79,13 +85,17 @@ class Server:
         self.target = target or OPTIONS.target
         if self.target == "redis" and IS_OLD_REFERENCE:
             note_old_reference()
-        self.owns_directory = directory is None
-        self.directory = directory or tempfile.mkdtemp(prefix="quoin-test-")
         self.words = list(words)
         self.directives = {key.replace("_", "-"): value for key, value in directives.items()}
         if OPTIONS.memory_only:
             self.directives.setdefault("memory-only", "yes")
+        if "node" in self.directives or self.directives.get("cluster-enabled") == "yes":
+            builds_cluster()
+        self.owns_directory = directory is None
+        self.directory = directory or tempfile.mkdtemp(prefix="quoin-test-")
         self.process = None
+        has_companions = OPTIONS.via_follower and not self.is_redis and "--node" not in words
+        self.companions = Companions(self, Server, free_port) if has_companions else None
         self.port = self.directives.pop("port", None)
         self.log_path = os.path.join(self.directory, "server.log")
         if start:
@@ -118,11 +128,13 @@ class Server:
 
     def has_died(self):
         """Ended without being told to."""
-        return self in SERVERS and self.process.poll() is not None
+        return self in SERVERS and (self.process.poll() is not None
+                                    or bool(self.companions and self.companions.ended()))
 
     def last_words(self):
         words = "\n".join(self.log().splitlines()[-25:])
-        return f"the server ended with {self.process.returncode}; its last lines:\n{words}\n"
+        return f"the server ended with {self.process.returncode}; its last lines:\n{words}\n" + \
+            (self.companions.last_words() if self.companions else "")
 
     # --- Life ---
 
@@ -135,6 +147,8 @@ class Server:
             try:
                 if wait:
                     self._wait_until_it_answers(port)
+                if wait and self.companions:
+                    self.companions.place_leaders()
                 self.port = port
                 return self
             except StartFailed as failure:
@@ -145,8 +159,9 @@ class Server:
     def _launch(self, port):
         os.makedirs(self.data, exist_ok=True)
         self.log_begin = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
+        command = self.command(port) + (self.companions.launch(port) if self.companions else [])
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(self.command(port), stdin=subprocess.DEVNULL,
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, cwd=self.directory,
                                             preexec_fn=die_with_parent)
         SERVERS.append(self)
@@ -189,6 +204,9 @@ class Server:
         if self.process.poll() is not None:
             self._forget()
             raise StartFailed(self.process.returncode, self.log())
+        if self.companions and (other := self.companions.ended()):
+            self.kill()
+            raise StartFailed(other.process.returncode, other.log())
 
     def wait_until_ended(self, seconds=STOP_SECONDS):
         """The exit code; kills and fails when it does not end."""
@@ -197,6 +215,8 @@ class Server:
         except subprocess.TimeoutExpired:
             self.kill()
             raise AssertionError(f"the server did not end in {seconds} s\n{self.log()}")
+        if self.companions:
+            self.companions.stop()
         self._forget()
         return code
 
@@ -221,6 +241,8 @@ class Server:
         return self.start()
 
     def _forget(self):
+        if self.companions:
+            self.companions.kill()
         if self in SERVERS:
             SERVERS.remove(self)
 
@@ -261,6 +283,12 @@ class Server:
                 if line.startswith("write_bytes:"):
                     return int(line.split()[1])
         raise AssertionError("no write_bytes")
+
+
+def builds_cluster():
+    """Called before a test builds a cluster itself. With --via-follower the test ends here."""
+    if OPTIONS.via_follower:
+        raise BuildsCluster
 
 
 def parse_info(text):
@@ -394,10 +422,12 @@ TESTS = []
 SHARED = ("r", "r3", "s", "t", "server")  # parameters that need the shared server
 
 
-def test(function=None, only=None):
-    """Registers a test. only="quoin" or only="redis" restricts it to one target."""
+def test(function=None, only=None, single_node=None):
+    """Registers a test. only="quoin" or only="redis" restricts it to one target. single_node names
+    the documented difference because of which it cannot pass with --via-follower."""
     if function is None:
-        return lambda wrapped: test(wrapped, only)
+        return lambda wrapped: test(wrapped, only, single_node)
+    function.single_node = single_node
     TESTS.append((function, only))
     return function
 
@@ -408,6 +438,8 @@ def read_options():
     parser.add_argument("--only", default="", help="tests whose name contains this")
     parser.add_argument("--memory-only", action="store_true",
                         help="memory-only yes for all servers; only tests of the shared one run")
+    parser.add_argument("--via-follower", action="store_true",
+                        help="each single server is a follower in a cluster of three")
     options, OPTIONS_REST[:] = parser.parse_known_args()
     return options
 
@@ -421,12 +453,21 @@ def main(**directives):
     chosen = [function for function, only in TESTS
               if only in (None, OPTIONS.target) and OPTIONS.only in function.__name__
               and (not OPTIONS.memory_only or uses_shared_server(function))]
-    print(f"1..{len(chosen)}")
+    if OPTIONS.via_follower:
+        chosen = without_single_node_tests(chosen)
+    else:
+        print(f"1..{len(chosen)}")
     shared = Shared(directives)
-    failed = 0
-    for number, function in enumerate(chosen, 1):
+    number = failed = 0
+    for function in chosen:
         start = time.monotonic()
-        failure = shared.run(function)
+        try:
+            failure = shared.run(function)
+        except BuildsCluster:
+            LAST_WORDS.clear()
+            print(f"# {function.__name__} builds a cluster itself, and is not run twice")
+            continue
+        number += 1
         name = f"{area()}_{function.__name__}"
         seconds = time.monotonic() - start
         print(f"{'not ok' if failure else 'ok'} {number} - {name}"
@@ -436,7 +477,20 @@ def main(**directives):
             print("\n".join("# " + line for line in failure.splitlines()))
         sys.stdout.flush()
     shared.stop()
+    if OPTIONS.via_follower and number == 0:
+        print(f"ok 1 - {area()}_has_no_test_to_run_through_a_follower")
+    if OPTIONS.via_follower:
+        print(f"1..{max(number, 1)}")  # only now is it known
     sys.exit(1 if failed else 0)
+
+
+def without_single_node_tests(functions):
+    """Notes the reasons; tests/run shows notes whatever the outcome."""
+    reasons = collections.Counter(function.single_node for function in functions)
+    for reason, count in reasons.items():
+        if reason:
+            print(f"# note: {count} only on a single node: {reason}")
+    return [function for function in functions if not function.single_node]
 
 
 def uses_shared_server(function):
@@ -484,7 +538,7 @@ class Shared:
         return client
 
     def check_alive(self):
-        if self.server and self.server.process.poll() is not None:
+        if self.server and (self.server.process.poll() is not None or self.server.has_died()):
             raise AssertionError(f"the server ended with {self.server.process.returncode}")
 
     def last_words(self):

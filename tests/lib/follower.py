@@ -1,0 +1,124 @@
+"""The switch --via-follower: each single Server of a test becomes a follower in a cluster of three.
+
+    test ---> node 1: the Server, which forwards ---> node 2: leads shard 0, 3, ...
+                      (it leads shard 2, 5, ...) ---> node 3: leads shard 1, 4, ...
+
+The test sees only node 1: its port, process, log and directory. The two other nodes have the same
+directives, and start, stop and are killed with it. With more than two shards node 1 must lead some,
+because the nodes balance their leaderships.
+"""
+
+import os
+import time
+
+from resp import Client, ConnectionClosed, Error
+
+FRONT = 1
+LEADERS = (2, 3, FRONT)
+LEADER_SECONDS = 30
+# What names a resource of one process; the other nodes start without it.
+OF_ONE_PROCESS = ("unixsocket", "tls-port", "pidfile", "logfile", "bind", "daemonize", "supervised",
+                  "aclfile")
+
+
+class BuildsCluster(BaseException):
+    """Ends a test that builds a cluster itself: the switch would not change this test."""
+
+
+class Companions:
+    """The nodes 2 and 3 of a Server. `make_server` takes the arguments of Server."""
+
+    def __init__(self, front, make_server, free_port):
+        self.front = front
+        self.make_server = make_server
+        self.free_port = free_port
+        self.ports = {}  # node -> (for clients, for nodes)
+        self.servers = {}
+
+    def launch(self, front_port):
+        """Starts the nodes without waiting. Returns the words that make the Server node 1."""
+        self.kill()
+        if self.ports.get(FRONT, [None])[0] != front_port:
+            self.choose_ports(front_port)
+        directives = {key: value for key, value in self.front.directives.items()
+                      if key not in OF_ONE_PROCESS}
+        for node in LEADERS[:2]:
+            directory = os.path.join(self.front.directory, f"node-{node}")
+            os.makedirs(directory, exist_ok=True)
+            self.servers[node] = self.make_server(
+                *without_own_resources(self.front.words), *self.words(node), directory=directory,
+                port=self.ports[node][0], counting=self.front.counting, start=False, **directives)
+            self.servers[node].start(wait=False)
+        return self.words(FRONT)
+
+    def choose_ports(self, front_port):
+        ports = [front_port]
+        while len(ports) < 6:
+            ports += {self.free_port()} - set(ports)
+        self.ports = {node: (ports[node - 1], ports[node + 2]) for node in LEADERS}
+
+    def words(self, node):
+        members = ",".join(f"{number}=127.0.0.1:{port}@{peer_port}"
+                           for number, (port, peer_port) in sorted(self.ports.items()))
+        return ["--node", str(node), "--cluster", members, "--cluster-secret", "via-follower",
+                "--cluster-port", str(self.ports[node][1])]
+
+    def place_leaders(self):
+        """Returns when node 1 knows that each shard has its leader of LEADERS. If a test has
+        locked INFO away from the default user, the elected leaders stay."""
+        deadline = time.monotonic() + LEADER_SECONDS
+        while not isinstance(info := self.call(FRONT, "INFO", "raft"), Error):
+            leaders = leaders_in(info)
+            wrong = [(shard, leader) for shard, leader in enumerate(leaders)
+                     if leader != LEADERS[shard % len(LEADERS)]]
+            if leaders and not wrong:
+                return
+            for shard, leader in wrong:
+                if leader:
+                    self.call(leader, "RAFT", "TRANSFER", shard, LEADERS[shard % len(LEADERS)])
+            assert time.monotonic() < deadline, f"the leaders are {leaders}\n{self.last_words()}"
+            time.sleep(0.005)
+
+    def call(self, node, *words):
+        password = self.front.directives.get("requirepass")
+        try:
+            with Client(self.ports[node][0]) as client:
+                if password:
+                    client("AUTH", password)
+                return client(*words)
+        except (OSError, ConnectionClosed):
+            return b""
+
+    def ended(self):
+        """A node that has ended by itself, or None."""
+        return next((server for server in self.servers.values() if server.has_died()), None)
+
+    def last_words(self):
+        return "".join(f"node {node}: {server.last_words()}"
+                       for node, server in self.servers.items())
+
+    def stop(self):
+        running = [server for server in self.servers.values() if server.process.poll() is None]
+        for server in running:
+            server.process.terminate()
+        for server in running:
+            server.wait_until_ended()
+
+    def kill(self):
+        for server in self.servers.values():
+            server.kill()
+
+
+def without_own_resources(words):
+    kept, is_kept = [], True
+    for word in words:
+        if word.startswith("--"):
+            is_kept = word[2:] not in OF_ONE_PROCESS
+        kept += [word] * is_kept
+    return kept
+
+
+def leaders_in(info):
+    """The leader of each shard in the text of INFO raft; 0 if there is none."""
+    return [int(line.split(b",leader=")[1].split(b",")[0])
+            for line in info.splitlines() if line.startswith(b"shard") and b",leader=" in line]
