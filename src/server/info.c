@@ -3,7 +3,7 @@
 
 #include <ctype.h>
 
-#include "server/info_server.h"
+#include "admin/process.h"
 
 /* The sections are in the order of Redis. */
 static const struct info_section known_sections[] = {

@@ -6,7 +6,7 @@
 #include "net/listener.h"
 #include "server/request/command_stats.h"
 #include "server/resp/accept.h"
-#include "server/info_memory.h"
+#include "admin/memory_report.h"
 #include "server/resp/requests.h"
 #include "server/request/run.h"
 #include "server/state.h"

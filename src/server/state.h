@@ -8,7 +8,7 @@
 #include "net/tls.h"
 #include "server/resp/connection.h"
 #include "server/session/session.h"
-#include "server/durability.h"
+#include "admin/durability.h"
 #include "server/request/forwarding.h"
 #include "server/frontend.h"
 #include "server/resp/handshakes.h"

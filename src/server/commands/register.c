@@ -1,8 +1,8 @@
 /* The list of the server's command tables. */
 #include "server/commands/acl_commands.h"
-#include "server/admin_commands.h"
+#include "server/commands/server_commands.h"
 #include "server/commands/client_commands.h"
-#include "server/cluster_commands.h"
+#include "admin/cluster_commands.h"
 #include "server/commands/config_commands.h"
 #include "server/commands/connection_commands.h"
 #include "server/frontend.h"
@@ -10,13 +10,13 @@
 #include "server/commands/pubsub_commands.h"
 #include "server/commands/function_commands.h"
 #include "server/commands/latency_commands.h"
-#include "server/memory_commands.h"
-#include "server/replication_commands.h"
-#include "server/save_commands.h"
+#include "admin/memory_commands.h"
+#include "admin/replication_commands.h"
+#include "admin/save_commands.h"
 #include "server/commands/script_commands.h"
 #include "server/commands/slowlog_commands.h"
 #include "server/commands/transaction_commands.h"
-#include "server/wait_commands.h"
+#include "admin/wait_commands.h"
 
 void server_register_commands(struct command_table *table)
 {

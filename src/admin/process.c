@@ -1,6 +1,6 @@
 /* The values of INFO that the server itself has. All fields of Redis 7.2 exist, with 0 for features
  * that Quoin does not have, because monitoring tools fail if a field is missing. */
-#include "server/info_server.h"
+#include "admin/process.h"
 
 #include <stdio.h>
 #include <sys/resource.h>
@@ -12,8 +12,8 @@
 #include "script/engine.h"
 #include "codec/redis_version.h"
 #include "server/commands/connection_commands.h"
-#include "server/info_clients.h"
-#include "server/info_memory.h"
+#include "server/metrics.h"
+#include "admin/memory_report.h"
 #include "server/request/refusal.h"
 #include "server/commands/function_commands.h"
 #include "server/state.h"

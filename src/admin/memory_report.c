@@ -1,12 +1,12 @@
 /* The section "memory" of INFO. */
-#include "server/info_memory.h"
+#include "admin/memory_report.h"
 
 #include <stdio.h>
 
 #include "exec/records/script_changes.h"
 #include "script/engine.h"
 #include "server/commands/function_commands.h"
-#include "server/info_clients.h"
+#include "server/metrics.h"
 #include "server/state.h"
 
 typedef unsigned long long ull; /* the type for %llu in printf */

@@ -1,5 +1,5 @@
 /* The command MEMORY. All subcommands except USAGE describe the whole process. */
-#include "server/memory_commands.h"
+#include "admin/memory_commands.h"
 
 #include <stdio.h>
 
@@ -9,8 +9,8 @@
 #include "commands/help.h"
 #include "keyspace/hot.h"
 #include "script/engine.h"
-#include "server/info_clients.h"
-#include "server/info_memory.h"
+#include "server/metrics.h"
+#include "admin/memory_report.h"
 #include "server/state.h"
 
 typedef unsigned long long ull; /* the type for %llu in printf */

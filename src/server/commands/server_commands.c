@@ -1,6 +1,6 @@
 /* The commands INFO, TIME, ROLE, LOLWUT and SHUTDOWN. info.c writes the text of INFO, and
  * replication.c the reply of ROLE. */
-#include "server/admin_commands.h"
+#include "server/commands/server_commands.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"

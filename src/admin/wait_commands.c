@@ -7,7 +7,7 @@
  * The server does not record the log index of each connection's last write. Instead, it waits for
  * all writes that were executed so far on the shards to which the connection has written. These
  * include the writes of the connection itself. */
-#include "server/wait_commands.h"
+#include "admin/wait_commands.h"
 
 #include "base/mem.h"
 #include "commands/call.h"

@@ -1,10 +1,10 @@
 /* The commands with which Redis replicates. Nodes of Quoin replicate by Raft, so most of these
  * commands only explain what to use instead. */
-#include "server/replication_commands.h"
+#include "admin/replication_commands.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"
-#include "server/cluster_commands.h"
+#include "admin/cluster_commands.h"
 #include "server/replication.h"
 #include "server/state.h"
 

@@ -602,5 +602,5 @@ void node_reply_cluster_command(struct node *node, struct call *c, enum admin_re
     else if (what == ADMIN_CLUSTER_SLOTS)
         reply_cluster_slots(node, c);
     else
-        UNREACHABLE(); /* node/admin.c executes the subcommands of RAFT */
+        UNREACHABLE(); /* admin/raft_changes.c executes the subcommands of RAFT */
 }

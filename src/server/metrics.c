@@ -1,6 +1,6 @@
 /* The section "clients" of INFO. It visits all clients, and sorts the keys for which they wait: O(n
  * log n). Counters would be faster here, but would cost time in every request. */
-#include "server/info_clients.h"
+#include "server/metrics.h"
 
 #include <stdlib.h>
 

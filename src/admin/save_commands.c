@@ -1,5 +1,5 @@
 /* SAVE, BGSAVE, LASTSAVE and BGREWRITEAOF; see saving.h. */
-#include "server/save_commands.h"
+#include "admin/save_commands.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"

@@ -1,7 +1,7 @@
 /* CLUSTER, READONLY, READWRITE and ASKING. The node executes the subcommands that need shards and
  * members. Subcommands that would change slots, epochs or members are refused: these changes are
  * made by Raft, and the error names the RAFT command to use. */
-#include "server/cluster_commands.h"
+#include "admin/cluster_commands.h"
 
 #include "commands/command_rows.h"
 #include "commands/help.h"

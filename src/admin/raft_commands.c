@@ -2,7 +2,7 @@
  * node executes the subcommands. */
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "server/cluster_commands.h"
+#include "admin/cluster_commands.h"
 #include "server/state.h"
 
 void server_register_admin_function(struct server *server, admin_fn *fn, void *ctx)

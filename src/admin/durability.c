@@ -2,7 +2,7 @@
  * this node, and stored by other voters. */
 #include "base/mem.h"
 #include "node/internal.h"
-#include "server/durability.h"
+#include "admin/durability.h"
 
 /* Records the log position up to which a connection's writes must be stored. `written` has a bit
  * for each shard that the connection wrote to. For such a shard the position is the newest entry
