@@ -1,61 +1,14 @@
-/* CLUSTER, READONLY, READWRITE and ASKING. The node executes the subcommands that need shards and
- * members. Subcommands that would change slots, epochs or members are refused: these changes are
- * made by Raft, and the error names the RAFT command to use. */
+/* The command CLUSTER. cluster_replies.c has the subcommands that describe shards and members.
+ * Subcommands that would change slots, epochs or members are refused: these changes are made by
+ * Raft, and the error names the RAFT command to use. */
 #include "admin/cluster_commands.h"
 
+#include "admin/cluster_replies.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "exec/exec.h"
 #include "keyspace/slot.h"
 #include "server/request/redirect.h"
-#include "server/state.h"
-
-/* ---- subcommands that the node executes ---- */
-
-static void cluster_count_failure_reports(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_COUNT_FAILURE_REPORTS);
-}
-
-static void cluster_info(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_INFO);
-}
-
-static void cluster_links(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_LINKS);
-}
-
-static void cluster_myid(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_MYID);
-}
-
-static void cluster_myshardid(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_MYSHARDID);
-}
-
-static void cluster_nodes(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_NODES);
-}
-
-static void cluster_replicas(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_REPLICAS);
-}
-
-static void cluster_shards(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_SHARDS);
-}
-
-static void cluster_slots(struct call *c)
-{
-    admin_execute(c, ADMIN_CLUSTER_SLOTS);
-}
 
 /* ---- the keys of a slot ---- */
 
@@ -77,7 +30,7 @@ static void cluster_get_keys(struct call *c)
     reply_redirect_if_any(c, exec_get_keys_in_slot(c));
 }
 
-/* ---- subcommands that the server executes ---- */
+/* ---- subcommands that need no state ---- */
 
 static void cluster_keyslot(struct call *c)
 {
@@ -151,36 +104,6 @@ static void cluster_help(struct call *c)
         NULL,
     };
     help_reply(c, "CLUSTER", lines);
-}
-
-/* READONLY and READWRITE: sets whether a node that does not lead a shard may answer reads of this
- * client. exec/request/replica.c executes these reads. READONLY works in every cluster. On a single
- * node without cluster-enabled, it returns the error of Redis. */
-static void set_readonly(struct call *c, bool is_readonly)
-{
-    const struct server *server = c->session->server;
-    if (!server->config->cluster_enabled && exec_is_single_node(server->exec)) {
-        call_error(c, "ERR This instance has cluster support disabled");
-        return;
-    }
-    c->session->is_readonly = is_readonly;
-    reply_ok(&c->reply);
-}
-
-static void cluster_readonly(struct call *c)
-{
-    set_readonly(c, true);
-}
-
-static void cluster_readwrite(struct call *c)
-{
-    set_readonly(c, false);
-}
-
-/* Slots do not migrate, so ASKING has no effect. Client libraries send it anyway. */
-static void cluster_asking(struct call *c)
-{
-    reply_ok(&c->reply);
 }
 
 /* ---- command table ---- */
@@ -346,7 +269,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 3,
         .flags = CMD_ADMIN | CMD_STALE,
         .runs = LOCAL,
-        .function = cluster_count_failure_reports,
+        .function = cluster_reply_failure_reports,
         .arguments = node_arguments,
         .tips = unpredictable,
     },
@@ -454,7 +377,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 2,
         .flags = SEE,
         .runs = LOCAL,
-        .function = cluster_info,
+        .function = cluster_reply_info,
         .tips = unpredictable,
     },
     {
@@ -478,7 +401,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 2,
         .flags = SEE,
         .runs = LOCAL,
-        .function = cluster_links,
+        .function = cluster_reply_links,
         .tips = unpredictable,
     },
     {
@@ -502,7 +425,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 2,
         .flags = SEE,
         .runs = LOCAL,
-        .function = cluster_myid,
+        .function = cluster_reply_myid,
     },
     {
         .name = "myshardid",
@@ -513,7 +436,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 2,
         .flags = SEE,
         .runs = LOCAL,
-        .function = cluster_myshardid,
+        .function = cluster_reply_myshardid,
         .tips = unpredictable,
     },
     {
@@ -525,7 +448,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 2,
         .flags = SEE,
         .runs = LOCAL,
-        .function = cluster_nodes,
+        .function = cluster_reply_nodes,
         .tips = unpredictable,
     },
     {
@@ -537,7 +460,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 3,
         .flags = CMD_ADMIN | CMD_STALE,
         .runs = LOCAL,
-        .function = cluster_replicas,
+        .function = cluster_reply_replicas,
         .arguments = node_arguments,
         .tips = unpredictable,
     },
@@ -609,7 +532,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 2,
         .flags = CMD_LOADING | CMD_STALE,
         .runs = LOCAL,
-        .function = cluster_shards,
+        .function = cluster_reply_shards,
         .tips = unpredictable,
     },
     {
@@ -621,7 +544,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 3,
         .flags = CMD_ADMIN | CMD_STALE,
         .runs = LOCAL,
-        .function = cluster_replicas,
+        .function = cluster_reply_replicas,
         .arguments = node_arguments,
         .tips = unpredictable,
         .deprecated_since = "5.0.0",
@@ -649,7 +572,7 @@ static const struct command cluster_subcommands[] = {
         .arity = 2,
         .flags = CMD_LOADING | CMD_STALE,
         .runs = LOCAL,
-        .function = cluster_slots,
+        .function = cluster_reply_slots,
         .tips = unpredictable,
         .history = slots_history,
         .deprecated_since = "7.0.0",
@@ -668,42 +591,6 @@ const struct command cluster_commands[] = {
         .arity = -2,
         .runs = LOCAL,
         .subcommands = cluster_subcommands,
-    },
-    {
-        .name = "readonly",
-        .summary = "Allows this connection to read from a replica.",
-        .complexity = "O(1)",
-        .since = "3.0.0",
-        .group = GROUP_CLUSTER,
-        .arity = 1,
-        .flags = CMD_FAST | CMD_LOADING | CMD_STALE,
-        .runs = RUN_LOCAL | RUN_UNORDERED,
-        .function = cluster_readonly,
-        .acl_extra = "@connection",
-    },
-    {
-        .name = "readwrite",
-        .summary = "Ends READONLY.",
-        .complexity = "O(1)",
-        .since = "3.0.0",
-        .group = GROUP_CLUSTER,
-        .arity = 1,
-        .flags = CMD_FAST | CMD_LOADING | CMD_STALE,
-        .runs = RUN_LOCAL | RUN_UNORDERED,
-        .function = cluster_readwrite,
-        .acl_extra = "@connection",
-    },
-    {
-        .name = "asking",
-        .summary = "Has no effect: slots do not migrate.",
-        .complexity = "O(1)",
-        .since = "3.0.0",
-        .group = GROUP_CLUSTER,
-        .arity = 1,
-        .flags = CMD_FAST,
-        .runs = LOCAL | RUN_UNORDERED,
-        .function = cluster_asking,
-        .acl_extra = "@connection",
     },
     {0},
 };

@@ -1,12 +1,6 @@
-/* CLUSTER, READONLY, READWRITE and ASKING, which clients of the Redis Cluster protocol use; and
- * RAFT, with which operators manage the members. */
+/* The command CLUSTER, which clients of the Redis Cluster protocol use. */
 #pragma once
 
 #include "commands/command.h"
-#include "server/admin.h"
 
-extern const struct command cluster_commands[];
-extern const struct command raft_commands[];
-
-/* Lets the node execute the command (server/admin.h). */
-void admin_execute(struct call *c, enum admin_request what);
+extern const struct command cluster_commands[]; /* The context is the struct cluster_state. */

@@ -6,81 +6,24 @@
  * The replies name a master for each shard even during an election, because clients fail if a slot
  * has no master. If a client sends a command to that node, the command waits there for the next
  * leader. */
-#include <stdio.h>
+#include "admin/cluster_replies.h"
 
-#include "base/hash.h"
-#include "commands/call.h"
-#include "server/session/session.h"
+#include "admin/cluster_state.h"
 #include "keyspace/slot.h"
-#include "node/internal.h"
 #include "placement/router.h"
+#include "server/session/session.h"
 
 typedef unsigned long long ull;
 
-enum { ID_SIZE = REPLICATION_ID_SIZE };
-
 /* ---- names ---- */
-
-/* Writes the name of a node or shard: 40 hexadecimal digits, as in Redis. A name does not change
- * while the data directory exists. */
-static void write_hex_name(uint64_t store, uint64_t number, uint64_t salt,
-                           char out[static ID_SIZE + 1])
-{
-    uint64_t hash = hash_bytes(bytes_of((const uint8_t *)&store, sizeof(store)), salt);
-    int size = snprintf(out, ID_SIZE + 1, "%016llx%08llx%016llx", (ull)store,
-                        (ull)(number & UINT32_MAX), (ull)hash);
-    ASSERT(size == ID_SIZE); /* clients refuse names of any other length */
-}
-
-/* Writes the name of a node. It contains the store id, because several nodes may have had the same
- * number one after the other. */
-static void write_member_name(const struct member *member, char out[static ID_SIZE + 1])
-{
-    ASSERT(member->node != 0);
-    write_hex_name(member->store_id, member->node, member->node, out);
-}
-
-/* Writes the name of a shard. The inverted number as salt makes it differ from node names, even if
- * the store id and the cluster id were equal. */
-void node_write_shard_name(const struct node *node, uint32_t id, char out[static ID_SIZE + 1])
-{
-    ASSERT(id < node->shard_count);
-    write_hex_name(node->identity.cluster_id, id, ~(uint64_t)id, out);
-}
-
-/* Returns the member with its current address. For this node, the configured address is newer than
- * the address in the log. */
-static struct member with_current_address(const struct node *node, const struct member *member)
-{
-    ASSERT(member->node != 0);
-    struct member self;
-    if (member->node != node->identity.node_id)
-        return *member;
-    node_describe_itself(node, &self);
-    self.store_id = member->store_id;
-    self.is_voter = member->is_voter;
-    return self;
-}
-
-/* Clients receive these addresses and connect to them, so the address of this node must be the one
- * that is configured now. */
-struct members node_current_members(const struct node *node)
-{
-    struct members members = *node_members(node);
-    ASSERT(members.count <= MEMBERS_MAX);
-    for (uint32_t i = 0; i < members.count; i++)
-        members.at[i] = with_current_address(node, &members.at[i]);
-    return members;
-}
 
 /* Finds a member by its name. Names are computed each time, because a cluster has at most nine
  * members. */
 static const struct member *find_member_by_name(const struct members *members, struct bytes name)
 {
-    ASSERT(members->count <= MEMBERS_MAX);
     for (uint32_t i = 0; i < members->count; i++) {
-        char id[ID_SIZE + 1];
-        write_member_name(&members->at[i], id);
+        char id[CLUSTER_NAME_SIZE + 1];
+        cluster_write_member_name(&members->at[i], id);
         if (bytes_equal(bytes_of_string(id), name))
             return &members->at[i];
     }
@@ -91,108 +34,85 @@ static const struct member *find_member_by_name(const struct members *members, s
  * reply repeats only its beginning. */
 static void reply_unknown_node(struct call *c)
 {
-    ASSERT(c->argc == 3);
     call_error(c, "ERR Unknown node %.*s", (int)(c->argv[2].size < 128 ? c->argv[2].size : 128),
                (const char *)c->argv[2].data);
 }
 
 /* ---- slots and leaders ---- */
 
-static bool has_known_leader(const struct node *node, uint32_t shard)
+static bool has_known_leader(const struct cluster_state *cluster, uint32_t shard)
 {
-    ASSERT(shard < node->shard_count);
-    return shard_leader(node->shards[shard]) != 0;
+    return shard_leader(cluster->shards[shard]) != 0;
 }
 
-static bool is_member_of_shard(const struct node *node, uint32_t shard, uint64_t id)
+static bool is_member_of_shard(const struct cluster_state *cluster, uint32_t shard, uint64_t id)
 {
-    ASSERT(shard < node->shard_count);
-    return members_find(shard_members(node->shards[shard]), id) != NULL;
+    return members_find(shard_members(cluster->shards[shard]), id) != NULL;
 }
 
 /* Returns the master of a shard, which is its leader. During an election, returns this node,
  * because commands wait here for the next leader. If commands no longer wait, this node is probably
  * isolated: then returns the last known leader. Returns 0 if the shard has no members yet. */
-static uint64_t master_of_shard(const struct node *node, uint32_t shard)
+static uint64_t master_of_shard(const struct cluster_state *cluster, uint32_t shard)
 {
-    ASSERT(shard < node->shard_count && node->published != NULL);
-    uint64_t last = node->published[shard].last_leader, own = node->identity.node_id;
-    const struct members *members = shard_members(node->shards[shard]);
+    uint64_t last = shard_last_leader(cluster->shards[shard]), own = cluster->identity->node_id;
+    const struct members *members = shard_members(cluster->shards[shard]);
     /* A new node can know the leader before its log names any member. */
     if (members->count == 0)
         return 0;
-    if (has_known_leader(node, shard))
-        return shard_leader(node->shards[shard]);
-    if (last != 0 && !exec_shard_waits_for_leader(node->exec, shard) &&
-        is_member_of_shard(node, shard, last))
+    if (has_known_leader(cluster, shard))
+        return shard_leader(cluster->shards[shard]);
+    if (last != 0 && !exec_shard_waits_for_leader(cluster->exec, shard) &&
+        is_member_of_shard(cluster, shard, last))
         return last;
-    return is_member_of_shard(node, shard, own) ? own : members->at[0].node;
+    return is_member_of_shard(cluster, shard, own) ? own : members->at[0].node;
 }
 
 /* Returns how many shards have the node `id` as their master. A node that is the master of no shard
  * is a replica. */
-static uint32_t count_mastered_shards(const struct node *node, uint64_t id)
+static uint32_t count_mastered_shards(const struct cluster_state *cluster, uint64_t id)
 {
-    ASSERT(id != 0);
     uint32_t count = 0;
-    for (uint32_t shard = 0; shard < node->shard_count; shard++)
-        count += master_of_shard(node, shard) == id;
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++)
+        count += master_of_shard(cluster, shard) == id;
     return count;
 }
 
-static int first_slot(const struct node *node, uint32_t shard)
+static int first_slot(const struct cluster_state *cluster, uint32_t shard)
 {
-    ASSERT(shard < node->shard_count);
-    return router_first_slot(node->shard_count, shard);
+    return router_first_slot(cluster->shard_count, shard);
 }
 
 /* The shards have consecutive ranges of slots, so a range ends where the next one begins. */
-static int last_slot(const struct node *node, uint32_t shard)
+static int last_slot(const struct cluster_state *cluster, uint32_t shard)
 {
-    ASSERT(shard < node->shard_count);
-    return shard + 1 < node->shard_count ? first_slot(node, shard + 1) - 1 : SLOT_COUNT - 1;
-}
-
-/* True if the control channel to the node is connected. Always true for this node. */
-bool node_is_linked(const struct node *node, uint64_t id, uint64_t *contact_us)
-{
-    ASSERT(id != 0);
-    struct peers_status status;
-    *contact_us = node->now.boot_us;
-    if (id == node->identity.node_id)
-        return true;
-    if (node->peers == NULL || !peers_status(node->peers, id, &status))
-        return false;
-    *contact_us = status.contact_us;
-    return status.is_linked[PEERS_CONTROL];
+    return shard + 1 < cluster->shard_count ? first_slot(cluster, shard + 1) - 1 : SLOT_COUNT - 1;
 }
 
 /* True if the node has been unreachable for cluster-node-timeout. Clients should then stop using
  * it. */
-static bool has_timed_out(const struct node *node, uint64_t id)
+static bool has_timed_out(const struct cluster_state *cluster, uint64_t id)
 {
-    ASSERT(id != 0);
-    uint64_t contact_us, timeout_us = (uint64_t)node->config->cluster_node_timeout_ms * 1000;
-    if (node_is_linked(node, id, &contact_us))
+    uint64_t contact_us, timeout_us = (uint64_t)cluster->config->cluster_node_timeout_ms * 1000;
+    if (cluster_is_linked(cluster, id, &contact_us))
         return false;
     /* After the start, every node gets the full time to connect. */
-    uint64_t since_us = contact_us > node->start_us ? contact_us : node->start_us;
-    ASSERT(since_us <= node->now.boot_us);
-    return node->now.boot_us - since_us >= timeout_us;
+    uint64_t since_us = contact_us > cluster->start_us ? contact_us : cluster->start_us;
+    ASSERT(since_us <= cluster->now->boot_us);
+    return cluster->now->boot_us - since_us >= timeout_us;
 }
 
 /* Returns the epoch of a node: the highest term of the shards that it leads, or the term of shard 0
  * if the node leads no shard. */
-static uint64_t epoch_of_node(const struct node *node, uint64_t id)
+static uint64_t epoch_of_node(const struct cluster_state *cluster, uint64_t id)
 {
-    ASSERT(id != 0);
     uint64_t epoch = 0;
-    for (uint32_t shard = 0; shard < node->shard_count; shard++) {
-        uint64_t term = shard_term(node->shards[shard]);
-        if (master_of_shard(node, shard) == id && term > epoch)
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+        uint64_t term = shard_term(cluster->shards[shard]);
+        if (master_of_shard(cluster, shard) == id && term > epoch)
             epoch = term;
     }
-    return epoch != 0 ? epoch : shard_term(node->shards[0]);
+    return epoch != 0 ? epoch : shard_term(cluster->shards[0]);
 }
 
 /* ---- CLUSTER SLOTS and SHARDS ---- */
@@ -200,43 +120,42 @@ static uint64_t epoch_of_node(const struct node *node, uint64_t id)
 /* Returns the port of the member that this client can use. For a client with TLS this is the TLS
  * port. If that port is unknown, returns the port in the log: nodes without a plain port store
  * their TLS port there. */
-static uint16_t port_for_client(const struct node *node, const struct call *c,
+static uint16_t port_for_client(const struct cluster_state *cluster, const struct call *c,
                                 const struct member *member)
 {
-    ASSERT(c->session != NULL);
     uint16_t port = 0;
     if (c->session->peer.has_tls)
-        port = membership_tls_port(node->membership, member->node);
+        port = membership_tls_port(cluster->membership, member->node);
     return port != 0 ? port : member->port;
 }
 
 /* Appends a node as CLUSTER SLOTS shows it: address, port, name and metadata. */
-static void reply_slots_node(const struct node *node, struct call *c, const struct member *member)
+static void reply_slots_node(const struct cluster_state *cluster, struct call *c,
+                             const struct member *member)
 {
-    ASSERT(member->node != 0);
-    char id[ID_SIZE + 1];
-    write_member_name(member, id);
+    char id[CLUSTER_NAME_SIZE + 1];
+    cluster_write_member_name(member, id);
     reply_array(&c->reply, 4);
     reply_bulk_string(&c->reply, member->host);
-    reply_int(&c->reply, port_for_client(node, c, member));
+    reply_int(&c->reply, port_for_client(cluster, c, member));
     reply_bulk_string(&c->reply, id);
     reply_map(&c->reply, 0); /* no further metadata, such as a host name */
 }
 
 /* Writes the voters of a shard, the master first, and returns their number. */
-static uint32_t list_voters(const struct node *node, uint32_t shard, struct members *out)
+static uint32_t list_voters(const struct cluster_state *cluster, uint32_t shard,
+                            struct members *out)
 {
-    ASSERT(shard < node->shard_count);
-    const struct members *members = shard_members(node->shards[shard]);
-    uint64_t leader = master_of_shard(node, shard);
+    const struct members *members = shard_members(cluster->shards[shard]);
+    uint64_t leader = master_of_shard(cluster, shard);
     *out = (struct members){0};
     for (uint32_t i = 0; i < members->count; i++) {
         if (members->at[i].node == leader)
-            out->at[out->count++] = with_current_address(node, &members->at[i]);
+            out->at[out->count++] = cluster_with_current_address(cluster, &members->at[i]);
     }
     for (uint32_t i = 0; i < members->count; i++) {
         if (members->at[i].node != leader && members->at[i].is_voter)
-            out->at[out->count++] = with_current_address(node, &members->at[i]);
+            out->at[out->count++] = cluster_with_current_address(cluster, &members->at[i]);
     }
     ASSERT(out->count <= members->count);
     return out->count;
@@ -246,34 +165,34 @@ static uint32_t list_voters(const struct node *node, uint32_t shard, struct memb
  * listed as a replica, because a Redis node is either a master or a replica. The client redis-py
  * uses the role of a node in the first range for all ranges. If a master were a replica in the
  * first range, redis-py would skip it in commands for all masters (DBSIZE, KEYS, FLUSHALL). */
-static void reply_slots_range(const struct node *node, struct call *c, uint32_t shard)
+static void reply_slots_range(const struct cluster_state *cluster, struct call *c, uint32_t shard)
 {
-    ASSERT(master_of_shard(node, shard) != 0);
+    ASSERT(master_of_shard(cluster, shard) != 0);
     struct members voters;
-    uint32_t all = list_voters(node, shard, &voters), count = 1;
+    uint32_t all = list_voters(cluster, shard, &voters), count = 1;
     ASSERT(all > 0); /* the Raft core accepts no configuration without a voter */
     for (uint32_t i = 1; i < all; i++) {
-        if (count_mastered_shards(node, voters.at[i].node) == 0 &&
-            !has_timed_out(node, voters.at[i].node))
+        if (count_mastered_shards(cluster, voters.at[i].node) == 0 &&
+            !has_timed_out(cluster, voters.at[i].node))
             voters.at[count++] = voters.at[i];
     }
     reply_array(&c->reply, 2 + count);
-    reply_int(&c->reply, first_slot(node, shard));
-    reply_int(&c->reply, last_slot(node, shard));
+    reply_int(&c->reply, first_slot(cluster, shard));
+    reply_int(&c->reply, last_slot(cluster, shard));
     for (uint32_t i = 0; i < count; i++)
-        reply_slots_node(node, c, &voters.at[i]);
+        reply_slots_node(cluster, c, &voters.at[i]);
 }
 
 /* CLUSTER SLOTS. Clients take the first node of a range as its master. */
-static void reply_cluster_slots(const struct node *node, struct call *c)
+void cluster_reply_slots(struct call *c)
 {
-    ASSERT(node->shard_count > 0);
+    const struct cluster_state *cluster = call_context(c);
     size_t mark = reply_defer(&c->reply);
     size_t count = 0;
-    for (uint32_t shard = 0; shard < node->shard_count; shard++) {
-        if (master_of_shard(node, shard) == 0)
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+        if (master_of_shard(cluster, shard) == 0)
             continue;
-        reply_slots_range(node, c, shard);
+        reply_slots_range(cluster, c, shard);
         count++;
     }
     reply_defer_array(&c->reply, mark, count);
@@ -281,14 +200,13 @@ static void reply_cluster_slots(const struct node *node, struct call *c)
 
 /* Appends a node as CLUSTER SHARDS shows it. Health has only two values here: Redis also has
  * "loading", but a node that still receives its data is linked and counts as online. */
-static void reply_shards_node(const struct node *node, struct call *c, const struct member *member,
-                              uint64_t leader, uint64_t offset)
+static void reply_shards_node(const struct cluster_state *cluster, struct call *c,
+                              const struct member *member, uint64_t leader, uint64_t offset)
 {
-    ASSERT(member->node != 0);
-    char id[ID_SIZE + 1];
+    char id[CLUSTER_NAME_SIZE + 1];
     uint64_t contact_us;
-    uint16_t tls_port = membership_tls_port(node->membership, member->node);
-    write_member_name(member, id);
+    uint16_t tls_port = membership_tls_port(cluster->membership, member->node);
+    cluster_write_member_name(member, id);
     reply_map(&c->reply, tls_port != 0 ? 8 : 7);
     reply_bulk_string(&c->reply, "id");
     reply_bulk_string(&c->reply, id);
@@ -308,44 +226,44 @@ static void reply_shards_node(const struct node *node, struct call *c, const str
     reply_int(&c->reply, (int64_t)offset);
     reply_bulk_string(&c->reply, "health");
     reply_bulk_string(&c->reply,
-                      node_is_linked(node, member->node, &contact_us) ? "online" : "fail");
+                      cluster_is_linked(cluster, member->node, &contact_us) ? "online" : "fail");
 }
 
 /* Returns the last log index that a member has stored. Only the leader knows it for other members.
  * On other nodes the result is the commit index, as an estimate. */
-static uint64_t replication_offset_of(const struct node *node, uint32_t shard, uint64_t id)
+static uint64_t replication_offset_of(const struct cluster_state *cluster, uint32_t shard,
+                                      uint64_t id)
 {
-    ASSERT(shard < node->shard_count && id != 0);
-    if (id == node->identity.node_id)
-        return shard_last_index(node->shards[shard]);
+    if (id == cluster->identity->node_id)
+        return shard_last_index(cluster->shards[shard]);
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-    size_t count = shard_peers(node->shards[shard], peers);
+    size_t count = shard_peers(cluster->shards[shard], peers);
     for (size_t i = 0; i < count; i++) {
         if (peers[i].id == id)
             return peers[i].match;
     }
-    return shard_commit_index(node->shards[shard]);
+    return shard_commit_index(cluster->shards[shard]);
 }
 
 /* CLUSTER SHARDS. The reply has one entry for each shard, so a node that leads several shards is in
  * several entries. Redis has one entry for each master. */
-static void reply_cluster_shards(const struct node *node, struct call *c)
+void cluster_reply_shards(struct call *c)
 {
-    ASSERT(node->shard_count > 0);
-    reply_array(&c->reply, node->shard_count);
-    for (uint32_t shard = 0; shard < node->shard_count; shard++) {
+    const struct cluster_state *cluster = call_context(c);
+    reply_array(&c->reply, cluster->shard_count);
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
         struct members voters;
-        uint32_t count = list_voters(node, shard, &voters);
+        uint32_t count = list_voters(cluster, shard, &voters);
         reply_map(&c->reply, 2);
         reply_bulk_string(&c->reply, "slots");
         reply_array(&c->reply, 2);
-        reply_int(&c->reply, first_slot(node, shard));
-        reply_int(&c->reply, last_slot(node, shard));
+        reply_int(&c->reply, first_slot(cluster, shard));
+        reply_int(&c->reply, last_slot(cluster, shard));
         reply_bulk_string(&c->reply, "nodes");
         reply_array(&c->reply, count);
         for (uint32_t i = 0; i < count; i++)
-            reply_shards_node(node, c, &voters.at[i], master_of_shard(node, shard),
-                              replication_offset_of(node, shard, voters.at[i].node));
+            reply_shards_node(cluster, c, &voters.at[i], master_of_shard(cluster, shard),
+                              replication_offset_of(cluster, shard, voters.at[i].node));
     }
 }
 
@@ -353,21 +271,21 @@ static void reply_cluster_shards(const struct node *node, struct call *c)
 
 /* Returns the master of a replica. Returns NULL if the node is a master itself, or if shard 0 has
  * no members. */
-static const struct member *master_of_replica(const struct node *node,
+static const struct member *master_of_replica(const struct cluster_state *cluster,
                                               const struct members *members, uint64_t id)
 {
-    return count_mastered_shards(node, id) > 0 ? NULL
-                                               : members_find(members, master_of_shard(node, 0));
+    return count_mastered_shards(cluster, id) > 0
+               ? NULL
+               : members_find(members, master_of_shard(cluster, 0));
 }
 
 /* Appends the slots of a master as ranges, in the syntax of CLUSTER NODES. */
-static void append_slot_ranges(const struct node *node, uint64_t id, struct buf *out)
+static void append_slot_ranges(const struct cluster_state *cluster, uint64_t id, struct buf *out)
 {
-    ASSERT(id != 0);
-    for (uint32_t shard = 0; shard < node->shard_count; shard++) {
-        if (master_of_shard(node, shard) != id)
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+        if (master_of_shard(cluster, shard) != id)
             continue;
-        int first = first_slot(node, shard), last = last_slot(node, shard);
+        int first = first_slot(cluster, shard), last = last_slot(cluster, shard);
         ASSERT(first <= last); /* there are more slots than shards */
         if (first == last)
             buf_printf(out, " %d", first);
@@ -378,39 +296,39 @@ static void append_slot_ranges(const struct node *node, uint64_t id, struct buf 
 
 /* Appends one line of CLUSTER NODES. The fields are positional: id, address, flags, master, ping,
  * pong, epoch, link state, slots. */
-static void append_node_line(const struct node *node, const struct call *c,
+static void append_node_line(const struct cluster_state *cluster, const struct call *c,
                              const struct members *members, const struct member *member,
                              struct buf *out)
 {
-    ASSERT(member->node != 0 && members->count > 0);
-    char id[ID_SIZE + 1], master_id[ID_SIZE + 1] = "-";
+    char id[CLUSTER_NAME_SIZE + 1], master_id[CLUSTER_NAME_SIZE + 1] = "-";
     uint64_t contact_us;
-    bool is_us = member->node == node->identity.node_id;
-    bool leads = count_mastered_shards(node, member->node) > 0;
-    bool is_there = node_is_linked(node, member->node, &contact_us);
+    bool is_us = member->node == cluster->identity->node_id;
+    bool leads = count_mastered_shards(cluster, member->node) > 0;
+    bool is_there = cluster_is_linked(cluster, member->node, &contact_us);
     /* The flag "fail?" means a suspicion: there is no link, but the timeout has not passed yet. */
-    const char *health = has_timed_out(node, member->node) ? ",fail" : is_there ? "" : ",fail?";
-    const struct member *master = master_of_replica(node, members, member->node);
-    write_member_name(member, id);
+    const char *health = has_timed_out(cluster, member->node) ? ",fail" : is_there ? "" : ",fail?";
+    const struct member *master = master_of_replica(cluster, members, member->node);
+    cluster_write_member_name(member, id);
     if (master != NULL)
-        write_member_name(master, master_id);
+        cluster_write_member_name(master, master_id);
     uint64_t pong_ms = 0;
-    if (!is_us && contact_us != 0 && contact_us <= node->now.boot_us)
-        pong_ms = (node->now.wall_us - (node->now.boot_us - contact_us)) / 1000;
+    if (!is_us && contact_us != 0 && contact_us <= cluster->now->boot_us)
+        pong_ms = (cluster->now->wall_us - (cluster->now->boot_us - contact_us)) / 1000;
     buf_printf(out, "%s %s:%u@%u %s%s%s %s 0 %llu %llu %s", id, member->host,
-               port_for_client(node, c, member), member->peer_port, is_us ? "myself," : "",
+               port_for_client(cluster, c, member), member->peer_port, is_us ? "myself," : "",
                leads ? "master" : "slave", health, master_id, (ull)pong_ms,
-               (ull)epoch_of_node(node, member->node), is_there ? "connected" : "disconnected");
-    append_slot_ranges(node, member->node, out);
+               (ull)epoch_of_node(cluster, member->node), is_there ? "connected" : "disconnected");
+    append_slot_ranges(cluster, member->node, out);
 }
 
 /* CLUSTER NODES. The reply has one line for each member of shard 0, including learners. */
-static void reply_cluster_nodes(const struct node *node, struct call *c)
+void cluster_reply_nodes(struct call *c)
 {
+    const struct cluster_state *cluster = call_context(c);
     struct buf text = {0};
-    struct members members = node_current_members(node);
+    struct members members = cluster_current_members(cluster);
     for (uint32_t i = 0; i < members.count; i++) {
-        append_node_line(node, c, &members, &members.at[i], &text);
+        append_node_line(cluster, c, &members, &members.at[i], &text);
         buf_append_u8(&text, '\n');
     }
     reply_verbatim(&c->reply, "txt", buf_bytes(&text));
@@ -418,26 +336,26 @@ static void reply_cluster_nodes(const struct node *node, struct call *c)
 }
 
 /* CLUSTER REPLICAS. The reply has the nodes whose master is the named node (master_of_replica). */
-static void reply_cluster_replicas(const struct node *node, struct call *c)
+void cluster_reply_replicas(struct call *c)
 {
-    ASSERT(c->argc == 3);
-    struct members members = node_current_members(node);
+    const struct cluster_state *cluster = call_context(c);
+    struct members members = cluster_current_members(cluster);
     const struct member *named = find_member_by_name(&members, c->argv[2]);
     if (named == NULL) {
         reply_unknown_node(c);
         return;
     }
-    if (count_mastered_shards(node, named->node) == 0) {
+    if (count_mastered_shards(cluster, named->node) == 0) {
         call_error(c, "ERR The specified node is not a master");
         return;
     }
     size_t mark = reply_defer(&c->reply);
     size_t count = 0;
     for (uint32_t i = 0; i < members.count; i++) {
-        if (master_of_replica(node, &members, members.at[i].node) != named)
+        if (master_of_replica(cluster, &members, members.at[i].node) != named)
             continue;
         struct buf line = {0};
-        append_node_line(node, c, &members, &members.at[i], &line);
+        append_node_line(cluster, c, &members, &members.at[i], &line);
         reply_bulk(&c->reply, buf_bytes(&line));
         buf_free(&line);
         count++;
@@ -447,10 +365,10 @@ static void reply_cluster_replicas(const struct node *node, struct call *c)
 
 /* CLUSTER COUNT-FAILURE-REPORTS. Always 0, because Raft has no failure reports. Monitoring tools
  * request the number. */
-static void reply_cluster_failure_reports(const struct node *node, struct call *c)
+void cluster_reply_failure_reports(struct call *c)
 {
-    ASSERT(c->argc == 3);
-    struct members members = node_current_members(node);
+    const struct cluster_state *cluster = call_context(c);
+    struct members members = cluster_current_members(cluster);
     if (find_member_by_name(&members, c->argv[2]) == NULL)
         reply_unknown_node(c);
     else
@@ -467,41 +385,42 @@ struct sums {
 
 /* Computes the numbers of CLUSTER INFO. Tools treat the cluster as broken unless all slots have a
  * leader. */
-static struct sums count_slots_and_leaders(const struct node *node)
+static struct sums count_slots_and_leaders(const struct cluster_state *cluster)
 {
     struct sums sums = {0};
-    const struct members *members = node_members(node);
-    for (uint32_t shard = 0; shard < node->shard_count; shard++) {
-        uint64_t term = shard_term(node->shards[shard]);
-        if (has_known_leader(node, shard))
-            sums.led_slots += last_slot(node, shard) - first_slot(node, shard) + 1;
+    const struct members *members = cluster_members(cluster);
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+        uint64_t term = shard_term(cluster->shards[shard]);
+        if (has_known_leader(cluster, shard))
+            sums.led_slots += last_slot(cluster, shard) - first_slot(cluster, shard) + 1;
         if (term > sums.epoch)
             sums.epoch = term;
     }
     for (uint32_t i = 0; i < members->count; i++)
-        sums.leaders += count_mastered_shards(node, members->at[i].node) > 0;
+        sums.leaders += count_mastered_shards(cluster, members->at[i].node) > 0;
     ASSERT(sums.led_slots <= SLOT_COUNT);
-    ASSERT(sums.leaders <= node->shard_count); /* Each shard has one master. */
+    ASSERT(sums.leaders <= cluster->shard_count); /* Each shard has one master. */
     return sums;
 }
 
 /* CLUSTER INFO. The fields are those of Redis, because tools check cluster_state and the slot
  * counts. */
-static void reply_cluster_info(const struct node *node, struct call *c)
+void cluster_reply_info(struct call *c)
 {
+    const struct cluster_state *cluster = call_context(c);
     struct buf text = {0};
-    struct sums sums = count_slots_and_leaders(node);
+    struct sums sums = count_slots_and_leaders(cluster);
     ASSERT(sums.led_slots >= 0 && sums.led_slots <= SLOT_COUNT);
     struct peers_counters counters = {0};
-    if (node->peers != NULL)
-        counters = peers_counters(node->peers);
+    if (cluster->peers != NULL)
+        counters = peers_counters(cluster->peers);
     buf_printf(&text,
                "cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"
                "cluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\ncluster_known_nodes:%u\r\n"
                "cluster_size:%zu\r\ncluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\n",
                sums.led_slots == SLOT_COUNT ? "ok" : "fail", SLOT_COUNT, sums.led_slots,
-               SLOT_COUNT - sums.led_slots, node_members(node)->count, sums.leaders,
-               (ull)sums.epoch, (ull)epoch_of_node(node, node->identity.node_id));
+               SLOT_COUNT - sums.led_slots, cluster_members(cluster)->count, sums.leaders,
+               (ull)sums.epoch, (ull)epoch_of_node(cluster, cluster->identity->node_id));
     buf_printf(&text,
                "cluster_stats_messages_sent:%llu\r\ncluster_stats_messages_received:%llu\r\n"
                "total_cluster_links_buffer_limit_exceeded:0\r\n",
@@ -512,15 +431,15 @@ static void reply_cluster_info(const struct node *node, struct call *c)
 
 /* Appends one link as CLUSTER LINKS shows it. `queued` is the number of bytes that wait to be
  * sent. */
-static void reply_link(const struct node *node, struct call *c, const struct member *member,
-                       size_t queued)
+static void reply_link(const struct cluster_state *cluster, struct call *c,
+                       const struct member *member, size_t queued)
 {
-    ASSERT(member->node != node->identity.node_id);
-    char id[ID_SIZE + 1];
-    write_member_name(member, id);
+    ASSERT(member->node != cluster->identity->node_id);
+    char id[CLUSTER_NAME_SIZE + 1];
+    cluster_write_member_name(member, id);
     reply_map(&c->reply, 6);
     reply_bulk_string(&c->reply, "direction");
-    reply_bulk_string(&c->reply, node->identity.node_id < member->node ? "to" : "from");
+    reply_bulk_string(&c->reply, cluster->identity->node_id < member->node ? "to" : "from");
     reply_bulk_string(&c->reply, "node");
     reply_bulk_string(&c->reply, id);
     reply_bulk_string(&c->reply, "create-time");
@@ -535,20 +454,20 @@ static void reply_link(const struct node *node, struct call *c, const struct mem
 
 /* CLUSTER LINKS. There are four connections to each node, one for each channel. The node with the
  * smaller number opens them. */
-static void reply_cluster_links(const struct node *node, struct call *c)
+void cluster_reply_links(struct call *c)
 {
-    struct members members = node_current_members(node);
-    ASSERT(members.count <= MEMBERS_MAX);
+    const struct cluster_state *cluster = call_context(c);
+    struct members members = cluster_current_members(cluster);
     size_t mark = reply_defer(&c->reply);
     size_t count = 0;
     for (uint32_t i = 0; i < members.count; i++) {
         struct peers_status status;
-        if (node->peers == NULL || !peers_status(node->peers, members.at[i].node, &status))
+        if (cluster->peers == NULL || !peers_status(cluster->peers, members.at[i].node, &status))
             continue;
         for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
             if (!status.is_linked[channel])
                 continue;
-            reply_link(node, c, &members.at[i], status.queued[channel]);
+            reply_link(cluster, c, &members.at[i], status.queued[channel]);
             count++;
         }
     }
@@ -557,50 +476,25 @@ static void reply_cluster_links(const struct node *node, struct call *c)
 
 /* CLUSTER MYID. A node that is not a member of a shard yet uses the store id of its own
  * directory. */
-static void reply_cluster_myid(const struct node *node, struct call *c)
+void cluster_reply_myid(struct call *c)
 {
-    ASSERT(node->identity.node_id != 0);
-    char id[ID_SIZE + 1];
-    const struct member *own = members_find(node_members(node), node->identity.node_id);
-    struct member self;
-    node_describe_itself(node, &self);
-    write_member_name(own != NULL ? own : &self, id);
+    const struct cluster_state *cluster = call_context(c);
+    char id[CLUSTER_NAME_SIZE + 1];
+    const struct member *own = members_find(cluster_members(cluster), cluster->identity->node_id);
+    cluster_write_member_name(own != NULL ? own : membership_own_address(cluster->membership), id);
     reply_bulk_string(&c->reply, id);
 }
 
 /* CLUSTER MYSHARDID. A Redis node belongs to one shard, but this node has a copy of every shard. So
  * the reply names the first shard whose master is this node, or shard 0 if there is none. */
-static void reply_cluster_myshardid(const struct node *node, struct call *c)
+void cluster_reply_myshardid(struct call *c)
 {
-    ASSERT(node->identity.node_id != 0);
-    char id[ID_SIZE + 1];
+    const struct cluster_state *cluster = call_context(c);
+    char id[CLUSTER_NAME_SIZE + 1];
     uint32_t shard = 0;
-    while (shard < node->shard_count && master_of_shard(node, shard) != node->identity.node_id)
+    while (shard < cluster->shard_count &&
+           master_of_shard(cluster, shard) != cluster->identity->node_id)
         shard++;
-    node_write_shard_name(node, shard < node->shard_count ? shard : 0, id);
+    cluster_write_shard_name(cluster, shard < cluster->shard_count ? shard : 0, id);
     reply_bulk_string(&c->reply, id);
-}
-
-void node_reply_cluster_command(struct node *node, struct call *c, enum admin_request what)
-{
-    if (what == ADMIN_CLUSTER_COUNT_FAILURE_REPORTS)
-        reply_cluster_failure_reports(node, c);
-    else if (what == ADMIN_CLUSTER_INFO)
-        reply_cluster_info(node, c);
-    else if (what == ADMIN_CLUSTER_LINKS)
-        reply_cluster_links(node, c);
-    else if (what == ADMIN_CLUSTER_MYID)
-        reply_cluster_myid(node, c);
-    else if (what == ADMIN_CLUSTER_MYSHARDID)
-        reply_cluster_myshardid(node, c);
-    else if (what == ADMIN_CLUSTER_NODES)
-        reply_cluster_nodes(node, c);
-    else if (what == ADMIN_CLUSTER_REPLICAS)
-        reply_cluster_replicas(node, c);
-    else if (what == ADMIN_CLUSTER_SHARDS)
-        reply_cluster_shards(node, c);
-    else if (what == ADMIN_CLUSTER_SLOTS)
-        reply_cluster_slots(node, c);
-    else
-        UNREACHABLE(); /* admin/raft_changes.c executes the subcommands of RAFT */
 }

@@ -1,59 +1,54 @@
-/* Provides the data for WAIT and WAITAOF: whether the writes of a connection are applied, synced on
- * this node, and stored by other voters. */
-#include "base/mem.h"
-#include "node/internal.h"
 #include "admin/durability.h"
 
-/* Records the log position up to which a connection's writes must be stored. `written` has a bit
- * for each shard that the connection wrote to. For such a shard the position is the newest entry
- * that this node has executed, which includes all earlier writes. */
-static void record_written_positions(void *ctx, uint64_t since_us, uint64_t written,
-                                     struct durable_point *out)
+#include "base/mem.h"
+
+/* For each shard, the position is the newest entry that this node has executed, which includes all
+ * earlier writes. */
+void durability_capture(const struct cluster_state *cluster, uint64_t since_us, uint64_t written,
+                        struct durable_point *out)
 {
-    const struct node *node = ctx;
-    ASSERT(node->exec != NULL);
-    *out = (struct durable_point){.indexes = mem_alloc(node->shard_count * sizeof(uint64_t))};
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    *out = (struct durable_point){.indexes = mem_alloc(cluster->shard_count * sizeof(uint64_t))};
+    for (uint32_t id = 0; id < cluster->shard_count; id++) {
         bool is_written = (written >> (id % 64) & 1) != 0;
-        if (!is_written || !exec_newest_executed_index(node->exec, id, since_us, &out->indexes[id]))
+        if (!is_written ||
+            !exec_newest_executed_index(cluster->exec, id, since_us, &out->indexes[id]))
             out->indexes[id] = DURABLE_UNTOUCHED;
     }
 }
 
 /* True if all writes are applied on this node. Only then is it certain that they are committed. */
-static bool are_writes_applied(const struct node *node, const struct durable_point *point)
+static bool are_writes_applied(const struct cluster_state *cluster,
+                               const struct durable_point *point)
 {
-    ASSERT(point->indexes != NULL);
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    for (uint32_t id = 0; id < cluster->shard_count; id++) {
         if (point->indexes[id] != DURABLE_UNTOUCHED &&
-            point->indexes[id] > shard_applied_index(node->shards[id]))
+            point->indexes[id] > shard_applied_index(cluster->shards[id]))
             return false;
     }
     return true;
 }
 
 /* True if another node leads the shard. False during an election, because this node may win it. */
-static bool has_other_leader_now(const struct node *node, uint32_t id)
+static bool has_other_leader_now(const struct cluster_state *cluster, uint32_t id)
 {
-    ASSERT(id < node->shard_count);
-    return shard_lead_term(node->shards[id]) == 0 && !exec_shard_waits_for_leader(node->exec, id);
+    return shard_lead_term(cluster->shards[id]) == 0 &&
+           !exec_shard_waits_for_leader(cluster->exec, id);
 }
 
 /* True if another node leads a shard that the connection wrote to. If the connection wrote nothing,
  * true if this node leads no shard. */
-static bool other_node_leads_written_shard(const struct node *node,
+static bool other_node_leads_written_shard(const struct cluster_state *cluster,
                                            const struct durable_point *point)
 {
-    ASSERT(point->indexes != NULL);
     uint32_t written = 0, other = 0, other_written = 0;
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    for (uint32_t id = 0; id < cluster->shard_count; id++) {
         bool is_written = point->indexes[id] != DURABLE_UNTOUCHED;
-        bool has_other_leader = has_other_leader_now(node, id);
+        bool has_other_leader = has_other_leader_now(cluster, id);
         written += is_written;
         other += has_other_leader;
         other_written += is_written && has_other_leader;
     }
-    return written == 0 ? other == node->shard_count : other_written > 0;
+    return written == 0 ? other == cluster->shard_count : other_written > 0;
 }
 
 /* Returns the number of voters. Learners are not included, because they are not part of a quorum
@@ -61,7 +56,6 @@ static bool other_node_leads_written_shard(const struct node *node,
 static uint32_t count_voters(const struct shard *shard)
 {
     const struct members *members = shard_members(shard);
-    ASSERT(members->count <= MEMBERS_MAX);
     uint32_t voters = 0;
     for (uint32_t i = 0; i < members->count; i++)
         voters += members->at[i].is_voter;
@@ -96,46 +90,29 @@ static uint64_t newest_filled_batch(const struct wal *wal)
     return wal_collecting_batch(wal) - (wal_collected_bytes(wal) == 0);
 }
 
-/* Returns how durable the writes are. The number of other voters is the lowest of all shards,
+/* The number of other voters is the lowest of all shards,
  * because a client waits for all its writes together. */
-static struct durable_state check_durability(void *ctx, struct durable_point *point)
+struct durable_state durability_check(const struct cluster_state *cluster,
+                                      struct durable_point *point)
 {
-    const struct node *node = ctx;
-    ASSERT(point->indexes != NULL);
-    bool has_other_leader = other_node_leads_written_shard(node, point);
-    if (!are_writes_applied(node, point))
+    bool has_other_leader = other_node_leads_written_shard(cluster, point);
+    if (!are_writes_applied(cluster, point))
         return (struct durable_state){.is_led_elsewhere = has_other_leader};
     /* The first call stores the number of the batch. Otherwise each later call would also wait for
      * the newer writes of other clients. */
     if (point->log_batch == 0)
-        point->log_batch = newest_filled_batch(node->wal);
-    ASSERT(point->log_batch <= wal_collecting_batch(node->wal));
+        point->log_batch = newest_filled_batch(cluster->wal);
+    ASSERT(point->log_batch <= wal_collecting_batch(cluster->wal));
     uint32_t others = UINT32_MAX;
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        uint32_t here = count_other_copies(node->shards[id], point->indexes[id]);
+    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+        uint32_t here = count_other_copies(cluster->shards[id], point->indexes[id]);
         others = here < others ? here : others;
     }
     ASSERT(others <= RAFT_MEMBERS_MAX);
     return (struct durable_state){
         .is_led_elsewhere = has_other_leader,
         .is_applied = true,
-        .is_synced = wal_synced_batch(node->wal) >= point->log_batch,
+        .is_synced = wal_synced_batch(cluster->wal) >= point->log_batch,
         .others = others,
     };
-}
-
-/* Requests a sync of the log. Otherwise, with appendfsync everysec or no, WAITAOF would wait for
- * the next periodic sync. */
-static void sync_log(void *ctx)
-{
-    const struct node *node = ctx;
-    wal_request_sync(node->wal);
-}
-
-void node_register_durability(struct node *node)
-{
-    ASSERT(node->server != NULL && node->wal != NULL);
-    server_register_durability_functions(
-        node->server,
-        (struct durability){node, record_written_positions, check_durability, sync_log});
 }

@@ -1,11 +1,8 @@
-/* Functions with which WAIT and WAITAOF find out how many disks and nodes have stored the executed
- * writes. The node registers them, because the log and the members belong to the node. */
+/* Finds out for WAIT and WAITAOF whether the writes of a connection are applied, synced on this
+ * node, and stored by other voters. */
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
-
-struct server;
+#include "admin/cluster_state.h"
 
 #define DURABLE_UNTOUCHED UINT64_MAX
 
@@ -24,24 +21,19 @@ struct durable_state {
     /* This node no longer leads one of the shards, so it receives no more acknowledgements for the
      * writes. */
     bool is_led_elsewhere;
-    bool is_applied; /* the writes are applied; if not, the fields below are unknown */
+    bool is_applied; /* the writes are applied; if not, the fields below are 0 */
     bool is_synced;  /* the writes are synced on this node */
     /* Number of other voters that have stored all these writes; whether they have also synced them
      * depends on their appendfsync. */
     uint32_t others;
 };
 
-struct durability {
-    void *ctx;
-    /* Sets *out to the writes that were executed until now. Called while requests are executed.
-     * since_us is the time when the connection was opened, in microseconds since boot. Bit N of
-     * `written` is set if the connection has written to a shard whose id modulo 64 is N. */
-    void (*capture)(void *ctx, uint64_t since_us, uint64_t written, struct durable_point *out);
-    /* Returns where these writes are stored now. O(shards). */
-    struct durable_state (*state)(void *ctx, struct durable_point *point);
-    void (*sync)(void *ctx); /* Requests a sync of the log, whatever the value of appendfsync is. */
-};
+/* Sets *out to the writes that were executed until now. since_us is the time when the connection
+ * was opened, in microseconds since boot. Bit N of `written` is set if the connection has written
+ * to a shard whose id modulo 64 is N. */
+void durability_capture(const struct cluster_state *cluster, uint64_t since_us, uint64_t written,
+                        struct durable_point *out);
 
-/* Registers the functions. Borrows ctx. Called once. Without this call, WAIT and WAITAOF report
- * that no node has stored the writes. */
-void server_register_durability_functions(struct server *server, struct durability durability);
+/* Returns where these writes are stored now. O(shards). */
+struct durable_state durability_check(const struct cluster_state *cluster,
+                                      struct durable_point *point);

@@ -1,7 +1,8 @@
 /* FAILOVER of Redis: the leader transfers its leadership to another voter. The transfer waits until
  * that voter has the complete log, so no write is lost, and FORCE has no effect. */
-#include "commands/call.h"
-#include "node/internal.h"
+#include "admin/failover.h"
+
+#include "admin/raft_changes.h"
 
 struct failover {
     bool is_abort, is_force, has_timeout;
@@ -46,46 +47,51 @@ static bool is_better(const struct raft_peer_status *a, const struct raft_peer_s
 
 /* Finds the voter that becomes the leader: the one at the given address, or the healthiest
  * reachable one that has most of the log. Returns 0 if there is none. */
-static uint64_t find_successor(const struct node *node, const struct failover *failover)
+static uint64_t find_successor(const struct cluster_state *cluster, const struct failover *failover)
 {
-    ASSERT(shard_may_execute(node->shards[0])); /* Only a leader knows the other members. */
+    ASSERT(shard_may_execute(cluster->shards[0])); /* Only a leader knows the other members. */
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     const struct raft_peer_status *best = NULL;
-    size_t count = shard_peers(node->shards[0], peers);
+    size_t count = shard_peers(cluster->shards[0], peers);
     for (size_t i = 0; i < count; i++) {
-        const struct member *member = members_find(node_members(node), peers[i].id);
+        const struct member *member = members_find(cluster_members(cluster), peers[i].id);
         bool is_named =
             failover->host.size == 0 || (member != NULL && member->port == failover->port &&
                                          bytes_is_word(failover->host, member->host));
         if (is_named && peers[i].is_voter && (best == NULL || is_better(&peers[i], best)) &&
-            membership_can_reach(node->membership, node->now.boot_us, peers[i].id))
+            membership_can_reach(cluster->membership, cluster->now->boot_us, peers[i].id))
             best = &peers[i];
     }
-    ASSERT(best == NULL || best->id != node->identity.node_id);
+    ASSERT(best == NULL || best->id != cluster->identity->node_id);
     return best == NULL ? 0 : best->id;
 }
 
 /* With several shards, each node leads some of them, and the nodes balance their leaderships. */
-void node_fail_over(struct node *node, struct call *c)
+void failover_command(struct call *c)
 {
+    const struct cluster_state *cluster = call_context(c);
     struct failover failover;
+    if (cluster->config->cluster_enabled) {
+        call_error(c, "ERR FAILOVER not allowed in cluster mode.");
+        return;
+    }
     if (!parse_failover(c, &failover))
         return;
     if (failover.is_abort)
         call_error(c, "ERR No failover in progress.");
-    else if (node_members(node)->count == 1)
+    else if (cluster_members(cluster)->count == 1)
         call_error(c, "ERR FAILOVER requires connected replicas.");
     else if (failover.is_force && (!failover.has_timeout || failover.host.size == 0))
         call_error(c, "ERR FAILOVER with force option requires both a timeout and target HOST and "
                       "IP.");
-    else if (node->shard_count > 1)
+    else if (cluster->shard_count > 1)
         call_error(c, "ERR FAILOVER is not possible with several shards; use RAFT TRANSFER");
-    else if (!shard_may_execute(node->shards[0]))
+    else if (!shard_may_execute(cluster->shards[0]))
         call_error(c, "ERR another node leads the shard: RAFT MEMBERS shows to which node you can "
                       "send FAILOVER");
-    else if (find_successor(node, &failover) == 0)
+    else if (find_successor(cluster, &failover) == 0)
         call_error(c, failover.host.size > 0 ? "ERR FAILOVER target HOST and PORT is not a replica."
                                              : "ERR FAILOVER requires connected replicas.");
     else
-        node_transfer_leaderships(node, c, find_successor(node, &failover));
+        raft_transfer_leaderships(cluster, c, find_successor(cluster, &failover));
 }

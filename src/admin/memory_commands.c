@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "admin/memory_report.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/generic/generic_commands.h"
@@ -10,17 +11,10 @@
 #include "keyspace/hot.h"
 #include "script/engine.h"
 #include "server/metrics.h"
-#include "admin/memory_report.h"
-#include "server/state.h"
 
 typedef unsigned long long ull; /* the type for %llu in printf */
 
 /* ---- MEMORY STATS ---- */
-
-static double ratio(uint64_t a, uint64_t b)
-{
-    return b == 0 ? 1 : (double)a / (double)b;
-}
 
 /* Writes fields of a map and counts them. */
 struct fields {
@@ -49,7 +43,7 @@ static void add_overhead(struct fields *fields, const char *name, const char *ra
 {
     char text[64];
     (void)snprintf(text, sizeof(text), "%s%s", name, ratio_suffix);
-    add_double(fields, text, ratio(outer, inner));
+    add_double(fields, text, memory_ratio(outer, inner));
     (void)snprintf(text, sizeof(text), "%s.bytes", name);
     add_number(fields, text, outer - inner);
 }
@@ -95,8 +89,8 @@ static void add_allocator(struct fields *fields, const struct memory_figures *fi
 
 static void memory_stats(struct call *c)
 {
-    struct server *server = c->session->server;
-    struct memory_figures figures = info_measure_memory(server);
+    struct memory_report *report = call_context(c);
+    struct memory_figures figures = memory_report_measure(report);
     size_t mark = reply_defer(&c->reply);
     struct fields fields = {.reply = &c->reply};
     uint64_t keys;
@@ -105,18 +99,19 @@ static void memory_stats(struct call *c)
     add_number(&fields, "startup.allocated", figures.startup);
     add_number(&fields, "replication.backlog", 0);
     add_number(&fields, "clients.slaves", 0);
-    add_number(&fields, "clients.normal", info_clients_memory(server));
+    add_number(&fields, "clients.normal", server_clients_memory(report->server));
     add_number(&fields, "cluster.links", 0);
     add_number(&fields, "aof.buffer", 0);
-    add_number(&fields, "lua.caches", script_engine_memory(exec_script_engine(server->exec)));
+    add_number(&fields, "lua.caches",
+               script_engine_memory(exec_script_engine(report->cluster->exec)));
     add_number(&fields, "functions.caches", 0);
-    uint64_t in_memory = add_databases(&fields, server->exec, &keys);
+    uint64_t in_memory = add_databases(&fields, report->cluster->exec, &keys);
     add_number(&fields, "overhead.total", figures.used - figures.dataset);
     add_number(&fields, "keys.count", keys);
     add_number(&fields, "keys.bytes-per-key", in_memory == 0 ? 0 : figures.dataset / in_memory);
     add_number(&fields, "dataset.bytes", figures.dataset);
-    add_double(&fields, "dataset.percentage", info_dataset_percent(&figures));
-    add_double(&fields, "peak.percentage", 100 * ratio(figures.used, figures.peak));
+    add_double(&fields, "dataset.percentage", memory_dataset_percent(&figures));
+    add_double(&fields, "peak.percentage", 100 * memory_ratio(figures.used, figures.peak));
     add_allocator(&fields, &figures);
     reply_defer_map(&c->reply, mark, fields.count);
 }
@@ -129,17 +124,17 @@ enum {
 };
 
 /* Appends a paragraph for each unusual figure, with what an operator can do. */
-static void append_problems(struct server *server, const struct memory_figures *figures,
-                            struct buf *out)
+static void append_problems(const struct memory_report *report,
+                            const struct memory_figures *figures, struct buf *out)
 {
     const struct memory_allocator *allocator = &figures->allocator;
-    uint64_t clients = info_clients_memory(server);
+    uint64_t clients = server_clients_memory(report->server);
     if (figures->peak > figures->used + figures->used / 2)
         buf_printf(out,
                    "* Peak: the server once used %llu bytes, and now %llu. MEMORY PURGE returns "
                    "unused pages to the kernel.\n",
                    (ull)figures->peak, (ull)figures->used);
-    if (ratio(allocator->active, allocator->allocated) > 1.4)
+    if (memory_ratio(allocator->active, allocator->allocated) > 1.4)
         buf_printf(out,
                    "* Fragmentation: %llu bytes are in pages that are only partly used. A restart "
                    "frees them.\n",
@@ -156,11 +151,11 @@ static void append_problems(struct server *server, const struct memory_figures *
 
 static void memory_doctor(struct call *c)
 {
-    struct server *server = c->session->server;
-    struct memory_figures figures = info_measure_memory(server);
+    struct memory_report *report = call_context(c);
+    struct memory_figures figures = memory_report_measure(report);
     struct buf text = {0};
     if (figures.peak >= SMALL_BYTES)
-        append_problems(server, &figures, &text);
+        append_problems(report, &figures, &text);
     if (text.size == 0)
         buf_printf(&text, "The server uses %llu bytes of memory; no problem was found.\n",
                    (ull)figures.used);

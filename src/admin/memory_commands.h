@@ -3,4 +3,4 @@
 
 #include "commands/command.h"
 
-extern const struct command memory_commands[];
+extern const struct command memory_commands[]; /* The context is the struct memory_report. */

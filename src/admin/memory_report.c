@@ -1,49 +1,15 @@
-/* The section "memory" of INFO. */
 #include "admin/memory_report.h"
-
-#include <stdio.h>
 
 #include "exec/records/script_changes.h"
 #include "script/engine.h"
 #include "server/commands/function_commands.h"
-#include "server/metrics.h"
-#include "server/state.h"
-
-typedef unsigned long long ull; /* the type for %llu in printf */
-
-enum { HUMAN_SIZE = 32 };
-
-/* Formats a size like the fields of INFO that end in "_human", such as "1.50M". */
-static const char *format_human_size(uint64_t size, char out[static HUMAN_SIZE])
-{
-    static const char units[] = "KMGTP";
-    if (size < 1024) {
-        (void)snprintf(out, HUMAN_SIZE, "%lluB", (ull)size);
-        return out;
-    }
-    double value = (double)size / 1024;
-    size_t unit = 0;
-    while (value >= 1024 && unit + 2 < sizeof(units)) {
-        value /= 1024;
-        unit++;
-    }
-    (void)snprintf(out, HUMAN_SIZE, "%.2f%c", value, units[unit]);
-    return out;
-}
-
-static void append_size_fields(struct buf *out, const char *name, uint64_t size)
-{
-    char text[HUMAN_SIZE];
-    buf_printf(out, "%s:%llu\r\n%s_human:%s\r\n", name, (ull)size, name,
-               format_human_size(size, text));
-}
 
 static uint64_t min(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
 
-static double ratio(uint64_t a, uint64_t b)
+double memory_ratio(uint64_t a, uint64_t b)
 {
     return b == 0 ? 1 : (double)a / (double)b;
 }
@@ -55,102 +21,187 @@ static uint64_t measure_used_memory(struct memory_allocator *allocator, uint64_t
     return memory_read_allocator_usage(allocator) ? allocator->allocated : resident;
 }
 
-struct memory_figures info_measure_memory(struct server *server)
+void memory_report_init(struct memory_report *report, const struct cluster_state *cluster,
+                        const struct server *server)
+{
+    struct memory_allocator allocator;
+    *report = (struct memory_report){.cluster = cluster, .server = server};
+    report->startup = measure_used_memory(&allocator, memory_resident_bytes());
+}
+
+struct memory_figures memory_report_measure(struct memory_report *report)
 {
     struct memory_figures figures = {.resident = memory_resident_bytes()};
     figures.used = measure_used_memory(&figures.allocator, figures.resident);
-    if (figures.used > server->memory_peak)
-        server->memory_peak = figures.used;
-    figures.peak = server->memory_peak;
-    figures.startup = min(server->memory_startup, figures.used);
-    figures.dataset = min(exec_hot_memory(server->exec), figures.used);
+    if (figures.used > report->peak)
+        report->peak = figures.used;
+    figures.peak = report->peak;
+    figures.startup = min(report->startup, figures.used);
+    figures.dataset = min(exec_hot_memory(report->cluster->exec), figures.used);
     return figures;
 }
 
-void info_record_start(struct server *server, struct turn_time now)
-{
-    ASSERT(server->started_us == 0);
-    struct memory_allocator allocator;
-    server->started_us = now.boot_us;
-    server->memory_startup = measure_used_memory(&allocator, memory_resident_bytes());
-}
-
-double info_dataset_percent(const struct memory_figures *figures)
+double memory_dataset_percent(const struct memory_figures *figures)
 {
     ASSERT(figures->startup <= figures->used);
     uint64_t grown = figures->used - figures->startup;
     return grown == 0 ? 0 : 100 * (double)figures->dataset / (double)grown;
 }
 
-/* Appends the fields about the dataset, which is the memory of hot objects. All other memory counts
- * as overhead. */
-static void append_dataset_fields(struct buf *out, const struct memory_figures *figures)
+/* ---- the process ---- */
+
+/* How much larger one size is than another one. */
+struct excess {
+    double ratio;
+    int64_t size;
+};
+
+struct memory_values {
+    struct memory_figures figures;
+    uint64_t overhead, system, maxmemory, maxdata;
+    double peak_percent, dataset_percent;
+    struct excess pages, allocator, process, all;
+    const char *policy, *allocator_name;
+};
+
+#define AT(member) METRIC_AT(struct memory_values, member)
+static const struct metric memory_rows[] = {
+    {"used_memory", METRIC_GAUGE, UNIT_BYTES, AT(figures.used),
+     "Memory that the program has allocated."},
+    {"used_memory_human", METRIC_HUMAN, UNIT_BYTES, AT(figures.used), "The same as used_memory."},
+    {"used_memory_rss", METRIC_GAUGE, UNIT_BYTES, AT(figures.resident),
+     "Resident memory of the process."},
+    {"used_memory_rss_human", METRIC_HUMAN, UNIT_BYTES, AT(figures.resident),
+     "The same as used_memory_rss."},
+    {"used_memory_peak", METRIC_GAUGE, UNIT_BYTES, AT(figures.peak),
+     "The largest used_memory that was measured."},
+    {"used_memory_peak_human", METRIC_HUMAN, UNIT_BYTES, AT(figures.peak),
+     "The same as used_memory_peak."},
+    {"used_memory_peak_perc", METRIC_GAUGE, UNIT_PERCENT, AT(peak_percent),
+     "The share of used_memory in used_memory_peak."},
+    {"used_memory_overhead", METRIC_GAUGE, UNIT_BYTES, AT(overhead),
+     "Used memory without keys and values."},
+    {"used_memory_startup", METRIC_GAUGE, UNIT_BYTES, AT(figures.startup),
+     "Used memory after the start."},
+    {"used_memory_dataset", METRIC_GAUGE, UNIT_BYTES, AT(figures.dataset),
+     "Memory of the keys and values that are in memory."},
+    {"used_memory_dataset_perc", METRIC_GAUGE, UNIT_PERCENT, AT(dataset_percent),
+     "The share of keys and values in the memory allocated since the start."},
+    {"total_system_memory", METRIC_GAUGE, UNIT_BYTES, AT(system), "Memory of the machine."},
+    {"total_system_memory_human", METRIC_HUMAN, UNIT_BYTES, AT(system),
+     "The same as total_system_memory."},
+    {"maxmemory", METRIC_GAUGE, UNIT_BYTES, AT(maxmemory), "The directive maxmemory."},
+    {"maxmemory_human", METRIC_HUMAN, UNIT_BYTES, AT(maxmemory), "The same as maxmemory."},
+    {"maxmemory_policy", METRIC_TEXT, UNIT_NONE, AT(policy), "The directive maxmemory-policy."},
+    {"maxdata", METRIC_GAUGE, UNIT_BYTES, AT(maxdata), "The directive maxdata."},
+    {"mem_not_counted_for_evict", METRIC_GAUGE, UNIT_BYTES, AT(overhead),
+     "Used memory that maxmemory does not include."},
+    {"allocator_allocated", METRIC_GAUGE, UNIT_BYTES, AT(figures.allocator.allocated),
+     "Memory requested from the allocator."},
+    {"allocator_active", METRIC_GAUGE, UNIT_BYTES, AT(figures.allocator.active),
+     "Pages that contain allocated memory."},
+    {"allocator_resident", METRIC_GAUGE, UNIT_BYTES, AT(figures.allocator.resident),
+     "Resident pages of the allocator."},
+    {"allocator_frag_ratio", METRIC_GAUGE, UNIT_RATIO, AT(pages.ratio),
+     "Active pages divided by allocated memory."},
+    {"allocator_frag_bytes", METRIC_GAUGE, UNIT_BYTES, AT(pages.size),
+     "Active pages minus allocated memory."},
+    {"allocator_rss_ratio", METRIC_GAUGE, UNIT_RATIO, AT(allocator.ratio),
+     "Resident pages of the allocator divided by its active pages."},
+    {"allocator_rss_bytes", METRIC_GAUGE, UNIT_BYTES, AT(allocator.size),
+     "Resident pages of the allocator minus its active pages."},
+    {"rss_overhead_ratio", METRIC_GAUGE, UNIT_RATIO, AT(process.ratio),
+     "Resident memory of the process divided by that of the allocator."},
+    {"rss_overhead_bytes", METRIC_GAUGE, UNIT_BYTES, AT(process.size),
+     "Resident memory of the process minus that of the allocator."},
+    {"mem_fragmentation_ratio", METRIC_GAUGE, UNIT_RATIO, AT(all.ratio),
+     "Resident memory of the process divided by allocated memory."},
+    {"mem_fragmentation_bytes", METRIC_GAUGE, UNIT_BYTES, AT(all.size),
+     "Resident memory of the process minus allocated memory."},
+    {"mem_allocator", METRIC_TEXT, UNIT_NONE, AT(allocator_name),
+     "The memory allocator: jemalloc or libc."},
+    {0},
+};
+#undef AT
+
+static struct excess excess_of(uint64_t outer, uint64_t inner)
 {
-    buf_printf(out,
-               "used_memory_overhead:%llu\r\nused_memory_startup:%llu\r\n"
-               "used_memory_dataset:%llu\r\nused_memory_dataset_perc:%.2f%%\r\n",
-               (ull)(figures->used - figures->dataset), (ull)figures->startup,
-               (ull)figures->dataset, info_dataset_percent(figures));
+    return (struct excess){memory_ratio(outer, inner), (int64_t)outer - (int64_t)inner};
 }
 
-static void append_fragmentation_fields(struct buf *out, const struct memory_allocator *allocator,
-                                        uint64_t resident)
+static void collect_memory(void *context, struct metric_output *out)
 {
-    buf_printf(out,
-               "allocator_allocated:%llu\r\nallocator_active:%llu\r\nallocator_resident:%llu\r\n"
-               "allocator_frag_ratio:%.2f\r\nallocator_frag_bytes:%llu\r\n"
-               "allocator_rss_ratio:%.2f\r\nallocator_rss_bytes:%lld\r\n"
-               "rss_overhead_ratio:%.2f\r\nrss_overhead_bytes:%lld\r\n"
-               "mem_fragmentation_ratio:%.2f\r\nmem_fragmentation_bytes:%lld\r\n",
-               (ull)allocator->allocated, (ull)allocator->active, (ull)allocator->resident,
-               ratio(allocator->active, allocator->allocated),
-               (ull)(allocator->active - allocator->allocated),
-               ratio(allocator->resident, allocator->active),
-               (long long)allocator->resident - (long long)allocator->active,
-               ratio(resident, allocator->resident),
-               (long long)resident - (long long)allocator->resident,
-               ratio(resident, allocator->allocated),
-               (long long)resident - (long long)allocator->allocated);
+    struct memory_report *report = context;
+    const struct config *config = report->cluster->config;
+    struct memory_figures figures = memory_report_measure(report);
+    const struct memory_allocator *allocator = &figures.allocator;
+    struct memory_values values = {
+        .figures = figures,
+        .overhead = figures.used - figures.dataset,
+        .system = memory_physical_bytes(),
+        .maxmemory = config->maxmemory,
+        .maxdata = config->maxdata,
+        .peak_percent = 100 * memory_ratio(figures.used, figures.peak),
+        .dataset_percent = memory_dataset_percent(&figures),
+        .pages = excess_of(allocator->active, allocator->allocated),
+        .allocator = excess_of(allocator->resident, allocator->active),
+        .process = excess_of(figures.resident, allocator->resident),
+        .all = excess_of(figures.resident, allocator->allocated),
+        .policy = config_maxmemory_policy_name(config),
+        .allocator_name = allocator->allocated > 0 ? "jemalloc" : "libc",
+    };
+    metrics_put(out, &values);
 }
 
-/* Appends the fields about scripts. Cached scripts have no memory of their own, because their
- * compiled code is part of the memory of the interpreters. */
-static void append_script_fields(struct buf *out, const struct server *server)
+static void reset_peak(void *context)
 {
-    const struct script_engine *scripts = exec_script_engine(server->exec);
-    struct function_counts counts = function_count_all(server);
-    uint64_t memory = script_engine_memory(scripts);
-    append_size_fields(out, "used_memory_lua", memory);
-    append_size_fields(out, "used_memory_vm_total", memory);
-    append_size_fields(out, "used_memory_scripts", 0);
-    buf_printf(out,
-               "used_memory_vm_eval:%llu\r\nused_memory_vm_functions:0\r\n"
-               "used_memory_scripts_eval:0\r\nused_memory_functions:0\r\n"
-               "number_of_cached_scripts:%llu\r\nnumber_of_functions:%llu\r\n"
-               "number_of_libraries:%llu\r\n",
-               (ull)memory, (ull)exec_stored_script_count(server->exec), (ull)counts.functions,
-               (ull)counts.libraries);
+    struct memory_report *report = context;
+    report->peak = 0;
 }
 
-void info_memory_append_section(struct buf *out, void *ctx)
+/* ---- scripts ---- */
+
+struct script_values {
+    uint64_t memory, scripts;
+    struct function_counts counts;
+};
+
+#define AT(member) METRIC_AT(struct script_values, member)
+static const struct metric script_rows[] = {
+    {"used_memory_lua", METRIC_GAUGE, UNIT_BYTES, AT(memory),
+     "Memory of the Lua interpreters, with all compiled scripts."},
+    {"used_memory_lua_human", METRIC_HUMAN, UNIT_BYTES, AT(memory), "The same as used_memory_lua."},
+    {"used_memory_vm_total", METRIC_GAUGE, UNIT_BYTES, AT(memory), "The same as used_memory_lua."},
+    {"used_memory_vm_total_human", METRIC_HUMAN, UNIT_BYTES, AT(memory),
+     "The same as used_memory_lua."},
+    {"used_memory_vm_eval", METRIC_GAUGE, UNIT_BYTES, AT(memory), "The same as used_memory_lua."},
+    {"number_of_cached_scripts", METRIC_GAUGE, UNIT_COUNT, AT(scripts), "Stored scripts."},
+    {"number_of_functions", METRIC_GAUGE, UNIT_COUNT, AT(counts.functions),
+     "Functions in all libraries."},
+    {"number_of_libraries", METRIC_GAUGE, UNIT_COUNT, AT(counts.libraries),
+     "Libraries of functions."},
+    {0},
+};
+#undef AT
+
+static void collect_scripts(void *context, struct metric_output *out)
 {
-    struct server *server = ctx;
-    struct memory_figures figures = info_measure_memory(server);
-    append_size_fields(out, "used_memory", figures.used);
-    append_size_fields(out, "used_memory_rss", figures.resident);
-    append_size_fields(out, "used_memory_peak", figures.peak);
-    buf_printf(out, "used_memory_peak_perc:%.2f%%\r\n", 100 * ratio(figures.used, figures.peak));
-    append_dataset_fields(out, &figures);
-    append_size_fields(out, "total_system_memory", memory_physical_bytes());
-    append_size_fields(out, "maxmemory", server->config->maxmemory);
-    buf_printf(out, "maxmemory_policy:%s\r\nmem_not_counted_for_evict:%llu\r\n",
-               config_maxmemory_policy_name(server->config), (ull)(figures.used - figures.dataset));
-    append_script_fields(out, server);
-    append_fragmentation_fields(out, &figures.allocator, figures.resident);
-    buf_printf(out,
-               "mem_replication_backlog:0\r\nmem_total_replication_buffers:0\r\n"
-               "mem_clients_normal:%llu\r\nmem_clients_slaves:0\r\nmem_cluster_links:0\r\n"
-               "mem_aof_buffer:0\r\nmem_allocator:%s\r\n",
-               (ull)info_clients_memory(server),
-               figures.allocator.allocated > 0 ? "jemalloc" : "libc");
+    const struct memory_report *report = context;
+    struct exec *exec = report->cluster->exec;
+    metrics_put(out,
+                &(struct script_values){.memory = script_engine_memory(exec_script_engine(exec)),
+                                        .scripts = exec_stored_script_count(exec),
+                                        .counts = function_count_all(report->server)});
+}
+
+void memory_report_add_metrics(struct memory_report *report, struct metrics *metrics)
+{
+    static const struct metric_table tables[] = {
+        {.section = SECTION_MEMORY,
+         .rows = memory_rows,
+         .collect = collect_memory,
+         .reset = reset_peak},
+        {.section = SECTION_MEMORY, .rows = script_rows, .collect = collect_scripts},
+    };
+    metrics_add_all(metrics, tables, COUNT_OF(tables), report);
 }

@@ -1,30 +1,38 @@
-/* The memory of the server: the section "memory" of INFO, and the figures for the command MEMORY.
- */
+/* Measures the memory of the process, for MEMORY and INFO memory. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/turn_time.h"
+#include "admin/cluster_state.h"
+#include "metrics/metrics.h"
 #include "os/memory.h"
 
 struct server;
 
 /* All sizes are in bytes. */
+struct memory_report {
+    const struct cluster_state *cluster;
+    const struct server *server;
+    uint64_t startup; /* used memory after the start */
+    uint64_t peak; /* largest used memory that was measured since the start or CONFIG RESETSTAT */
+};
+
+/* Measures `startup`. Borrows the arguments. */
+void memory_report_init(struct memory_report *report, const struct cluster_state *cluster,
+                        const struct server *server);
+void memory_report_add_metrics(struct memory_report *report, struct metrics *metrics);
+
 struct memory_figures {
     struct memory_allocator allocator; /* all zero if jemalloc is not linked */
     uint64_t resident;                 /* resident memory of the process */
     uint64_t used;                     /* allocated by the program */
     uint64_t peak;                     /* largest `used` that was measured so far */
-    uint64_t startup;                  /* `used` in the first turn, but not more than now */
+    uint64_t startup;                  /* `used` after the start, but not more than now */
     uint64_t dataset;                  /* keys and values in memory */
 };
 
-struct memory_figures info_measure_memory(struct server *server);
+struct memory_figures memory_report_measure(struct memory_report *report);
 
 /* Returns the share of the dataset in the memory that was allocated since the start. */
-double info_dataset_percent(const struct memory_figures *figures);
+double memory_dataset_percent(const struct memory_figures *figures);
 
-/* Records the time and the used memory when the server starts. To be called in the first turn. */
-void info_record_start(struct server *server, struct turn_time now);
-
-/* Appends the section. It is an info_fn, whose ctx is the struct server. */
-void info_memory_append_section(struct buf *out, void *ctx);
+/* Returns a / b, or 1 if b is 0. */
+double memory_ratio(uint64_t a, uint64_t b);

@@ -1,5 +1,3 @@
-/* The values of INFO that the server itself has. All fields of Redis 7.2 exist, with 0 for features
- * that Quoin does not have, because monitoring tools fail if a field is missing. */
 #include "admin/process.h"
 
 #include <stdio.h>
@@ -7,268 +5,223 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "base/number.h"
-#include "os/service.h"
-#include "script/engine.h"
+#include "base/prng.h"
 #include "codec/redis_version.h"
-#include "server/commands/connection_commands.h"
-#include "server/metrics.h"
-#include "admin/memory_report.h"
-#include "server/request/refusal.h"
-#include "server/commands/function_commands.h"
-#include "server/state.h"
+#include "os/service.h"
 
-typedef unsigned long long ull; /* the type for %llu in printf */
+#define TEXT_OF(number)  #number
+#define VERSION(a, b, c) TEXT_OF(a) "." TEXT_OF(b) "." TEXT_OF(c)
+#define COMPILER_VERSION VERSION(__GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__)
 
-static uint64_t uptime_s(const struct server *server)
+void process_init(struct process *process, const struct cluster_state *cluster, uint64_t seed)
 {
-    ASSERT(server->now.boot_us >= server->started_us);
-    return (server->now.boot_us - server->started_us) / 1000000;
+    struct prng prng = prng_init(seed);
+    *process = (struct process){.cluster = cluster};
+    for (int i = 0; i < RUN_ID_SIZE; i++)
+        process->run_id[i] = "0123456789abcdef"[prng_below(&prng, 16)];
 }
 
-/* Appends a listener with the number that this kind of listener has in Redis. */
-static void append_listener(struct buf *out, int number, const char *name,
-                            const struct config_list *bind, int64_t port)
-{
-    if (port == 0)
-        return;
-    buf_printf(out, "listener%d:name=%s", number, name);
-    for (size_t i = 0; i < bind->count; i++)
-        buf_printf(out, ",bind=%s", bind->items[i]);
-    buf_printf(out, ",port=%lld\r\n", (long long)port);
-}
+/* ---- the process ---- */
 
-/* Appends a field for each kind of socket on which clients can connect. */
-static void append_listeners(struct buf *out, const struct config *config)
-{
-    append_listener(out, 0, "tcp", &config->bind, config->port);
-    if (config->unixsocket[0] != 0)
-        buf_printf(out, "listener1:name=unix,bind=%s\r\n", config->unixsocket);
-    append_listener(out, 2, "tls", &config->bind, config->tls_port);
-}
+struct process_values {
+    const char *mode, *os, *supervised, *run_id, *executable, *config_file;
+    int64_t id, port, hz;
+    uint64_t time_us, uptime_s, uptime_days, lru_clock;
+    bool has_io_threads;
+};
 
-static void append_process_fields(struct buf *out, const struct server *server)
+#define AT(member) METRIC_AT(struct process_values, member)
+static const struct metric server_rows[] = {
+    {"redis_version", METRIC_TEXT, UNIT_NONE, METRIC_IS(REDIS_VERSION),
+     "The version of Redis whose commands are implemented."},
+    {"quoin_version", METRIC_TEXT, UNIT_NONE, METRIC_IS(QUOIN_VERSION), "The version of Quoin."},
+    {"redis_git_sha1", METRIC_FIXED, UNIT_NONE, METRIC_IS("00000000"),
+     "Quoin is not built from the sources of Redis."},
+    {"redis_git_dirty", METRIC_FIXED, UNIT_NONE, METRIC_IS("0"),
+     "Quoin is not built from the sources of Redis."},
+    {"redis_build_id", METRIC_FIXED, UNIT_NONE, METRIC_IS("0"),
+     "Quoin is not built from the sources of Redis."},
+    {"redis_mode", METRIC_TEXT, UNIT_NONE, AT(mode),
+     "The protocol for clients: standalone or cluster."},
+    {"os", METRIC_TEXT, UNIT_NONE, AT(os), "The operating system."},
+    {"arch_bits", METRIC_FIXED, UNIT_NONE, METRIC_IS("64"), "Quoin runs only on 64-bit machines."},
+    {"monotonic_clock", METRIC_FIXED, UNIT_NONE, METRIC_IS("POSIX clock_gettime"),
+     "The clock for durations."},
+    {"multiplexing_api", METRIC_FIXED, UNIT_NONE, METRIC_IS("epoll"), "How the event loop waits."},
+    {"atomicvar_api", METRIC_FIXED, UNIT_NONE, METRIC_IS("c11-builtin"),
+     "How threads share variables."},
+    {"gcc_version", METRIC_TEXT, UNIT_NONE, METRIC_IS(COMPILER_VERSION),
+     "The version of the compiler."},
+    {"process_id", METRIC_GAUGE, UNIT_NONE, AT(id), "The id of the process."},
+    {"process_supervised", METRIC_TEXT, UNIT_NONE, AT(supervised),
+     "The service manager: no, systemd or upstart."},
+    {"run_id", METRIC_TEXT, UNIT_NONE, AT(run_id), "A random id that changes with each start."},
+    {"tcp_port", METRIC_GAUGE, UNIT_NONE, AT(port), "The port for clients."},
+    {"server_time_usec", METRIC_GAUGE, UNIT_MICROSECONDS, AT(time_us), "The time since 1970."},
+    {"uptime_in_seconds", METRIC_GAUGE, UNIT_SECONDS, AT(uptime_s), "Time since the start."},
+    {"uptime_in_days", METRIC_GAUGE, UNIT_DAYS, AT(uptime_days), "Time since the start."},
+    {"hz", METRIC_GAUGE, UNIT_PER_SECOND, AT(hz), "The directive hz."},
+    {"configured_hz", METRIC_GAUGE, UNIT_PER_SECOND, AT(hz), "The directive hz."},
+    {"lru_clock", METRIC_GAUGE, UNIT_SECONDS, AT(lru_clock),
+     "The lower 24 bits of the time since 1970."},
+    {"executable", METRIC_TEXT, UNIT_NONE, AT(executable), "The path of the program."},
+    {"config_file", METRIC_TEXT, UNIT_NONE, AT(config_file), "The path of the configuration file."},
+    {"io_threads_active", METRIC_GAUGE, UNIT_FLAG, AT(has_io_threads),
+     "Whether helper threads read and write the sockets of clients."},
+    {0},
+};
+#undef AT
+
+#define AT(member) METRIC_AT(struct config, member)
+static const struct metric cluster_rows[] = {
+    {"cluster_enabled", METRIC_GAUGE, UNIT_FLAG, AT(cluster_enabled),
+     "The directive cluster-enabled."},
+    {0},
+};
+#undef AT
+
+static void collect_process(void *context, struct metric_output *out)
 {
-    const struct config *config = server->config;
-    char path[512];
-    ssize_t size = readlink("/proc/self/exe", path, sizeof(path) - 1);
-    path[size > 0 ? size : 0] = '\0';
     static const char *const managers[] = {
         [SERVICE_NONE] = "no", [SERVICE_SYSTEMD] = "systemd", [SERVICE_UPSTART] = "upstart"};
-    enum service_manager manager = service_find_manager(config->supervised);
-    buf_printf(out, "process_id:%ld\r\nprocess_supervised:%s\r\nrun_id:%s\r\ntcp_port:%lld\r\n",
-               (long)getpid(), managers[manager], server->run_id,
-               (long long)(config->port != 0 ? config->port : config->tls_port));
-    buf_printf(out,
-               "server_time_usec:%llu\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n"
-               "hz:%lld\r\nconfigured_hz:%lld\r\nlru_clock:%llu\r\n",
-               (ull)server->now.wall_us, (ull)uptime_s(server), (ull)(uptime_s(server) / 86400),
-               (long long)server->config->hz, (long long)server->config->hz,
-               (ull)(server->now.wall_us / 1000000 & 0xffffff));
-    buf_printf(out, "executable:%s\r\nconfig_file:%s\r\nio_threads_active:%d\r\n", path,
-               config->path == NULL ? "" : config->path, server->connections.io != NULL);
-    append_listeners(out, config);
-}
-
-static void append_server_fields(struct buf *out, void *ctx)
-{
-    const struct server *server = ctx;
+    const struct process *process = context;
+    const struct cluster_state *cluster = process->cluster;
+    const struct config *config = cluster->config;
     struct utsname system;
-    bool is_known = uname(&system) == 0;
-    buf_printf(out, "redis_version:%s\r\nquoin_version:%s\r\n", REDIS_VERSION,
-               SERVER_QUOIN_VERSION);
-    buf_printf(out,
-               "redis_git_sha1:00000000\r\nredis_git_dirty:0\r\nredis_build_id:0\r\n"
-               "redis_mode:%s\r\n",
-               server->config->cluster_enabled ? "cluster" : "standalone");
-    buf_printf(out, "os:%s %s %s\r\narch_bits:64\r\nmonotonic_clock:POSIX clock_gettime\r\n",
-               is_known ? system.sysname : "?", is_known ? system.release : "?",
-               is_known ? system.machine : "?");
-    buf_printf(out,
-               "multiplexing_api:epoll\r\natomicvar_api:c11-builtin\r\ngcc_version:%d.%d.%d\r\n",
-               __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__);
-    append_process_fields(out, server);
+    char path[512], os[sizeof(system)] = "? ? ?";
+    if (uname(&system) == 0)
+        (void)snprintf(os, sizeof(os), "%s %s %s", system.sysname, system.release, system.machine);
+    ssize_t size = readlink("/proc/self/exe", path, sizeof(path) - 1);
+    path[size > 0 ? size : 0] = '\0';
+    uint64_t uptime_s = (cluster->now->boot_us - cluster->start_us) / 1000000;
+    struct process_values values = {
+        .mode = config->cluster_enabled ? "cluster" : "standalone",
+        .os = os,
+        .supervised = managers[service_find_manager(config->supervised)],
+        .run_id = process->run_id,
+        .executable = path,
+        .config_file = config->path == NULL ? "" : config->path,
+        .id = getpid(),
+        .port = config->port != 0 ? config->port : config->tls_port,
+        .hz = config->hz,
+        .time_us = cluster->now->wall_us,
+        .uptime_s = uptime_s,
+        .uptime_days = uptime_s / 86400,
+        .lru_clock = cluster->now->wall_us / 1000000 & 0xffffff,
+        .has_io_threads = config->io_threads > 1,
+    };
+    metrics_put(out, &values);
 }
 
-/* There are no RDB files and no AOF. These constants tell monitoring tools that no save
- * has failed, and whether the data is persistent. The node adds the state of the log and of
- * flushes. */
-static void append_persistence_fields(struct buf *out, void *ctx)
+static void collect_config(void *context, struct metric_output *out)
 {
-    const struct server *server = ctx;
-    bool is_durable = !server->config->memory_only;
-    buf_printf(out, "loading:0\r\nasync_loading:0\r\ncurrent_cow_peak:0\r\ncurrent_cow_size:0\r\n"
-                    "current_cow_size_age:0\r\ncurrent_fork_perc:0.00\r\n"
-                    "current_save_keys_processed:0\r\ncurrent_save_keys_total:0\r\n"
-                    "rdb_last_bgsave_time_sec:-1\r\nrdb_current_bgsave_time_sec:-1\r\n"
-                    "rdb_last_cow_size:0\r\nrdb_last_load_keys_expired:0\r\n"
-                    "rdb_last_load_keys_loaded:0\r\nmodule_fork_in_progress:0\r\n"
-                    "module_fork_last_cow_size:0\r\n");
-    buf_printf(out,
-               "memory_only:%d\r\naof_enabled:%d\r\naof_rewrite_scheduled:0\r\n"
-               "aof_last_rewrite_time_sec:-1\r\naof_current_rewrite_time_sec:-1\r\n"
-               "aof_last_bgrewrite_status:ok\r\naof_rewrites:0\r\n"
-               "aof_rewrites_consecutive_failures:0\r\naof_last_cow_size:0\r\n",
-               !is_durable, is_durable);
+    const struct process *process = context;
+    metrics_put(out, process->cluster->config);
 }
 
-/* Counters for features that Quoin does not have, such as replication streams, forks, eviction of
- * clients, and reply buffers of variable size. */
-static const char absent_stats[] =
-    "instantaneous_input_repl_kbps:0.00\r\ninstantaneous_output_repl_kbps:0.00\r\n"
-    "sync_partial_ok:0\r\nsync_partial_err:0\r\nlatest_fork_usec:0\r\ntotal_forks:0\r\n"
-    "evicted_clients:0\r\ntotal_eviction_exceeded_time:0\r\n"
-    "current_eviction_exceeded_time:0\r\nmigrate_cached_sockets:0\r\n"
-    "slave_expires_tracked_keys:0\r\nactive_defrag_hits:0\r\nactive_defrag_misses:0\r\n"
-    "active_defrag_key_hits:0\r\nactive_defrag_key_misses:0\r\ntotal_active_defrag_time:0\r\n"
-    "current_active_defrag_time:0\r\n"
-    "dump_payload_sanitizations:0\r\nreply_buffer_shrinks:0\r\nreply_buffer_expands:0\r\n";
+/* ---- listeners ---- */
 
-static void append_stats_fields(struct buf *out, void *ctx)
+struct listener_values {
+    const char *name, *bind, *port;
+};
+
+#define AT(member) METRIC_AT(struct listener_values, member)
+static const struct metric listener_rows[] = {
+    {"name", METRIC_TEXT, UNIT_NONE, AT(name), "The kind of the sockets: tcp, unix or tls."},
+    {"bind", METRIC_TEXT, UNIT_NONE, AT(bind), "The addresses, or the path of the Unix socket."},
+    {"port", METRIC_TEXT, UNIT_NONE, AT(port), "The port."},
+    {0},
+};
+#undef AT
+
+/* As in Redis, the field "bind" is repeated for each address. */
+static void put_listener(struct metric_output *out, const char *number, const char *name,
+                         const struct config_list *bind, int64_t port)
 {
-    struct server *server = ctx;
-    const struct stats *stats = &server->stats;
-    struct stats_rates rates = stats_rates(stats);
-    server_collect_io_counters(server);
-    buf_printf(out,
-               "total_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
-               "instantaneous_ops_per_sec:%llu\r\ntotal_net_input_bytes:%llu\r\n"
-               "total_net_output_bytes:%llu\r\ninstantaneous_input_kbps:%.2f\r\n"
-               "instantaneous_output_kbps:%.2f\r\nrejected_connections:%llu\r\n",
-               (ull)stats->connections, (ull)stats->commands, (ull)rates.commands,
-               (ull)stats->bytes_in, (ull)stats->bytes_out, rates.kilobytes_in, rates.kilobytes_out,
-               (ull)stats->rejected_connections);
-    buf_printf(out,
-               "total_reads_processed:%llu\r\ntotal_writes_processed:%llu\r\n"
-               "eventloop_cycles:%llu\r\neventloop_duration_sum:%llu\r\n"
-               "eventloop_duration_cmd_sum:%llu\r\neventloop_duration_max:%llu\r\n"
-               "eventloop_cpu_max:%llu\r\ninstantaneous_eventloop_cycles_per_sec:%llu\r\n"
-               "instantaneous_eventloop_duration_usec:%llu\r\n",
-               (ull)stats->reads, (ull)stats->writes, (ull)stats->turns, (ull)stats->turns_us,
-               (ull)stats->commands_us, (ull)stats->turn_us_max, (ull)stats->turn_cpu_us_max,
-               (ull)rates.turns, (ull)rates.turn_us);
-    buf_printf(out,
-               "total_error_replies:%llu\r\nunexpected_error_replies:0\r\n"
-               "acl_access_denied_auth:%llu\r\nprotocol_errors:%llu\r\nclient_query_buffer_limit_"
-               "disconnections:%llu\r\n"
-               "client_output_buffer_limit_disconnections:%llu\r\nclient_timeouts:%llu\r\n",
-               (ull)stats->error_replies, (ull)stats->wrong_passwords, (ull)stats->protocol_errors,
-               (ull)stats->query_limit_closes, (ull)stats->output_limit_closes,
-               (ull)stats->timeout_closes);
-    const size_t *topics = server->pubsub.topics.counts;
-    buf_printf(out, "pubsub_channels:%zu\r\npubsub_patterns:%zu\r\npubsubshard_channels:%zu\r\n",
-               topics[TOPIC_CHANNEL], topics[TOPIC_PATTERN], topics[TOPIC_SHARD_CHANNEL]);
-    const struct users *users = &server->users;
-    buf_printf(out,
-               "acl_access_denied_cmd:%llu\r\nacl_access_denied_key:%llu\r\n"
-               "acl_access_denied_channel:%llu\r\n",
-               (ull)users->denied_commands, (ull)users->denied_keys, (ull)users->denied_channels);
-    const struct tracking *tracking = &server->tracking;
-    buf_printf(out,
-               "tracking_total_keys:%llu\r\ntracking_total_items:%llu\r\n"
-               "tracking_total_prefixes:%llu\r\n",
-               (ull)tracking->keys.count, (ull)tracking->items, (ull)tracking->prefix_count);
-    buf_printf(out, "io_threaded_reads_processed:%llu\r\nio_threaded_writes_processed:%llu\r\n",
-               (ull)stats->threaded_reads, (ull)stats->threaded_writes);
-    buf_append_string(out, absent_stats);
+    struct buf addresses = {0};
+    if (port == 0)
+        return;
+    for (size_t i = 0; i < bind->count; i++)
+        buf_printf(&addresses, "%s%s", i == 0 ? "" : ",bind=", bind->items[i]);
+    buf_append_u8(&addresses, 0);
+    struct metric_number port_text = metric_number((uint64_t)port);
+    struct listener_values values = {name, bind->count == 0 ? NULL : (const char *)addresses.data,
+                                     port_text.text};
+    metrics_put_object(out, number, NULL, &values);
+    buf_free(&addresses);
 }
+
+/* Each kind of listener has the number that it has in Redis. */
+static void collect_listeners(void *context, struct metric_output *out)
+{
+    const struct process *process = context;
+    const struct config *config = process->cluster->config;
+    put_listener(out, "0", "tcp", &config->bind, config->port);
+    if (config->unixsocket[0] != 0)
+        metrics_put_object(out, "1", NULL,
+                           &(struct listener_values){"unix", config->unixsocket, NULL});
+    put_listener(out, "2", "tls", &config->bind, config->tls_port);
+}
+
+/* ---- processor time ---- */
+
+struct cpu_time {
+    double system, user;
+};
+
+struct cpu_values {
+    struct cpu_time self, children, thread;
+};
+
+#define AT(member) METRIC_ROUNDED_AT(struct cpu_values, member, 6)
+static const struct metric cpu_rows[] = {
+    {"used_cpu_sys", METRIC_COUNTER, UNIT_SECONDS, AT(self.system),
+     "Processor time in the kernel."},
+    {"used_cpu_user", METRIC_COUNTER, UNIT_SECONDS, AT(self.user),
+     "Processor time in the program."},
+    {"used_cpu_sys_children", METRIC_COUNTER, UNIT_SECONDS, AT(children.system),
+     "Processor time of child processes in the kernel."},
+    {"used_cpu_user_children", METRIC_COUNTER, UNIT_SECONDS, AT(children.user),
+     "Processor time of child processes in their programs."},
+    {"used_cpu_sys_main_thread", METRIC_COUNTER, UNIT_SECONDS, AT(thread.system),
+     "Processor time of the event loop in the kernel."},
+    {"used_cpu_user_main_thread", METRIC_COUNTER, UNIT_SECONDS, AT(thread.user),
+     "Processor time of the event loop in the program."},
+    {0},
+};
+#undef AT
 
 static double to_seconds(struct timeval time)
 {
     return (double)time.tv_sec + (double)time.tv_usec / 1e6;
 }
 
-static void append_cpu_fields(struct buf *out, void *ctx)
+static struct cpu_time measure_cpu_time(int who)
 {
-    (void)ctx;
-    struct rusage self = {0}, children = {0}, thread = {0};
-    (void)getrusage(RUSAGE_SELF, &self);
-    (void)getrusage(RUSAGE_CHILDREN, &children);
-    (void)getrusage(RUSAGE_THREAD, &thread);
-    buf_printf(out, "used_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n", to_seconds(self.ru_stime),
-               to_seconds(self.ru_utime));
-    buf_printf(out, "used_cpu_sys_children:%.6f\r\nused_cpu_user_children:%.6f\r\n",
-               to_seconds(children.ru_stime), to_seconds(children.ru_utime));
-    buf_printf(out, "used_cpu_sys_main_thread:%.6f\r\nused_cpu_user_main_thread:%.6f\r\n",
-               to_seconds(thread.ru_stime), to_seconds(thread.ru_utime));
+    struct rusage usage = {0};
+    (void)getrusage(who, &usage);
+    return (struct cpu_time){to_seconds(usage.ru_stime), to_seconds(usage.ru_utime)};
 }
 
-static void append_command_stats(struct buf *out, const struct command_stats *entry)
+static void collect_cpu(void *context, struct metric_output *out)
 {
-    if (entry->calls == 0 && entry->rejected == 0)
-        return;
-    buf_append_string(out, "cmdstat_");
-    refusal_append_command_name(entry->command, entry->container, out);
-    buf_printf(out,
-               ":calls=%llu,usec=%llu,usec_per_call=%.2f,rejected_calls=%llu,failed_calls=%llu\r\n",
-               (ull)entry->calls, (ull)entry->usec,
-               entry->calls == 0 ? 0 : (double)entry->usec / (double)entry->calls,
-               (ull)entry->rejected, (ull)entry->failed);
+    (void)context;
+    metrics_put(out, &(struct cpu_values){.self = measure_cpu_time(RUSAGE_SELF),
+                                          .children = measure_cpu_time(RUSAGE_CHILDREN),
+                                          .thread = measure_cpu_time(RUSAGE_THREAD)});
 }
 
-static void append_commandstats_fields(struct buf *out, void *ctx)
+void process_add_metrics(struct process *process, struct metrics *metrics)
 {
-    const struct server *server = ctx;
-    struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->stats.commands_used)
-    append_command_stats(out, CONTAINER_OF(node, struct command_stats, link));
-}
-
-/* Appends the configured percentiles, such as ":p50=12.000,p99.9=40.000". */
-static void append_percentiles(struct buf *out, const struct config_list *percentiles,
-                               const struct latency *latency)
-{
-    for (size_t i = 0; i < percentiles->count; i++) {
-        double percent = 0;
-        bool is_number = number_parse_double(bytes_of_string(percentiles->items[i]), &percent);
-        ASSERT(is_number); /* config/ has checked the list */
-        buf_printf(out, "%cp%s=%llu.000", i == 0 ? ':' : ',', percentiles->items[i],
-                   (ull)latency_percentile(latency, percent));
-    }
-    buf_append_string(out, "\r\n");
-}
-
-static void append_latencystats_fields(struct buf *out, void *ctx)
-{
-    const struct server *server = ctx;
-    struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->stats.commands_used)
-    {
-        const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
-        if (entry->latency == NULL)
-            continue;
-        buf_append_string(out, "latency_percentiles_usec_");
-        refusal_append_command_name(entry->command, entry->container, out);
-        append_percentiles(out, &server->config->latency_percentiles, entry->latency);
-    }
-}
-
-static void append_errorstats_fields(struct buf *out, void *ctx)
-{
-    const struct server *server = ctx;
-    for (size_t i = 0; i < server->stats.error_count; i++) {
-        const struct error_stats *error = &server->stats.errors[i];
-        buf_printf(out, "errorstat_%s:count=%llu\r\n", error->code, (ull)error->count);
-    }
-}
-
-static void append_cluster_fields(struct buf *out, void *ctx)
-{
-    const struct server *server = ctx;
-    buf_printf(out, "cluster_enabled:%d\r\n", server->config->cluster_enabled ? 1 : 0);
-}
-
-void info_server_register(struct info *info, struct server *server)
-{
-    info_add_function(info, "server", append_server_fields, server);
-    info_add_function(info, "clients", info_clients_append_section, server);
-    info_add_function(info, "memory", info_memory_append_section, server);
-    info_add_function(info, "persistence", append_persistence_fields, server);
-    info_add_function(info, "stats", append_stats_fields, server);
-    info_add_function(info, "replication", replication_append_info, server);
-    info_add_function(info, "cpu", append_cpu_fields, server);
-    info_add_function(info, "commandstats", append_commandstats_fields, server);
-    info_add_function(info, "latencystats", append_latencystats_fields, server);
-    info_add_function(info, "errorstats", append_errorstats_fields, server);
-    info_add_function(info, "cluster", append_cluster_fields, server);
+    static const struct metric_table tables[] = {
+        {.section = SECTION_SERVER, .rows = server_rows, .collect = collect_process},
+        {.section = SECTION_SERVER,
+         .rows = listener_rows,
+         .collect = collect_listeners,
+         .object = "listener",
+         .labels = {{.name = "listener", .prefix = "listener"}}},
+        {.section = SECTION_CPU, .rows = cpu_rows, .collect = collect_cpu},
+        {.section = SECTION_CLUSTER, .rows = cluster_rows, .collect = collect_config},
+    };
+    metrics_add_all(metrics, tables, COUNT_OF(tables), process);
 }

@@ -1,8 +1,15 @@
-/* The values of INFO that the server itself has. */
+/* The metrics of the process: the sections "server", "cpu" and "cluster" of INFO. */
 #pragma once
 
-#include "server/info.h"
+#include "admin/cluster_state.h"
+#include "metrics/metrics.h"
 
-/* Adds functions to the sections server, clients, memory, persistence, stats, replication, cpu,
- * commandstats, latencystats, errorstats and cluster. */
-void info_server_register(struct info *info, struct server *server);
+enum { RUN_ID_SIZE = 40 };
+
+struct process {
+    const struct cluster_state *cluster;
+    char run_id[RUN_ID_SIZE + 1]; /* random; shows monitoring tools that the node has restarted */
+};
+
+void process_init(struct process *process, const struct cluster_state *cluster, uint64_t seed);
+void process_add_metrics(struct process *process, struct metrics *metrics);

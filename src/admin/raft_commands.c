@@ -1,59 +1,43 @@
-/* RAFT, the commands with which operators manage the members: the command table and the help. The
- * node executes the subcommands. */
+/* RAFT, the command with which operators manage the cluster: its table, and the subcommands that
+ * concern only this node. */
+#include "admin/raft_commands.h"
+
+#include "admin/internal.h"
+#include "admin/raft_changes.h"
+#include "admin/raft_members.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "admin/cluster_commands.h"
-#include "server/state.h"
+#include "metrics/info.h"
 
-void server_register_admin_function(struct server *server, admin_fn *fn, void *ctx)
-{
-    ASSERT(server->admin_fn == NULL);
-    server->admin_fn = fn;
-    server->admin_ctx = ctx;
-}
-
-void admin_execute(struct call *c, enum admin_request what)
-{
-    const struct server *server = c->session->server;
-    if (server->admin_fn == NULL)
-        call_error(c, "ERR this command is not available in this process");
-    else
-        server->admin_fn(server->admin_ctx, c, what);
-}
-
-static void raft_add(struct call *c)
-{
-    admin_execute(c, ADMIN_RAFT_ADD);
-}
-
-static void raft_info(struct call *c)
-{
-    admin_execute(c, ADMIN_RAFT_INFO);
-}
-
-static void raft_members(struct call *c)
-{
-    admin_execute(c, ADMIN_RAFT_MEMBERS);
-}
-
-static void raft_promote(struct call *c)
-{
-    admin_execute(c, ADMIN_RAFT_PROMOTE);
-}
-
-static void raft_remove(struct call *c)
-{
-    admin_execute(c, ADMIN_RAFT_REMOVE);
-}
-
+/* RAFT SNAPSHOT [shard]. A restart then replays no entry that is applied now. */
 static void raft_snapshot(struct call *c)
 {
-    admin_execute(c, ADMIN_RAFT_SNAPSHOT);
+    struct admin *admin = call_context(c);
+    uint32_t shard;
+    if (!raft_check_argument_count(c, 3))
+        return;
+    if (c->argc == 2)
+        saver_save_all(&admin->saver);
+    else if (raft_parse_shard(&admin->cluster, c, 2, &shard))
+        saver_save_shard(&admin->saver, shard);
+    else
+        return;
+    reply_ok(&c->reply);
 }
 
-static void raft_transfer_command(struct call *c)
+/* RAFT INFO [shard]. */
+static void raft_info(struct call *c)
 {
-    admin_execute(c, ADMIN_RAFT_TRANSFER);
+    const struct admin *admin = call_context(c);
+    struct buf text = {0};
+    uint32_t shard = 0;
+    if (!raft_check_argument_count(c, 3) ||
+        (c->argc == 3 && !raft_parse_shard(&admin->cluster, c, 2, &shard)))
+        return;
+    metrics_append_section(admin->metrics, SECTION_RAFT, c->argc == 3 ? "shard" : NULL,
+                           metric_number(shard).text, &text);
+    reply_verbatim(&c->reply, "txt", buf_bytes(&text));
+    buf_free(&text);
 }
 
 static void raft_help(struct call *c)
@@ -115,7 +99,7 @@ static const struct command raft_subcommands[] = {
         .arity = 4,
         .flags = CHANGE,
         .runs = RUN_LOCAL,
-        .function = raft_add,
+        .function = raft_add_command,
         .arguments = add_arguments,
     },
     {
@@ -150,7 +134,7 @@ static const struct command raft_subcommands[] = {
         .arity = 2,
         .flags = SEE,
         .runs = RUN_LOCAL,
-        .function = raft_members,
+        .function = raft_members_command,
     },
     {
         .name = "promote",
@@ -161,7 +145,7 @@ static const struct command raft_subcommands[] = {
         .arity = 3,
         .flags = CHANGE,
         .runs = RUN_LOCAL,
-        .function = raft_promote,
+        .function = raft_promote_command,
         .arguments = node_arguments,
     },
     {
@@ -173,7 +157,7 @@ static const struct command raft_subcommands[] = {
         .arity = 3,
         .flags = CHANGE,
         .runs = RUN_LOCAL,
-        .function = raft_remove,
+        .function = raft_remove_command,
         .arguments = node_arguments,
     },
     {

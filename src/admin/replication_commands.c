@@ -2,34 +2,24 @@
  * commands only explain what to use instead. */
 #include "admin/replication_commands.h"
 
-#include "commands/call.h"
+#include "admin/failover.h"
+#include "admin/role.h"
 #include "commands/command_rows.h"
-#include "admin/cluster_commands.h"
-#include "server/replication.h"
-#include "server/state.h"
 
 /* REPLICAOF NO ONE makes a server a master. This is accepted on a master, because tools send it to
  * servers whose role they do not know. */
 static void replicaof(struct call *c)
 {
-    const struct server *server = c->session->server;
-    if (server->config->cluster_enabled)
+    const struct cluster_state *cluster = call_context(c);
+    if (cluster->config->cluster_enabled)
         call_error(c, "ERR REPLICAOF not allowed in cluster mode.");
     else if (!call_is_word(c, 1, "no") || !call_is_word(c, 2, "one"))
         call_error(c, "ERR REPLICAOF is not supported: add this node to a cluster with RAFT ADD");
-    else if (replication_is_replica(server))
+    else if (role_is_replica(cluster))
         call_error(c, "ERR this node follows the leader of its cluster: send FAILOVER or RAFT "
                       "TRANSFER to the leader");
     else
         reply_ok(&c->reply);
-}
-
-static void failover(struct call *c)
-{
-    if (c->session->server->config->cluster_enabled)
-        call_error(c, "ERR FAILOVER not allowed in cluster mode.");
-    else
-        admin_execute(c, ADMIN_FAILOVER);
 }
 
 /* SYNC, PSYNC and REPLCONF begin a replication stream of Redis. */
@@ -84,6 +74,18 @@ static const struct argument psync_arguments[] = {
 
 const struct command replication_commands[] = {
     {
+        .name = "role",
+        .summary = "Returns the server's role in replication.",
+        .complexity = "O(1)",
+        .since = "2.8.12",
+        .group = GROUP_SERVER,
+        .arity = 1,
+        .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_SENTINEL,
+        .runs = RUN_LOCAL,
+        .function = role_command,
+        .acl_extra = "@admin @dangerous",
+    },
+    {
         .name = "replicaof",
         .summary = "Accepts only NO ONE on a node that leads a shard.",
         .complexity = "O(1)",
@@ -118,7 +120,7 @@ const struct command replication_commands[] = {
         .arity = -1,
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE,
         .runs = RUN_LOCAL,
-        .function = failover,
+        .function = failover_command,
         .arguments = failover_arguments,
     },
     {

@@ -1,6 +1,6 @@
-/* The commands with which Redis replicates: REPLICAOF, SLAVEOF, FAILOVER, SYNC, PSYNC, REPLCONF. */
+/* ROLE, FAILOVER, and the other commands with which Redis replicates. */
 #pragma once
 
 #include "commands/command.h"
 
-extern const struct command replication_commands[];
+extern const struct command replication_commands[]; /* The context is the struct cluster_state. */

@@ -1,83 +1,57 @@
-/* SAVE, BGSAVE, LASTSAVE and BGREWRITEAOF; see saving.h. */
 #include "admin/save_commands.h"
 
+#include "admin/saver.h"
+#include "base/mem.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "server/request/run.h"
-#include "server/state.h"
+#include "server/session/session.h"
 
-void server_register_saving_functions(struct server *server, struct saving saving)
+struct save_wait {
+    const struct saver *saver;
+    uint64_t number; /* result of saver_request */
+};
+
+static bool is_save_over(struct session *session, void *state)
 {
-    ASSERT(server->saving.begin == NULL);
-    ASSERT(saving.begin != NULL && saving.is_active != NULL && saving.saved_until_s != NULL);
-    server->saving = saving;
+    const struct save_wait *wait = state;
+    (void)session;
+    return wait->saver->ended_count >= wait->number;
 }
 
-/* Begins to save all changes so far. If a save is active, another one follows it. Otherwise new
- * changes would delay the clients that wait for the active one. */
-static void begin_saving(struct server *server)
+static bool free_wait(struct session *session, void *state)
 {
-    const struct saving *saving = &server->saving;
-    const char *error;
-    if (saving->begin == NULL)
-        return;
-    server->saves_again = saving->is_active(saving->ctx, &error);
-    if (!server->saves_again)
-        saving->begin(saving->ctx);
+    (void)session;
+    mem_free(state);
+    return true;
 }
 
-static void reply_to_saver(struct session *session, void *state)
+/* At most one save ends in a turn, so ended_error belongs to the save of this client. */
+static void reply_to_save(struct session *session, void *state)
 {
-    const char *error = session->server->save_error;
+    const struct save_wait *wait = state;
     struct reply reply = session_begin_reply(session);
-    (void)state;
-    if (error != NULL)
-        reply_error(&reply, "%s", error);
+    if (wait->saver->ended_error != NULL)
+        reply_error(&reply, "%s", wait->saver->ended_error);
     else
         reply_ok(&reply);
+    mem_free(state);
     session_finish_delayed_reply(session);
 }
 
-/* The wait for the active save. A node that stops would end it only with its last flush. */
-static const struct wait_kind active_save = {.resume = reply_to_saver, .at_stop = WAIT_STOP_CLOSES};
-
-static void wait_for_active_save(struct session *session, void *state)
-{
-    (void)state;
-    session->server->has_savers = true;
-    session_wait(session, &active_save, NULL, WAIT_NO_DEADLINE);
-}
-
-/* The wait for the start of the save that follows the active one. */
-static const struct wait_kind next_save = {.resume = wait_for_active_save,
+/* A node that stops would end this wait only with its last flush. */
+static const struct wait_kind save_kind = {.is_over = is_save_over,
+                                           .resume = reply_to_save,
+                                           .cancel = free_wait,
                                            .at_stop = WAIT_STOP_CLOSES};
-
-void saving_check_waiting_clients(struct server *server)
-{
-    const struct saving *saving = &server->saving;
-    const char *error = NULL;
-    if ((!server->has_savers && !server->saves_again) ||
-        (saving->begin != NULL && saving->is_active(saving->ctx, &error) && error == NULL))
-        return;
-    server->save_error = error;
-    server->has_savers = false;
-    waits_end_all(&server->waits, &active_save);
-    if (!server->saves_again)
-        return;
-    server->saves_again = false;
-    waits_end_all(&server->waits, &next_save);
-    saving->begin(saving->ctx);
-    server->needs_turn = true;
-}
 
 /* Other clients are served while this client waits. In Redis, SAVE blocks the whole server. */
 static void save(struct call *c)
 {
-    begin_saving(c->session->server);
-    if (c->session->server->saves_again)
-        session_wait(c->session, &next_save, NULL, WAIT_NO_DEADLINE);
-    else
-        wait_for_active_save(c->session, NULL);
+    struct saver *saver = call_context(c);
+    struct save_wait *wait = mem_alloc(sizeof(*wait));
+    *wait = (struct save_wait){saver, saver_request(saver)};
+    session_wait(c->session, &save_kind, wait, WAIT_NO_DEADLINE);
 }
 
 static void save_in_background(struct call *c)
@@ -86,22 +60,19 @@ static void save_in_background(struct call *c)
         call_error_syntax(c);
         return;
     }
-    begin_saving(c->session->server);
+    (void)saver_request(call_context(c));
     reply_simple(&c->reply, "Background saving started");
 }
 
 static void rewrite_log(struct call *c)
 {
-    begin_saving(c->session->server);
+    (void)saver_request(call_context(c));
     reply_simple(&c->reply, "Background append only file rewriting started");
 }
 
 static void last_save(struct call *c)
 {
-    const struct saving *saving = &c->session->server->saving;
-    reply_int(&c->reply, saving->saved_until_s == NULL
-                             ? c->now_ms / 1000
-                             : (int64_t)saving->saved_until_s(saving->ctx));
+    reply_int(&c->reply, (int64_t)saver_saved_until_s(call_context(c)));
 }
 
 static const struct argument bgsave_arguments[] = {

@@ -1,6 +1,6 @@
-/* The commands SAVE, BGSAVE, LASTSAVE and BGREWRITEAOF (saving.h). */
+/* SAVE, BGSAVE, LASTSAVE and BGREWRITEAOF. */
 #pragma once
 
 #include "commands/command.h"
 
-extern const struct command save_commands[];
+extern const struct command save_commands[]; /* The context is the struct saver. */

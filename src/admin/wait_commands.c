@@ -9,13 +9,16 @@
  * include the writes of the connection itself. */
 #include "admin/wait_commands.h"
 
+#include "admin/durability.h"
 #include "base/mem.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
+#include "server/request/forwarding.h"
 #include "server/request/run.h"
-#include "server/state.h"
+#include "server/session/session.h"
 
 struct copies_wait {
+    struct copy_waits *owner;
     struct durable_point point;
     bool has_local_count;   /* WAITAOF also replies with the number of local disks. */
     bool is_sync_requested; /* a sync of the log was requested */
@@ -24,17 +27,6 @@ struct copies_wait {
     int64_t others;         /* required number of other nodes */
     uint64_t deadline_us;   /* in microseconds since boot; UINT64_MAX: none */
 };
-
-static struct durable_state query_durable_state(const struct server *server,
-                                                struct durable_point *point)
-{
-    const struct durability *durability = &server->durability;
-    if (durability->state == NULL)
-        return (struct durable_state){.is_applied = true};
-    struct durable_state state = durability->state(durability->ctx, point);
-    return state.is_applied ? state
-                            : (struct durable_state){.is_led_elsewhere = state.is_led_elsewhere};
-}
 
 static void write_reply(struct reply *reply, const struct copies_wait *wait,
                         struct durable_state state)
@@ -67,7 +59,7 @@ static void end_wait(struct session *session, struct copies_wait *wait, const ch
     if (error != NULL)
         reply_error(&reply, "%s", error);
     else
-        write_reply(&reply, wait, query_durable_state(session->server, &wait->point));
+        write_reply(&reply, wait, durability_check(wait->owner->cluster, &wait->point));
     (void)free_wait(session, wait);
     session_finish_delayed_reply(session);
 }
@@ -87,10 +79,11 @@ static bool unblock_wait(struct session *session, void *state, const char *error
  * the client. If WAITAOF has to wait for the local disk, also requests a sync of the log. */
 static bool is_wait_over(struct session *session, void *context)
 {
-    struct server *server = session->server;
     struct copies_wait *wait = context;
-    struct durable_state state = query_durable_state(server, &wait->point);
-    if (has_enough_copies(wait, state) || wait->deadline_us <= server->now.boot_us)
+    const struct cluster_state *cluster = wait->owner->cluster;
+    (void)session;
+    struct durable_state state = durability_check(cluster, &wait->point);
+    if (has_enough_copies(wait, state) || wait->deadline_us <= cluster->now->boot_us)
         return true;
     wait->has_moved = state.is_led_elsewhere;
     if (wait->has_moved)
@@ -99,8 +92,8 @@ static bool is_wait_over(struct session *session, void *context)
      * yet, and the sync would miss them. */
     if (state.is_applied && !state.is_synced && wait->locals > 0 && !wait->is_sync_requested) {
         wait->is_sync_requested = true;
-        server->durability.sync(server->durability.ctx);
-        server->needs_turn = true;
+        wal_request_sync(cluster->wal);
+        wait->owner->has_requested_sync = true;
     }
     return false;
 }
@@ -128,18 +121,19 @@ static const struct wait_kind copies_kind = {.is_over = is_wait_over,
                                              .unblock = unblock_wait};
 
 /* Parses the timeout and converts it to a deadline. Timeout 0 becomes UINT64_MAX: no deadline. */
-static bool parse_timeout(struct call *c, int position, uint64_t *deadline_us)
+static bool parse_timeout(struct call *c, int position, struct copies_wait *wait)
 {
+    const struct cluster_state *cluster = wait->owner->cluster;
     int64_t timeout_ms;
     if (!call_parse_timeout_ms(c, position, &timeout_ms))
         return false;
     /* The client may have waited at another leader before. */
-    uint64_t now_us = c->session->server->now.boot_us, waited_us = c->session->request.waited_us;
+    uint64_t now_us = cluster->now->boot_us, waited_us = c->session->request.waited_us;
     now_us -= waited_us < now_us ? waited_us : now_us;
     if (timeout_ms == 0 || (uint64_t)timeout_ms >= (UINT64_MAX - now_us) / 1000)
-        *deadline_us = UINT64_MAX;
+        wait->deadline_us = UINT64_MAX;
     else
-        *deadline_us = now_us + (uint64_t)timeout_ms * 1000;
+        wait->deadline_us = now_us + (uint64_t)timeout_ms * 1000;
     return true;
 }
 
@@ -150,7 +144,7 @@ static bool parse_timeout(struct call *c, int position, uint64_t *deadline_us)
  * present numbers. They do not include the writes of the transaction itself. */
 static void begin_wait(struct call *c, struct copies_wait wait)
 {
-    struct server *server = c->session->server;
+    const struct cluster_state *cluster = wait.owner->cluster;
     uint32_t shard;
     if (!c->in_transaction && c->session->home != NULL &&
         forwarding_find_written_shard(c->session, &shard)) {
@@ -158,11 +152,9 @@ static void begin_wait(struct call *c, struct copies_wait wait)
         return;
     }
     uint64_t written = c->in_transaction ? UINT64_MAX : c->session->written_shards;
-    if (server->durability.capture != NULL)
-        server->durability.capture(server->durability.ctx, c->session->created_us, written,
-                                   &wait.point);
+    durability_capture(cluster, c->session->created_us, written, &wait.point);
     if (c->in_transaction) {
-        write_reply(&c->reply, &wait, query_durable_state(server, &wait.point));
+        write_reply(&c->reply, &wait, durability_check(cluster, &wait.point));
         mem_free(wait.point.indexes);
         return;
     }
@@ -173,21 +165,21 @@ static void begin_wait(struct call *c, struct copies_wait wait)
 
 static void execute_wait(struct call *c)
 {
-    struct copies_wait wait = {0};
-    if (call_parse_int(c, 1, &wait.others) && parse_timeout(c, 2, &wait.deadline_us))
+    struct copies_wait wait = {.owner = call_context(c)};
+    if (call_parse_int(c, 1, &wait.others) && parse_timeout(c, 2, &wait))
         begin_wait(c, wait);
 }
 
 static void execute_waitaof(struct call *c)
 {
-    struct copies_wait wait = {.has_local_count = true};
+    struct copies_wait wait = {.owner = call_context(c), .has_local_count = true};
     if (!call_parse_int(c, 1, &wait.locals))
         return;
     if (wait.locals < 0 || wait.locals > 1) {
         call_error(c, "ERR value is out of range, value must between 0 and 1");
         return;
     }
-    if (wait.locals > 0 && c->session->server->config->memory_only) {
+    if (wait.locals > 0 && wait.owner->cluster->config->memory_only) {
         call_error(c,
                    "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
         return;
@@ -198,15 +190,8 @@ static void execute_waitaof(struct call *c)
         call_error(c, "ERR value is out of range, must be positive");
         return;
     }
-    if (parse_timeout(c, 3, &wait.deadline_us))
+    if (parse_timeout(c, 3, &wait))
         begin_wait(c, wait);
-}
-
-void server_register_durability_functions(struct server *server, struct durability durability)
-{
-    ASSERT(server->durability.capture == NULL);
-    ASSERT(durability.capture != NULL && durability.state != NULL && durability.sync != NULL);
-    server->durability = durability;
 }
 
 static const struct argument wait_arguments[] = {

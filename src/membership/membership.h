@@ -43,6 +43,7 @@ void membership_free(struct membership *membership); /* NULL is legal */
  * of members that it proposes. Call this before the first membership_step, and again when the
  * address changes. */
 void membership_set_own_address(struct membership *membership, const struct member *self);
+const struct member *membership_own_address(const struct membership *membership);
 
 /* Sets the port on which clients connect to this node with TLS; 0: none. The other nodes need it to
  * redirect such clients. */

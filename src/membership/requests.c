@@ -13,6 +13,11 @@ void membership_set_own_address(struct membership *membership, const struct memb
     membership->self = *self;
 }
 
+const struct member *membership_own_address(const struct membership *membership)
+{
+    return &membership->self;
+}
+
 /* Sets the time of the last proposals to 0, so that the next membership_step does not wait for its
  * interval. */
 void membership_propose_soon(struct membership *membership)

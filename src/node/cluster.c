@@ -478,8 +478,6 @@ static void report_leader_to_exec(struct node *node, uint32_t id)
     struct shard_published *published = &node->published[id];
     uint64_t leader = shard_leader(shard), version = shard_members_version(shard);
     ASSERT(version >= published->members_version);
-    if (leader != 0)
-        published->last_leader = leader;
     /* This node executes the commands of its own shards, so it redirects nobody. */
     if (leader == node->identity.node_id)
         leader = 0;

@@ -1,6 +1,8 @@
 /* Declarations that only the files of node/ share. */
 #pragma once
 
+#include "admin/admin.h"
+#include "node/startup.h"
 #include "peers/peers.h"
 #include "commands/command.h"
 #include "exec/executor.h"
@@ -11,8 +13,6 @@
 #include "node/node.h"
 #include "os/lock.h"
 #include "os/worker.h"
-#include "server/admin.h"
-#include "server/replication.h"
 #include "shard/shard.h"
 #include "transfer/transfer.h"
 #include "wal/wal.h"
@@ -32,7 +32,6 @@ uint32_t node_value_files_max(const struct config *config);
  * reported. */
 struct shard_published {
     uint64_t leader;
-    uint64_t last_leader; /* the last known leader, which may be this node; 0: there was none */
     uint64_t members_version;
     uint64_t lead_term;
     uint64_t pre_vote_term; /* 1 + the term of the last log line about pre-votes; 0: none */
@@ -89,12 +88,12 @@ struct node {
     struct wal *wal;
     struct wal_recovery *recovery; /* the content of the log; NULL when all shards are open */
     struct shard **shards;
-    /* How long each shard took to open, including the replay of LevelDB's own log. */
-    uint64_t *shard_open_us;
     uint32_t shard_count;
     struct exec *exec;
     struct command_table *table;
     struct server *server;
+    struct admin *admin;
+    struct metrics *metrics;
 
     struct peers *peers; /* NULL: no links to other nodes */
     /* Forwarded requests; NULL if there are no links. */
@@ -118,9 +117,6 @@ struct node {
     uint64_t gaps_left;         /* bytes between objects after the last pass of defragmentation */
     uint64_t defragmented_us;   /* begin of this pass */
     struct shard_published *published; /* one for each shard */
-    /* For each shard: the log index that the snapshot mark must reach because of RAFT SNAPSHOT; 0:
-     * there was no such command. */
-    uint64_t *marks_wanted;
     /* Number of the shard whose Raft output is handled first (modulo shard_count). */
     uint32_t collect_first;
 
@@ -132,8 +128,7 @@ struct node {
     uint64_t log_slow_until_us;
     uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
     uint64_t start_us;    /* when the process started, in microseconds since the machine started */
-    uint64_t open_us;     /* microseconds from start_us until the node was ready */
-    bool is_ready;
+    struct startup *startup;
 
     enum node_stopping stopping;
     uint64_t stopping_since_us;
@@ -175,8 +170,7 @@ uint64_t node_backlog_max(const struct node *node);
 /* Returns unused memory to the kernel if the process is much larger than maxmemory. Called once per
  * turn. */
 void node_limit_resident_memory(struct node *node);
-/* Returns the memory for the positions of large values (store/kv/value_positions.h). */
-uint64_t node_positions_memory(const struct node *node);
+void node_add_budget_metrics(struct node *node);
 
 /* watchdog.c: names the request during which this node crashes or hangs. */
 void node_open_watchdog(struct node *node);  /* after exec and the links were opened */
@@ -241,37 +235,10 @@ bool node_has_forwarded_work(const struct node *node);
 void node_exchange_commit_indexes(struct node *node);
 void node_register_read_index(struct node *node);
 
-/* admin.c: registers the commands RAFT and CLUSTER */
-void node_register_admin(struct node *node);
-
-/* durability.c: registers the functions for WAIT and WAITAOF */
-void node_register_durability(struct node *node);
-
-/* replication.c: registers the data for ROLE and INFO replication */
-void node_register_replication(struct node *node);
-
 /* users.c: node_doubt_users makes the users of the server stale, before it accepts clients.
  * node_confirm_users reports in each turn when they were last up to date. */
 void node_doubt_users(struct node *node);
 void node_confirm_users(struct node *node);
-
-/* cluster_view.c: the replies to CLUSTER commands */
-/* Returns the members of shard 0, with the current address of this node. */
-struct members node_current_members(const struct node *node);
-void node_write_shard_name(const struct node *node, uint32_t id,
-                           char out[static REPLICATION_ID_SIZE + 1]);
-/* True if the node is linked. Always true for this node. *contact_us receives the time of the last
- * message from the node, in microseconds since the machine started; 0: there was no message. */
-bool node_is_linked(const struct node *node, uint64_t id, uint64_t *contact_us);
-void node_reply_cluster_command(struct node *node, struct call *c, enum admin_request what);
-
-/* admin.c */
-/* Transfers the leadership of all shards that this node leads to the node `to`. Replies with an
- * error only if no transfer could begin. */
-void node_transfer_leaderships(struct node *node, struct call *c, uint64_t to);
-
-/* failover.c */
-void node_fail_over(struct node *node, struct call *c); /* executes FAILOVER */
 
 /* turn.c */
 void node_handle_done_jobs(struct node *node);
@@ -283,20 +250,3 @@ uint64_t node_flush_bytes_of_shard(const struct node *node);
 void node_record_log_sync(struct node *node);
 /* Reports the delays that exec has measured in this turn. */
 void node_record_delays(struct node *node);
-
-/* saving.c: SAVE, BGSAVE and LASTSAVE */
-void node_register_saving(struct node *node);
-/* True if SAVE, BGSAVE or RAFT SNAPSHOT has begun and is not complete. */
-bool node_is_saving(const struct node *node);
-/* Returns the text of an error reply that explains why changes cannot be saved now, or NULL. */
-const char *node_saving_error(const struct node *node);
-/* Returns the wall-clock time in seconds up to which all changes are in LevelDB. */
-uint64_t node_saved_until_s(const struct node *node);
-
-/* info.c */
-void node_register_info(struct node *node);
-
-/* info_raft.c: the section "raft" of INFO */
-/* Appends the fields of the node and of all shards. */
-void node_append_raft_info(struct buf *out, void *context);
-void node_append_shard_info(const struct node *node, uint32_t id, struct buf *out);

@@ -11,12 +11,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "codec/redis_version.h"
 #include "node/node.h"
 #include "os/clock.h"
 #include "os/crash.h"
 #include "os/memory.h"
 #include "os/service.h"
-#include "server/commands/connection_commands.h"
 
 /* Options that jemalloc reads at its start. The batch of a flush is one buffer of many megabytes.
  * By default jemalloc returns such a buffer to the kernel immediately, and the next flush has to
@@ -190,14 +190,13 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
     struct buf error = {0};
     if (config->memory_only)
         log_write(log, LOG_LEVEL_NOTICE,
-                  "quoin " SERVER_QUOIN_VERSION
-                  " is starting, process %ld, memory-only: no data is "
+                  "quoin " QUOIN_VERSION " is starting, process %ld, memory-only: no data is "
                   "written to disk, and all data is lost when the server ends",
                   (long)getpid());
     else
         log_write(log, LOG_LEVEL_NOTICE,
-                  "quoin " SERVER_QUOIN_VERSION " is starting, process %ld, data in %s",
-                  (long)getpid(), config->dir);
+                  "quoin " QUOIN_VERSION " is starting, process %ld, data in %s", (long)getpid(),
+                  config->dir);
     log_config_notes(log, notes);
     if (config->appendfsync != CONFIG_FSYNC_ALWAYS && !config->memory_only)
         log_write(log, LOG_LEVEL_WARNING,
@@ -255,7 +254,7 @@ static int start_server(struct config *config, struct bytes notes)
     }
     if (config->syslog_enabled)
         log_open_syslog(&log, config->syslog_ident, config->syslog_facility);
-    crash_install(&log, SERVER_QUOIN_VERSION);
+    crash_install(&log, QUOIN_VERSION);
     int result = run_server(config, &log, notes);
     crash_uninstall();
     log_fini(&log);
@@ -283,7 +282,7 @@ int main(int argc, char **argv)
         print_line(stdout, buf_bytes(&help));
         break;
     case CONFIG_VERSION:
-        (void)printf("Quoin server v=" SERVER_QUOIN_VERSION " (Redis protocol 7.2)\n");
+        (void)printf("Quoin server v=" QUOIN_VERSION " (Redis protocol 7.2)\n");
         break;
     }
     buf_free(&help);

@@ -130,7 +130,7 @@ static void check_fragmentation(struct node *node, uint64_t memory_max)
     node->gaps_left = UINT64_MAX;
 }
 
-uint64_t node_positions_memory(const struct node *node)
+static uint64_t node_positions_memory(const struct node *node)
 {
     return node->own_kv == NULL ? 0 : kv_values_positions_memory(node->own_kv);
 }
@@ -156,4 +156,44 @@ void node_limit_resident_memory(struct node *node)
     limit_positions(node);
     check_unused_pages(node, node->memory_max);
     check_fragmentation(node, node->memory_max);
+}
+
+/* ---- metrics ---- */
+
+struct budget_values {
+    uint64_t objects_max, positions, disk_reserve;
+};
+
+#define AT(member) METRIC_AT(struct budget_values, member)
+static const struct metric memory_rows[] = {
+    {"hot_memory_budget", METRIC_GAUGE, UNIT_BYTES, AT(objects_max),
+     "Memory that keys and values may use before they are paged out."},
+    {"value_positions_memory", METRIC_GAUGE, UNIT_BYTES, AT(positions),
+     "Memory of the positions of large values on disk."},
+    {0},
+};
+#undef AT
+
+#define AT(member) METRIC_AT(struct budget_values, member)
+static const struct metric disk_rows[] = {
+    {"disk_reserve", METRIC_GAUGE, UNIT_BYTES, AT(disk_reserve),
+     "Writes are refused when less disk space is free."},
+    {0},
+};
+#undef AT
+
+static void collect_budget(void *node, struct metric_output *out)
+{
+    metrics_put(out, &(struct budget_values){.objects_max = node_object_memory_max(node),
+                                             .positions = node_positions_memory(node),
+                                             .disk_reserve = node_disk_reserve(node)});
+}
+
+void node_add_budget_metrics(struct node *node)
+{
+    static const struct metric_table tables[] = {
+        {.section = SECTION_MEMORY, .rows = memory_rows, .collect = collect_budget},
+        {.section = SECTION_PERSISTENCE, .rows = disk_rows, .collect = collect_budget},
+    };
+    metrics_add_all(node->metrics, tables, COUNT_OF(tables), node);
 }

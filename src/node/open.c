@@ -3,13 +3,18 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "admin/cluster_state.h"
 #include "base/mem.h"
+#include "exec/exec_metrics.h"
 #include "keyspace/head_row.h"
 #include "node/internal.h"
+#include "peers/peers_metrics.h"
 #include "server/resp/tls_settings.h"
 #include "store/kv/kv_leveldb.h"
 #include "store/kv/kv_values.h"
+#include "transfer/transfer_metrics.h"
 #include "types/containers/pack.h"
+#include "wal/wal_metrics.h"
 
 enum {
     EVENTS_MAX = 1024,
@@ -188,6 +193,12 @@ static uint16_t find_tls_port_of_leader(void *context, uint32_t shard)
     return leader == 0 ? 0 : membership_tls_port(node->membership, leader);
 }
 
+static bool is_replica(void *context)
+{
+    const struct node *node = context;
+    return admin_is_replica(node->admin);
+}
+
 /* ---- recovery ---- */
 
 /* Opens and reads the write-ahead log. If the log is damaged, the start fails. A torn tail is cut
@@ -285,7 +296,7 @@ static bool open_shard(struct node *node, uint32_t id, struct buf *error)
     };
     uint64_t before_us = node_read_duration_clock_us(node);
     bool is_open = shard_open(&node->shards[id], &options, error);
-    node->shard_open_us[id] = node_read_duration_clock_us(node) - before_us;
+    startup_record_open(node->startup, id, node_read_duration_clock_us(node) - before_us);
     ASSERT(is_open == (node->shards[id] != NULL)); /* node_close closes what is open. */
     if (is_open && error->size > 0) {
         log_write(node->log, LOG_LEVEL_WARNING, "Shard %u: recovery: %s%.*s", id,
@@ -306,7 +317,14 @@ static bool open_shards(struct node *node, struct buf *error)
 {
     ASSERT(node->wal != NULL && node->shards == NULL);
     node->shards = mem_zero(node->shard_count * sizeof(struct shard *));
-    node->shard_open_us = mem_zero(node->shard_count * sizeof(uint64_t));
+    node->startup = startup_new(&(struct startup_options){
+        .config = node->config,
+        .log = node->log,
+        .shards = node->shards,
+        .shard_count = node->shard_count,
+        .node_id = node->identity.node_id,
+        .start_us = node->start_us,
+    });
     for (uint32_t id = 0; id < node->shard_count; id++) {
         if (!open_shard(node, id, error))
             return false;
@@ -507,6 +525,8 @@ static bool create_command_table(struct node *node, struct buf *error)
     command_table_add_all(node->table);
     exec_register_commands(node->table);
     server_register_commands(node->table);
+    node->metrics = metrics_new();
+    node->admin = admin_new(node->table, node->metrics);
     return rename_commands(node, error);
 }
 
@@ -547,13 +567,10 @@ static bool open_server(struct node *node, struct buf *error)
         .loop = node->options.has_sockets ? node->loop : NULL,
         .measure_us = node->options.measure_us,
         .seed = node->options.seed,
+        .metrics = node->metrics,
+        .owner = {.context = node, .is_replica = is_replica},
     };
     node->server = server_new(&options);
-    node_register_info(node);
-    node_register_admin(node);
-    node_register_durability(node);
-    node_register_saving(node);
-    node_register_replication(node);
     node_register_script_changes(node);
     node_register_read_index(node);
     server_register_config_set_function(node->server, apply_changed_config, node);
@@ -568,6 +585,39 @@ static bool open_server(struct node *node, struct buf *error)
         return true;
     buf_append_string(error, why);
     return false;
+}
+
+/* Passes all other components to the commands of operators. */
+static void open_admin(struct node *node)
+{
+    struct cluster_state cluster = {
+        .config = node->config,
+        .log = node->log,
+        .identity = &node->identity,
+        .now = &node->now,
+        .start_us = node->start_us,
+        .shards = node->shards,
+        .shard_count = node->shard_count,
+        .wal = node->wal,
+        .exec = node->exec,
+        .membership = node->membership,
+        .health = node->health,
+        .peers = node->peers,
+        .home = node->home,
+    };
+    admin_open(node->admin, &cluster, node->server, node->options.seed);
+}
+
+/* Adds the tables that admin_open has not added. */
+static void add_metrics(struct node *node)
+{
+    exec_add_metrics(node->exec, node->metrics);
+    metrics_add(node->metrics, &wal_metrics, node->wal);
+    transfer_add_metrics(node->transfer, node->metrics);
+    if (node->peers != NULL)
+        metrics_add(node->metrics, &peers_metrics, node->peers);
+    node_add_budget_metrics(node);
+    startup_add_metrics(node->startup, node->metrics);
 }
 
 /* ---- opening and closing the node ---- */
@@ -595,7 +645,6 @@ static bool open_components(struct node *node, struct buf *error)
     if (!open_wal(node, error) || !open_shards(node, error) || !node_record_log_exists(node, error))
         return false;
     node->published = mem_zero(node->shard_count * sizeof(*node->published));
-    node->marks_wanted = mem_zero(node->shard_count * sizeof(*node->marks_wanted));
     open_membership(node);
     /* The shards were opened on this thread. Only turns use the workers. */
     open_workers(node);
@@ -605,6 +654,8 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     node_open_forwarding(node);
     node_open_watchdog(node);
+    open_admin(node);
+    add_metrics(node);
     return true;
 }
 
@@ -714,14 +765,15 @@ void node_close(struct node *node)
     for (uint32_t id = 0; node->shards != NULL && id < node->shard_count; id++)
         shard_close(node->shards[id]);
     mem_free(node->shards);
-    mem_free(node->shard_open_us);
+    startup_free(node->startup);
     wal_recovery_free(node->recovery);
     if (node->has_settled)
         wal_shorten(node->wal);
     wal_free(node->wal);
     mem_free(node->wal_dir);
     mem_free(node->published);
-    mem_free(node->marks_wanted);
+    admin_free(node->admin);
+    metrics_free(node->metrics);
     command_table_free(node->table);
     loop_free(node->loop);
     /* The descriptor is 0 if the start failed before open_loop, and -1 if there is no loop. */

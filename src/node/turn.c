@@ -30,7 +30,7 @@ enum {
  * commands and links. */
 static int64_t max_sleep_us(struct node *node)
 {
-    if (exec_has_work(node->exec) || node_has_forwarded_work(node))
+    if (exec_has_work(node->exec) || node_has_forwarded_work(node) || admin_needs_turn(node->admin))
         return 0;
     int64_t wait = server_max_sleep_us(node->server);
     if (wait < 0 || wait > WAIT_MAX_US)
@@ -123,7 +123,6 @@ void node_handle_done_jobs(struct node *node)
 /* Lets the Raft cores check their deadlines: elections, heartbeats and leases. */
 static void tick_shards(struct node *node)
 {
-    ASSERT(node->now.boot_us >= node->start_us);
     for (uint32_t id = 0; id < node->shard_count; id++)
         shard_tick(node->shards[id], node->now.boot_us);
 }
@@ -189,18 +188,6 @@ uint64_t node_flush_bytes_of_shard(const struct node *node)
     return flush_limit_of_shard(node, node_flush_bytes(node), FLUSH_BYTES_MIN);
 }
 
-/* True if RAFT SNAPSHOT has requested a snapshot mark that this shard has not reached yet. */
-static bool needs_snapshot_mark(struct node *node, uint32_t id)
-{
-    ASSERT(id < node->shard_count);
-    uint64_t *wanted = &node->marks_wanted[id];
-    /* Otherwise the mark could never reach the index, and the shard would flush all the time. */
-    ASSERT(*wanted <= shard_applied_index(node->shards[id]));
-    if (*wanted != 0 && shard_status(node->shards[id]).mark >= *wanted)
-        *wanted = 0;
-    return *wanted != 0;
-}
-
 /* Decides for each shard whether its rows must be flushed to LevelDB now. */
 static void flush_shards(struct node *node)
 {
@@ -224,7 +211,8 @@ static void flush_shards(struct node *node)
             .rows_max =
                 flush_limit_of_shard(node, (uint64_t)node->config->flush_rows, FLUSH_ROWS_MIN),
             .age_ms = (uint64_t)node->config->flush_age_ms,
-            .is_wanted = is_wanted || (is_long && id == pinning) || needs_snapshot_mark(node, id) ||
+            .is_wanted = is_wanted || (is_long && id == pinning) ||
+                         admin_needs_flush(node->admin, id) ||
                          transfer_needs_flush(node->transfer, id),
             .lacks_room = health_lacks_flush_space(node->health),
             .is_last = node->stopping == NODE_FLUSHING,
@@ -247,104 +235,6 @@ static void check_disk_space(struct node *node)
     log_reopen_if_moved(node->log);
     exec_refuse_writes(node->exec, health_write_error(node->health),
                        health_deletes_max(node->health));
-}
-
-/* ---- starting ---- */
-
-/* Appends what the start of a shard found, and how the shard recovered. */
-static void append_recovery_text(struct buf *out, const struct shard_status *status)
-{
-    switch (status->start) {
-    case SHARD_START_FRESH:
-    case SHARD_START_SKIPPED:
-        buf_append_string(out, "nothing to replay");
-        return;
-    case SHARD_START_REPLAYED:
-        buf_printf(out, "%s %llu log entries above index %llu",
-                   status->replay_us == 0 ? "replaying" : "replayed",
-                   (unsigned long long)status->start_replayed,
-                   (unsigned long long)status->start_applied);
-        if (status->replay_us > 0)
-            buf_printf(out, " in %llu ms", (unsigned long long)status->replay_us / 1000);
-        return;
-    case SHARD_START_INSTALLED:
-        buf_append_string(out, "completed the installation of a snapshot");
-        return;
-    case SHARD_START_REINSTALLED:
-        buf_printf(out, "rows were lost, and a snapshot has replaced them after %llu ms",
-                   (unsigned long long)status->reinstall_us / 1000);
-        return;
-    case SHARD_START_ROWS_LOST:
-        buf_append_string(out, "rows are lost, waiting for a snapshot from another member");
-        return;
-    }
-    UNREACHABLE();
-}
-
-/* Logs how one shard has recovered. This happens when the node becomes ready, and not when the
- * shard is opened: the replay of the log ends only after a leader has committed an entry of its
- * term. */
-static void log_shard_start(const struct node *node, uint32_t id, const struct shard_status *status)
-{
-    ASSERT(id < node->shard_count);
-    struct buf line = {0};
-    append_recovery_text(&line, status);
-    log_write(node->log, LOG_LEVEL_NOTICE, "Shard %u: start: %.*s; opening LevelDB took %llu ms",
-              id, (int)line.size, (const char *)line.data,
-              (unsigned long long)node->shard_open_us[id] / 1000);
-    buf_free(&line);
-}
-
-/* Logs the recovery of all shards: one line for each shard that had something to recover, and one
- * line for all others. */
-static void log_recovery(const struct node *node)
-{
-    ASSERT(node->is_ready); /* before that, the log may still be replayed */
-    uint32_t quiet = 0;
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        struct shard_status status = shard_status(node->shards[id]);
-        if (status.start == SHARD_START_FRESH || status.start == SHARD_START_SKIPPED)
-            quiet++;
-        else
-            log_shard_start(node, id, &status);
-    }
-    if (quiet > 0)
-        log_write(node->log, LOG_LEVEL_NOTICE,
-                  "Start: %u of %u shards were up to date on disk and needed no log replay", quiet,
-                  node->shard_count);
-}
-
-/* True if every shard has a leader, which is either this node or a node to which clients can be
- * redirected. */
-static bool all_shards_have_leaders(const struct node *node)
-{
-    ASSERT(!node->is_ready); /* a ready node stays ready when a shard loses its leader */
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        uint64_t leader = shard_leader(node->shards[id]);
-        bool is_us = leader == node->identity.node_id;
-        if (leader == 0 || (is_us && !shard_may_execute(node->shards[id])))
-            return false;
-    }
-    return true;
-}
-
-/* Logs that the node is ready, which means that every shard has a leader. Before that, clients can
- * connect, but their commands wait. */
-static void check_ready(struct node *node)
-{
-    ASSERT(node->now.boot_us >= node->start_us);
-    if (node->is_ready || !all_shards_have_leaders(node))
-        return;
-    node->is_ready = true;
-    node->open_us = node->now.boot_us - node->start_us;
-    if (!node->config->memory_only)
-        log_recovery(node);
-    char tls[32] = "";
-    if (node->config->tls_port != 0)
-        (void)snprintf(tls, sizeof(tls), " and TLS port %lld", (long long)node->config->tls_port);
-    log_write(node->log, LOG_LEVEL_NOTICE,
-              "Ready to accept connections on port %lld%s, %.3f s after the start",
-              (long long)node->config->port, tls, (double)node->open_us / 1e6);
 }
 
 /* ---- stopping ---- */
@@ -419,7 +309,7 @@ static bool settle(struct node *node)
 static enum node_state continue_stopping(struct node *node)
 {
     ASSERT(!node->has_settled);
-    struct server_shutdown request = server_get_pending_shutdown(node->server);
+    struct shutdown_request request = admin_shutdown_request(node->admin);
     node->is_hurried |= request.is_now;
     if (request.is_requested && node->stopping == NODE_NOT_STOPPING) {
         log_write(node->log, LOG_LEVEL_WARNING, "Shutting down");
@@ -521,6 +411,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_apply_entries(node->exec);
     check_disk_space(node);
     flush_shards(node);
+    admin_update(node->admin);
     server_handle_applied_entries(node->server);
     node_send_forwarded(node);
     node_flush_late_messages(node);
@@ -528,7 +419,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_end_turn(node->exec);
     node_limit_resident_memory(node);
 
-    check_ready(node);
+    startup_check_ready(node->startup, node->now.boot_us);
     node_record_delays(node);
     record_turn_duration(node, begin_us);
     return continue_stopping(node);

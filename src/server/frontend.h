@@ -25,6 +25,7 @@
 #include "rpc/rpc.h"
 #include "server/stats/latency_monitor.h"
 
+struct metrics;
 struct server;
 struct session;
 
@@ -39,6 +40,12 @@ enum {
     SERVER_SOURCE_KINDS = 16,
 };
 
+/* What the server needs from the node that owns it. A function may be NULL in unit tests. */
+struct server_owner {
+    void *context;
+    bool (*is_replica)(void *context); /* the role that HELLO reports */
+};
+
 struct server_options {
     struct config *config; /* CONFIG SET changes it */
     const struct command_table *table;
@@ -49,7 +56,9 @@ struct server_options {
     /* Returns the time in microseconds, to measure the duration of commands. Called once per
      * request, which takes 20 to 25 ns. NULL: all durations are 0. */
     uint64_t (*measure_us)(void);
-    uint64_t seed; /* seed for the random run id */
+    uint64_t seed;           /* for hash tables */
+    struct metrics *metrics; /* CONFIG RESETSTAT resets them */
+    struct server_owner owner;
 };
 
 /* Borrows everything in options until server_free. */
@@ -140,12 +149,6 @@ void server_set_serving(struct server *server, struct serving *serving);
 struct home;
 void server_set_home(struct server *server, struct home *home);
 
-/* Adds a function that appends "name:value\r\n" lines to a section of INFO ("server", "keyspace",
- * "raft" …). A section may have several functions. New sections come after the known ones. Borrows
- * name and ctx. */
-typedef void info_fn(struct buf *out, void *ctx);
-void server_add_info_function(struct server *server, const char *section, info_fn *fn, void *ctx);
-
 /* Registers a function that is called after each successful CONFIG SET. Called once. */
 typedef void server_config_fn(void *ctx);
 void server_register_config_set_function(struct server *server, server_config_fn *fn, void *ctx);
@@ -161,16 +164,6 @@ void server_register_certificate_loader(struct server *server, server_certificat
  * shard; 0: unknown. Called once. Clients with TLS are redirected to this port. */
 typedef uint16_t server_tls_port_fn(void *ctx, uint32_t shard);
 void server_register_tls_port_function(struct server *server, server_tls_port_fn *fn, void *ctx);
-
-/* A pending SHUTDOWN. The node checks for one after each server_execute. */
-struct server_shutdown {
-    bool is_requested;
-    bool is_now; /* NOW: skip the final flush */
-};
-struct server_shutdown server_get_pending_shutdown(const struct server *server);
-
-/* Cancels the pending SHUTDOWN; the clients that requested it get an error. */
-void server_cancel_shutdown(struct server *server);
 
 /* To be called after each turn of a node that stops. Closes the listening sockets, begins no more
  * requests, and closes each connection when its requests are answered. Blocked clients are closed

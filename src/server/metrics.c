@@ -1,19 +1,25 @@
-/* The section "clients" of INFO. It visits all clients, and sorts the keys for which they wait: O(n
- * log n). Counters would be faster here, but would cost time in every request. */
+/* The metrics of the server: its clients, and what they have done. */
 #include "server/metrics.h"
 
 #include <stdlib.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/number.h"
+#include "metrics/metrics.h"
+#include "server/request/refusal.h"
 #include "server/state.h"
+#include "server/stats/stats_metrics.h"
 
-typedef unsigned long long ull; /* the type for %llu in printf */
+/* ---- clients ---- */
 
 struct client_sums {
+    uint64_t connected, blocked, tracking;
+    int64_t clients_max;
     uint64_t input_max, output_max;
     uint64_t watching, subscribed;
     uint64_t with_timeout;
+    uint64_t key_count, key_on_none_count; /* distinct elements of the two arrays below */
     struct buf keys;         /* hashes (uint64_t) of the keys for which clients wait */
     struct buf keys_on_none; /* hashes of those keys whose deletion also wakes a client */
 };
@@ -79,34 +85,255 @@ static void add_client_to_sums(struct client_sums *sums, const struct session *s
         add_awaited_keys(sums, &session->request);
 }
 
-void info_clients_append_section(struct buf *out, void *ctx)
+#define AT(member) METRIC_AT(struct client_sums, member)
+static const struct metric client_rows[] = {
+    {"connected_clients", METRIC_GAUGE, UNIT_COUNT, AT(connected), "Connections of clients."},
+    {"maxclients", METRIC_GAUGE, UNIT_COUNT, AT(clients_max), "The directive maxclients."},
+    {"client_recent_max_input_buffer", METRIC_GAUGE, UNIT_BYTES, AT(input_max),
+     "Largest input buffer of a client."},
+    {"client_recent_max_output_buffer", METRIC_GAUGE, UNIT_BYTES, AT(output_max),
+     "Largest unsent output of a client."},
+    {"blocked_clients", METRIC_GAUGE, UNIT_COUNT, AT(blocked),
+     "Clients that wait in a blocking command, in WAIT, or for CLIENT PAUSE."},
+    {"tracking_clients", METRIC_GAUGE, UNIT_COUNT, AT(tracking), "Clients with CLIENT TRACKING."},
+    {"pubsub_clients", METRIC_GAUGE, UNIT_COUNT, AT(subscribed), "Clients with subscriptions."},
+    {"watching_clients", METRIC_GAUGE, UNIT_COUNT, AT(watching), "Clients with watched keys."},
+    {"clients_in_timeout_table", METRIC_GAUGE, UNIT_COUNT, AT(with_timeout),
+     "Blocked clients whose command has a timeout."},
+    {"total_blocking_keys", METRIC_GAUGE, UNIT_KEYS, AT(key_count),
+     "Keys for which blocked clients wait."},
+    {"total_blocking_keys_on_nokey", METRIC_GAUGE, UNIT_KEYS, AT(key_on_none_count),
+     "Keys whose deletion wakes a blocked client."},
+    {0},
+};
+#undef AT
+
+/* Visits all clients, and sorts the keys for which they wait: O(n log n). Counters would be faster
+ * here, but would cost time in every request. */
+static void collect_clients(void *context, struct metric_output *out)
 {
-    const struct server *server = ctx;
-    struct client_sums sums = {0};
+    const struct server *server = context;
+    struct client_sums sums = {.connected = server->client_count,
+                               .tracking = server->tracking.clients,
+                               .clients_max = server->config->maxclients};
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->clients)
     add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
-    uint64_t blocked = exec_blocked_count(server->exec) + waits_count_blocked(&server->waits);
-    buf_printf(out,
-               "connected_clients:%zu\r\ncluster_connections:0\r\nmaxclients:%lld\r\n"
-               "client_recent_max_input_buffer:%llu\r\nclient_recent_max_output_buffer:%llu\r\n"
-               "blocked_clients:%llu\r\ntracking_clients:%llu\r\npubsub_clients:%llu\r\n"
-               "watching_clients:%llu\r\nclients_in_timeout_table:%llu\r\n"
-               "total_blocking_keys:%llu\r\ntotal_blocking_keys_on_nokey:%llu\r\n",
-               server->client_count, (long long)server->config->maxclients, (ull)sums.input_max,
-               (ull)sums.output_max, (ull)blocked, (ull)server->tracking.clients,
-               (ull)sums.subscribed, (ull)sums.watching, (ull)sums.with_timeout,
-               (ull)count_distinct_hashes(&sums.keys),
-               (ull)count_distinct_hashes(&sums.keys_on_none));
+    sums.blocked = exec_blocked_count(server->exec) + waits_count_blocked(&server->waits);
+    sums.key_count = count_distinct_hashes(&sums.keys);
+    sums.key_on_none_count = count_distinct_hashes(&sums.keys_on_none);
+    metrics_put(out, &sums);
     buf_free(&sums.keys);
     buf_free(&sums.keys_on_none);
 }
 
-uint64_t info_clients_memory(const struct server *server)
+uint64_t server_clients_memory(const struct server *server)
 {
     uint64_t memory = 0;
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->clients)
     memory += session_memory(CONTAINER_OF(node, struct session, all_link));
     return memory;
+}
+
+struct clients_memory {
+    uint64_t size;
+};
+
+#define AT(member) METRIC_AT(struct clients_memory, member)
+static const struct metric clients_memory_rows[] = {
+    {"mem_clients_normal", METRIC_GAUGE, UNIT_BYTES, AT(size),
+     "Memory of all clients, with their buffers."},
+    {0},
+};
+#undef AT
+
+static void collect_clients_memory(void *server, struct metric_output *out)
+{
+    metrics_put(out, &(struct clients_memory){server_clients_memory(server)});
+}
+
+/* ---- counters ---- */
+
+static void collect_stats(void *context, struct metric_output *out)
+{
+    struct server *server = context;
+    server_collect_io_counters(server);
+    metrics_put(out, &server->stats);
+}
+
+static void reset_stats(void *context)
+{
+    struct server *server = context;
+    server_collect_io_counters(server); /* earlier reads and writes do not count */
+    stats_reset(&server->stats);
+}
+
+static void collect_rates(void *stats, struct metric_output *out)
+{
+    struct stats_rates rates = stats_rates(stats);
+    metrics_put(out, &rates);
+}
+
+#define AT(member) METRIC_AT(struct pubsub, member)
+static const struct metric pubsub_rows[] = {
+    {"pubsub_channels", METRIC_GAUGE, UNIT_COUNT, AT(topics.counts[TOPIC_CHANNEL]),
+     "Channels with subscribers."},
+    {"pubsub_patterns", METRIC_GAUGE, UNIT_COUNT, AT(topics.counts[TOPIC_PATTERN]),
+     "Patterns with subscribers."},
+    {"pubsubshard_channels", METRIC_GAUGE, UNIT_COUNT, AT(topics.counts[TOPIC_SHARD_CHANNEL]),
+     "Shard channels with subscribers."},
+    {0},
+};
+#undef AT
+
+#define AT(member) METRIC_AT(struct users, member)
+static const struct metric denial_rows[] = {
+    {"acl_access_denied_cmd", METRIC_COUNTER, UNIT_COUNT, AT(denied_commands),
+     "Commands refused because the user may not run them."},
+    {"acl_access_denied_key", METRIC_COUNTER, UNIT_COUNT, AT(denied_keys),
+     "Commands refused because the user may not use a key."},
+    {"acl_access_denied_channel", METRIC_COUNTER, UNIT_COUNT, AT(denied_channels),
+     "Commands refused because the user may not use a channel."},
+    {0},
+};
+#undef AT
+
+#define AT(member) METRIC_AT(struct tracking, member)
+static const struct metric tracking_rows[] = {
+    {"tracking_total_keys", METRIC_GAUGE, UNIT_KEYS, AT(keys.count),
+     "Keys that CLIENT TRACKING watches."},
+    {"tracking_total_items", METRIC_GAUGE, UNIT_COUNT, AT(items),
+     "Pairs of a tracked key and a client that has read it."},
+    {"tracking_total_prefixes", METRIC_GAUGE, UNIT_COUNT, AT(prefix_count),
+     "Prefixes of clients with CLIENT TRACKING BCAST."},
+    {0},
+};
+#undef AT
+
+/* ---- commands and errors ---- */
+
+struct command_values {
+    struct command_stats stats;
+    double usec_per_call;
+};
+
+#define AT(member) METRIC_AT(struct command_values, member)
+static const struct metric command_rows[] = {
+    {"calls", METRIC_COUNTER, UNIT_COUNT, AT(stats.calls), "Executions of the command."},
+    {"usec", METRIC_COUNTER, UNIT_MICROSECONDS, AT(stats.usec), "Duration of all executions."},
+    {"usec_per_call", METRIC_GAUGE, UNIT_MICROSECONDS, AT(usec_per_call),
+     "Average duration of an execution."},
+    {"rejected_calls", METRIC_COUNTER, UNIT_COUNT, AT(stats.rejected),
+     "Requests refused before the execution."},
+    {"failed_calls", METRIC_COUNTER, UNIT_COUNT, AT(stats.failed),
+     "Executions that replied with an error."},
+    {0},
+};
+#undef AT
+
+/* Returns the name of the command, such as "config|get". `name` has the memory. */
+static const char *name_command(const struct command_stats *entry, struct buf *name)
+{
+    buf_clear(name);
+    refusal_append_command_name(entry->command, entry->container, name);
+    buf_append_u8(name, 0);
+    return (const char *)name->data;
+}
+
+static void collect_commands(void *context, struct metric_output *out)
+{
+    const struct stats *stats = context;
+    struct buf name = {0};
+    struct list *node, *after;
+    LIST_FOR_EACH(node, after, &stats->commands_used)
+    {
+        const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
+        struct command_values values = {
+            *entry, entry->calls == 0 ? 0 : (double)entry->usec / (double)entry->calls};
+        if (entry->calls > 0 || entry->rejected > 0)
+            metrics_put_object(out, name_command(entry, &name), NULL, &values);
+    }
+    buf_free(&name);
+}
+
+struct percentile {
+    double us;
+};
+
+static const struct metric percentile_rows[] = {
+    {"latency", METRIC_GAUGE, UNIT_MICROSECONDS, METRIC_ROUNDED_AT(struct percentile, us, 3),
+     "Duration that this percentage of the executions has not exceeded."},
+    {0},
+};
+
+static void collect_percentiles(void *context, struct metric_output *out)
+{
+    const struct server *server = context;
+    const struct config_list *percentiles = &server->config->latency_percentiles;
+    struct buf name = {0};
+    struct list *node, *after;
+    LIST_FOR_EACH(node, after, &server->stats.commands_used)
+    {
+        const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
+        for (size_t i = 0; entry->latency != NULL && i < percentiles->count; i++) {
+            double percent = 0;
+            bool is_number = number_parse_double(bytes_of_string(percentiles->items[i]), &percent);
+            ASSERT(is_number); /* config/ has checked the list */
+            struct percentile value = {(double)latency_percentile(entry->latency, percent)};
+            metrics_put_object(out, name_command(entry, &name), percentiles->items[i], &value);
+        }
+    }
+    buf_free(&name);
+}
+
+static void collect_errors(void *context, struct metric_output *out)
+{
+    const struct stats *stats = context;
+    for (size_t i = 0; i < stats->error_count; i++)
+        metrics_put_object(out, stats->errors[i].code, NULL, &stats->errors[i]);
+}
+
+/* ---- the tables ---- */
+
+static const struct metric_table server_tables[] = {
+    {.section = SECTION_CLIENTS, .rows = client_rows, .collect = collect_clients},
+    {.section = SECTION_MEMORY, .rows = clients_memory_rows, .collect = collect_clients_memory},
+    {.section = SECTION_STATS,
+     .rows = stats_metric_rows,
+     .collect = collect_stats,
+     .reset = reset_stats},
+    {.section = SECTION_LATENCYSTATS,
+     .rows = percentile_rows,
+     .collect = collect_percentiles,
+     .object = "command",
+     .labels = {{.name = "command", .prefix = "latency_percentiles_usec_"},
+                {.name = "percentile", .prefix = "p", .names_field = true}}},
+};
+
+static const struct metric_table stats_tables[] = {
+    {.section = SECTION_STATS, .rows = stats_rate_metric_rows, .collect = collect_rates},
+    {.section = SECTION_COMMANDSTATS,
+     .rows = command_rows,
+     .collect = collect_commands,
+     .object = "command",
+     .labels = {{.name = "command", .prefix = "cmdstat_"}}},
+    {.section = SECTION_ERRORSTATS,
+     .rows = stats_error_metric_rows,
+     .collect = collect_errors,
+     .object = "error",
+     .labels = {{.name = "code", .prefix = "errorstat_"}}},
+};
+
+static const struct metric_table pubsub_table = {.section = SECTION_STATS, .rows = pubsub_rows};
+static const struct metric_table denial_table = {.section = SECTION_STATS, .rows = denial_rows};
+static const struct metric_table tracking_table = {.section = SECTION_STATS, .rows = tracking_rows};
+
+void server_add_metrics(struct server *server, struct metrics *metrics)
+{
+    metrics_add_all(metrics, server_tables, COUNT_OF(server_tables), server);
+    metrics_add_all(metrics, stats_tables, COUNT_OF(stats_tables), &server->stats);
+    metrics_add(metrics, &pubsub_table, &server->pubsub);
+    metrics_add(metrics, &denial_table, &server->users);
+    metrics_add(metrics, &tracking_table, &server->tracking);
 }

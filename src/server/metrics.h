@@ -1,11 +1,12 @@
-/* The section "clients" of INFO. */
+/* The metrics of the server: its clients, and what they have done. */
 #pragma once
 
-#include "base/buf.h"
+#include <stdint.h>
 
+struct metrics;
 struct server;
 
-/* Appends the section. It is an info_fn, whose ctx is the struct server. */
-void info_clients_append_section(struct buf *out, void *ctx);
-/* Returns the memory of all clients in bytes. */
-uint64_t info_clients_memory(const struct server *server);
+void server_add_metrics(struct server *server, struct metrics *metrics);
+
+/* Returns the memory of all clients in bytes. O(clients). */
+uint64_t server_clients_memory(const struct server *server);

@@ -2,11 +2,9 @@
  * functions for clients without a socket. Each phase visits only the clients that have work to
  * do. */
 #include "base/mem.h"
-#include "base/prng.h"
 #include "net/listener.h"
 #include "server/request/command_stats.h"
 #include "server/resp/accept.h"
-#include "admin/memory_report.h"
 #include "server/resp/requests.h"
 #include "server/request/run.h"
 #include "server/state.h"
@@ -31,13 +29,6 @@ static void init_lists(struct server *server)
     list_init(&server->handshakes.ready_to_continue);
 }
 
-static void generate_run_id(struct server *server, uint64_t seed)
-{
-    struct prng prng = prng_init(seed);
-    for (int i = 0; i < RUN_ID_SIZE; i++)
-        server->run_id[i] = "0123456789abcdef"[prng_below(&prng, 16)];
-}
-
 struct server *server_new(const struct server_options *options)
 {
     struct server *server = mem_zero(sizeof(*server));
@@ -45,18 +36,18 @@ struct server *server_new(const struct server_options *options)
     server->table = options->table;
     server->exec = options->exec;
     server->log = options->log;
+    server->metrics = options->metrics;
+    server->owner = options->owner;
     server->loop = options->loop;
     server->stopwatch.measure_us = options->measure_us;
     server->listeners.spare_fd = server->tls_listeners.spare_fd = -1;
     init_lists(server);
     waits_init(&server->waits);
     connections_init(&server->connections, server, options->loop);
-    generate_run_id(server, options->seed);
     stats_init(&server->stats);
     slowlog_init(&server->slowlog);
     slowlog_init(&server->large_requests);
     slowlog_init(&server->large_replies);
-    info_init(&server->info, server);
     pubsub_init(server, options->rpc, options->seed);
     script_kills_init(server, options->rpc);
     users_init(server);
@@ -274,8 +265,6 @@ void server_execute(struct server *server, struct turn_time now)
     server->now = now;
     server->pubsub.exchange.now_us = now.boot_us;
     server->gated_in_turn = 0;
-    if (server->started_us == 0)
-        info_record_start(server, now);
     (void)stopwatch_lap_us(&server->stopwatch); /* the first command starts now */
     users_apply_records(server);
     stale_users_update(server);
@@ -312,7 +301,6 @@ static void check_gates(struct session *session)
 void server_handle_applied_entries(struct server *server)
 {
     server->needs_turn = false;
-    saving_check_waiting_clients(server);
     if (!list_is_empty(&server->waits.all))
         users_apply_records(server); /* A request may wait for a change that is applied now. */
     tracking_send_broadcasts(server);
@@ -379,11 +367,6 @@ int64_t server_max_sleep_us(const struct server *server)
     return due_us <= server->now.boot_us ? 0 : (int64_t)(due_us - server->now.boot_us);
 }
 
-void server_add_info_function(struct server *server, const char *section, info_fn *fn, void *ctx)
-{
-    info_add_function(&server->info, section, fn, ctx);
-}
-
 void server_register_config_set_function(struct server *server, server_config_fn *fn, void *ctx)
 {
     ASSERT(server->config_fn == NULL);
@@ -404,11 +387,6 @@ void server_register_tls_port_function(struct server *server, server_tls_port_fn
     ASSERT(server->tls_port_fn == NULL);
     server->tls_port_fn = fn;
     server->tls_port_ctx = ctx;
-}
-
-struct server_shutdown server_get_pending_shutdown(const struct server *server)
-{
-    return server->shutdown;
 }
 
 void server_flush_output(struct server *server)

@@ -8,16 +8,11 @@
 #include "net/tls.h"
 #include "server/resp/connection.h"
 #include "server/session/session.h"
-#include "admin/durability.h"
 #include "server/request/forwarding.h"
 #include "server/frontend.h"
 #include "server/resp/handshakes.h"
-#include "server/info.h"
 #include "server/proxy/proxy.h"
 #include "server/push/pubsub.h"
-#include "server/admin.h"
-#include "server/replication.h"
-#include "server/saving.h"
 #include "server/request/script_kill.h"
 #include "server/stats/slowlog.h"
 #include "server/session/stale_users.h"
@@ -34,7 +29,6 @@ enum server_source_kind {
 };
 
 enum {
-    RUN_ID_SIZE = 40,
     SWEEP_EVERY_US = 100 * 1000,
     IDLE_AFTER_US = 2 * 1000 * 1000, /* an idle client's buffers are freed after this time */
     SWEEP_CLIENTS_MAX = 500,         /* maximum clients per list that are handled every 100 ms */
@@ -55,12 +49,10 @@ struct server {
     struct stopwatch stopwatch; /* measures the duration of commands */
 
     struct turn_time now;
-    uint64_t started_us; /* time of the first turn in microseconds since boot */
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */
     uint64_t other_work_us;
     uint32_t gated_in_turn; /* number of requests of this turn whose replies wait at a gate */
-    char run_id[RUN_ID_SIZE + 1];
 
     struct listeners listeners;     /* for plain connections and the Unix socket */
     struct listeners tls_listeners; /* for connections with TLS */
@@ -78,35 +70,22 @@ struct server {
     uint64_t next_client_id;
     struct list gated; /* clients with replies that wait at a gate */
     struct waits waits;
-    bool has_savers;        /* clients wait in SAVE for the active save */
-    bool saves_again;       /* another save follows the active one */
-    const char *save_error; /* the result of the last save; NULL: it has succeeded */
     struct script_kills script_kills;
-    /* True if the loop must not sleep: the next turn starts a sync of the log for WAITAOF, or a
-     * save. */
-    bool needs_turn;
+    bool needs_turn; /* the loop must not sleep */
 
-    uint64_t memory_peak;    /* largest used_memory that INFO has reported, in bytes */
-    uint64_t memory_startup; /* used memory in the first turn, in bytes */
     struct pause pause;
-    struct server_shutdown shutdown;
     struct stats stats;
     struct slowlog slowlog;
     struct slowlog large_requests, large_replies; /* for COMMANDLOG */
     struct latency_monitor latency;
-    struct info info;
+    struct metrics *metrics;
+    struct server_owner owner;
     server_config_fn *config_fn;
     void *config_ctx;
     server_tls_port_fn *tls_port_fn;
     void *tls_port_ctx;
     server_certificates_fn *certificates_fn; /* NULL: there are no links to other nodes */
     void *certificates_ctx;
-    admin_fn *admin_fn; /* NULL in unit tests without a node */
-    void *admin_ctx;
-    replication_fn *replication_fn;
-    void *replication_ctx;
-    struct durability durability; /* all zero in unit tests without a node */
-    struct saving saving;         /* all zero in unit tests without a node */
     struct users users;
     struct stale_users stale_users;
     struct proxies proxies;

@@ -47,7 +47,8 @@ struct shard {
     struct entry_log log;
     /* The log that a snapshot has replaced; each turn frees a part of it. */
     struct entry_log replaced;
-    uint64_t lead_term; /* the term in which this node is the leader; 0: it is not the leader */
+    uint64_t lead_term;   /* the term in which this node is the leader; 0: it is not the leader */
+    uint64_t last_leader; /* see shard_last_leader */
     uint64_t reads_confirmed; /* the newest heartbeat round that a quorum has answered */
     struct members members;   /* the newest configuration in the log, with addresses */
     uint64_t members_version;

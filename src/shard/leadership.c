@@ -8,6 +8,11 @@ uint64_t shard_leader(const struct shard *shard)
     return raft_leader(shard->raft);
 }
 
+uint64_t shard_last_leader(const struct shard *shard)
+{
+    return shard->last_leader;
+}
+
 uint64_t shard_term(const struct shard *shard)
 {
     return raft_term_now(shard->raft);

@@ -137,6 +137,8 @@ bool shard_next_raft_output(struct shard *shard, uint64_t boot_us, struct raft_r
     ASSERT(out->message_count == 0 || out->messages != NULL);
     ASSERT(out->reads_confirmed >= shard->reads_confirmed);
     shard->reads_confirmed = out->reads_confirmed;
+    if (out->leader != 0)
+        shard->last_leader = out->leader;
     if (out->role_changed)
         shard->lead_term = out->role == RAFT_LEADER ? out->term : 0;
     ASSERT(out->role != RAFT_LEADER || shard->lead_term == out->term);

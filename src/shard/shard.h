@@ -161,6 +161,8 @@ struct bytes shard_take_flush_error(struct shard *shard);
 /* Returns the leader of the Raft group as far as this node knows; it may be this node. 0:
  * unknown. */
 uint64_t shard_leader(const struct shard *shard);
+/* Returns the leader that was known last, also during an election. 0: there was none. */
+uint64_t shard_last_leader(const struct shard *shard);
 uint64_t shard_term(const struct shard *shard); /* the current Raft term */
 
 /* Returns the term in which this node is the leader; 0: it is not the leader. */

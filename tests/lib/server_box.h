@@ -10,8 +10,12 @@
 
 #include <cmocka.h>
 
+#include "admin/info_command.h"
+#include "admin/shutdown.h"
 #include "config/config.h"
 #include "fake_exec.h"
+#include "metrics/metrics.h"
+#include "server/metrics.h"
 #include "server/resp/connection.h"
 #include "server/frontend.h"
 
@@ -21,6 +25,8 @@ struct box {
     struct exec *exec;
     struct log log;
     struct server *server;
+    struct metrics *metrics;
+    struct shutdown_request shutdown;
     struct turn_time now;
     struct buf taken; /* the last result of box_take, with a terminator */
 };
@@ -35,6 +41,9 @@ static inline void box_open_on(struct box *box, uint64_t (*measure_us)(void), st
     box->exec = fake_exec_new();
     box->table = command_table_new();
     server_register_commands(box->table);
+    box->metrics = metrics_new();
+    command_table_add(box->table, info_commands, box->metrics);
+    command_table_add(box->table, shutdown_commands, &box->shutdown);
     command_table_add(box->table, fake_commands, NULL);
     struct server_options options = {.config = &box->config,
                                      .table = box->table,
@@ -42,8 +51,10 @@ static inline void box_open_on(struct box *box, uint64_t (*measure_us)(void), st
                                      .log = &box->log,
                                      .loop = loop,
                                      .measure_us = measure_us,
+                                     .metrics = box->metrics,
                                      .seed = 1};
     box->server = server_new(&options);
+    server_add_metrics(box->server, box->metrics);
 }
 
 static inline void box_open(struct box *box)
@@ -55,6 +66,7 @@ static inline void box_close(struct box *box)
 {
     server_free(box->server);
     command_table_free(box->table);
+    metrics_free(box->metrics);
     fake_exec_free(box->exec);
     log_fini(&box->log);
     config_fini(&box->config);

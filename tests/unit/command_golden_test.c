@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "admin/admin.h"
 #include "base/assert.h"
 #include "commands/acl_category.h"
 #include "commands/command.h"
@@ -27,6 +28,7 @@ static struct command_table *all_commands(void)
     command_table_add_all(table);
     exec_register_commands(table);
     server_register_commands(table);
+    admin_free(admin_new(table, NULL)); /* No command is executed. */
     return table;
 }
 

@@ -1,7 +1,6 @@
 /* Tests for the commands of operators: INFO, CONFIG, SLOWLOG, SHUTDOWN and others. */
 #include "server_box.h"
 
-#include "server/saving.h"
 #include "server/stats/stats.h"
 
 static const char *info(struct fixture *f, const char *arguments)
@@ -13,40 +12,6 @@ static const char *info(struct fixture *f, const char *arguments)
 
 #define HAS(text, part)     assert_non_null(strstr(text, part))
 #define HAS_NOT(text, part) assert_null(strstr(text, part))
-
-static void info_has_the_fields_that_tools_read(void **state)
-{
-    struct fixture *f = *state;
-    static const char *const fields[] = {
-        "# Server\r\nredis_version:7.2.4\r\nquoin_version:0.1.0\r\n",
-        "\r\nredis_mode:standalone\r\n",
-        "\r\nos:Linux ",
-        "\r\nprocess_id:",
-        "\r\nrun_id:",
-        "\r\ntcp_port:6379\r\n",
-        "\r\nuptime_in_seconds:0\r\n",
-        "\r\n\r\n# Clients\r\nconnected_clients:1\r\n",
-        "\r\nmaxclients:10000\r\n",
-        "\r\nblocked_clients:0\r\n",
-        "# Memory\r\nused_memory:",
-        "\r\nused_memory_human:",
-        "\r\nused_memory_rss:",
-        "\r\nmaxmemory_policy:noeviction\r\n",
-        "\r\nmem_fragmentation_ratio:",
-        "# Persistence\r\nloading:0\r\n",
-        "\r\naof_enabled:1\r\n",
-        "# Stats\r\ntotal_connections_received:1\r\n",
-        "\r\ninstantaneous_ops_per_sec:",
-        "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n",
-        "# CPU\r\nused_cpu_sys:",
-        "# Cluster\r\ncluster_enabled:0\r\n",
-        "# Keyspace\r\n",
-    };
-    const char *text = info(f, "");
-    for (size_t i = 0; i < COUNT_OF(fields); i++)
-        HAS(text, fields[i]);
-    HAS_NOT(text, "# Commandstats");
-}
 
 static void info_returns_the_requested_sections(void **state)
 {
@@ -63,28 +28,6 @@ static void info_returns_the_requested_sections(void **state)
     HAS(text, "# Commandstats\r\n");
     HAS(text, "# Memory\r\n");
     HAS(info(f, "everything"), "# Commandstats\r\n");
-}
-
-static void fill_first(struct buf *out, void *ctx)
-{
-    buf_printf(out, "first:%d\r\n", *(int *)ctx);
-}
-
-static void fill_second(struct buf *out, void *ctx)
-{
-    buf_printf(out, "second:%d\r\n", *(int *)ctx);
-}
-
-static void modules_add_to_known_and_new_sections(void **state)
-{
-    struct fixture *f = *state;
-    int one = 1, two = 2;
-    server_add_info_function(f->box.server, "keyspace", fill_first, &one);
-    server_add_info_function(f->box.server, "raft", fill_first, &one);
-    server_add_info_function(f->box.server, "raft", fill_second, &two);
-    EXPECT(f, "info keyspace\r\n", "$21\r\n# Keyspace\r\nfirst:1\r\n\r\n");
-    EXPECT(f, "info raft\r\n", "$27\r\n# Raft\r\nfirst:1\r\nsecond:2\r\n\r\n");
-    HAS(info(f, ""), "# Raft\r\nfirst:1\r\nsecond:2\r\n");
 }
 
 static void commands_are_counted_by_name_and_result(void **state)
@@ -180,16 +123,11 @@ static void config_rewrite_needs_a_file(void **state)
     EXPECT(f, "config rewrite\r\n", "-ERR The server is running without a config file\r\n");
 }
 
-static void time_and_role_and_wait_reply(void **state)
+static void time_and_lolwut_reply(void **state)
 {
     struct fixture *f = *state;
     f->box.now.wall_us = 1700000001000042;
     EXPECT(f, "time\r\n", "*2\r\n$10\r\n1700000001\r\n$2\r\n42\r\n");
-    EXPECT(f, "role\r\n", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n");
-    EXPECT(f, "wait 0 0\r\n", ":0\r\n");
-    EXPECT(f, "wait 1 -1\r\n", "-ERR timeout is negative\r\n");
-    EXPECT(f, "wait 1 x\r\n", "-ERR timeout is not an integer or out of range\r\n");
-    EXPECT(f, "wait x 1\r\n", "-ERR value is not an integer or out of range\r\n");
     HAS(box_ask(&f->box, f->client, "lolwut\r\n"), "Redis ver. 7.2.4\n");
 }
 
@@ -205,18 +143,25 @@ static void acl_has_one_user_and_the_categories(void **state)
     EXPECT(f, "acl cat foo\r\n", "-ERR Unknown category 'foo'\r\n");
 }
 
-static void the_node_executes_shutdown(void **state)
+static void abort_shutdown(struct fixture *f)
+{
+    struct session *third = server_client_new(f->box.server);
+    BOX_EXPECT(&f->box, third, "shutdown abort\r\n", "+OK\r\n");
+    server_client_free(third);
+}
+
+static void shutdown_is_recorded_for_the_node(void **state)
 {
     struct fixture *f = *state;
     struct session *other = server_client_new(f->box.server);
-    assert_false(server_get_pending_shutdown(f->box.server).is_requested);
+    assert_false(f->box.shutdown.is_requested);
     EXPECT(f, "shutdown nosave force\r\nping\r\n", "");
-    assert_true(server_get_pending_shutdown(f->box.server).is_requested);
-    assert_false(server_get_pending_shutdown(f->box.server).is_now);
+    assert_true(f->box.shutdown.is_requested);
+    assert_false(f->box.shutdown.is_now);
     BOX_EXPECT(&f->box, other, "shutdown now\r\n", "");
-    assert_true(server_get_pending_shutdown(f->box.server).is_now);
-    server_cancel_shutdown(f->box.server);
-    assert_false(server_get_pending_shutdown(f->box.server).is_requested);
+    assert_true(f->box.shutdown.is_now);
+    abort_shutdown(f);
+    assert_false(f->box.shutdown.is_requested);
     box_turn(&f->box);
     assert_string_equal(box_take(&f->box, f->client),
                         "-ERR Errors trying to SHUTDOWN. Check logs.\r\n+PONG\r\n");
@@ -232,12 +177,12 @@ static void shutdown_can_be_aborted_by_another(void **state)
     BOX_EXPECT(&f->box, other, "shutdown abort\r\n", "-ERR No shutdown in progress.\r\n");
     BOX_EXPECT(&f->box, other, "shutdown save nosave\r\n", "-ERR syntax error\r\n");
     BOX_EXPECT(&f->box, other, "shutdown abort now\r\n", "-ERR syntax error\r\n");
-    assert_false(server_get_pending_shutdown(f->box.server).is_requested);
+    assert_false(f->box.shutdown.is_requested);
     EXPECT(f, "shutdown\r\n", "");
     BOX_EXPECT(&f->box, other, "shutdown abort\r\n", "+OK\r\n");
     assert_string_equal(box_take(&f->box, f->client),
                         "-ERR Errors trying to SHUTDOWN. Check logs.\r\n");
-    assert_false(server_get_pending_shutdown(f->box.server).is_requested);
+    assert_false(f->box.shutdown.is_requested);
     server_client_free(other);
 }
 
@@ -248,7 +193,7 @@ static void a_client_may_disconnect_during_its_shutdown(void **state)
     BOX_EXPECT(&f->box, other, "shutdown\r\n", "");
     server_client_free(other);
     assert_int_equal(f->box.exec->cancels, 0);
-    server_cancel_shutdown(f->box.server);
+    abort_shutdown(f);
     EXPECT(f, "ping\r\n", "+PONG\r\n");
 }
 
@@ -330,71 +275,19 @@ static void durations_are_counted(void **state)
                                  "calls=0,failed_calls=0\r\n");
 }
 
-/* ---- SAVE ---- */
-
-struct fake_saving {
-    int begun;
-    bool is_active;
-};
-
-static void begin_fake_save(void *ctx)
-{
-    struct fake_saving *saving = ctx;
-    assert_false(saving->is_active);
-    saving->begun++;
-    saving->is_active = true;
-}
-
-static bool is_fake_save_active(void *ctx, const char **error)
-{
-    *error = NULL;
-    return ((const struct fake_saving *)ctx)->is_active;
-}
-
-static uint64_t fake_saved_until_s(void *ctx)
-{
-    (void)ctx;
-    return 0;
-}
-
-static void a_later_save_does_not_delay_an_earlier_one(void **state)
-{
-    struct fixture *f = *state;
-    struct fake_saving saving = {0};
-    server_register_saving_functions(
-        f->box.server,
-        (struct saving){&saving, begin_fake_save, is_fake_save_active, fake_saved_until_s});
-    struct session *later = server_client_new(f->box.server);
-    EXPECT(f, "save\r\n", "");
-    BOX_EXPECT(&f->box, later, "save\r\n", "");
-    assert_int_equal(saving.begun, 1);
-    saving.is_active = false;
-    box_turn(&f->box);
-    assert_string_equal(box_take(&f->box, f->client), "+OK\r\n");
-    assert_string_equal(box_take(&f->box, later), "");
-    assert_int_equal(saving.begun, 2);
-    saving.is_active = false;
-    box_turn(&f->box);
-    assert_string_equal(box_take(&f->box, later), "+OK\r\n");
-    server_client_free(later);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        FIXTURE_TEST(info_has_the_fields_that_tools_read),
         FIXTURE_TEST(info_returns_the_requested_sections),
-        FIXTURE_TEST(modules_add_to_known_and_new_sections),
         FIXTURE_TEST(commands_are_counted_by_name_and_result),
         cmocka_unit_test(distinct_error_codes_are_limited),
         FIXTURE_TEST(operations_per_second_follow_the_load),
         FIXTURE_TEST(config_get_takes_patterns),
         FIXTURE_TEST(config_set_changes_all_or_nothing_and_notifies_the_node),
         FIXTURE_TEST(config_rewrite_needs_a_file),
-        FIXTURE_TEST(a_later_save_does_not_delay_an_earlier_one),
-        FIXTURE_TEST(time_and_role_and_wait_reply),
+        FIXTURE_TEST(time_and_lolwut_reply),
         FIXTURE_TEST(acl_has_one_user_and_the_categories),
-        FIXTURE_TEST(the_node_executes_shutdown),
+        FIXTURE_TEST(shutdown_is_recorded_for_the_node),
         FIXTURE_TEST(shutdown_can_be_aborted_by_another),
         FIXTURE_TEST(a_client_may_disconnect_during_its_shutdown),
         cmocka_unit_test_setup_teardown(slow_commands_are_kept_newest_first, open_slow,

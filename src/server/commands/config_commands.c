@@ -7,6 +7,7 @@
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
+#include "metrics/metrics.h"
 #include "server/state.h"
 #include "server/resp/tls_settings.h"
 
@@ -199,10 +200,7 @@ static void config_set_pairs(struct call *c)
 
 static void config_resetstat(struct call *c)
 {
-    server_collect_io_counters(c->session->server); /* earlier reads and writes do not count */
-    stats_reset(&c->session->server->stats);
-    exec_reset_counters(c->session->server->exec);
-    c->session->server->memory_peak = 0;
+    metrics_reset(c->session->server->metrics);
     reply_ok(&c->reply);
 }
 

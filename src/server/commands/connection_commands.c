@@ -135,6 +135,8 @@ static bool parse_hello(struct call *c, struct hello_options *options)
 
 static void reply_hello(struct call *c)
 {
+    const struct server_owner *owner = &c->session->server->owner;
+    bool is_replica = owner->is_replica != NULL && owner->is_replica(owner->context);
     reply_map(&c->reply, 7);
     reply_bulk_string(&c->reply, "server");
     reply_bulk_string(&c->reply, "redis");
@@ -148,7 +150,7 @@ static void reply_hello(struct call *c)
     reply_bulk_string(&c->reply,
                       c->session->server->config->cluster_enabled ? "cluster" : "standalone");
     reply_bulk_string(&c->reply, "role");
-    reply_bulk_string(&c->reply, replication_is_replica(c->session->server) ? "replica" : "master");
+    reply_bulk_string(&c->reply, is_replica ? "replica" : "master");
     reply_bulk_string(&c->reply, "modules");
     reply_array(&c->reply, 0);
 }

@@ -8,5 +8,3 @@ extern const struct command connection_commands[];
 /* QUIT is executed immediately even after MULTI, instead of being queued. */
 void connection_quit(struct call *c);
 void connection_reset(struct call *c);
-
-#define SERVER_QUOIN_VERSION "0.1.0"

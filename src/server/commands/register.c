@@ -2,21 +2,17 @@
 #include "server/commands/acl_commands.h"
 #include "server/commands/server_commands.h"
 #include "server/commands/client_commands.h"
-#include "admin/cluster_commands.h"
 #include "server/commands/config_commands.h"
 #include "server/commands/connection_commands.h"
+#include "server/commands/readonly_commands.h"
 #include "server/frontend.h"
 #include "server/commands/once_commands.h"
 #include "server/commands/pubsub_commands.h"
 #include "server/commands/function_commands.h"
 #include "server/commands/latency_commands.h"
-#include "admin/memory_commands.h"
-#include "admin/replication_commands.h"
-#include "admin/save_commands.h"
 #include "server/commands/script_commands.h"
 #include "server/commands/slowlog_commands.h"
 #include "server/commands/transaction_commands.h"
-#include "admin/wait_commands.h"
 
 void server_register_commands(struct command_table *table)
 {
@@ -27,15 +23,10 @@ void server_register_commands(struct command_table *table)
     command_table_add(table, config_commands, NULL);
     command_table_add(table, slowlog_commands, NULL);
     command_table_add(table, latency_commands, NULL);
-    command_table_add(table, memory_commands, NULL);
-    command_table_add(table, save_commands, NULL);
-    command_table_add(table, replication_commands, NULL);
     command_table_add(table, function_commands, NULL);
     command_table_add(table, script_commands, NULL);
-    command_table_add(table, admin_commands, NULL);
-    command_table_add(table, wait_commands, NULL);
+    command_table_add(table, server_commands, NULL);
     command_table_add(table, pubsub_commands, NULL);
     command_table_add(table, acl_commands, NULL);
-    command_table_add(table, cluster_commands, NULL);
-    command_table_add(table, raft_commands, NULL);
+    command_table_add(table, readonly_commands, NULL);
 }

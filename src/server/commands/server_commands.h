@@ -1,6 +1,6 @@
-/* INFO, TIME, ROLE, SHUTDOWN, LOLWUT. */
+/* TIME, LOLWUT, MODULE and MONITOR. */
 #pragma once
 
 #include "commands/command.h"
 
-extern const struct command admin_commands[];
+extern const struct command server_commands[];

@@ -1,0 +1,85 @@
+#include "admin/admin.h"
+
+#include "admin/cluster_commands.h"
+#include "admin/cluster_metrics.h"
+#include "admin/info_command.h"
+#include "admin/internal.h"
+#include "admin/memory_commands.h"
+#include "admin/raft_commands.h"
+#include "admin/replication_commands.h"
+#include "admin/role.h"
+#include "admin/save_commands.h"
+#include "base/mem.h"
+#include "server/metrics.h"
+
+struct admin *admin_new(struct command_table *table, struct metrics *metrics)
+{
+    struct admin *admin = mem_zero(sizeof(*admin));
+    admin->metrics = metrics;
+    command_table_add(table, info_commands, metrics);
+    command_table_add(table, memory_commands, &admin->memory);
+    command_table_add(table, replication_commands, &admin->cluster);
+    command_table_add(table, cluster_commands, &admin->cluster);
+    command_table_add(table, raft_commands, admin);
+    command_table_add(table, wait_commands, &admin->copy_waits);
+    command_table_add(table, save_commands, &admin->saver);
+    command_table_add(table, shutdown_commands, &admin->shutdown);
+    return admin;
+}
+
+void admin_free(struct admin *admin)
+{
+    if (admin == NULL)
+        return;
+    saver_fini(&admin->saver);
+    mem_free(admin);
+}
+
+/* In this order, each section of INFO begins with the same field as in Redis. */
+static void add_metrics(struct admin *admin, struct server *server)
+{
+    process_add_metrics(&admin->process, admin->metrics);
+    memory_report_add_metrics(&admin->memory, admin->metrics);
+    server_add_metrics(server, admin->metrics);
+    storage_add_metrics(&admin->cluster, &admin->saver, admin->metrics);
+    role_add_metrics(&admin->cluster, admin->metrics);
+    raft_add_metrics(&admin->cluster, admin->metrics);
+    fixed_add_metrics(admin->metrics);
+}
+
+void admin_open(struct admin *admin, const struct cluster_state *cluster, struct server *server,
+                uint64_t seed)
+{
+    admin->cluster = *cluster;
+    process_init(&admin->process, &admin->cluster, seed);
+    memory_report_init(&admin->memory, &admin->cluster, server);
+    saver_init(&admin->saver, &admin->cluster);
+    admin->copy_waits.cluster = &admin->cluster;
+    add_metrics(admin, server);
+}
+
+bool admin_needs_flush(struct admin *admin, uint32_t shard)
+{
+    return saver_needs_flush(&admin->saver, shard);
+}
+
+void admin_update(struct admin *admin)
+{
+    admin->has_begun_save = saver_update(&admin->saver);
+    admin->copy_waits.has_requested_sync = false;
+}
+
+bool admin_needs_turn(const struct admin *admin)
+{
+    return admin->has_begun_save || admin->copy_waits.has_requested_sync;
+}
+
+struct shutdown_request admin_shutdown_request(const struct admin *admin)
+{
+    return admin->shutdown;
+}
+
+bool admin_is_replica(const struct admin *admin)
+{
+    return role_is_replica(&admin->cluster);
+}

@@ -1,0 +1,53 @@
+/* What the commands of operators see of the cluster: the components of this node that describe
+ * shards, members and links. admin/ changes them only through their own functions. */
+#pragma once
+
+#include "base/turn_time.h"
+#include "config/config.h"
+#include "exec/executor.h"
+#include "health/health.h"
+#include "membership/membership.h"
+#include "peers/peers.h"
+#include "shard/shard.h"
+#include "wal/wal.h"
+
+struct home;
+
+/* All pointers are borrowed. */
+struct cluster_state {
+    const struct config *config;
+    struct log *log;
+    const struct identity *identity;
+    const struct turn_time *now; /* the time of the current turn */
+    uint64_t start_us; /* when the process started, in microseconds since the machine started */
+    struct shard *const *shards;
+    uint32_t shard_count;
+    struct wal *wal;
+    struct exec *exec;
+    struct membership *membership;
+    const struct health *health;
+    const struct peers *peers; /* NULL: this node has no links */
+    const struct home *home;   /* NULL: this node has no links */
+};
+
+/* Returns the members of shard 0, which are the members of the cluster. */
+const struct members *cluster_members(const struct cluster_state *cluster);
+
+/* Return members with their current addresses. For this node, the configured address is newer than
+ * the address in the log. */
+struct members cluster_current_members(const struct cluster_state *cluster);
+struct member cluster_with_current_address(const struct cluster_state *cluster,
+                                           const struct member *member);
+
+/* Returns whether the control channel to the node is connected; always true for this node.
+ * *contact_us receives the time of the last message from the node, in microseconds since the
+ * machine started; 0: there was no message. */
+bool cluster_is_linked(const struct cluster_state *cluster, uint64_t id, uint64_t *contact_us);
+
+enum { CLUSTER_NAME_SIZE = 40 };
+
+/* Write the name of a node or shard in hexadecimal digits, as in Redis. The name of a node contains
+ * its store id, because several nodes may have had the same number one after the other. */
+void cluster_write_member_name(const struct member *member, char out[static CLUSTER_NAME_SIZE + 1]);
+void cluster_write_shard_name(const struct cluster_state *cluster, uint32_t id,
+                              char out[static CLUSTER_NAME_SIZE + 1]);

@@ -1,0 +1,28 @@
+/* Declarations that only the files of admin/ share. */
+#pragma once
+
+#include "admin/cluster_state.h"
+#include "admin/memory_report.h"
+#include "admin/process.h"
+#include "admin/saver.h"
+#include "admin/shutdown.h"
+#include "admin/wait_commands.h"
+#include "commands/call.h"
+
+struct admin {
+    struct metrics *metrics;
+    struct cluster_state cluster;
+    struct process process;
+    struct memory_report memory;
+    struct saver saver;
+    bool has_begun_save; /* the last result of saver_update */
+    struct copy_waits copy_waits;
+    struct shutdown_request shutdown;
+};
+
+/* For commands whose context is the struct admin. */
+static inline const struct cluster_state *admin_cluster_of(const struct call *c)
+{
+    const struct admin *admin = call_context(c);
+    return &admin->cluster;
+}

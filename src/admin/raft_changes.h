@@ -1,0 +1,21 @@
+/* The subcommands of RAFT that change members and leaders. Their context is the struct admin. */
+#pragma once
+
+#include "admin/cluster_state.h"
+#include "commands/call.h"
+
+void raft_add_command(struct call *c);
+void raft_remove_command(struct call *c);
+void raft_promote_command(struct call *c);
+void raft_transfer_command(struct call *c);
+
+/* Transfers the leadership of all shards that this node leads to the node `to`. Replies with an
+ * error only if no transfer could begin. */
+void raft_transfer_leaderships(const struct cluster_state *cluster, struct call *c, uint64_t to);
+
+/* Parses the argument `at` as a valid shard number. Returns false after an error reply. */
+bool raft_parse_shard(const struct cluster_state *cluster, struct call *c, int at, uint32_t *id);
+
+/* Returns false, after an error reply, if the subcommand has too many arguments. The command table
+ * has only the minimum number. */
+bool raft_check_argument_count(struct call *c, int argc_max);

@@ -1,0 +1,121 @@
+#include "admin/raft_members.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "admin/internal.h"
+
+typedef unsigned long long ull;
+
+/* Appends a name and a number to the map that describes one member. */
+static void reply_int_field(struct call *c, const char *name, int64_t value)
+{
+    reply_bulk_string(&c->reply, name);
+    reply_int(&c->reply, value);
+}
+
+static void reply_text_field(struct call *c, const char *name, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+
+/* Appends a name and a text to the map that describes one member. The longest text is an address: a
+ * host name, a colon and a port. */
+static void reply_text_field(struct call *c, const char *name, const char *format, ...)
+{
+    char text[MEMBERS_HOST_MAX + 32];
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    ASSERT(size >= 0 && (size_t)size < sizeof(text)); /* a truncated address would be wrong */
+    reply_bulk_string(&c->reply, name);
+    reply_bulk_string(&c->reply, text);
+}
+
+/* Appends the fields of one member. "linked" is 1 if all four channels are connected, and always
+ * for this node. */
+static void reply_member(const struct cluster_state *cluster, struct call *c,
+                         const struct member *member, const char *role)
+{
+    struct peers_status status = {0};
+    bool is_us = member->node == cluster->identity->node_id;
+    bool is_known =
+        !is_us && cluster->peers != NULL && peers_status(cluster->peers, member->node, &status);
+    bool is_linked = is_us || is_known;
+    for (int i = 0; is_known && i < PEERS_CHANNELS; i++)
+        is_linked &= status.is_linked[i];
+    int64_t contact_ms = is_us ? 0 : -1; /* -1: this node has received no message from it */
+    if (is_known && status.contact_us != 0 && cluster->now->boot_us >= status.contact_us)
+        contact_ms = (int64_t)((cluster->now->boot_us - status.contact_us) / 1000);
+    reply_map(&c->reply, 8);
+    reply_int_field(c, "node", (int64_t)member->node);
+    reply_text_field(c, "address", "%s:%u", member->host, member->port);
+    reply_int_field(c, "peer-port", member->peer_port);
+    reply_text_field(c, "role", "%s", role);
+    reply_text_field(c, "store-id", "%016llx", (ull)member->store_id);
+    reply_int_field(c, "leads", membership_count_led_shards(cluster->membership, member->node));
+    reply_int_field(c, "linked", is_linked ? 1 : 0);
+    reply_int_field(c, "heard-ms-ago", contact_ms);
+}
+
+/* True if the node is a voter of every shard. RAFT MEMBERS shows a node as a voter only then,
+ * because operators remove an old member as soon as the new one is a voter. A member list that does
+ * not include the local node is out of date and is ignored. */
+static bool is_voter_of_all_shards(const struct cluster_state *cluster, uint64_t id)
+{
+    for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
+        struct members members = *shard_members(cluster->shards[shard]);
+        const struct member *member = members_find(&members, id);
+        bool is_voter = member != NULL && member->is_voter;
+        if (!is_voter && members_find(&members, cluster->identity->node_id) != NULL)
+            return false;
+    }
+    return true;
+}
+
+/* Returns the role that RAFT MEMBERS shows. A leaving member has a role of its own, although the
+ * log still has it as a voter or learner. */
+static const char *role_name_of(const struct cluster_state *cluster, const struct member *member)
+{
+    if (membership_is_leaving(cluster->membership, member->node))
+        return "leaving";
+    return member->is_voter && is_voter_of_all_shards(cluster, member->node) ? "voter" : "learner";
+}
+
+/* Returns the members that were removed from shard 0 but not yet from all other shards. */
+static struct members partly_removed_members(const struct cluster_state *cluster)
+{
+    struct members left = {0};
+    const struct members *first = cluster_members(cluster);
+    for (uint32_t shard = 1; shard < cluster->shard_count; shard++) {
+        const struct members *members = shard_members(cluster->shards[shard]);
+        for (uint32_t i = 0; i < members->count && left.count < MEMBERS_MAX; i++) {
+            uint64_t id = members->at[i].node;
+            if (members_find(first, id) == NULL && members_find(&left, id) == NULL)
+                left.at[left.count++] = members->at[i];
+        }
+    }
+    return left;
+}
+
+/* RAFT MEMBERS. The reply has the members of shard 0, then nodes that are still being removed from
+ * other shards, then nodes that are joining. */
+void raft_members_command(struct call *c)
+{
+    const struct cluster_state *cluster = admin_cluster_of(c);
+    const struct members *members = cluster_members(cluster);
+    struct members left = partly_removed_members(cluster);
+    size_t joining = 0, joining_max = membership_joining_count(cluster->membership);
+    for (size_t i = 0; i < joining_max; i++)
+        joining +=
+            members_find(members, membership_joining_at(cluster->membership, i)->node) == NULL;
+    reply_array(&c->reply, members->count + left.count + joining);
+    for (uint32_t i = 0; i < members->count; i++)
+        reply_member(cluster, c, &members->at[i], role_name_of(cluster, &members->at[i]));
+    for (uint32_t i = 0; i < left.count; i++)
+        reply_member(cluster, c, &left.at[i], "leaving");
+    for (size_t i = 0; i < joining_max; i++) {
+        const struct member *member = membership_joining_at(cluster->membership, i);
+        if (members_find(members, member->node) == NULL)
+            reply_member(cluster, c, member, "joining");
+    }
+}

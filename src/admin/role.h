@@ -1,0 +1,31 @@
+/* Describes this node as a master or a replica of Redis, for ROLE, HELLO and INFO replication. */
+#pragma once
+
+#include "admin/cluster_state.h"
+#include "commands/call.h"
+
+/* Another node of the cluster. */
+struct replication_peer {
+    char host[MEMBERS_HOST_MAX + 1]; /* "": unknown */
+    uint16_t port;
+    uint64_t offset;         /* of a replica: number of log entries that it has stored */
+    uint64_t last_message_s; /* time since the last message of this node, in seconds */
+    const char *state;       /* of a replica: why it is not "online"; NULL: it is */
+    uint64_t lag_s;          /* of a replica: for how long it has lacked entries, in seconds */
+    bool is_linked;
+};
+
+struct replication {
+    char id[CLUSTER_NAME_SIZE + 1]; /* the same on all nodes of a cluster */
+    bool is_replica;                /* clients that write should use another node */
+    uint64_t offset;                /* number of log entries, summed over all shards */
+    bool is_installing;             /* this node has no data yet and receives a snapshot */
+    struct replication_peer master; /* set only if this node is a replica */
+    uint32_t replica_count;         /* number of replicas; 0 if this node is a replica */
+    struct replication_peer replicas[MEMBERS_MAX];
+};
+
+void role_describe(const struct cluster_state *cluster, struct replication *out);
+bool role_is_replica(const struct cluster_state *cluster);
+
+void role_command(struct call *c); /* ROLE; the context is the struct cluster_state */

@@ -1,0 +1,143 @@
+#include "exec/exec_metrics.h"
+
+#include "exec/executor.h"
+#include "metrics/metrics.h"
+
+/* ---- counters ---- */
+
+#define AT(member) METRIC_AT(struct exec_counters, member)
+static const struct metric counter_rows[] = {
+    {"expired_subkeys", METRIC_COUNTER, UNIT_COUNT, AT(expired_subkeys),
+     "Fields of hashes deleted by their TTL."},
+    {"expired_keys", METRIC_COUNTER, UNIT_KEYS, AT(expired_keys), "Keys deleted by their TTL."},
+    {"expired_time_cap_reached_count", METRIC_COUNTER, UNIT_COUNT, AT(expiry_cuts),
+     "Searches for expired keys that stopped at their size limit."},
+    {"evicted_keys", METRIC_COUNTER, UNIT_KEYS, AT(evicted_keys),
+     "Keys deleted because the data had reached their limit."},
+    {"keyspace_hits", METRIC_COUNTER, UNIT_KEYS, AT(keyspace_hits),
+     "Keys that commands have read and found."},
+    {"keyspace_misses", METRIC_COUNTER, UNIT_KEYS, AT(keyspace_misses),
+     "Keys that commands have read and not found."},
+    {"keys_changed", METRIC_COUNTER, UNIT_KEYS, AT(changes), "Changes of keys."},
+    {"cold_loads", METRIC_COUNTER, UNIT_KEYS, AT(loads), "Keys loaded from LevelDB into memory."},
+    {"cold_load_errors", METRIC_COUNTER, UNIT_KEYS, AT(load_errors),
+     "Keys that could not be loaded from LevelDB."},
+    {"suspended_runs", METRIC_COUNTER, UNIT_COUNT, AT(suspensions),
+     "Times that a command was suspended in the middle."},
+    {"paged_out_objects", METRIC_COUNTER, UNIT_KEYS, AT(paged_out),
+     "Keys removed from memory that remain on disk."},
+    {0},
+};
+#undef AT
+
+#define AT(member) METRIC_AT(struct exec_counters, member)
+static const struct metric freeing_rows[] = {
+    {"lazyfree_pending_objects", METRIC_GAUGE, UNIT_COUNT, AT(freeing),
+     "Objects that the helper thread still has to free."},
+    {"lazyfreed_objects", METRIC_COUNTER, UNIT_COUNT, AT(freed),
+     "Objects that the helper thread has freed."},
+    {0},
+};
+#undef AT
+
+static void collect_counters(void *exec, struct metric_output *out)
+{
+    struct exec_counters counters = exec_counters(exec);
+    metrics_put(out, &counters);
+}
+
+static void reset_counters(void *exec)
+{
+    exec_reset_counters(exec);
+}
+
+struct expiry_time {
+    uint64_t ms;
+};
+
+#define AT(member) METRIC_AT(struct expiry_time, member)
+static const struct metric expiry_time_rows[] = {
+    {"expire_cycle_cpu_milliseconds", METRIC_COUNTER, UNIT_MILLISECONDS, AT(ms),
+     "Time that the loop has spent on deleting expired keys."},
+    {0},
+};
+#undef AT
+
+static void collect_expiry_time(void *exec, struct metric_output *out)
+{
+    metrics_put(out, &(struct expiry_time){exec_counters(exec).expiry_us / 1000});
+}
+
+/* ---- memory ---- */
+
+struct memory_values {
+    uint64_t hot, data_size;
+    struct hot_filters filters;
+    bool is_defragmenting;
+};
+
+#define AT(member) METRIC_AT(struct memory_values, member)
+static const struct metric memory_rows[] = {
+    {"hot_memory", METRIC_GAUGE, UNIT_BYTES, AT(hot),
+     "Memory of the keys and values that are in memory."},
+    {"data_size", METRIC_GAUGE, UNIT_BYTES, AT(data_size),
+     "Size of all data, which maxdata limits."},
+    {"filter_memory", METRIC_GAUGE, UNIT_BYTES, AT(filters.memory),
+     "Memory of the key filters, which avoid reads for missing keys."},
+    {"filter_keys", METRIC_GAUGE, UNIT_KEYS, AT(filters.keys), "Keys in complete key filters."},
+    {"filters_incomplete", METRIC_GAUGE, UNIT_COUNT, AT(filters.incomplete),
+     "Databases whose key filter is not complete yet."},
+    {"active_defrag_running", METRIC_GAUGE, UNIT_FLAG, AT(is_defragmenting),
+     "Whether objects are being moved together."},
+    {0},
+};
+#undef AT
+
+static void collect_memory(void *exec, struct metric_output *out)
+{
+    metrics_put(out, &(struct memory_values){.hot = exec_hot_memory(exec),
+                                             .data_size = exec_data_size(exec),
+                                             .filters = exec_key_filter_state(exec),
+                                             .is_defragmenting = exec_is_defragmenting(exec)});
+}
+
+/* ---- databases ---- */
+
+#define AT(member) METRIC_AT(struct exec_database_counts, member)
+static const struct metric database_rows[] = {
+    {"keys", METRIC_GAUGE, UNIT_KEYS, AT(keys), "Keys in the database."},
+    {"expires", METRIC_GAUGE, UNIT_KEYS, AT(expiring), "Keys with a TTL."},
+    {"avg_ttl", METRIC_GAUGE, UNIT_MILLISECONDS, AT(ttl_ms), "Average TTL of some sampled keys."},
+    {"in_memory", METRIC_GAUGE, UNIT_KEYS, AT(in_memory), "Keys that are in memory."},
+    {0},
+};
+#undef AT
+
+/* As in Redis, databases without keys are omitted. */
+static void collect_databases(void *exec, struct metric_output *out)
+{
+    for (int i = 0; i < HOT_DATABASES; i++) {
+        struct exec_database_counts counts = exec_database_counts(exec, i);
+        if (counts.keys > 0)
+            metrics_put_object(out, metric_number((uint64_t)i).text, NULL, &counts);
+    }
+}
+
+void exec_add_metrics(struct exec *exec, struct metrics *metrics)
+{
+    static const struct metric_table tables[] = {
+        {.section = SECTION_STATS,
+         .rows = counter_rows,
+         .collect = collect_counters,
+         .reset = reset_counters},
+        {.section = SECTION_STATS, .rows = expiry_time_rows, .collect = collect_expiry_time},
+        {.section = SECTION_MEMORY, .rows = memory_rows, .collect = collect_memory},
+        {.section = SECTION_MEMORY, .rows = freeing_rows, .collect = collect_counters},
+        {.section = SECTION_KEYSPACE,
+         .rows = database_rows,
+         .collect = collect_databases,
+         .object = "database",
+         .labels = {{.name = "database", .prefix = "db"}}},
+    };
+    metrics_add_all(metrics, tables, COUNT_OF(tables), exec);
+}

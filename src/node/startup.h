@@ -1,0 +1,31 @@
+/* Reports the start of the node in the server log and in metrics: what each shard had to recover,
+ * and when the node became ready. A node is ready when every shard has had a leader. Before that,
+ * clients can connect, but their commands wait. */
+#pragma once
+
+#include "base/log.h"
+#include "config/config.h"
+#include "metrics/metrics.h"
+#include "shard/shard.h"
+
+struct startup_options { /* all pointers are borrowed */
+    const struct config *config;
+    struct log *log;
+    struct shard *const *shards; /* they may be opened later */
+    uint32_t shard_count;
+    uint64_t node_id;
+    uint64_t start_us; /* when the process started, in microseconds since the machine started */
+};
+
+struct startup;
+
+struct startup *startup_new(const struct startup_options *options);
+void startup_free(struct startup *startup); /* NULL is legal */
+
+/* Records how long a shard took to open, including the replay of LevelDB's own log. */
+void startup_record_open(struct startup *startup, uint32_t shard, uint64_t duration_us);
+
+void startup_add_metrics(struct startup *startup, struct metrics *metrics);
+
+/* Call this at the end of each turn. */
+void startup_check_ready(struct startup *startup, uint64_t now_us);
