@@ -13,7 +13,7 @@
 #include "exec/request/replica.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/run/suspend.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 
 /* Aborts the runs that use the shard, except for a transaction of another shard that only reads
  * this one. Such a transaction continues, because its changes are in the entry of its own shard.

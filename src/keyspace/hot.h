@@ -28,7 +28,7 @@
 #include "codec/rows.h"
 #include "keyspace/garbage.h"
 #include "keyspace/key_filter.h"
-#include "keyspace/signals.h"
+#include "keyspace/signals/signals.h"
 #include "keyspace/table.h"
 #include "keyspace/use.h"
 #include "types/object.h"

@@ -8,7 +8,7 @@
 #include "base/number.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
-#include "keyspace/waiters.h"
+#include "keyspace/signals/waiters.h"
 #include "codec/row_key.h"
 
 enum {

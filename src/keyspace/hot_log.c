@@ -12,7 +12,7 @@
 #include "keyspace/ahead_order.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 #include "codec/row_key.h"
 
 /*   M "databases" -> next_id:le32 id:le32{16}

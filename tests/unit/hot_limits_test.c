@@ -14,8 +14,8 @@
 #include "keyspace/hot.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
-#include "keyspace/waiters.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/waiters.h"
+#include "keyspace/signals/watch.h"
 #include "codec/row_key.h"
 #include "types/set/set.h"
 

@@ -10,7 +10,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
-#include "keyspace/waiters.h"
+#include "keyspace/signals/waiters.h"
 
 enum { WAITERS = 24, KEYS = 6, DATABASES = 2, SHARED = 3, STEPS = 20000 };
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 
 #define KEY   BYTES_LITERAL("k")
 #define OTHER BYTES_LITERAL("other")

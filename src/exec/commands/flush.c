@@ -8,7 +8,7 @@
 #include "exec/state/gate.h"
 #include "exec/state/load.h"
 #include "keyspace/slot.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 
 static bool check_flush_arguments(struct call *c)
 {

@@ -3,7 +3,7 @@
 #include "commands/call_run.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 
 /* Of each queued command, this many keys are loaded before the run. Further keys are loaded when
  * the command runs. */

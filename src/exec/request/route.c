@@ -3,7 +3,7 @@
 #include "exec/records/functions.h"
 #include "exec/records/script_changes.h"
 #include "keyspace/slot.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 #include "placement/router.h"
 #include "script/engine.h"
 

@@ -8,7 +8,7 @@
 #include "exec/run/undo.h"
 #include "exec/state/entry.h"
 #include "keyspace/slot.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 #include "placement/router.h"
 
 /* Returns the object of a watched key. exec_load_request_keys has loaded the key before the run, so

@@ -4,7 +4,7 @@
 #include "exec/run/suspend.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 
 void exec_set_savepoint(struct run *run)
 {

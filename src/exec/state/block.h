@@ -1,8 +1,8 @@
 /* Commands that wait until a key changes, such as BLPOP.
  *
  * If such a command finds no data, its request is blocked: it enters the queues of its keys. The
- * request runs again from its beginning when a change wakes it (keyspace/waiters.h), when its
- * timeout ends, or when another client sends CLIENT UNBLOCK. */
+ * request runs again from its beginning when a change wakes it (keyspace/signals/waiters.h), when
+ * its timeout ends, or when another client sends CLIENT UNBLOCK. */
 #pragma once
 
 #include "exec/internal.h"

@@ -6,7 +6,7 @@
 #include "exec/run/lend.h"
 #include "exec/state/queue.h"
 #include "keyspace/head_row.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 #include "codec/row_key.h"
 
 enum {

@@ -8,7 +8,7 @@
 #include "base/list.h"
 #include "codec/resp_reply.h"
 #include "commands/command.h"
-#include "keyspace/waiters.h"
+#include "keyspace/signals/waiters.h"
 
 struct session;
 struct run;

@@ -1,6 +1,6 @@
 /* A watch is in by_key until its key changes for the first time. Afterwards it remains only in the
  * list of its connection, until the connection removes it. */
-#include "keyspace/watch.h"
+#include "keyspace/signals/watch.h"
 
 #include "base/assert.h"
 #include "base/hash.h"

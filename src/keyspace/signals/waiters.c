@@ -1,7 +1,7 @@
 /* Each queue is in two hash tables. When a key changes, by_key finds its queues. When a client
  * begins to wait, by_awaited finds the queue that it joins. A queue exists only while a client
  * waits in it. */
-#include "keyspace/waiters.h"
+#include "keyspace/signals/waiters.h"
 
 #include "base/assert.h"
 #include "base/hash.h"

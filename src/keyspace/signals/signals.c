@@ -1,7 +1,7 @@
-#include "keyspace/signals.h"
+#include "keyspace/signals/signals.h"
 
-#include "keyspace/waiters.h"
-#include "keyspace/watch.h"
+#include "keyspace/signals/waiters.h"
+#include "keyspace/signals/watch.h"
 
 /* In signals->held, the key follows the struct. */
 struct held_signal {
