@@ -93,6 +93,8 @@
     X(followers_invalidate_nothing)                                                                \
     /* CLIENT TRACKING: A received snapshot causes no invalidation. */                             \
     X(snapshots_invalidate_nothing)                                                                \
+    /* CLIENT TRACKING: The home replies to a write before it has applied it. */                   \
+    X(forwarded_writes_invalidate_late)                                                            \
     /* CLIENT TRACKING: The keys of a forwarded read are not recorded. */                          \
     X(forwarded_reads_are_not_tracked)                                                             \
     /* CLIENT TRACKING: The leader replies to a write in a large entry before it invalidates. */   \

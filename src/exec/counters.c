@@ -14,12 +14,18 @@ enum {
 struct exec_counters exec_counters(const struct exec *exec)
 {
     struct exec_counters counters = exec->counters;
-    counters.keyspace_hits = exec->env.keyspace_hits;
-    counters.keyspace_misses = exec->env.keyspace_misses;
+    counters.keyspace_hits += exec->env.keyspace_hits;
+    counters.keyspace_misses += exec->env.keyspace_misses;
     counters.expired_keys = exec->env.expired_keys;
     counters.expired_subkeys = exec->env.expired_subkeys;
     counters.freeing += exec_garbage_count(exec);
     return counters;
+}
+
+void exec_count_lookups(struct exec *exec, uint64_t hits, uint64_t misses)
+{
+    exec->counters.keyspace_hits += hits;
+    exec->counters.keyspace_misses += misses;
 }
 
 struct exec_delays exec_collect_new_delays(struct exec *exec)

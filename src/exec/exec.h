@@ -67,7 +67,7 @@ struct exec_callbacks {
     /* Publishes a message of exec_store_message or exec_queue_message. */
     void (*message)(void *context, const struct exec_message *message);
     void (*inner)(void *context, const struct exec_inner *inner);
-    /* Called before a transaction runs a script, which then calls other commands. Only the client,
+    /* Called before a script begins, which then calls other commands. Only the client,
      * the command, its arguments and the database are set. */
     void (*script)(void *context, const struct exec_inner *inner);
     /* Called when a forwarded request (request.origin) is blocked for the first time and has stored
@@ -75,7 +75,7 @@ struct exec_callbacks {
      * none. */
     void (*blocked)(void *context, struct session *session, const struct exec_gate *gate);
     /* Called after exec_track_changes when an applied entry has changed the key. `key` is NULL if
-     * any key may have changed. */
+     * any key may have changed, by this entry or by an earlier one. */
     void (*changed)(void *context, uint32_t shard, uint64_t index, const struct bytes *key);
     void *context;
 };
@@ -87,6 +87,9 @@ void exec_set_callbacks(struct exec *exec, const struct exec_callbacks *callback
 /* Sets whether exec calls exec_callbacks.changed for each key that an applied entry changes. This
  * works on leaders and followers. */
 void exec_track_changes(struct exec *exec, bool is_on);
+
+/* Returns the log index up to which exec_callbacks.changed has been called for the shard. */
+uint64_t exec_reported_index(const struct exec *exec, uint32_t shard);
 
 enum exec_result {
     EXEC_DONE, /* The reply is complete, or request->result.redirect names another node. */
@@ -153,6 +156,9 @@ bool exec_has_deadline(const struct request *request);
 bool exec_unblock_request(struct exec *exec, struct request *request, const char *error);
 /* Returns the number of blocked requests. */
 uint64_t exec_blocked_count(const struct exec *exec);
+
+/* Adds the lookups of a request that another node has executed for this node to the counters. */
+void exec_count_lookups(struct exec *exec, uint64_t hits, uint64_t misses);
 
 /* CONFIG RESETSTAT: sets struct exec_counters to zero. */
 void exec_reset_counters(struct exec *exec);

@@ -148,6 +148,8 @@ struct exec_shard {
 
     /* Rows of the open entry about the effects of forwarded requests (effects.h). */
     struct buf effects;
+    /* A home waits for the commit of an entry up to this index (REPORT_WISH_COMMIT). */
+    uint64_t announced_index;
 
     /* State of background reads; NULL until first used. */
     struct expiry_scan *expiry;

@@ -161,6 +161,8 @@ void exec_apply_entries(struct exec *exec)
         apply_entries(es);
         ASSERT(es->hot->released == shard_applied_index(es->shard));
         bool has_applied = es->hot->released > before;
+        if (has_applied && before < es->announced_index)
+            exec_announce_commit(exec, id);
         if (es->has_deferred || (has_applied && !exec_leads(es)))
             exec_wake_queued_requests(es); /* Replica reads wait until these entries are applied. */
         es->has_deferred = false;

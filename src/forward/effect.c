@@ -6,18 +6,38 @@
 
 enum { VALUE_HEAD = 5 };
 
+void effect_set_report(struct effect *effect, struct forward_report report, size_t room)
+{
+    effect->report = report;
+    if (report.commands.size <= room && report.commands.size <= EFFECT_COMMANDS_MAX)
+        return;
+    report_drop_commands(&effect->report);
+    effect->flags |= EFFECT_AWAITS_ANSWER;
+}
+
+static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
+{
+    if (bytes.size > 0)
+        memcpy(at, bytes.data, bytes.size);
+    return at + bytes.size;
+}
+
 void effect_append_row(struct buf *rows, const struct effect *effect)
 {
     ASSERT(effect->home != 0 && effect->run != 0 && effect->number != 0);
     struct buf key = {0};
     row_key_append_request(&key, effect->home, effect->run, effect->number);
+    uint8_t head[VALUE_HEAD + REPORT_HEAD_MAX];
+    head[0] = effect->flags;
+    put_le32(head + 1, effect->database);
+    size_t head_size = VALUE_HEAD + report_encode_head(&effect->report, head + VALUE_HEAD);
     uint8_t *value =
-        rows_append_space(rows, ROW_PUT, buf_bytes(&key), VALUE_HEAD + effect->reply.size);
+        rows_append_space(rows, ROW_PUT, buf_bytes(&key),
+                          head_size + effect->report.commands.size + effect->reply.size);
     buf_free(&key);
-    value[0] = effect->flags;
-    put_le32(value + 1, effect->database);
-    if (effect->reply.size > 0)
-        memcpy(value + VALUE_HEAD, effect->reply.data, effect->reply.size);
+    value = put_bytes(value, bytes_of(head, head_size));
+    value = put_bytes(value, effect->report.commands);
+    (void)put_bytes(value, effect->reply);
 }
 
 bool effect_next_row(struct bytes *rows, struct effect *out)
@@ -35,7 +55,10 @@ bool effect_next_row(struct bytes *rows, struct effect *out)
     *out = (struct effect){.home = key.home, .run = key.run, .number = key.number};
     out->flags = read_u8(&value);
     out->database = read_u32(&value);
+    out->report = report_decode(&value);
     out->reply = value.rest;
+    if (value.is_short)
+        return false;
     *rows = rest;
     return true;
 }

@@ -1,22 +1,25 @@
 /* S rows: the log entry with the effect of a forwarded request also has a row with the number of
- * the request and its reply. The home finds the row when it applies the entry (L8). S rows are the
+ * the request and its result. The home finds the row when it applies the entry (L8). S rows are the
  * first rows of an entry, and are not written to LevelDB.
  *
  *   key   := "S" home:be64 run:be64 number:be64
- *   value := flags:u8 database:le32 reply */
+ *   value := flags:u8 database:le32 report reply */
 #pragma once
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "forward/report.h"
 
 enum {
     EFFECT_HAS_FAILED = 1, /* the reply is an error */
     /* The reply was too large for the entry, or shows changes of other shards. */
     EFFECT_LACKS_REPLY = 2,
     EFFECT_IS_NONE = 4, /* an earlier request of the same client, which has changed nothing */
-    /* The request may have caused messages or keyspace events. The leader answers when they have
-     * reached the other nodes, so the home uses the reply in the log only if its epoch ends. */
-    EFFECT_HAS_MESSAGES = 8,
+    /* The home uses the result in the log only if its epoch ends. Either the report lacks its
+     * commands, or the request may have caused messages or keyspace events: the leader answers when
+     * they have reached the other nodes. */
+    EFFECT_AWAITS_ANSWER = 8,
+    EFFECT_COMMANDS_MAX = 4 << 10, /* maximum bytes of report.commands in a row */
 };
 
 struct effect {
@@ -25,11 +28,15 @@ struct effect {
     uint64_t number;
     uint8_t flags;
     uint32_t database; /* the selected database after the request */
+    struct forward_report report;
     struct bytes reply;
 };
+
+/* Sets effect->report. Its commands are left out if they exceed `room` or EFFECT_COMMANDS_MAX. */
+void effect_set_report(struct effect *effect, struct forward_report report, size_t room);
 
 void effect_append_row(struct buf *rows, const struct effect *effect);
 
 /* Removes the first row of *rows if it is an S row. Returns false if it is none, or invalid. The
- * reply points into the rows. */
+ * reply and the report point into the rows. */
 MUST_USE bool effect_next_row(struct bytes *rows, struct effect *out);

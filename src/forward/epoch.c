@@ -178,17 +178,15 @@ static void restart_clients(struct home *home, struct home_shard *shard)
 
 /* ---- epochs ---- */
 
-/* Ends the requests whose results the log contains, because their answers will not arrive. */
+/* Ends the requests whose results are committed, because the epoch has nothing more to add. */
 static void end_logged_requests(struct home *home, struct home_shard *shard)
 {
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &shard->requests)
     {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
-        struct home_answer answer = request->answer;
-        answer.reply = buf_bytes(&request->logged_reply);
-        if (request->is_logged)
-            home_end_request(home, request, &answer);
+        if (request->is_committed)
+            home_end_request(home, request, NULL);
     }
     home_send_pending_requests(home);
 }
@@ -297,29 +295,47 @@ static void handle_effect(struct home *home, const struct effect *effect, uint64
         (effect->run == home->options.run || FORWARD_MUTANT(effects_of_earlier_processes_count));
     if (request == NULL || !is_ours)
         return;
+    bool is_none = (effect->flags & EFFECT_IS_NONE) != 0;
+    if ((request->wishes & REPORT_WISH_OWN_ENTRY) != 0 && !is_none) {
+        request->shard->writer.index = index;
+        request->shard->writer.client = request->client->id;
+        request->shard->writer.runs_script = request->runs_script;
+    }
+    if (request->is_committed)
+        return; /* The answer has arrived first. */
     if ((effect->flags & EFFECT_LACKS_REPLY) != 0) {
         request->is_unknowable = !FORWARD_MUTANT(effects_without_replies_are_ignored);
         return;
     }
-    bool is_none = (effect->flags & EFFECT_IS_NONE) != 0;
     struct home_answer answer = {
         .result = HOME_ANSWERED,
         .reply = effect->reply,
+        .report = effect->report,
         .has_failed = (effect->flags & EFFECT_HAS_FAILED) != 0,
         .database = effect->database,
         .term = is_none ? 0 : term,
         .index = is_none ? 0 : index,
         .watch = request->epoch,
     };
-    if ((effect->flags & EFFECT_HAS_MESSAGES) == 0 || !is_sent(request)) {
+    if ((effect->flags & EFFECT_AWAITS_ANSWER) == 0 || !is_sent(request)) {
         home_end_request(home, request, &answer);
         return;
     }
-    answer.number = request->answer.number;
-    answer.client = request->answer.client;
-    request->answer = answer;
-    request->is_logged = true;
-    buf_append(&request->logged_reply, effect->reply);
+    home_store_result(home, request, &answer);
+    request->is_committed = true;
+}
+
+/* Ends the answered requests whose entries are applied, or that have waited for too long. */
+static void end_applied_requests(struct home *home, struct home_shard *shard)
+{
+    while (!list_is_empty(&shard->unapplied)) {
+        struct home_request *first =
+            CONTAINER_OF(shard->unapplied.next, struct home_request, by_apply);
+        if (first->answer.index > shard->applied &&
+            home->now_us - first->answered_us < HOME_APPLY_WAIT_US)
+            return;
+        home_end_request(home, first, NULL);
+    }
 }
 
 void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t term, uint64_t index,
@@ -334,6 +350,7 @@ void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t term, uint6
         if (home->requests.count > 0 && !FORWARD_MUTANT(effects_are_not_found))
             handle_effect(home, &effect, term, index);
     }
+    end_applied_requests(home, shard);
     check_progress(home, shard);
     home_send_pending_requests(home);
 }
@@ -379,12 +396,21 @@ static void handle_answer(struct home *home, const struct forward_message *messa
     struct home_answer answer = {
         .result = HOME_ANSWERED,
         .reply = message->payload,
+        .report = message->report,
         .has_failed = (message->flags & FORWARD_ANSWER_FAILED) != 0,
         .database = message->database,
         .term = message->term,
         .index = message->index,
         .watch = message->epoch,
     };
+    if ((request->wishes & REPORT_WISH_COMMIT) != 0 && answer.index > request->shard->applied &&
+        is_sent(request) && list_is_empty(&request->by_apply)) {
+        home_store_result(home, request, &answer);
+        request->is_committed = true;
+        request->answered_us = home->now_us;
+        list_push_back(&request->shard->unapplied, &request->by_apply);
+        return;
+    }
     home_end_request(home, request, &answer);
     home_send_pending_requests(home);
 }
@@ -397,7 +423,7 @@ static void handle_blocked(struct home *home, const struct forward_message *mess
     if (request == NULL || message->shard != request->shard->id ||
         message->epoch != request->epoch || FORWARD_MUTANT(block_states_are_forgotten))
         return;
-    if (message->payload.size <= FORWARD_MESSAGE_MAX - request->size)
+    if (message->payload.size <= FORWARD_MESSAGE_MAX - request->bytes.size)
         home_set_block_state(home, request, message->payload);
 }
 
@@ -550,6 +576,10 @@ void home_tick(struct home *home, uint64_t now_us)
         passed_us = TICK_MAX_US;
     for (uint32_t id = 0; id < home->options.shard_count; id++) {
         struct home_shard *shard = &home->shards[id];
+        if (!list_is_empty(&shard->unapplied)) {
+            end_applied_requests(home, shard);
+            home_send_pending_requests(home);
+        }
         if (shard->has_caught_up && !shard->trouble.is_link_silent) {
             shard->outage_began_us = shard->leaderless_us;
             continue;

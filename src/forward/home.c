@@ -11,6 +11,7 @@ struct home *home_new(const struct home_options *options)
     for (uint32_t id = 0; id < options->shard_count; id++) {
         home->shards[id].id = id;
         list_init(&home->shards[id].requests);
+        list_init(&home->shards[id].unapplied);
     }
     list_init(&home->answers);
     list_init(&home->pending);
@@ -20,7 +21,8 @@ struct home *home_new(const struct home_options *options)
 static void free_request(struct home_request *request)
 {
     buf_free(&request->bytes);
-    buf_free(&request->logged_reply);
+    buf_free(&request->reply);
+    buf_free(&request->commands);
     mem_free(request);
 }
 
@@ -112,17 +114,19 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
         forward_request_encode(&added->bytes, request);
     added->client = client;
     added->shard = &home->shards[shard];
-    added->size = added->bytes.size;
+    list_init(&added->by_apply);
     added->arrived_us = home->now_us - request->waited_us;
     begin_timeout(added, request->waited_us);
     added->flags = request->flags;
     added->runs_script = request->runs_script;
+    added->wishes = request->wishes.flags;
     added->protocol = request->protocol;
     added->watch = request->watch;
     added->suspicion =
         (struct suspicion){.may_block = request->may_block, .is_culprit = request->is_culprit};
     added->answer = (struct home_answer){.number = ++home->last_number,
                                          .client = client_id,
+                                         .note = request->note,
                                          .database = request->database,
                                          .shard = shard};
     hash_index_add(&home->requests, &added->by_number, added->answer.number);
@@ -131,8 +135,8 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
     if (client->next == &client->requests)
         client->next = &added->by_client;
     client->count++;
-    client->size += added->size;
-    home->size += added->size;
+    client->size += added->bytes.size;
+    home->size += added->bytes.size;
     if (!fits)
         refuse_large_request(home, added);
     else if (request->was_executed && (request->flags & FORWARD_IS_SENT_ONCE) != 0)
@@ -147,12 +151,14 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
 static void close_request(struct home *home, struct home_request *request)
 {
     struct home_client *client = request->client;
-    ASSERT(!request->has_result && client->size >= request->size && home->size >= request->size);
+    size_t size = request->bytes.size;
+    ASSERT(!request->has_result && client->size >= size && home->size >= size);
     request->has_result = true;
     list_remove(&request->by_shard);
+    list_remove(&request->by_apply);
     hash_index_remove(&home->requests, &request->by_number);
-    client->size -= request->size;
-    home->size -= request->size;
+    client->size -= size;
+    home->size -= size;
     if (request->is_flying)
         client->flying--;
     request->is_flying = false;
@@ -187,20 +193,35 @@ void home_add_pending_client(struct home *home, struct home_client *client)
         list_push_back(&home->pending, &client->pending_link);
 }
 
+void home_store_result(struct home *home, struct home_request *request,
+                       const struct home_answer *answer)
+{
+    ASSERT(answer->result != HOME_UNKNOWN || (request->flags & FORWARD_IS_READ) == 0);
+    struct home_answer *stored = &request->answer;
+    uint64_t number = stored->number;
+    struct forward_note note = stored->note;
+    *stored = *answer;
+    stored->number = number;
+    stored->note = note;
+    stored->client = request->client->id;
+    stored->shard = request->shard->id;
+    buf_clear(&request->commands);
+    buf_append(&request->commands, answer->report.commands);
+    stored->report.commands = buf_bytes(&request->commands);
+    if (request->is_committed)
+        buf_free(&request->reply);
+    size_t at = transport_take_payload(home->options.transport, answer->reply, &request->reply);
+    if (answer->reply.size > 0)
+        stored->reply = bytes_of(request->reply.data + at, answer->reply.size);
+}
+
 void home_end_request(struct home *home, struct home_request *request,
                       const struct home_answer *answer)
 {
     struct home_client *client = request->client;
-    ASSERT(answer->result != HOME_UNKNOWN || (request->flags & FORWARD_IS_READ) == 0);
-    uint64_t number = request->answer.number;
+    if (answer != NULL)
+        home_store_result(home, request, answer);
     close_request(home, request);
-    buf_free(&request->bytes);
-    request->reply_at =
-        transport_take_payload(home->options.transport, answer->reply, &request->bytes);
-    request->answer = *answer;
-    request->answer.number = number;
-    request->answer.client = client->id;
-    request->answer.shard = request->shard->id;
     release_answers(home, client);
     home_answer_probe(home, client);
     home_add_pending_client(home, client);
@@ -208,10 +229,10 @@ void home_end_request(struct home *home, struct home_request *request,
 
 void home_set_block_state(struct home *home, struct home_request *request, struct bytes state)
 {
-    ASSERT(!request->has_result && request->bytes.size == request->size);
+    ASSERT(!request->has_result);
+    size_t before = request->bytes.size;
     forward_request_add_block_state(&request->bytes, state);
-    size_t added = request->bytes.size - request->size;
-    request->size += added;
+    size_t added = request->bytes.size - before;
     request->client->size += added;
     home->size += added;
 }
@@ -232,11 +253,7 @@ bool home_next_answer(struct home *home, struct home_answer *answer)
     list_remove(&first->by_client);
     home->returned = first;
     *answer = first->answer;
-    if (first->bytes.size > first->reply_at)
-        answer->reply =
-            bytes_of(first->bytes.data + first->reply_at, first->bytes.size - first->reply_at);
-    else
-        answer->reply = bytes_of(NULL, 0);
+    answer->request = buf_bytes(&first->bytes);
     return true;
 }
 
@@ -285,4 +302,12 @@ void home_forget_client(struct home *home, uint64_t id)
 size_t home_open_count(const struct home *home)
 {
     return home->requests.count;
+}
+
+uint64_t home_find_writer(const struct home *home, uint32_t shard_id, uint64_t index,
+                          bool *runs_script)
+{
+    const struct home_shard *shard = &home->shards[shard_id];
+    *runs_script = shard->writer.runs_script;
+    return shard->writer.index == index ? shard->writer.client : 0;
 }

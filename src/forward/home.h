@@ -40,6 +40,9 @@ enum {
     /* The last defence if no notice explains why nodes fail: a request that was under way to so
      * many lost nodes is not repeated, unless it may block. */
     HOME_LOST_NODES_MAX = 5,
+    /* REPORT_WISH_COMMIT: a result waits at most this long until this node has applied its entry.
+     */
+    HOME_APPLY_WAIT_US = 1000 * 1000,
 };
 
 struct home;
@@ -80,7 +83,12 @@ struct home_answer {
      * entry is committed, but this node may not have applied it yet. */
     uint32_t shard;
     uint64_t term, index;
-    uint64_t watch; /* for WATCH: the value of forward_request.watch for its EXEC */
+    /* What the request has done. Its commands are valid as long as `reply`. All zero if the home
+     * has created the result. */
+    struct forward_report report;
+    struct forward_note note;
+    struct bytes request; /* for forward_request_decode; valid as long as `reply`; may be empty */
+    uint64_t watch;       /* for WATCH: the value of forward_request.watch for its EXEC */
 };
 
 /* Returns the next answer; false: there is none. The answers for one client are returned in the
@@ -103,6 +111,11 @@ bool home_unblock(struct home *home, uint64_t client, bool with_error);
  * leader fails before they have taken effect, their result is HOME_NOT_REPEATED. O(open requests).
  */
 void home_stop_repeating_scripts(struct home *home);
+
+/* Returns the client whose request has made all changes of the log entry (REPORT_WISH_OWN_ENTRY);
+ * 0: unknown. Only the entry that was applied last is known. *runs_script: as in its request. */
+uint64_t home_find_writer(const struct home *home, uint32_t shard, uint64_t index,
+                          bool *runs_script);
 
 /* Returns the number of requests that have no result yet. */
 size_t home_open_count(const struct home *home);

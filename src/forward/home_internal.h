@@ -23,6 +23,11 @@ struct home_shard {
     uint64_t oldest_us;       /* no open request has a lower leaderless_us */
     uint64_t applied_us;      /* when `applied` last increased */
     struct home_trouble trouble;
+    struct list unapplied; /* answered requests that wait until their entries are applied */
+    struct {
+        uint64_t index, client;
+        bool runs_script;
+    } writer; /* for home_find_writer */
 };
 
 struct home_client {
@@ -60,9 +65,10 @@ struct home_request {
     struct hash_node by_number;
     struct home_client *client;
     struct home_shard *shard;
-    struct buf bytes; /* the encoded request, and afterwards its reply */
-    size_t reply_at;  /* position of the reply in `bytes` */
-    size_t size;      /* size of the encoded request */
+    struct buf bytes;           /* the encoded request */
+    struct buf reply, commands; /* the memory of answer.reply and answer.report.commands */
+    struct list by_apply;       /* shard->unapplied */
+    uint64_t answered_us;       /* when the request was added to that list */
     uint64_t arrived_us;
     uint64_t leaderless_us; /* shard->leaderless_us when the client sent the request */
     uint64_t epoch;         /* the request was last sent in this epoch; 0: never */
@@ -71,18 +77,17 @@ struct home_request {
     /* If the answer of the current epoch is lost, nobody knows the result: a snapshot has replaced
      * the entries, or the reply was too large for the entry. */
     bool is_unknowable;
-    /* The log contains the result, which is in `answer` and logged_reply, but the home still waits
-     * for the leader's answer (EFFECT_HAS_MESSAGES). */
-    bool is_logged;
-    struct buf logged_reply;
+    /* The result is committed and stored in `answer`. But the home still waits for the leader's
+     * answer (EFFECT_AWAITS_ANSWER), or until it has applied the entry (REPORT_WISH_COMMIT). */
+    bool is_committed;
     bool runs_script;
     bool is_flying; /* counted in client->flying */
     bool has_result;
-    uint8_t flags, protocol;
+    uint8_t flags, protocol, wishes;
     uint8_t unblock; /* enum unblock */
     uint64_t watch;
     struct suspicion suspicion;
-    struct home_answer answer; /* number and client are always valid, the rest with has_result */
+    struct home_answer answer; /* number, client and note are always valid */
 };
 
 struct home {
@@ -100,7 +105,11 @@ struct home {
 /* home.c */
 struct home_client *home_find_client(const struct home *home, uint64_t id);
 struct home_request *home_find_request(const struct home *home, uint64_t number);
-/* Ends a request. The reply is copied. Afterwards home_send_pending_requests must be called. */
+/* Copies a result into the request, which stays open. */
+void home_store_result(struct home *home, struct home_request *request,
+                       const struct home_answer *answer);
+/* Ends a request with this result; NULL: with the stored one. Afterwards home_send_pending_requests
+ * must be called. */
 void home_end_request(struct home *home, struct home_request *request,
                       const struct home_answer *answer);
 /* Adds the state of a blocked command to the request, which is then sent with it. */

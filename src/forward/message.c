@@ -14,7 +14,8 @@ enum field {
     INDEX = 1 << 7,
     DATABASE = 1 << 8,
     FLAGS = 1 << 9,
-    PAYLOAD = 1 << 10,
+    REPORT = 1 << 10,
+    PAYLOAD = 1 << 11,
 };
 
 static const uint16_t fields_of_kind[FORWARD_KINDS] = {
@@ -24,7 +25,7 @@ static const uint16_t fields_of_kind[FORWARD_KINDS] = {
     [FORWARD_UNBLOCK] = SHARD | EPOCH | CLIENT | NUMBER | FLAGS,
     [FORWARD_CONFIRM] = SHARD | EPOCH | CLIENT | CONFIRMED,
     [FORWARD_WELCOME] = SHARD | EPOCH | INDEX,
-    [FORWARD_ANSWER] = SHARD | EPOCH | TERM | NUMBER | INDEX | DATABASE | FLAGS | PAYLOAD,
+    [FORWARD_ANSWER] = SHARD | EPOCH | TERM | NUMBER | INDEX | DATABASE | FLAGS | REPORT | PAYLOAD,
     [FORWARD_PROBE] = SHARD | EPOCH | CLIENT | NUMBER,
     [FORWARD_PART] = NUMBER | FLAGS | PAYLOAD,
     [FORWARD_BLOCKED] = SHARD | EPOCH | NUMBER | PAYLOAD,
@@ -58,7 +59,11 @@ void forward_message_encode(struct buf *out, const struct forward_message *messa
         put_u32(out, message->database);
     if ((has & FLAGS) != 0)
         put_u8(out, message->flags);
-    ASSERT(out->size - begin <= FORWARD_HEAD_MAX);
+    ASSERT(out->size - begin <= FORWARD_HEAD_MAX - REPORT_HEAD_MAX);
+    if ((has & REPORT) != 0) {
+        out->size += report_encode_head(&message->report, buf_reserve(out, REPORT_HEAD_MAX));
+        buf_append(out, message->report.commands);
+    }
     buf_append(out, message->payload);
     put_le32(out->data + begin, (uint32_t)(out->size - begin - sizeof(uint32_t)));
 }
@@ -89,6 +94,8 @@ bool forward_message_decode(struct bytes *rest, struct forward_message *out)
     out->index = read_u64_if(&fields, (has & INDEX) != 0);
     out->database = (has & DATABASE) != 0 ? read_u32(&fields) : 0;
     out->flags = (has & FLAGS) != 0 ? read_u8(&fields) : 0;
+    if ((has & REPORT) != 0)
+        out->report = report_decode(&fields);
     out->payload = fields.rest;
     *rest = all.rest;
     return !fields.is_short && ((has & PAYLOAD) != 0 || fields.rest.size == 0);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "forward/report.h"
 
 /* Each kind has only some of the fields of struct forward_message. */
 enum forward_kind {
@@ -15,7 +16,7 @@ enum forward_kind {
     FORWARD_CONFIRM = 5, /* shard, epoch, client, confirmed */
     /* From the leader. */
     FORWARD_WELCOME = 6,  /* shard, epoch, index */
-    FORWARD_ANSWER = 7,   /* shard, epoch, number, flags, database, term, index, payload */
+    FORWARD_ANSWER = 7,   /* shard, epoch, number, flags, database, term, index, report, payload */
     FORWARD_PROBE = 8,    /* shard, epoch, client, number */
     FORWARD_BLOCKED = 10, /* shard, epoch, number, payload */
     /* A part of a large message; see transport.h. */
@@ -36,6 +37,7 @@ struct forward_message {
     uint64_t index;
     uint32_t database;
     uint8_t flags; /* depends on the kind */
+    struct forward_report report;
     struct bytes payload;
 };
 
@@ -43,8 +45,9 @@ enum {
     FORWARD_ANSWER_FAILED = 1, /* ANSWER: the reply is an error */
     FORWARD_UNBLOCK_ERROR = 1, /* UNBLOCK: the request gets an error, not the reply of a timeout */
     FORWARD_PART_LAST = 1,     /* PART: the message is complete */
-    FORWARD_MESSAGE_MAX = 1 << 30, /* maximum bytes of an encoded message */
-    FORWARD_HEAD_MAX = 96,         /* maximum bytes of an encoded message without its payload */
+    FORWARD_MESSAGE_MAX = 1 << 30, /* maximum bytes of a payload */
+    /* Maximum bytes of an encoded message without its payload and the commands of its report. */
+    FORWARD_HEAD_MAX = 96 + REPORT_HEAD_MAX,
 };
 
 void forward_message_encode(struct buf *out, const struct forward_message *message);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "forward/report.h"
 
 enum { FORWARD_TEXT_MAX = 1024 }; /* maximum bytes of user, address and name; the rest is cut */
 
@@ -30,6 +31,13 @@ enum forward_flag {
     FORWARD_IS_SUSPECT = 1 << 7,
 };
 
+/* What the caller needs to count a request. The home does not send it, but returns it with the
+ * answer. */
+struct forward_note {
+    void *stats;
+    size_t size;
+};
+
 /* A request of a client of this node. */
 struct forward_request {
     uint8_t flags;    /* enum forward_flag */
@@ -49,13 +57,15 @@ struct forward_request {
     bool is_culprit;   /* That execution has taken too long: the answer is HOME_NOT_REPEATED. */
     bool may_block;    /* The request may wait at its leaders for any time, like BLPOP or WAIT. */
     struct bytes user; /* name of the ACL user */
-    struct bytes address; /* "host:port" of the client, for SLOWLOG and MONITOR */
+    struct bytes address; /* "host:port" of the client */
     struct bytes name;    /* CLIENT SETNAME; empty: none */
     /* The state of a blocked command that this node has executed as the leader
      * (request.block_state of exec/exec.h). Empty: none. */
     struct bytes block_state;
     /* ONCE: the token of the command, or of EXEC (exec/request/once.h). Empty: none. */
     struct bytes token;
+    struct report_wishes wishes;
+    struct forward_note note;
     const struct forward_command *commands;
     int command_count; /* 1 unless FORWARD_IS_TRANSACTION is set */
 };
@@ -70,6 +80,7 @@ struct forward_received {
     uint64_t waited_us;
     /* The last command is the request itself. A transaction has its queued commands and EXEC. */
     uint32_t command_count;
+    struct report_wishes wishes;
     struct bytes user, address, name;
     struct bytes block_state; /* as in struct forward_request; any bytes */
     struct bytes commands;    /* for forward_read_command */

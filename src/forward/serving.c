@@ -542,14 +542,21 @@ static void keep_result(struct serving_client *client, const struct serving_resu
         .database = result->database,
         .reply = result->reply,
     };
+    effect_set_report(&effect, result->report, SIZE_MAX);
+    size_t size = result->reply.size + effect.report.commands.size;
     size_t size_max = list_is_empty(&client->pending) ? SERVING_IDLE_MAX : SERVING_UNCONFIRMED_MAX;
-    if (result->shows_other_shards || client->unconfirmed.size + result->reply.size > size_max) {
+    if (result->shows_other_shards || client->unconfirmed.size + size > size_max) {
         client->must_confirm = client->running;
         client->is_probed = false;
         buf_free(&client->unconfirmed);
         return;
     }
     effect_append_row(&client->unconfirmed, &effect);
+}
+
+static size_t size_of_result(const struct serving_result *result)
+{
+    return result->reply.size + result->report.commands.size;
 }
 
 void serving_finish_request(struct serving *serving, struct serving_client *client,
@@ -562,8 +569,8 @@ void serving_finish_request(struct serving *serving, struct serving_client *clie
         buf_clear(&client->unconfirmed);
     else if (!FORWARD_MUTANT(earlier_results_are_lost))
         keep_result(client, result);
-    client->unanswered += result->reply.size;
-    serving->unanswered += result->reply.size;
+    client->unanswered += size_of_result(result);
+    serving->unanswered += size_of_result(result);
     client->finished = client->running;
     client->running = 0;
     make_ready(serving, client);
@@ -576,10 +583,10 @@ void serving_answer(struct serving *serving, struct serving_client *client, uint
     if (client->is_dropped)
         return;
     /* The reply may have been replaced since serving_finish_request. */
-    size_t size = result->reply.size;
+    size_t size = size_of_result(result);
     bool is_last = number == client->finished || size > client->unanswered;
     reduce_unanswered(serving, client, is_last ? client->unanswered : size);
-    bool fits = size <= FORWARD_MESSAGE_MAX;
+    bool fits = result->reply.size <= FORWARD_MESSAGE_MAX;
     struct forward_message message = {
         .kind = FORWARD_ANSWER,
         .shard = client->visit->shard,
@@ -589,6 +596,7 @@ void serving_answer(struct serving *serving, struct serving_client *client, uint
         .database = result->database,
         .term = result->term,
         .index = result->index,
+        .report = result->report,
         .payload = fits ? result->reply : bytes_of_string(SERVING_LARGE_REPLY),
     };
     transport_send(serving->transport, client->visit->node, client->identity.client, &message);

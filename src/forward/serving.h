@@ -93,6 +93,7 @@ bool serving_has_tasks(const struct serving *serving);
 
 struct serving_result {
     struct bytes reply;
+    struct forward_report report;
     bool has_failed;
     uint32_t database; /* the selected database afterwards */
     /* The reply shows changes of other shards. They may be lost although the log entry of a later

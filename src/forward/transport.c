@@ -145,14 +145,15 @@ void transport_send(struct transport *transport, uint64_t node, uint64_t client,
     if (channel == NULL)
         return;
     struct stream *stream = find_stream(channel, client);
-    if (stream == NULL && message->payload.size > TRANSPORT_PART)
+    size_t size = message->payload.size + message->report.commands.size;
+    if (stream == NULL && size > TRANSPORT_PART)
         stream = add_stream(channel, client);
     if (stream == NULL) {
         forward_message_encode(&channel->small, message);
         return;
     }
     size_t before = stream->bytes.size;
-    (void)buf_reserve(&stream->bytes, FORWARD_HEAD_MAX + message->payload.size);
+    (void)buf_reserve(&stream->bytes, FORWARD_HEAD_MAX + size);
     forward_message_encode(&stream->bytes, message);
     channel->streams_size += stream->bytes.size - before;
 }

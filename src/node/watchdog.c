@@ -30,7 +30,7 @@ static void log_command(struct node *node, const char *title, struct queued comm
     char text[LOG_LINE_MAX];
     if (node->config->hide_user_data_from_log)
         command.command = NULL; /* Only the name is shown. */
-    account_format_command(&command, text, sizeof(text));
+    command_stats_format(&command, text, sizeof(text));
     log_write(node->log, LOG_LEVEL_WARNING, "Crash: %s: %s", title, text);
 }
 

@@ -9,7 +9,7 @@
 
 enum {
     /* Version of the content of frames. FRAME_VERSION is the version of the frame header. */
-    HELLO_PROTOCOL = 4,
+    HELLO_PROTOCOL = 5,
     HELLO_NONCE_SIZE = 32,
     HELLO_SIZE = 104,
     HELLO_VIEW_SIZE_MAX = 16 + MEMBERS_SIZE_MAX,

@@ -55,7 +55,7 @@ struct server *server_new(const struct server_options *options)
     list_init(&server->monitors);
     tracking_init(server, ~options->seed);
     server_apply_config(server);
-    account_init(server);
+    command_stats_init(server);
     return server;
 }
 

@@ -175,17 +175,6 @@ def a_follower_loads_a_value_again_after_each_write(_):
 
 
 @test
-def forwarded_work_is_monitored_and_tracked_incompletely(_):
-    with Nodes(3, cluster_enabled="no") as nodes:
-        follower = nodes[nodes.leader() % 3 + 1]
-        with follower.client(protocol=3) as client:
-            asks(client, ("CLIENT TRACKING ON NOLOOP", "OK"), ("GET k", None))
-            same(follower.info("stats")["keyspace_misses"], "0")
-            client.send("SET", "k", "v")
-            assert [b"invalidate", [b"k"]] in (client.read(), client.read())
-
-
-@test
 def info_has_each_field_of_the_table_for_monitoring(_):
     rows = re.findall(r"^\| (raft|persistence|memory|stats) \| ([^|]*) \|", readme.text(), re.M)
     assert len(rows) > 10, rows

@@ -243,7 +243,7 @@ static void tell_end(const struct home *home, const struct home_request *request
 REPLACED(void, home_end_request, struct home *home, struct home_request *request,
          const struct home_answer *answer)
 {
-    if (!request->is_logged) /* see tell_logged_results */
+    if (!request->is_committed) /* see tell_logged_results */
         tell_end(home, request, answer->index == 0 ? "no effect" : "done");
     __real_home_end_request(home, request, answer);
 }
@@ -262,7 +262,7 @@ static void tell_logged_results(const struct home *home, struct bytes rows)
     struct effect effect;
     while (effect_next_row(&rows, &effect)) {
         const struct home_request *request = home_find_request(home, effect.number);
-        if (effect.run == home->options.run && request != NULL && request->is_logged)
+        if (effect.run == home->options.run && request != NULL && request->is_committed)
             tell_end(home, request, request->answer.index == 0 ? "no effect" : "done");
     }
 }

@@ -151,6 +151,67 @@ static void try_commands(struct bytes all)
     buf_free(&args);
 }
 
+/* Returns the number of executions that the commands of a valid report describe. */
+static uint64_t count_commands(struct bytes rest)
+{
+    struct report_command command;
+    struct buf memory = {0};
+    uint64_t count = 0;
+    while (report_next_command(&rest, &memory, &command)) {
+        ASSERT(command.count > 0 && memory.size == (size_t)command.argc * sizeof(struct bytes));
+        count += command.count;
+    }
+    buf_free(&memory);
+    return count;
+}
+
+static void try_report(struct bytes in)
+{
+    struct fields fields = fields_of(in);
+    struct forward_report report = report_decode(&fields);
+    uint8_t head[REPORT_HEAD_MAX];
+    if (fields.is_short)
+        return;
+    size_t size = report_encode_head(&report, head);
+    ASSERT(size + report.commands.size + fields.rest.size == in.size);
+    ASSERT(memcmp(head, in.data, size) == 0);
+    (void)count_commands(report.commands);
+}
+
+/* The input chooses the wishes and the commands. The report must be valid and count all of them.
+ * Then the input damages it. */
+static void try_writer(struct bytes in)
+{
+    struct fields fields = fields_of(in);
+    struct report_writer writer = {0};
+    struct report_wishes wishes = {.flags = read_u8(&fields) & REPORT_WISHES, .slow_us = 200};
+    uint64_t count = 0;
+    report_writer_reset(&writer, wishes);
+    for (; fields.rest.size > 0; count++) {
+        uint8_t choice = read_u8(&fields);
+        struct bytes word = read_bytes(&fields, read_u8(&fields) % 16), argv[] = {word, word};
+        struct report_command command = {.flags = choice & REPORT_COMMAND_FLAGS &
+                                                  ~(REPORT_IS_SUM | REPORT_BEGINS),
+                                         .busy_us = choice,
+                                         .error = bytes_of(word.data, word.size / 8),
+                                         .argv = argv,
+                                         .argc = choice % 3};
+        report_add_command(&writer, &command, in.data + choice % in.size, choice >= 128);
+    }
+    struct forward_message message = {.kind = FORWARD_ANSWER,
+                                      .report = report_writer_finish(&writer)};
+    struct buf encoded = {0};
+    forward_message_encode(&encoded, &message);
+    struct bytes rest = buf_bytes(&encoded);
+    bool is_valid = forward_message_decode(&rest, &message);
+    ASSERT(is_valid && (count_commands(message.report.commands) == count ||
+                        (message.report.flags & REPORT_IS_INCOMPLETE) != 0));
+    encoded.data[encoded.size - 1 - in.data[0] % encoded.size] = in.data[in.size - 1];
+    try_message(buf_bytes(&encoded));
+    buf_free(&encoded);
+    report_writer_free(&writer);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes in = bytes_of(data, size);
@@ -160,6 +221,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     try_message(in);
+    try_report(in);
+    try_writer(in);
     try_commands(in);
     if (forward_request_decode(in, &request)) {
         ASSERT(request.commands.size > 0);

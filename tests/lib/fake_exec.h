@@ -308,6 +308,17 @@ bool exec_script_is_readonly(struct exec *exec, const struct command *command,
     return false;
 }
 
+void exec_count_lookups(struct exec *exec, uint64_t hits, uint64_t misses)
+{
+    (void)exec, (void)hits, (void)misses;
+}
+
+uint64_t exec_reported_index(const struct exec *exec, uint32_t shard)
+{
+    (void)exec, (void)shard;
+    return UINT64_MAX;
+}
+
 void exec_reset_counters(struct exec *exec)
 {
     exec->runs = 0;

@@ -17,6 +17,7 @@ struct fake_sent {
     uint8_t flags, protocol;
     uint32_t database;
     uint64_t watch, waited_us;
+    struct forward_note note;
     struct buf text; /* the commands as "SET a 1" or "SET a 1; GET a" */
     bool is_answered;
 };
@@ -75,7 +76,8 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client,
                                .flags = request->flags,
                                .protocol = request->protocol,
                                .database = request->database,
-                               .watch = request->watch};
+                               .watch = request->watch,
+                               .note = request->note};
     for (int i = 0; i < request->command_count; i++)
         fake_append_command(&sent->text, &request->commands[i]);
     buf_append_u8(&sent->text, 0);
@@ -97,6 +99,7 @@ static inline struct home_answer *fake_home_answer(struct home *home, const char
                                    .has_failed = reply[0] == '-',
                                    .database = sent->database,
                                    .shard = sent->shard,
+                                   .note = sent->note,
                                    .watch = FAKE_WATCH};
     return answer;
 }
@@ -124,4 +127,12 @@ bool home_unblock(struct home *home, uint64_t client, bool with_error)
     (void)with_error;
     home->unblocked = client;
     return true;
+}
+
+uint64_t home_find_writer(const struct home *home, uint32_t shard, uint64_t index,
+                          bool *runs_script)
+{
+    (void)home, (void)shard, (void)index;
+    *runs_script = false;
+    return 0;
 }

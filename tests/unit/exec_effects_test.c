@@ -15,6 +15,7 @@ struct fixture {
     struct transport *transport;
     struct home *home;
     struct exec_origin origin;
+    struct report_writer report;
     uint32_t only_shard;
     struct buf earlier;
 };
@@ -71,7 +72,9 @@ static uint64_t forward_request(struct fixture *f)
 
 static void set_origin(struct fixture *f, uint64_t number)
 {
+    report_writer_reset(&f->report, (struct report_wishes){0});
     f->origin = (struct exec_origin){.only_shard = f->only_shard,
+                                     .report = &f->report,
                                      .home = NODE,
                                      .run = RUN,
                                      .number = number,

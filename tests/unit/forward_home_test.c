@@ -238,7 +238,7 @@ static void a_silent_link_ends_a_request_with_the_result_from_the_log(void **sta
     struct effect effect = {.home = SELF,
                             .run = 5,
                             .number = logged,
-                            .flags = EFFECT_HAS_MESSAGES,
+                            .flags = EFFECT_AWAITS_ANSWER,
                             .reply = BYTES_LITERAL("+OK\r\n")};
     effect_append_row(&rows, &effect);
     home_apply_entry(f->home, 0, 1, 1, buf_bytes(&rows));

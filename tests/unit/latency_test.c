@@ -22,7 +22,7 @@ static void small_durations_are_told_exactly(void **state)
     (void)state;
     struct latency latency = {0};
     for (uint64_t us = 1; us <= 20; us++)
-        latency_add(&latency, us);
+        latency_add(&latency, us, 1);
     assert_int_equal(latency_percentile(&latency, 0), 1);
     assert_int_equal(latency_percentile(&latency, 50), 10);
     assert_int_equal(latency_percentile(&latency, 95), 19);
@@ -38,7 +38,7 @@ static void long_durations_are_told_within_a_sixteenth(void **state)
     for (int bit = 1; bit < 32; bit++) {
         for (uint64_t us = ((uint64_t)1 << bit) - 2; us <= ((uint64_t)1 << bit) + 2; us++) {
             struct latency latency = {0};
-            latency_add(&latency, us);
+            latency_add(&latency, us, 1);
             uint64_t told = latency_percentile(&latency, 99);
             assert_true(told >= us && told - us <= us / 16);
         }
@@ -49,9 +49,9 @@ static void what_takes_for_ever_is_counted_last(void **state)
 {
     (void)state;
     struct latency latency = {0};
-    latency_add(&latency, 1);
-    latency_add(&latency, UINT64_MAX);
-    latency_add(&latency, (uint64_t)1 << 32);
+    latency_add(&latency, 1, 1);
+    latency_add(&latency, UINT64_MAX, 1);
+    latency_add(&latency, (uint64_t)1 << 32, 1);
     assert_int_equal(latency_percentile(&latency, 100), UINT32_MAX);
     assert_int_equal(latency_percentile(&latency, 33), 1);
 }
@@ -66,7 +66,7 @@ static void a_cumulative_distribution_has_the_bounds_of_redis(void **state)
     struct latency_step steps[LATENCY_STEPS_MAX];
     assert_int_equal(latency_compute_distribution(&latency, steps), 0);
     for (size_t i = 0; i < sizeof(durations) / sizeof(durations[0]); i++)
-        latency_add(&latency, durations[i]);
+        latency_add(&latency, durations[i], 1);
     assert_int_equal(latency_compute_distribution(&latency, steps), 7);
     for (size_t i = 0; i < 7; i++) {
         assert_int_equal(steps[i].count, expected[i].count);

@@ -136,7 +136,7 @@ static void run_command(struct evaluation *evaluation, const struct command *com
 /* Reports a refused command to server/, which counts it as a rejected call in INFO commandstats. */
 static void report_refused_command(const struct evaluation *evaluation,
                                    const struct command *command, const struct command *container,
-                                   const char *refusal)
+                                   const struct bytes *argv, int argc, const char *refusal)
 {
     ASSERT(refusal[0] != 0 && !evaluation->call->in_script);
     const struct exec_callbacks *callbacks = &evaluation->run->exec->callbacks;
@@ -144,6 +144,9 @@ static void report_refused_command(const struct evaluation *evaluation,
         .session = evaluation->call->session,
         .command = command,
         .container = container,
+        .argv = argv,
+        .argc = argc,
+        .in_script = true,
         .is_refused = true,
         .has_failed = true,
         .error = bytes_of_string(refusal),
@@ -202,7 +205,7 @@ static bool call_command_for_script(struct script_run *script, const struct byte
     }
     if (refusal != NULL) {
         reply_error(&reply, "%s", refusal);
-        report_refused_command(evaluation, command, container, refusal);
+        report_refused_command(evaluation, command, container, argv, argc, refusal);
     } else if (script_may_continue(evaluation)) {
         run_command(evaluation, command, container, argv, argc, reply);
     }

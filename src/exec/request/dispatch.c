@@ -75,16 +75,16 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         return wait_for_keys(exec, request);
     exec_open_entry(es);
     exec->env.context = NULL;
-    uint64_t hits = exec->env.keyspace_hits, misses = exec->env.keyspace_misses;
     struct once_reply once;
     exec_begin_once(&once, request, &c);
     call_run(&c);
     exec_end_once(&once, es, request, &c);
     if (c.needs_fiber) {
-        exec->env.keyspace_hits = hits; /* The command will count its lookups again. */
-        exec->env.keyspace_misses = misses;
+        /* The command will count its lookups again. */
+        exec->env.keyspace_hits = exec->env.keyspace_misses = 0;
         return run_on_fiber(es, request);
     }
+    exec_collect_lookups(exec, request);
     exec->counters.changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
@@ -111,6 +111,8 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
 
 static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *request)
 {
+    if (request->origin != NULL)
+        exec_begin_forwarded(es, request);
     if (!exec_needs_fiber(request))
         return run_without_fiber(es, request);
     if (!exec_read_needs_fiber(request) && !exec_load_request_keys(es, request))

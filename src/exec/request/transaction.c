@@ -67,11 +67,12 @@ static void report_inner_command(const struct run *run, const struct command *co
         callbacks->inner(callbacks->context, &inner);
 }
 
-static void report_script(const struct run *run)
+void exec_report_script(const struct run *run)
 {
     const struct call *c = &run->call;
     const struct exec_callbacks *callbacks = &run->exec->callbacks;
-    ASSERT((c->command->runs & RUN_SCRIPT) != 0);
+    if ((c->command->runs & RUN_SCRIPT) == 0)
+        return;
     struct exec_inner inner = {.session = c->session,
                                .command = c->command,
                                .argv = c->argv,
@@ -89,8 +90,7 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     size_t reply_begin = c->reply.out->size;
     ASSERT(!run->is_aborted && !c->is_aborted);
     c->env->context = run;
-    if ((c->command->runs & RUN_SCRIPT) != 0)
-        report_script(run);
+    exec_report_script(run);
     bool may_continue = call_run_inner(c, prng_next(&run->exec->prng));
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
     if (!may_continue && exec_request_may_write(run->request))

@@ -9,3 +9,6 @@ void exec_run_transaction(struct run *run);
 /* Executes the command that run->call names (argv, argc, command) as a part of the run, with its
  * own statistics. `container` is the container command, such as CLIENT for CLIENT ID, or NULL. */
 void exec_run_inner_command(struct run *run, const struct command *container);
+
+/* Calls exec_callbacks.script if the command of the run is a script, which is about to begin. */
+void exec_report_script(const struct run *run);

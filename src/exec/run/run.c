@@ -203,6 +203,7 @@ static void execute_run(void *argument)
     struct once_reply once;
     exec_begin_once(&once, run->request, &run->call);
     size_t reply_begin = run->call.reply.out->size;
+    exec_report_script(run);
     if (run->request->queue != NULL)
         exec_run_transaction(run);
     else
@@ -221,6 +222,7 @@ enum exec_result exec_resume_run(struct run *run)
     bool is_suspended = fiber_resume(run->fiber);
     exec->env.context = NULL;
     ASSERT(is_suspended != run->has_ended);
+    exec_collect_lookups(exec, run->request);
     if (!is_suspended)
         return end_run(run);
     run->request->wait.stage = STAGE_RUNNING;

@@ -37,7 +37,31 @@ static bool may_have_changes(const struct exec_shard *es, const struct request *
     return exec_request_may_write(request) && hot_has_changes(es->hot);
 }
 
-void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t index)
+static bool is_wished(const struct request *request, enum report_wish wish)
+{
+    return (request->origin->report->wishes.flags & wish) != 0;
+}
+
+void exec_begin_forwarded(struct exec_shard *es, const struct request *request)
+{
+    report_set_seen(request->origin->report, shard_applied_index(es->shard));
+    if (is_wished(request, REPORT_WISH_OWN_ENTRY) && exec_request_may_write(request))
+        exec_close_entry(es);
+}
+
+/* Adds the report, as far as the entry has room for it. */
+static void add_report(const struct exec_shard *es, struct request *request, struct effect *effect)
+{
+    struct report_writer *writer = request->origin->report;
+    uint64_t used = es->hot->open_size + effect->reply.size, max = es->exec->limits.entry_size_max;
+    exec_add_busy_time(es->exec, request);
+    report_set_outcome(writer, request->result.busy_us,
+                       request->result.is_error_counted ? REPORT_IS_ERROR_COUNTED : 0);
+    if ((effect->flags & EFFECT_LACKS_REPLY) == 0)
+        effect_set_report(effect, report_writer_finish(writer), used < max ? max - used : 0);
+}
+
+static void add_effect_row(struct exec_shard *es, struct request *request, uint64_t index)
 {
     const struct exec_origin *origin = request->origin;
     /* A SCAN may end while another run has locked the shard, or has moved to a helper thread. */
@@ -61,7 +85,7 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
     bool has_published = request->wait.run != NULL && request->wait.run->has_published;
     if ((has_published || exec_publishes_events(es->exec)) &&
         !NODE_MUTANT(logged_replies_overtake_messages))
-        effect.flags |= EFFECT_HAS_MESSAGES;
+        effect.flags |= EFFECT_AWAITS_ANSWER;
     /* Without its reply, the effect still tells the home not to send the request again. The home
      * returns the reply as soon as it has applied the entry, so the reply must not show entries of
      * other shards (L1). */
@@ -71,11 +95,24 @@ void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t
         effect.flags |= EFFECT_LACKS_REPLY;
         effect.reply = bytes_of(NULL, 0);
     }
+    add_report(es, request, &effect);
     size_t before = es->effects.size;
     buf_append(&es->effects, origin->earlier);
     effect_append_row(&es->effects, &effect);
     hot_add_open_size(es->hot, es->effects.size - before);
     request->result.is_recorded = true;
+    if (is_wished(request, REPORT_WISH_COMMIT))
+        es->announced_index = index;
+}
+
+void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t index)
+{
+    if (request->origin == NULL)
+        return;
+    bool was_recorded = request->result.is_recorded;
+    add_effect_row(es, request, index);
+    if (request->result.is_recorded && !was_recorded && is_wished(request, REPORT_WISH_OWN_ENTRY))
+        exec_close_entry(es);
 }
 
 void exec_add_entry_for_messages(struct run *run)
@@ -93,5 +130,7 @@ void exec_record_effect_of_run(struct run *run)
     ASSERT(run->shard != NULL && run->shard->hot->is_open && !run->is_aborted);
     request->result.database = run->call.database;
     request->result.has_failed = run->call.has_failed;
-    exec_record_effect(run->shard, request, run->shard->hot->open_index);
+    request->result.is_error_counted = run->call.is_error_counted;
+    exec_collect_lookups(run->exec, request);
+    add_effect_row(run->shard, request, run->shard->hot->open_index);
 }

@@ -206,11 +206,20 @@ void exec_track_changes(struct exec *exec, bool is_on)
     exec->tracks_changes = is_on;
 }
 
+uint64_t exec_reported_index(const struct exec *exec, uint32_t shard)
+{
+    const struct exec_shard *es = &exec->shards[shard];
+    const struct entry *large = es->large.entry; /* A follower reports its keys in later turns. */
+    uint64_t applied = shard_applied_index(es->shard);
+    return large != NULL && large->index == applied ? applied - 1 : applied;
+}
+
 void exec_report_all_keys_changed(const struct exec_shard *es)
 {
     ASSERT(!exec_leads(es)); /* A leader knows its changes. */
     if (es->exec->tracks_changes)
-        es->exec->callbacks.changed(es->exec->callbacks.context, es->id, 0, NULL);
+        es->exec->callbacks.changed(es->exec->callbacks.context, es->id,
+                                    shard_applied_index(es->shard), NULL);
 }
 
 void exec_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows)

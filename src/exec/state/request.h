@@ -11,6 +11,7 @@
 #include "keyspace/signals/waiters.h"
 
 struct session;
+struct report_writer;
 struct run;
 
 /* Stands for all shards where a shard id is expected. */
@@ -108,6 +109,7 @@ struct exec_origin {
     struct bytes earlier;
     /* The home needs to know when the request is being executed (forward/notice.h). */
     bool is_suspect;
+    struct report_writer *report; /* collects what the request does (forward/report.h) */
 };
 
 /* A key of a request, with its position in the order of K rows (keyspace/hot.h). */
@@ -195,6 +197,12 @@ static inline void request_clear_result(struct request *request)
 static inline void request_add_busy_time(struct request *request, uint64_t busy_us)
 {
     request->result.busy_us += busy_us;
+}
+
+/* For a request that another node has executed. */
+static inline void request_set_error_counted(struct request *request)
+{
+    request->result.is_error_counted = true;
 }
 
 /* Makes the reply of a complete request wait for this gate only. */

@@ -20,7 +20,8 @@ struct proxy {
     struct session *session;
     struct serving_client *served;
     struct exec_origin origin; /* of the running request */
-    struct buf bytes, args;    /* its encoded command, and the arguments in these bytes */
+    struct report_writer report;
+    struct buf bytes, args; /* its encoded command, and the arguments in these bytes */
     struct parsed_request parsed;
     struct list results; /* struct gated_result */
     char address[NET_ADDRESS_TEXT_SIZE];
@@ -31,7 +32,7 @@ struct gated_result {
     struct list link;
     uint64_t number;
     struct serving_result result;
-    struct buf reply;
+    struct buf reply, commands; /* the memory of result.reply and result.report.commands */
     /* The request may have caused messages or events, which must reach the other nodes before the
      * next request of the client causes any (server/session/order.h). They are sent up to
      * message_epoch; 0: not all of them are sent yet. */
@@ -112,6 +113,7 @@ static void free_result(struct gated_result *gated)
 {
     list_remove(&gated->link);
     buf_free(&gated->reply);
+    buf_free(&gated->commands);
     mem_free(gated);
 }
 
@@ -130,6 +132,7 @@ static void end_proxy(struct server *server, struct proxy *proxy)
     session_close(proxy->session);
     buf_free(&proxy->bytes);
     buf_free(&proxy->args);
+    report_writer_free(&proxy->report);
     mem_free(proxy);
 }
 
@@ -192,6 +195,7 @@ static void refuse_request(struct server *server, const struct serving_task *tas
 {
     struct serving_result result = {
         .reply = bytes_of_string(error),
+        .report.flags = REPORT_IS_REFUSED,
         .has_failed = true,
         .database = task->request.database,
     };
@@ -262,9 +266,10 @@ static void start_request(struct server *server, const struct serving_task *task
         .only_shard = (task->request.flags & FORWARD_ONE_SHARD) != 0 ? identity.shard : SHARD_ALL,
         .earlier = task->earlier,
         .is_suspect = (task->request.flags & FORWARD_IS_SUSPECT) != 0,
+        .report = &proxy->report,
     };
+    report_writer_reset(&proxy->report, task->request.wishes);
     struct forward_command command;
-    server->stats.bytes_in += task->request.commands.size;
     if (read_commands(proxy, &task->request, &command)) {
         session_execute(proxy->session, command.argv, command.argc, &proxy->parsed);
         return;
@@ -370,6 +375,8 @@ static void keep_result(struct proxy *proxy, const struct serving_result *result
     gated->number = proxy->origin.number;
     gated->result = *result;
     buf_append(&gated->reply, result->reply);
+    buf_append(&gated->commands, result->report.commands);
+    gated->result.report.commands = buf_bytes(&gated->commands);
     gated->has_messages =
         proxy->session->order.has_sent_messages && !NODE_MUTANT(results_overtake_messages);
     proxy->session->order.has_sent_messages = false;
@@ -391,6 +398,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
     list_remove(&proxy->blocked_link);
     struct serving_result result = {
         .reply = reply,
+        .report = report_writer_finish(&proxy->report),
         .has_failed = reply.size > 0 && reply.data[0] == '-',
         .database = (uint32_t)session->database,
         .is_recorded = session->request.result.is_recorded,
@@ -409,6 +417,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
     else
         serving_answer(serving, proxy->served, proxy->origin.number, &result);
     end_session(session);
+    report_writer_reset(&proxy->report, (struct report_wishes){0});
     if (proxy->bytes.capacity + proxy->args.capacity > BYTES_KEPT_MAX) {
         buf_free(&proxy->bytes);
         buf_free(&proxy->args);
@@ -452,6 +461,7 @@ static bool replace_stalled_result(const struct server *server, struct gated_res
     buf_free(&gated->reply);
     gated->reply = error;
     gated->result.has_failed = true;
+    report_drop_commands(&gated->result.report); /* They show uncommitted changes (L1). */
     gated->result.term = gated->result.index = 0;
     return true;
 }
@@ -481,6 +491,8 @@ static bool send_first_result(struct server *server, struct proxy *proxy)
         return false;
     first->result.reply = error == NULL ? buf_bytes(&first->reply) : bytes_of_string(error);
     first->result.has_failed |= error != NULL;
+    if (error != NULL)
+        report_drop_commands(&first->result.report);
     serving_answer(server->proxies.serving, proxy->served, first->number, &first->result);
     free_result(first);
     return true;

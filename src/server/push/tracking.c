@@ -5,11 +5,13 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "forward/home.h"
 #include "server/session/session.h"
 #include "server/state.h"
 
 enum {
     KEYS_FREED_PER_TURN = 10000, /* maximum number of old or surplus keys that a turn frees */
+    RECENT_SLOTS = 512,
 };
 
 /* A sorted array of client ids. New clients have larger ids than old ones, so a new id is usually
@@ -25,6 +27,7 @@ struct tracked_key {
     struct list link; /* on tracking->by_age */
     struct client_ids clients;
     uint64_t epoch; /* If tracking->epoch is larger, the key is invalid and will be freed. */
+    uint64_t seen;  /* All readers have seen the changes up to this log index. */
     uint32_t name_size;
     uint8_t name[];
 };
@@ -53,6 +56,18 @@ struct tracked_write {
     uint64_t writer;       /* id of the client; 0: several clients have changed the key */
     /* As in Redis, a client with BCAST also receives the keys that its scripts have changed. */
     bool is_by_script;
+};
+
+/* The newest change of the keys whose hashes share a slot. */
+struct recent_change {
+    uint64_t hash, index;
+    uint64_t writer;      /* id of the client; 0: unknown */
+    uint64_t other_index; /* the newest change of another key, or by another client */
+};
+
+struct recent_changes {
+    uint64_t all_index;          /* Any key may have changed up to this log index. */
+    struct recent_change *slots; /* RECENT_SLOTS; NULL: no key has changed yet */
 };
 
 /* ---- sets of clients ---- */
@@ -198,9 +213,10 @@ static void write_null(struct reply *reply, const void *ctx)
 
 /* ---- the keys that clients have read ---- */
 
-static struct tracked_key *find_tracked_key(const struct tracking *tracking, struct bytes key)
+static struct tracked_key *find_tracked_key(const struct tracking *tracking, struct bytes key,
+                                            uint64_t hash)
 {
-    struct hash_node *node = hash_index_find(&tracking->keys, hash_bytes(key, tracking->seed));
+    struct hash_node *node = hash_index_find(&tracking->keys, hash);
     for (; node != NULL; node = hash_index_find_next(&tracking->keys, node)) {
         struct tracked_key *found = CONTAINER_OF(node, struct tracked_key, by_name);
         if (found->epoch == tracking->epoch &&
@@ -302,22 +318,26 @@ static bool remove_keys_above_limit(struct server *server, int count_max)
 }
 
 /* Records that the client has read the key. The client then receives a message when the key
- * changes. */
-static void record_reader_of_key(struct session *session, struct bytes name)
+ * changes by a log entry after `seen`. */
+static void record_reader_of_key(struct session *session, struct bytes name, uint64_t seen)
 {
     ASSERT(session->tracking != NULL && !session->tracking->is_broadcast);
     struct server *server = session->server;
     struct tracking *tracking = &server->tracking;
-    struct tracked_key *key = find_tracked_key(tracking, name);
+    uint64_t hash = hash_bytes(name, tracking->seed);
+    struct tracked_key *key = find_tracked_key(tracking, name, hash);
     if (key == NULL) {
         key = mem_zero(sizeof(*key) + name.size);
         key->epoch = tracking->epoch;
+        key->seen = seen;
         key->name_size = (uint32_t)name.size;
         memcpy(key->name, name.data, name.size);
         list_init(&key->link);
         list_push_back(&tracking->by_age, &key->link);
-        hash_index_add(&tracking->keys, &key->by_name, hash_bytes(name, tracking->seed));
+        hash_index_add(&tracking->keys, &key->by_name, hash);
     }
+    if (seen < key->seen)
+        key->seen = seen;
     if (key->clients.count > 2 * tracking->clients)
         remove_closed_clients(server, key);
     tracking->items += add_id(&key->clients, session->id);
@@ -393,23 +413,27 @@ static void free_completed_writes(struct server *server)
 
 /* ---- executed commands ---- */
 
-/* Returns whether the keys that the command has read must be recorded for the client. */
-static bool must_record_read_keys(const struct client_tracking *tracking,
-                                  const struct command *command)
+bool tracking_records_reads(const struct session *session)
 {
-    if (tracking == NULL || tracking->is_broadcast || (command->flags & CMD_READONLY) == 0 ||
-        (command->runs & RUN_SCRIPT) != 0)
+    const struct client_tracking *tracking = session->tracking;
+    if (tracking == NULL || tracking->is_broadcast)
         return false;
     return tracking->is_optin    ? tracking->is_caching_set
            : tracking->is_optout ? !tracking->is_caching_set
                                  : true;
 }
 
+static bool must_record_read_keys(const struct session *session, const struct command *command)
+{
+    return (command->flags & CMD_READONLY) != 0 && (command->runs & RUN_SCRIPT) == 0 &&
+           tracking_records_reads(session);
+}
+
 static void record_command(struct session *session, const struct command *command,
                            const struct bytes *argv, int argc, const struct exec_gate *gate,
                            bool in_script)
 {
-    bool reads = must_record_read_keys(session->tracking, command);
+    bool reads = must_record_read_keys(session, command);
     bool writes = session->server->tracking.noloop_clients > 0 && gate != NULL &&
                   (command->flags & CMD_WRITE) != 0;
     if (!reads && !writes)
@@ -422,7 +446,7 @@ static void record_command(struct session *session, const struct command *comman
         if ((list.keys[i].flags & KEY_NOT_KEY) != 0)
             continue;
         if (reads)
-            record_reader_of_key(session, argv[list.keys[i].position]);
+            record_reader_of_key(session, argv[list.keys[i].position], 0);
         if (writes)
             record_writer_of_key(session, *gate, argv[list.keys[i].position], in_script);
     }
@@ -455,6 +479,73 @@ void tracking_end_request(struct session *session)
     tracking->held = (struct buf){0};
     send_or_delay_message(session, buf_bytes(&held));
     buf_free(&held);
+}
+
+/* ---- reads at other nodes ---- */
+
+static void note_change(struct server *server, uint32_t shard, struct recent_change change,
+                        bool is_of_all_keys)
+{
+    struct tracking *tracking = &server->tracking;
+    if (tracking->recent == NULL)
+        tracking->recent = mem_zero(exec_shard_count(server->exec) * sizeof(*tracking->recent));
+    struct recent_changes *recent = &tracking->recent[shard];
+    if (is_of_all_keys) {
+        if (recent->all_index < change.index)
+            recent->all_index = change.index;
+        return;
+    }
+    if (recent->slots == NULL)
+        recent->slots = mem_zero(RECENT_SLOTS * sizeof(*recent->slots));
+    struct recent_change *slot = &recent->slots[change.hash % RECENT_SLOTS];
+    bool is_same = slot->hash == change.hash && slot->writer == change.writer;
+    change.other_index = is_same ? slot->other_index : slot->index;
+    *slot = change;
+}
+
+/* Returns true if this node has applied a change of the key after `seen` that the client must know,
+ * and rarely also if it has not. */
+static bool may_have_changed(const struct session *session, struct bytes key, uint32_t shard,
+                             uint64_t seen)
+{
+    const struct tracking *tracking = &session->server->tracking;
+    const struct recent_changes *recent =
+        tracking->recent == NULL ? NULL : &tracking->recent[shard];
+    if (seen == 0 || (recent != NULL && recent->all_index > seen))
+        return true;
+    if (recent == NULL || recent->slots == NULL)
+        return false;
+    uint64_t hash = hash_bytes(key, tracking->seed);
+    const struct recent_change *slot = &recent->slots[hash % RECENT_SLOTS];
+    bool is_own = session->tracking->is_noloop && slot->writer == session->id;
+    return slot->other_index > seen || (slot->hash == hash && slot->index > seen && !is_own);
+}
+
+void tracking_record_forwarded_read(struct session *session, const struct queued *command,
+                                    uint32_t shard, uint64_t seen)
+{
+    if (!must_record_read_keys(session, command->command))
+        return;
+    struct command_key_list list;
+    command_key_list_init(&list, command->command, command->argv, command->argc);
+    session->tracking->has_read = true;
+    for (int i = 0; i < list.count; i++) {
+        struct bytes key = command->argv[list.keys[i].position];
+        if ((list.keys[i].flags & KEY_NOT_KEY) != 0)
+            continue;
+        if (may_have_changed(session, key, shard, seen))
+            send_invalidation(session, may_name_key(session, key) ? write_one_key : write_null,
+                              &key);
+        else
+            record_reader_of_key(session, key, seen);
+    }
+    command_key_list_fini(&list);
+}
+
+void tracking_invalidate_cache(struct session *session)
+{
+    session->tracking->has_read = true;
+    send_invalidation(session, write_null, NULL);
 }
 
 /* ---- changes ---- */
@@ -497,24 +588,44 @@ static void invalidate_all(struct server *server)
     }
 }
 
+/* Returns the id of the only client that has changed the key by the log entry; 0: unknown. */
+static uint64_t find_writer(const struct server *server, uint32_t shard, uint64_t index,
+                            struct bytes key, bool *is_by_script)
+{
+    const struct tracking *tracking = &server->tracking;
+    const struct home *home = server->forwarding.home;
+    uint64_t writer = home == NULL ? 0 : home_find_writer(home, shard, index, is_by_script);
+    if (writer != 0)
+        return writer;
+    const struct tracked_write *write =
+        find_tracked_write(tracking, hash_tracked_write(tracking, shard, index, key));
+    *is_by_script = write != NULL && write->is_by_script;
+    return write == NULL ? 0 : write->writer;
+}
+
 void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
                                  const struct bytes *key)
 {
     struct server *server = context;
     struct tracking *tracking = &server->tracking;
+    struct recent_change change = {.index = index};
+    bool is_by_script = false;
     if (tracking->clients == 0)
         return;
+    if (key != NULL)
+        change.hash = hash_bytes(*key, tracking->seed);
+    if (key != NULL && tracking->noloop_clients > 0)
+        change.writer = find_writer(server, shard, index, *key, &is_by_script);
+    if (server->forwarding.home != NULL)
+        note_change(server, shard, change, key == NULL);
     if (key == NULL) {
         invalidate_all(server);
         return;
     }
-    const struct tracked_write *write =
-        find_tracked_write(tracking, hash_tracked_write(tracking, shard, index, *key));
-    uint64_t writer = write == NULL ? 0 : write->writer;
-    struct tracked_key *found = find_tracked_key(tracking, *key);
-    if (found != NULL)
-        invalidate_key(server, found, writer);
-    add_changed_key_to_prefixes(tracking, write != NULL && write->is_by_script ? 0 : writer, *key);
+    struct tracked_key *found = find_tracked_key(tracking, *key, change.hash);
+    if (found != NULL && index > found->seen)
+        invalidate_key(server, found, change.writer);
+    add_changed_key_to_prefixes(tracking, is_by_script ? 0 : change.writer, *key);
 }
 
 /* The changed keys with a prefix that are sent to one client. */
@@ -745,6 +856,9 @@ void tracking_fini(struct server *server)
         free_tracked_write(tracking,
                            CONTAINER_OF(tracking->write_list.next, struct tracked_write, link));
     ASSERT(tracking->items == 0 && tracking->keys.count == 0);
+    for (uint32_t id = 0; tracking->recent != NULL && id < exec_shard_count(server->exec); id++)
+        mem_free(tracking->recent[id].slots);
+    mem_free(tracking->recent);
     hash_index_fini(&tracking->keys);
     hash_index_fini(&tracking->writes);
 }

@@ -12,6 +12,10 @@
  * A message names only keys that the user of the client may read, and with REDIRECT also the user
  * of the receiver.
  *
+ * A request that another node executes reports its reads with its result. By then this node may
+ * have applied a later change of such a key. So the newest changes are kept by the hashes of their
+ * keys, and the message for a key that has changed since the read follows the reply.
+ *
  * When this node loses a leadership or receives a snapshot, it sends all clients a message to drop
  * their whole cache. */
 #pragma once
@@ -19,6 +23,8 @@
 #include "base/hash_index.h"
 #include "commands/command.h"
 #include "server/frontend.h"
+
+struct recent_changes;
 
 struct tracking {
     uint64_t clients;        /* number of clients with CLIENT TRACKING */
@@ -34,7 +40,8 @@ struct tracking {
     struct list write_list; /* the same writes as a list */
     uint64_t
         new_writes; /* number of writes that were added since the last tracking_send_broadcasts */
-    uint64_t seed;  /* seed of the hash functions */
+    struct recent_changes *recent; /* one for each shard; NULL: no key has changed yet */
+    uint64_t seed;                 /* seed of the hash functions */
 };
 
 /* The options and the state of CLIENT TRACKING for one client. */
@@ -60,6 +67,17 @@ void tracking_fini(struct server *server);
 void tracking_record_command(struct session *session, const struct command *command,
                              const struct bytes *argv, int argc, const struct exec_gate *gate);
 void tracking_record_inner_command(const struct exec_inner *inner);
+
+/* Returns whether the keys that the session's current request reads are recorded. */
+bool tracking_records_reads(const struct session *session);
+
+/* Records the keys that a command has read at the leader of the shard, which had applied the log up
+ * to `seen`; 0: unknown. The reply of the request must not be complete yet. */
+void tracking_record_forwarded_read(struct session *session, const struct queued *command,
+                                    uint32_t shard, uint64_t seen);
+
+/* Sends the client a message after the reply of its current request to drop its whole cache. */
+void tracking_invalidate_cache(struct session *session);
 
 /* To be called when the reply of the current request is complete. Sends the messages that had to
  * wait for this reply, and ends the effect of CLIENT CACHING. client->tracking must not be NULL. */

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "commands/call.h"
+#include "forward/report.h"
 #include "server/session/client_texts.h"
 #include "server/push/events.h"
 #include "server/push/monitor.h"
@@ -101,7 +102,7 @@ static size_t format_argument(struct bytes argument, char *text, size_t size)
     return at + (size_t)snprintf(text + at, size - at, "\"... (%zu bytes) ", argument.size);
 }
 
-void account_format_command(const struct queued *command, char *text, size_t size)
+void command_stats_format(const struct queued *command, char *text, size_t size)
 {
     ASSERT(size >= LOG_LINE_MAX && command->argc > 0);
     struct bytes shown[SLOWLOG_ARGS_MAX];
@@ -126,13 +127,17 @@ struct log_limit {
     int64_t max_len;
 };
 
+static bool reaches(struct log_limit limit, uint64_t amount)
+{
+    return limit.amount_min >= 0 && amount >= (uint64_t)limit.amount_min;
+}
+
 /* Adds the command to the log if `amount`, which is a duration or a size, reaches the limit. */
 static void log_if_above(const struct session *session, struct log_limit limit,
                          const struct command *command, const struct bytes *argv, int argc,
                          uint64_t amount)
 {
-    if (limit.amount_min < 0 || amount < (uint64_t)limit.amount_min ||
-        (command->flags & CMD_SKIP_SLOWLOG) != 0)
+    if (!reaches(limit, amount) || argc == 0 || (command->flags & CMD_SKIP_SLOWLOG) != 0)
         return;
     struct bytes shown[SLOWLOG_ARGS_MAX];
     int shown_count = argc < SLOWLOG_ARGS_MAX ? argc : SLOWLOG_ARGS_MAX;
@@ -151,9 +156,9 @@ static void log_if_above(const struct session *session, struct log_limit limit,
     slowlog_add(limit.log, &event, (size_t)limit.max_len);
 }
 
-static void show_to_monitors(void *context, const struct exec_inner *inner)
+static void show_to_monitors(const struct exec_inner *inner)
 {
-    struct server *server = context;
+    struct server *server = inner->session->server;
     if (list_is_empty(&server->monitors))
         return;
     struct exec_inner shown = *inner;
@@ -172,74 +177,180 @@ static bool is_shown_to_monitors(const struct server *server, const struct comma
            (command->flags & (CMD_SKIP_MONITOR | CMD_ADMIN)) == 0;
 }
 
-void account_show_request(struct session *session, const struct command *command)
+/* ---- requests of other nodes' clients ---- */
+
+/* Returns NULL if the client is connected to this node. */
+static struct report_writer *find_report(const struct session *session)
 {
-    struct exec_inner inner = {.session = session,
-                               .command = command,
-                               .argv = session->request.argv,
-                               .argc = session->request.argc,
-                               .database = session->database};
-    show_to_monitors(session->server, &inner);
-    session->is_request_shown = true;
+    return session->request.origin == NULL ? NULL : session->request.origin->report;
+}
+
+/* Adds the command to the report for the home of the request. Returns false if this node is the
+ * home. flags: enum report_command_flag. */
+static bool add_to_report(const struct exec_inner *inner, unsigned flags)
+{
+    struct report_writer *report = find_report(inner->session);
+    if (report == NULL)
+        return false;
+    struct report_command command = {
+        .flags = (uint8_t)(flags | (inner->in_script ? REPORT_IN_SCRIPT : REPORT_IS_OWN) |
+                           (inner->is_refused ? REPORT_WAS_REFUSED : 0) |
+                           (inner->has_failed ? REPORT_HAS_FAILED : 0)),
+        .database = (uint32_t)inner->database,
+        .busy_us = inner->busy_us,
+        .error = inner->error,
+        .argv = inner->argv,
+        .argc = inner->command == NULL ? 0 : inner->argc,
+    };
+    bool is_read = inner->command != NULL && (inner->command->flags & CMD_READONLY) != 0;
+    report_add_command(report, &command, inner->command, is_read);
+    return true;
+}
+
+bool command_stats_report_denial(const struct exec_inner *inner)
+{
+    return add_to_report(inner, REPORT_WAS_DENIED);
 }
 
 /* ---- statistics of each command ---- */
+
+/* Counts executions of a command that have taken busy_us together. */
+static void count_calls(struct server *server, struct command_stats *entry, uint64_t count,
+                        uint64_t busy_us)
+{
+    server->stats.commands += count;
+    entry->calls += count;
+    if (server->stopwatch.measure_us == NULL)
+        return;
+    entry->usec += busy_us;
+    if (server->config->latency_tracking)
+        stats_add_latency(entry, count == 1 ? busy_us : busy_us / count, count);
+}
+
+static struct log_limit slow_limit(struct server *server)
+{
+    return (struct log_limit){&server->slowlog, server->config->slowlog_log_slower_than_us,
+                              server->config->slowlog_max_len};
+}
+
+static struct log_limit request_limit(struct server *server)
+{
+    return (struct log_limit){&server->large_requests, server->config->large_request_bytes,
+                              server->config->large_request_max_len};
+}
+
+static struct log_limit reply_limit(struct server *server)
+{
+    return (struct log_limit){&server->large_replies, server->config->large_reply_bytes,
+                              server->config->large_reply_max_len};
+}
+
+uint32_t command_stats_slow_us(const struct server *server)
+{
+    int64_t slow_us = server->config->slowlog_log_slower_than_us;
+    int64_t latency_ms = server->config->latency_monitor_threshold_ms;
+    if (slow_us < 0 || slow_us > UINT32_MAX)
+        slow_us = UINT32_MAX;
+    return (uint32_t)(latency_ms > 0 && latency_ms <= slow_us / 1000 ? latency_ms * 1000 : slow_us);
+}
+
+bool command_stats_needs_arguments(struct server *server, const struct request_record *record)
+{
+    return !list_is_empty(&server->monitors) || reaches(slow_limit(server), record->busy_us) ||
+           reaches(request_limit(server), record->request_size) ||
+           reaches(reply_limit(server), record->reply_size);
+}
 
 static void record_execution(const struct session *session, struct command_stats *entry,
                              const struct bytes *argv, int argc, uint64_t busy_us)
 {
     struct server *server = session->server;
-    server->stats.commands++;
-    entry->calls++;
+    count_calls(server, entry, 1, busy_us);
     if (server->stopwatch.measure_us == NULL)
         return;
-    const struct config *config = server->config;
-    entry->usec += busy_us;
-    if (config->latency_tracking)
-        stats_add_latency(entry, busy_us);
     bool is_fast = (entry->command->flags & CMD_FAST) != 0;
     server_record_delay(server, is_fast ? LATENCY_FAST_COMMAND : LATENCY_COMMAND, busy_us);
-    struct log_limit limit = {&server->slowlog, config->slowlog_log_slower_than_us,
-                              config->slowlog_max_len};
-    log_if_above(session, limit, entry->command, argv, argc, busy_us);
+    log_if_above(session, slow_limit(server), entry->command, argv, argc, busy_us);
 }
 
-static void record_request_size(const struct session *session, const struct command *command,
-                                const struct bytes *argv, int argc, size_t size)
+/* ---- requests ---- */
+
+void command_stats_record(struct session *session, const struct request_record *record)
 {
     struct server *server = session->server;
-    struct log_limit limit = {&server->large_requests, server->config->large_request_bytes,
-                              server->config->large_request_max_len};
-    log_if_above(session, limit, command, argv, argc, size);
+    const struct command *command = record->stats->command;
+    server->stats.commands_us += record->busy_us;
+    if (!record->is_shown && record->argc > 0 && is_shown_to_monitors(server, command))
+        show_to_monitors(&(struct exec_inner){.session = session,
+                                              .command = command,
+                                              .argv = record->argv,
+                                              .argc = record->argc,
+                                              .database = record->database});
+    record_execution(session, record->stats, record->argv, record->argc, record->busy_us);
+    log_if_above(session, request_limit(server), command, record->argv, record->argc,
+                 record->request_size);
+    log_if_above(session, reply_limit(server), command, record->argv, record->argc,
+                 record->reply_size);
 }
 
-/* Records the sizes of the request and of its reply. The reply of EXEC counts as a whole. */
-static void record_sizes(const struct session *session)
+void command_stats_record_request(struct session *session)
 {
-    struct server *server = session->server;
     const struct request *request = &session->request;
-    const struct command *command = session->request_stats->command;
-    record_request_size(session, command, request->argv, request->argc, session->parsed->size);
-    if (session->is_closed)
+    struct report_writer *report = find_report(session);
+    if (report != NULL) {
+        report_set_outcome(report, request->result.busy_us,
+                           request->result.is_error_counted ? REPORT_IS_ERROR_COUNTED : 0);
         return;
-    struct log_limit limit = {&server->large_replies, server->config->large_reply_bytes,
-                              server->config->large_reply_max_len};
-    log_if_above(session, limit, command, request->argv, request->argc,
-                 output_get_unfinished_reply(&session->output).size);
+    }
+    if (session->request_stats == NULL)
+        return; /* The leader has refused the request. */
+    struct request_record record = {
+        .stats = session->request_stats,
+        .argv = request->argv,
+        .argc = request->argc,
+        .database = session->database,
+        .busy_us = request->result.busy_us,
+        .request_size = session->parsed->size,
+        .reply_size = session->is_closed ? 0 : output_get_unfinished_reply(&session->output).size,
+        .is_shown = session->is_request_shown,
+    };
+    command_stats_record(session, &record);
 }
 
-void account_record_request(struct session *session)
+void command_stats_show_request(struct session *session, const struct command *command)
 {
-    ASSERT(session->request_stats != NULL);
-    const struct request *request = &session->request;
-    session->server->stats.commands_us += request->result.busy_us;
-    const struct command *command = session->request_stats->command;
-    if (!session->is_request_shown && is_shown_to_monitors(session->server, command))
-        account_show_request(session, command);
-    record_execution(session, session->request_stats, request->argv, request->argc,
-                     request->result.busy_us);
-    record_sizes(session);
+    if (find_report(session) != NULL || session->is_request_shown)
+        return;
+    show_to_monitors(&(struct exec_inner){.session = session,
+                                          .command = command,
+                                          .argv = session->request.argv,
+                                          .argc = session->request.argc,
+                                          .database = session->database});
+    session->is_request_shown = true;
 }
+
+void command_stats_record_refusal(struct session *session)
+{
+    struct report_writer *report = find_report(session);
+    if (report != NULL)
+        report_set_outcome(report, 0, REPORT_IS_REFUSED);
+    else if (session->request_stats != NULL)
+        session->request_stats->rejected++;
+    session->request_stats = NULL;
+}
+
+void command_stats_count_failure(struct session *session, struct command_stats *entry,
+                                 struct bytes reply, bool is_error_counted)
+{
+    if (find_report(session) != NULL)
+        return;
+    if (!is_error_counted)
+        stats_count_error(&session->server->stats, bytes_of(reply.data + 1, reply.size - 1));
+    if (entry != NULL)
+        entry->failed++;
+}
+
+/* ---- commands inside transactions and scripts ---- */
 
 static size_t size_of_arguments(const struct bytes *argv, int argc)
 {
@@ -249,28 +360,65 @@ static size_t size_of_arguments(const struct bytes *argv, int argc)
     return size;
 }
 
-static void record_inner_command(void *context, const struct exec_inner *inner)
+/* Counts the errors of `count` equal commands. Returns their statistics if they were executed. */
+static struct command_stats *count_outcomes(const struct exec_inner *inner, uint64_t count)
 {
-    struct stats *stats = &((struct server *)context)->stats;
+    struct stats *stats = &inner->session->server->stats;
     if (inner->error.size > 0)
-        stats_count_error(stats, inner->error);
+        stats_count_errors(stats, inner->error, count);
     if (inner->command == NULL)
-        return;
+        return NULL;
     struct command_stats *entry =
         stats_find_or_add_command(stats, inner->command, inner->container);
     if (inner->is_refused) {
-        entry->rejected++;
-        return;
+        entry->rejected += count;
+        return NULL;
     }
-    if (((struct server *)context)->tracking.clients > 0)
-        tracking_record_inner_command(inner);
-    entry->failed += inner->has_failed;
-    if (is_shown_to_monitors(inner->session->server, inner->command))
-        show_to_monitors(context, inner);
+    entry->failed += inner->has_failed ? count : 0;
+    return entry;
+}
+
+void command_stats_record_sum(const struct exec_inner *inner, uint64_t count)
+{
+    struct command_stats *entry = count_outcomes(inner, count);
+    if (entry != NULL)
+        count_calls(inner->session->server, entry, count, inner->busy_us);
+}
+
+void command_stats_record_inner(const struct exec_inner *inner)
+{
+    struct server *server = inner->session->server;
+    struct command_stats *entry = add_to_report(inner, 0) ? NULL : count_outcomes(inner, 1);
+    if (entry == NULL)
+        return;
+    if (is_shown_to_monitors(server, inner->command))
+        show_to_monitors(inner);
     record_execution(inner->session, entry, inner->argv, inner->argc, inner->busy_us);
     if (!inner->in_script)
-        record_request_size(inner->session, inner->command, inner->argv, inner->argc,
-                            size_of_arguments(inner->argv, inner->argc));
+        log_if_above(inner->session, request_limit(server), inner->command, inner->argv,
+                     inner->argc, size_of_arguments(inner->argv, inner->argc));
+}
+
+void command_stats_show_script(const struct exec_inner *inner)
+{
+    if (!add_to_report(inner, REPORT_BEGINS))
+        show_to_monitors(inner);
+}
+
+/* ---- the callbacks of exec ---- */
+
+static void handle_inner_command(void *context, const struct exec_inner *inner)
+{
+    const struct server *server = context;
+    if (server->tracking.clients > 0 && !inner->is_refused)
+        tracking_record_inner_command(inner);
+    command_stats_record_inner(inner);
+}
+
+static void handle_script(void *context, const struct exec_inner *inner)
+{
+    (void)context;
+    command_stats_show_script(inner);
 }
 
 static void report_blocked_request(void *context, struct session *session,
@@ -280,7 +428,7 @@ static void report_blocked_request(void *context, struct session *session,
     proxy_handle_block(session, gate);
 }
 
-void account_init(struct server *server)
+void command_stats_init(struct server *server)
 {
     struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
                                        .check_again = permissions_check_waiting_request,
@@ -290,8 +438,8 @@ void account_init(struct server *server)
                                        .message = pubsub_publish_committed,
                                        .changed = tracking_handle_changed_key,
                                        .stopwatch = &server->stopwatch,
-                                       .inner = record_inner_command,
-                                       .script = show_to_monitors,
+                                       .inner = handle_inner_command,
+                                       .script = handle_script,
                                        .blocked = report_blocked_request,
                                        .context = server};
     exec_set_callbacks(server->exec, &callbacks);

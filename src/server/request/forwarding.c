@@ -2,12 +2,9 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
-#include "codec/resp_size.h"
-#include "commands/call_run.h"
 #include "forward/home.h"
-#include "server/request/command_stats.h"
-#include "server/request/permissions.h"
 #include "server/request/refusal.h"
+#include "server/request/results.h"
 #include "server/request/run.h"
 #include "server/session/client_texts.h"
 #include "server/state.h"
@@ -45,13 +42,13 @@ bool forwarding_applies(const struct session *session, const struct exec_redirec
 /* ---- holding requests ---- */
 
 /* Returns whether the command can be sent without waiting for its reply. Its reply must not change
- * the state of the connection, and nothing may need its arguments later. */
+ * the state of the connection. */
 static bool is_independent(const struct session *session, const struct command *command)
 {
     const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_RECORDS | RUN_EXTERNAL;
     return session->transaction == NULL && (command->runs & special) == 0 &&
            (command->flags & CMD_BLOCKING) == 0 && session->reply_mode == REPLY_ON &&
-           session->tracking == NULL && !session->is_readonly;
+           !session->is_readonly && !results_must_be_awaited(session, command);
 }
 
 /* Returns whether the request can be sent behind other forwarded requests. */
@@ -128,17 +125,6 @@ static struct bytes reply_of_answer(const struct home_answer *answer)
     UNREACHABLE();
 }
 
-/* Returns whether a queued command of a forwarded transaction runs on this node, because it uses
- * the connection or the state of this node, like CLIENT. SELECT also applies to the commands behind
- * it, so the leader executes it. It also publishes the messages, in the order of the keyspace
- * events. With a token, the leader executes all commands, because it stores their replies together
- * (once_find_refused_command). */
-static bool runs_on_this_node(const struct request *request, const struct command *command)
-{
-    return request->token == NULL && (command->runs & RUN_LOCAL) != 0 &&
-           !command_has_trait(command, TRAIT_SELECTS) && !command_publishes(command);
-}
-
 /* Allocates an array with those queued commands of a transaction that the leader executes. */
 static struct forward_command *describe_queue(const struct request *request, int *count)
 {
@@ -147,7 +133,7 @@ static struct forward_command *describe_queue(const struct request *request, int
     *count = 0;
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
-        if (!runs_on_this_node(request, queued->command))
+        if (!results_command_runs_here(request, queued->command))
             commands[(*count)++] = (struct forward_command){queued->argv, queued->argc};
     }
     return commands;
@@ -222,6 +208,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
         .commands = commands,
         .command_count = count,
     };
+    results_prepare_request(session, &out);
     uint64_t number = send_for_client(session, shard, &out);
     if (is_transaction)
         mem_free(commands);
@@ -236,21 +223,6 @@ static void send_without_waiting(struct session *session, uint32_t shard)
     (void)send_request(session, shard);
     session->forwarded++;
     session_finish_forwarded_request(session);
-}
-
-/* Records which keys the request reads, if the client uses CLIENT TRACKING. The keys are recorded
- * before the leader reads them. Messages about them wait until the reply is complete. So the client
- * is informed about each change that its reply does not contain. */
-static void track_keys(struct session *session)
-{
-    const struct request *request = &session->request;
-    if (session->tracking == NULL || NODE_MUTANT(forwarded_reads_are_not_tracked))
-        return;
-    if (request->queue == NULL)
-        tracking_record_command(session, request->command, request->argv, request->argc, NULL);
-    for (int i = 0; i < request->queue_count && request->queue != NULL; i++)
-        tracking_record_command(session, request->queue[i].command, request->queue[i].argv,
-                                request->queue[i].argc, NULL);
 }
 
 static bool is_blocked_at_leader(const struct session *session)
@@ -273,7 +245,6 @@ static const struct wait_kind answer_wait = {.is_blocked = is_blocked_at_leader,
 static void send_and_wait(struct session *session, uint32_t shard)
 {
     ASSERT(session->forwarded == 0 && session->awaited_number == 0);
-    track_keys(session);
     session_wait_for(session, &answer_wait);
     session->forward_shard = shard;
     session->awaited_number = send_request(session, shard);
@@ -500,64 +471,15 @@ static void adapt_window(struct session *session, size_t reply_size)
         session->forward_window = (uint32_t)fitting;
 }
 
-static void append_reply(struct session *session, struct bytes reply)
+static void append_reply(struct session *session, const struct home_answer *answer)
 {
+    struct bytes reply = reply_of_answer(answer);
     ASSERT(session->forwarded > 0 && !session->output.is_reply_open);
-    if (reply.size > 0 && reply.data[0] == '-')
-        stats_count_error(&session->server->stats, bytes_of(reply.data + 1, reply.size - 1));
+    results_record_pipelined(session, answer, reply);
     buf_append(output_begin_raw_reply(&session->output), reply);
     output_finish_reply(&session->output, NULL, 0);
     session->forwarded--;
     adapt_window(session, reply.size);
-}
-
-/* Executes a command of a forwarded transaction on this node. */
-static void run_queued_command(struct session *session, const struct queued *queued,
-                               struct reply *reply)
-{
-    struct server *server = session->server;
-    if (permissions_refuse_queued_command(server, session, queued, reply))
-        return;
-    const struct call_setup setup = {
-        .argv = queued->argv,
-        .argc = queued->argc,
-        .command = queued->command,
-        .table = server->table,
-        .reply = *reply,
-        .database = session->database,
-        .now_us = server->now.wall_us,
-        .session = session,
-        .in_transaction = true,
-    };
-    struct call call;
-    call_init(&call, &setup);
-    queued->command->function(&call);
-}
-
-/* Writes the reply of EXEC: the elements from the leader, and between them the replies of the
- * commands that run on this node. These commands run only now, when the leader has executed and
- * committed the others. Returns false if the transaction was not executed. */
-static bool merge_transaction(struct session *session, struct bytes from_leader,
-                              struct reply *reply)
-{
-    const struct request *request = &session->request;
-    size_t count, at = resp_array_head_size(from_leader, &count);
-    if (at == 0)
-        return false;
-    reply_array(reply, (size_t)request->queue_count);
-    for (int i = 0; i < request->queue_count; i++) {
-        const struct queued *queued = &request->queue[i];
-        struct bytes rest = bytes_of(from_leader.data + at, from_leader.size - at);
-        bool is_here = runs_on_this_node(request, queued->command);
-        size_t size = is_here ? 0 : resp_reply_size(rest);
-        buf_append(reply->out, bytes_of(rest.data, size));
-        at += size;
-        if (is_here)
-            run_queued_command(session, queued, reply);
-        else if (size == 0)
-            reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
-    }
-    return true;
 }
 
 static bool is_watch(const struct command *command)
@@ -572,6 +494,8 @@ static void complete_request(struct session *session, const struct home_answer *
     ASSERT(session->request_state == REQUEST_WAITING && session->awaited_number == answer->number);
     session->awaited_number = 0;
     session_end_wait(session);
+    if (request->queue == NULL)
+        results_record_awaited(session, answer);
     if (session->gather_end != 0 && continue_gathering(session, answer))
         return;
     struct reply reply = session_begin_reply(session);
@@ -581,8 +505,8 @@ static void complete_request(struct session *session, const struct home_answer *
         session_finish_delayed_reply(session);
         return;
     }
-    bool is_merged = request->queue != NULL && answer->result == HOME_ANSWERED &&
-                     merge_transaction(session, answer->reply, &reply);
+    bool is_merged =
+        request->queue != NULL && results_complete_transaction(session, answer, &reply);
     if (!is_merged && !server_stop_withholds_reply(session, answer->reply))
         buf_append(reply.out, reply_of_answer(answer));
     if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
@@ -616,7 +540,7 @@ static void handle_answer(struct session *session, const struct home_answer *ans
     if (is_repeated)
         (void)output_add_repeated_reply(&session->output, reply_of_answer(answer));
     else
-        append_reply(session, reply_of_answer(answer));
+        append_reply(session, answer);
     session_handle_output_change(session);
     if (!session->is_closing_soon)
         forwarding_release(session);

@@ -1,5 +1,6 @@
 #include "server/request/permissions.h"
 
+#include "server/request/command_stats.h"
 #include "server/request/refusal.h"
 #include "server/state.h"
 
@@ -32,10 +33,24 @@ static void append_queued_denial(const struct session *session, const struct acl
                                             : "access one of the channels used as arguments");
 }
 
+void permissions_record_denial(const struct exec_inner *inner)
+{
+    struct session *session = inner->session;
+    struct acl_request request = {inner->command, inner->container, inner->argv, inner->argc};
+    int position;
+    if (command_stats_report_denial(inner))
+        return;
+    if (inner->error.size > 0)
+        stats_count_error(&session->server->stats, inner->error);
+    enum acl_denial denial = users_check_permission(session, &request, &position);
+    if (denial != ACL_PERMITTED)
+        users_log_denial(session, &request, denial, position, inner->in_script ? "lua" : "multi");
+}
+
 bool permissions_refuse_queued_command(void *context, struct session *session,
                                        const struct queued *queued, struct reply *reply)
 {
-    struct server *server = context;
+    (void)context;
     struct acl_request request;
     int position;
     enum acl_denial denial = users_check_queued_command(session, queued, &request, &position);
@@ -44,8 +59,12 @@ bool permissions_refuse_queued_command(void *context, struct session *session,
     struct buf text = {0};
     append_queued_denial(session, &request, denial, &text);
     reply_error(reply, "%.*s", (int)text.size, (const char *)text.data);
-    stats_count_error(&server->stats, buf_bytes(&text));
-    users_log_denial(session, &request, denial, position, "multi");
+    permissions_record_denial(&(struct exec_inner){.session = session,
+                                                   .command = request.command,
+                                                   .container = request.container,
+                                                   .argv = request.argv,
+                                                   .argc = request.argc,
+                                                   .error = buf_bytes(&text)});
     buf_free(&text);
     return true;
 }
@@ -68,7 +87,12 @@ const char *permissions_check_script_command(void *context, struct session *sess
                              text);
     buf_append_u8(text, 0);
     if (!is_question)
-        users_log_denial(session, &request, denial, position, "lua");
+        permissions_record_denial(&(struct exec_inner){.session = session,
+                                                       .command = command,
+                                                       .container = container,
+                                                       .argv = argv,
+                                                       .argc = argc,
+                                                       .in_script = true});
     return (const char *)text->data;
 }
 

@@ -20,3 +20,7 @@ const char *permissions_check_script_command(void *context, struct session *sess
                                              const struct bytes *argv, int argc, bool is_question);
 
 uint64_t permissions_digest(void *context, const struct session *session);
+
+/* Records at the home of the request that the user may not run a command inside its transaction or
+ * script: in ACL LOG, and inner->error, if any, in the statistics. */
+void permissions_record_denial(const struct exec_inner *inner);

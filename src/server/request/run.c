@@ -34,10 +34,9 @@ static void finish_request(struct session *session, const struct exec_gate *gate
     ASSERT(session->request_state == REQUEST_READY && session->wait.kind == NULL);
     struct bytes reply = output_get_unfinished_reply(&session->output);
     bool has_failed = reply.size > 0 && reply.data[0] == '-';
-    if (has_failed && !session->request.result.is_error_counted)
-        stats_count_error(&session->server->stats, bytes_of(reply.data + 1, reply.size - 1));
-    if (session->request_stats != NULL && has_failed)
-        session->request_stats->failed++;
+    if (has_failed)
+        command_stats_count_failure(session, session->request_stats, reply,
+                                    session->request.result.is_error_counted);
     if (has_failed &&
         (session->last_command == NULL || (session->last_command->flags & CMD_READONLY) == 0))
         order_note_error(session, reply, is_reply_muted(session));
@@ -116,7 +115,7 @@ static void finish_exec_request(struct session *session)
     }
     int database = session->database;
     session->database = request->result.database;
-    account_record_request(session);
+    command_stats_record_request(session);
     bool is_kept = session->output.keeps_requests && !request->result.is_undone &&
                    !(NODE_MUTANT(muted_writes_are_not_kept) && is_reply_muted(session));
     if (is_kept && !is_redirected && !changes_records)
@@ -191,8 +190,6 @@ static void pass_to_exec(struct session *session, const struct command *command)
     request->accepts_stale = session->is_readonly && may_read_replicas(session);
     request->reply = session_begin_reply(session);
     session_wait_for(session, &exec_wait);
-    if ((command->runs & RUN_SCRIPT) != 0)
-        account_show_request(session, command);
     enum exec_result result = exec_run(session->server->exec, request);
     request_add_busy_time(request, stopwatch_lap_us(&session->server->stopwatch));
     if (result != EXEC_DONE)
@@ -244,7 +241,7 @@ static void execute_local_command(struct session *session, const struct command 
     execute_without_shard(session, command);
     request_add_busy_time(&session->request, stopwatch_lap_us(&session->server->stopwatch));
     if (session->wait.kind == NULL) {
-        account_record_request(session);
+        command_stats_record_request(session);
         finish_request(session, NULL, 0);
     }
 }
@@ -288,19 +285,17 @@ static void execute_request(struct session *session)
         if (refusal.reason == REFUSAL_STALE_USERS && stale_users_delay_request(session))
             return;
         if (command != NULL && (command->runs & RUN_QUEUE) != 0)
-            account_show_request(session, command); /* EXEC has ended the transaction */
+            command_stats_show_request(session, command); /* EXEC has ended the transaction */
         struct reply reply = session_begin_reply(session);
         refusal_reply(&refusal, session, &reply);
-        if (session->request_stats != NULL)
-            session->request_stats->rejected++;
-        session->request_stats = NULL;
+        command_stats_record_refusal(session);
         finish_request(session, NULL, 0);
         return;
     }
     session->request.command = command;
     execute_command(session, command);
     if (session->request_state == REQUEST_WAITING && (command->flags & CMD_BLOCKING) != 0)
-        account_show_request(session, command);
+        command_stats_show_request(session, command);
 }
 
 void session_execute(struct session *session, const struct bytes *argv, int argc,
@@ -343,7 +338,7 @@ void session_complete_request(struct session *session)
     if (session->is_closed) {
         /* The client may have disconnected because the command was slow. So the command is recorded
          * in the slow log, too. */
-        account_record_request(session);
+        command_stats_record_request(session);
         if (session->request.result.redirect.reason == EXEC_REDIRECT_NONE)
             exec_publish_messages(session->server->exec, &session->request);
         session_complete_orphan(session);
@@ -359,7 +354,6 @@ void session_complete_request(struct session *session)
 void session_finish_forwarded_request(struct session *session)
 {
     (void)session_begin_reply(session); /* The reply remains empty. */
-    account_record_request(session);
     finish_request(session, NULL, 0);
 }
 
@@ -372,7 +366,7 @@ void session_complete_confirmed_request(struct session *session, struct exec_gat
 
 void session_finish_delayed_reply(struct session *session)
 {
-    account_record_request(session);
+    command_stats_record_request(session);
     finish_request(session, NULL, 0);
     session_make_runnable(session);
     session_handle_output_change(session);

@@ -157,6 +157,22 @@ static void reset_if_all_sent(struct output *output)
         buf_pool_release(output->pool, &output->buf);
 }
 
+static void add_held_pushes(struct output *output)
+{
+    struct buf held = output->held;
+    if (held.size == 0 || output->holds_pushes || output->delays_pushes)
+        return;
+    output->held = (struct buf){0};
+    output_push(output, buf_bytes(&held), NULL);
+    buf_free(&held);
+}
+
+static void end_delay(struct output *output)
+{
+    output->delays_pushes = false;
+    add_held_pushes(output);
+}
+
 void output_finish_reply(struct output *output, const struct exec_gate *gates, int gate_count)
 {
     ASSERT(output->is_reply_open && gate_count >= 0);
@@ -165,10 +181,12 @@ void output_finish_reply(struct output *output, const struct exec_gate *gates, i
     output->is_reply_open = false;
     if (end == output->finished) { /* the reply is empty, for instance that of a proxy */
         reset_if_all_sent(output);
-        return;
+    } else {
+        add_barriers(output, gates, gate_count, ITEM_REPLY);
+        output->finished = end;
     }
-    add_barriers(output, gates, gate_count, ITEM_REPLY);
-    output->finished = end;
+    if (output->delays_pushes)
+        end_delay(output);
 }
 
 void output_finish_muted_reply(struct output *output, const struct exec_gate *gates, int gate_count)
@@ -246,8 +264,10 @@ static void free_front_if_sent(struct output *output)
 void output_push(struct output *output, struct bytes item, const struct exec_gate *gate)
 {
     ASSERT(item.size > 0);
-    if (output->holds_pushes && gate == NULL) {
+    if ((output->holds_pushes || output->delays_pushes) && gate == NULL) {
         buf_append(&output->held, item);
+        if (output->held.size > OUTPUT_DELAYED_MAX)
+            end_delay(output);
         return;
     }
     if (output->is_reply_open)
@@ -265,7 +285,7 @@ void output_push(struct output *output, struct bytes item, const struct exec_gat
 
 void output_hold_pushes(struct output *output)
 {
-    ASSERT(!output->holds_pushes && output->held.size == 0);
+    ASSERT(!output->holds_pushes);
     output->holds_pushes = true;
 }
 
@@ -273,10 +293,12 @@ void output_release_pushes(struct output *output)
 {
     ASSERT(output->holds_pushes);
     output->holds_pushes = false;
-    if (output->held.size == 0)
-        return;
-    output_push(output, buf_bytes(&output->held), NULL);
-    buf_free(&output->held);
+    add_held_pushes(output);
+}
+
+void output_delay_pushes(struct output *output)
+{
+    output->delays_pushes = true;
 }
 
 static const char *const REPLACED =

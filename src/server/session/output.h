@@ -42,6 +42,7 @@ enum {
     /* When a client has this many barriers, which take 256 KiB, the server executes none of its
      * requests until half of the barriers are gone. */
     OUTPUT_BARRIERS_FULL = 8 * 1024,
+    OUTPUT_DELAYED_MAX = 1 << 20,
 };
 
 struct output_barrier {
@@ -77,6 +78,7 @@ struct output {
     uint64_t start;     /* stream position of buf.data[0] */
     uint64_t finished;  /* stream position after the last finished item */
     bool holds_pushes;  /* between output_hold_pushes and output_release_pushes */
+    bool delays_pushes; /* from output_delay_pushes until the next reply is complete */
     struct buf held;    /* the stored pushes */
     /* True in a cluster: the caller adds the request of each reply with a gate to `kept`, so that
      * it can be executed again after a lost leadership. */
@@ -141,6 +143,10 @@ void output_push(struct output *output, struct bytes item, const struct exec_gat
  * request waits, its reply is still open, and these pushes precede the reply. */
 void output_hold_pushes(struct output *output);
 void output_release_pushes(struct output *output);
+
+/* Stores the pushes without a gate until the next reply is complete, or until they exceed
+ * OUTPUT_DELAYED_MAX. For a request that another node executes. */
+void output_delay_pushes(struct output *output);
 
 /* Checks the gates of the first items, and returns whether the wait of any item has ended. If
  * the node has lost the leadership that a gate belongs to, the gate never opens, and the replies

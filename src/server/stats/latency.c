@@ -31,10 +31,10 @@ static uint64_t longest_duration_in_bucket(size_t bucket)
     return ((16 + step + 1) << (doubling + EXACT_BITS - LATENCY_STEPS_BITS)) - 1;
 }
 
-void latency_add(struct latency *latency, uint64_t us)
+void latency_add(struct latency *latency, uint64_t us, uint64_t count)
 {
-    latency->buckets[find_bucket(us)]++;
-    latency->count++;
+    latency->buckets[find_bucket(us)] += count;
+    latency->count += count;
 }
 
 uint64_t latency_percentile(const struct latency *latency, double percent)

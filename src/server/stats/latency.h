@@ -21,7 +21,7 @@ struct latency {
     uint64_t buckets[LATENCY_BUCKETS];
 };
 
-void latency_add(struct latency *latency, uint64_t us); /* O(1) */
+void latency_add(struct latency *latency, uint64_t us, uint64_t count); /* O(1) */
 
 /* Returns a percentile (0 to 100) in microseconds, rounded up to the end of its bucket; 0 if there
  * are no samples. O(LATENCY_BUCKETS). */

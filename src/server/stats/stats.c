@@ -89,11 +89,11 @@ struct command_stats *stats_find_or_add_command(struct stats *stats, const struc
     return entry;
 }
 
-void stats_add_latency(struct command_stats *entry, uint64_t duration_us)
+void stats_add_latency(struct command_stats *entry, uint64_t duration_us, uint64_t count)
 {
     if (entry->latency == NULL)
         entry->latency = mem_zero(sizeof(*entry->latency));
-    latency_add(entry->latency, duration_us);
+    latency_add(entry->latency, duration_us, count);
 }
 
 /* Returns the error code, which is the first word of the text: "WRONGTYPE Operation against…". */
@@ -107,8 +107,13 @@ static struct bytes parse_error_code(struct bytes text)
 
 void stats_count_error(struct stats *stats, struct bytes text)
 {
+    stats_count_errors(stats, text, 1);
+}
+
+void stats_count_errors(struct stats *stats, struct bytes text, uint64_t count)
+{
     ASSERT(stats->error_count <= STATS_ERRORS_MAX);
-    stats->error_replies++;
+    stats->error_replies += count;
     struct bytes code = parse_error_code(text);
     size_t i = 0;
     while (i < stats->error_count && !bytes_equal(bytes_of_string(stats->errors[i].code), code))
@@ -121,7 +126,7 @@ void stats_count_error(struct stats *stats, struct bytes text)
         *error = (struct error_stats){0};
         memcpy(error->code, code.data, code.size);
     }
-    error->count++;
+    error->count += count;
 }
 
 void stats_add_sample(struct stats *stats, uint64_t boot_us)

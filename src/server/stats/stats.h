@@ -42,7 +42,7 @@ struct stats {
     uint64_t connections;
     uint64_t rejected_connections;
     uint64_t commands;
-    uint64_t commands_us;   /* time that requests have taken in the loop thread, in microseconds */
+    uint64_t commands_us;   /* time that requests have taken, on any node, in microseconds */
     uint64_t reads, writes; /* successful system calls that read or write sockets */
     uint64_t threaded_reads, threaded_writes; /* the part of them that I/O threads made */
     uint64_t bytes_in;
@@ -78,12 +78,13 @@ void stats_reset(struct stats *stats); /* pointers to command_stats remain valid
 struct command_stats *stats_find_or_add_command(struct stats *stats, const struct command *command,
                                                 const struct command *container);
 
-/* Adds the duration of one execution to the histogram of the command. */
-void stats_add_latency(struct command_stats *entry, uint64_t duration_us);
+/* Adds the duration of `count` executions to the histogram of the command. */
+void stats_add_latency(struct command_stats *entry, uint64_t duration_us, uint64_t count);
 
 /* Counts an error reply under its code, such as WRONGTYPE. `text` is the beginning of the reply,
  * without the '-'. */
 void stats_count_error(struct stats *stats, struct bytes text);
+void stats_count_errors(struct stats *stats, struct bytes text, uint64_t count);
 
 /* Stores how much the counters have grown since the last call, for stats_rates. To be called about
  * every 100 ms. boot_us is the time since boot. */

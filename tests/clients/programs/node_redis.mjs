@@ -71,6 +71,17 @@ const tests = {
     same(cache.stats().hitCount >= 20, true, JSON.stringify(cache.stats()));
   },
 
+  async a_caching_client_reads_its_own_writes(port) {
+    const cache = new BasicClientSideCache({ ttl: 0, maxEntries: 0 });
+    const client = await connect(port, { RESP: 3, clientSideCache: cache });
+    for (const round of range(300)) {
+      await client.set("own", round);
+      same(await client.get("own"), String(round));
+      same(await client.get("own"), String(round));
+    }
+    same(cache.stats().hitCount >= 300, true, JSON.stringify(cache.stats()));
+  },
+
   async subscriptions_and_streams(port) {
     const [client, subscriber] = [await connect(port, { RESP: 3 }), await connect(port)];
     const received = [];

@@ -74,6 +74,7 @@ static void judge(struct cache *cache, struct cluster *cluster, struct bytes rep
         return;
     if (cache->request == CACHE_INCREMENTS) {
         counter_note_increment(counter, cluster, value);
+        cache->written[cache->counter] = value;
         return;
     }
     counter_note_read(counter, cluster, value);
@@ -92,6 +93,9 @@ static void check_values(const struct cache *cache, struct cluster *cluster)
 {
     for (uint32_t id = 0; id < cluster->shards; id++) {
         const struct counter *counter = &cluster->modes.counters[id];
+        if (cache->has_value[id] && cache->values[id] < cache->written[id])
+            cluster_violation(cluster, "a client of node %d caches %s from before its own write",
+                              cache->talk.home + 1, counter->key);
         if (!cache->has_value[id] || is_reporting_changes(&cluster->nodes[cache->talk.home], id))
             continue;
         uint64_t applied =

@@ -1,8 +1,8 @@
 /* A client with CLIENT TRACKING that caches the counters, with or without BCAST and READONLY.
  *
  * Whenever the client waits for no reply, its cache contains no value that its node has replaced by
- * an applied entry. So each change is invalidated in the end, and a client of the leader reads its
- * own writes. A client of a follower may get the reply to its write before the invalidation. */
+ * an applied entry. So each change is invalidated in the end, and the client reads its own writes
+ * through any node. */
 #pragma once
 
 #include "reader.h"
@@ -17,6 +17,7 @@ struct cache {
     bool is_reply_invalid;
     bool has_value[READER_COUNTERS_MAX];
     uint64_t values[READER_COUNTERS_MAX];
+    uint64_t written[READER_COUNTERS_MAX]; /* the reply to its last increment */
 };
 
 void cache_step(struct cache *cache, struct cluster *cluster);

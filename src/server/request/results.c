@@ -1,0 +1,293 @@
+#include "server/request/results.h"
+
+#include "base/mutants.h"
+#include "codec/resp_size.h"
+#include "commands/call_run.h"
+#include "server/request/command_stats.h"
+#include "server/request/permissions.h"
+#include "server/state.h"
+
+bool results_command_runs_here(const struct request *request, const struct command *command)
+{
+    return request->token == NULL && (command->runs & RUN_LOCAL) != 0 &&
+           !command_has_trait(command, TRAIT_SELECTS) && !command_publishes(command);
+}
+
+/* ---- sending ---- */
+
+bool results_must_be_awaited(const struct session *session, const struct command *command)
+{
+    if (session->tracking != NULL)
+        return true;
+    if (!pubsub_is_subscribed(session))
+        return false;
+    const struct config *config = session->server->config;
+    return (command->runs & RUN_SCRIPT) != 0 || config_has_event_class(config, 'K') ||
+           config_has_event_class(config, 'E');
+}
+
+static uint8_t find_tracking_wishes(const struct session *session, bool only_reads)
+{
+    uint8_t wishes = tracking_records_reads(session) ? REPORT_WISH_READS : 0;
+    if (only_reads || NODE_MUTANT(forwarded_writes_invalidate_late))
+        return wishes;
+    return wishes | REPORT_WISH_COMMIT | (session->tracking->is_noloop ? REPORT_WISH_OWN_ENTRY : 0);
+}
+
+void results_prepare_request(struct session *session, struct forward_request *out)
+{
+    const struct server *server = session->server;
+    out->note = (struct forward_note){session->request_stats, session->parsed->size};
+    if (out->runs_script) {
+        out->wishes.slow_us = command_stats_slow_us(server);
+        out->wishes.flags = list_is_empty(&server->monitors) ? 0 : REPORT_WISH_ALL;
+    }
+    if (session->request_state != REQUEST_WAITING)
+        return;
+    if (session->tracking != NULL)
+        out->wishes.flags |= find_tracking_wishes(session, (out->flags & FORWARD_IS_READ) != 0);
+    /* The messages of the request arrive before its answer, and so may the invalidation of a value
+     * in its reply. */
+    bool may_cause_pushes = results_must_be_awaited(session, session->request.command) ||
+                            (session->request.queue != NULL && pubsub_is_subscribed(session));
+    if (may_cause_pushes && !out->may_block && !NODE_MUTANT(invalidations_overtake_replies))
+        output_delay_pushes(&session->output);
+}
+
+/* ---- the commands of a report ---- */
+
+/* Passes the commands of one report to command_stats.h, in the order of their execution. */
+struct replay {
+    struct session *session;
+    const struct home_answer *answer;
+    struct bytes rest; /* the commands that were not passed yet */
+    struct buf memory;
+};
+
+/* Records the keys that a command has read at the leader. */
+static void track_reads(struct session *session, const struct home_answer *answer,
+                        const struct queued *command)
+{
+    if (session->tracking != NULL && !NODE_MUTANT(forwarded_reads_are_not_tracked))
+        tracking_record_forwarded_read(session, command, answer->shard, answer->report.seen);
+}
+
+/* `own` is the command of the request that REPORT_IS_OWN means. Ignores a command that this node
+ * cannot have sent, or that has too few arguments (L11). */
+static void record_command(const struct replay *replay, const struct report_command *reported,
+                           const struct queued *own)
+{
+    struct session *session = replay->session;
+    struct exec_inner inner = {.session = session,
+                               .argv = reported->argv,
+                               .argc = reported->argc,
+                               .database = (int)reported->database,
+                               .busy_us = reported->busy_us,
+                               .in_script = (reported->flags & REPORT_IN_SCRIPT) != 0,
+                               .is_refused = (reported->flags & REPORT_WAS_REFUSED) != 0,
+                               .has_failed = (reported->flags & REPORT_HAS_FAILED) != 0,
+                               .error = reported->error};
+    if ((reported->flags & REPORT_IS_OWN) != 0 && own != NULL) {
+        inner.argv = own->argv;
+        inner.argc = own->argc;
+    }
+    if (inner.argc > 0)
+        inner.command =
+            command_table_resolve(session->server->table, inner.argv, inner.argc, &inner.container);
+    if ((reported->flags & REPORT_IS_SUM) != 0) {
+        if ((reported->flags & REPORT_WAS_DENIED) != 0)
+            inner.command = NULL; /* Only its error counts. */
+        command_stats_record_sum(&inner, reported->count);
+        return;
+    }
+    if (inner.command == NULL || !command_arity_fits(inner.command, inner.argc))
+        return;
+    struct queued command = {inner.command, inner.argv, inner.argc};
+    if ((reported->flags & REPORT_WAS_DENIED) != 0) {
+        permissions_record_denial(&inner);
+    } else if ((reported->flags & REPORT_BEGINS) != 0) {
+        command_stats_show_script(&inner);
+    } else {
+        command_stats_record_inner(&inner);
+        track_reads(session, replay->answer, &command);
+    }
+}
+
+/* Records the next commands up to the end of `own`; NULL: all that remain. */
+static void record_commands(struct replay *replay, const struct queued *own)
+{
+    struct report_command reported;
+    while (report_next_command(&replay->rest, &replay->memory, &reported)) {
+        record_command(replay, &reported, own);
+        if (own != NULL && (reported.flags & (REPORT_IS_OWN | REPORT_BEGINS)) == REPORT_IS_OWN)
+            return;
+    }
+}
+
+static struct replay begin_replay(struct session *session, const struct home_answer *answer)
+{
+    const struct forward_report *report = &answer->report;
+    if ((report->hits | report->misses) != 0)
+        exec_count_lookups(session->server->exec, report->hits, report->misses);
+    return (struct replay){.session = session, .answer = answer, .rest = report->commands};
+}
+
+static void end_replay(struct replay *replay, const struct queued *own)
+{
+    while (replay->rest.size > 0)
+        record_commands(replay, own);
+    buf_free(&replay->memory);
+}
+
+/* ---- requests for which the session has not waited ---- */
+
+/* Reads the command from the request that the home has kept, without ONCE and its token. Returns
+ * false if the request was too large to be sent. */
+static bool find_arguments(const struct home_answer *answer, struct buf *memory,
+                           struct request_record *record)
+{
+    struct forward_received request;
+    struct forward_command command;
+    if (!forward_request_decode(answer->request, &request) ||
+        !forward_read_command(&request.commands, memory, &command))
+        return false;
+    bool has_token = command.argc > ONCE_ARGUMENTS && bytes_is_word(command.argv[0], "once");
+    record->argv = command.argv + (has_token ? ONCE_ARGUMENTS : 0);
+    record->argc = command.argc - (has_token ? ONCE_ARGUMENTS : 0);
+    return true;
+}
+
+void results_record_pipelined(struct session *session, const struct home_answer *answer,
+                              struct bytes reply)
+{
+    const struct forward_report *report = &answer->report;
+    struct replay replay = begin_replay(session, answer);
+    struct request_record record = {.stats = answer->note.stats,
+                                    .database = (int)answer->database,
+                                    .busy_us = report->busy_us,
+                                    .request_size = answer->note.size,
+                                    .reply_size = reply.size};
+    bool is_refused = (report->flags & REPORT_IS_REFUSED) != 0;
+    struct buf arguments = {0};
+    if (report->commands.size > 0 || command_stats_needs_arguments(session->server, &record)) {
+        struct queued own = {.command = record.stats->command};
+        bool is_found = find_arguments(answer, &arguments, &record);
+        own.argv = record.argv;
+        own.argc = record.argc;
+        end_replay(&replay, is_found ? &own : NULL);
+    }
+    if (is_refused)
+        record.stats->rejected++;
+    else
+        command_stats_record(session, &record);
+    if (reply.size > 0 && reply.data[0] == '-')
+        command_stats_count_failure(session, is_refused ? NULL : record.stats, reply,
+                                    (report->flags & REPORT_IS_ERROR_COUNTED) != 0);
+    if (arguments.data != NULL)
+        buf_free(&arguments);
+}
+
+/* ---- requests for which the session waits ---- */
+
+/* Returns whether the cache of the session's client may contain a value for which it gets no
+ * invalidation in time: the report lacks reads, or the session's own write is not applied here. */
+static bool may_miss_invalidations(const struct session *session, const struct home_answer *answer)
+{
+    if ((answer->report.flags & REPORT_IS_INCOMPLETE) != 0 && tracking_records_reads(session))
+        return true;
+    return answer->index > exec_reported_index(session->server->exec, answer->shard) &&
+           !NODE_MUTANT(forwarded_writes_invalidate_late);
+}
+
+static void record_outcome(struct session *session, const struct home_answer *answer)
+{
+    const struct forward_report *report = &answer->report;
+    request_add_busy_time(&session->request, report->busy_us);
+    if ((report->flags & REPORT_IS_ERROR_COUNTED) != 0)
+        request_set_error_counted(&session->request);
+    if ((report->flags & REPORT_IS_REFUSED) != 0)
+        command_stats_record_refusal(session);
+    if (session->tracking != NULL && may_miss_invalidations(session, answer))
+        tracking_invalidate_cache(session);
+}
+
+void results_record_awaited(struct session *session, const struct home_answer *answer)
+{
+    const struct request *request = &session->request;
+    struct queued own = {request->command, request->argv, request->argc};
+    struct replay replay = begin_replay(session, answer);
+    end_replay(&replay, &own);
+    if (!answer->has_failed || answer->report.seen != 0)
+        track_reads(session, answer, &own);
+    record_outcome(session, answer);
+}
+
+/* Executes a command of a forwarded transaction on this node. */
+static void run_queued_command(struct session *session, const struct queued *queued,
+                               struct reply *reply)
+{
+    struct server *server = session->server;
+    if (permissions_refuse_queued_command(server, session, queued, reply))
+        return;
+    const struct call_setup setup = {
+        .argv = queued->argv,
+        .argc = queued->argc,
+        .command = queued->command,
+        .table = server->table,
+        .reply = *reply,
+        .database = session->database,
+        .now_us = server->now.wall_us,
+        .session = session,
+        .in_transaction = true,
+    };
+    struct call call;
+    call_init(&call, &setup);
+    const struct buf *out = reply->out;
+    size_t begin = out->size;
+    (void)stopwatch_lap_us(&server->stopwatch);
+    queued->command->function(&call);
+    struct exec_inner inner = {.session = session,
+                               .command = queued->command,
+                               .argv = queued->argv,
+                               .argc = queued->argc,
+                               .database = session->database,
+                               .busy_us = stopwatch_lap_us(&server->stopwatch),
+                               .has_failed = out->size > begin && out->data[begin] == '-'};
+    if (inner.has_failed)
+        inner.error = bytes_of(out->data + begin + 1, out->size - begin - 1);
+    request_add_busy_time(&session->request, inner.busy_us);
+    command_stats_record_inner(&inner);
+}
+
+/* The commands of this node run only now, when the leader has committed the others. Their replies
+ * are inserted between the elements from the leader. */
+bool results_complete_transaction(struct session *session, const struct home_answer *answer,
+                                  struct reply *reply)
+{
+    const struct request *request = &session->request;
+    struct bytes from_leader = answer->reply;
+    struct replay replay = begin_replay(session, answer);
+    size_t count, at = resp_array_head_size(from_leader, &count);
+    bool is_executed = at != 0;
+    if (is_executed)
+        reply_array(reply, (size_t)request->queue_count);
+    for (int i = 0; i < request->queue_count; i++) {
+        const struct queued *queued = &request->queue[i];
+        bool is_here = results_command_runs_here(request, queued->command);
+        if (!is_here)
+            record_commands(&replay, queued);
+        if (!is_executed)
+            continue;
+        struct bytes rest = bytes_of(from_leader.data + at, from_leader.size - at);
+        size_t size = is_here ? 0 : resp_reply_size(rest);
+        buf_append(reply->out, bytes_of(rest.data, size));
+        at += size;
+        if (is_here)
+            run_queued_command(session, queued, reply);
+        else if (size == 0)
+            reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
+    }
+    end_replay(&replay, NULL);
+    record_outcome(session, answer);
+    return is_executed;
+}

@@ -1,0 +1,316 @@
+#!/usr/bin/env python3
+"""What a forwarded request did comes back with its result. So INFO, MONITOR, the logs and CLIENT
+TRACKING show through a follower what they show on a single node, and the leader counts nothing.
+
+Most tests run one scenario on a single node and on a follower, and compare what it returns.
+"""
+
+import atexit
+import os
+import re
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from cluster import Cluster  # noqa: E402
+from links import FORWARD  # noqa: E402
+from nodes import Nodes, info_of  # noqa: E402
+from quoin import Server, main, same, test, wait_for  # noqa: E402
+from resp import Client, Push  # noqa: E402
+
+PLAIN = {"cluster-enabled": "no", "enable-debug-command": "yes"}
+RUNNING = {}
+
+
+def nodes():
+    if not RUNNING:
+        RUNNING.update(nodes=Nodes(3, **PLAIN), single=Server(**PLAIN))
+        atexit.register(RUNNING["nodes"].__exit__, None)
+        atexit.register(RUNNING["single"].__exit__, None, None, None)
+    return RUNNING["nodes"]
+
+
+def leader_port():
+    return nodes().port(nodes().leader())
+
+
+def follower_port():
+    return nodes().port(next(number for number in nodes().running() if number != nodes().leader()))
+
+
+def wait_until_applied(port):
+    """A tracking client gets the reply to a write when its node has applied all before it."""
+    with tracking(port) as client:
+        exchange(client, ("SET", "applied", 1), ("DEL", "applied"))
+
+
+def run(port, scenario, settings):
+    with Client(port) as client:
+        same(client("FLUSHALL"), b"OK")
+        wait_until_applied(port)
+        before = {name: client("CONFIG", "GET", name)[1] for name in settings}
+        for name, value in settings.items():
+            same(client("CONFIG", "SET", name, value), b"OK")
+        try:
+            return scenario(port)
+        finally:
+            for name, value in before.items():
+                same(client("CONFIG", "SET", name, value), b"OK")
+
+
+def compare(scenario, **settings):
+    """Returns the result of scenario(port), which is the same on both kinds of nodes."""
+    settings = {name.replace("_", "-"): value for name, value in settings.items()}
+    forwarded = run(follower_port(), scenario, settings)
+    same(forwarded, run(RUNNING["single"].port, scenario, settings))
+    return forwarded
+
+
+SCRIPT = """redis.call('SET', KEYS[1], 'v') redis.call('GET', KEYS[1]) redis.call('GET', '{k}none')
+redis.pcall('LPUSH', KEYS[1], 1) redis.pcall('NOSUCH') redis.pcall('GET') redis.pcall('MULTI')
+return redis.call('OBJECT', 'ENCODING', KEYS[1])"""
+REQUESTS = [
+    ("SET", "{k}s", "v"), ("GET", "{k}s"), ("GET", "{k}none"), ("INCR", "{k}s"), ("GET",),
+    ("MGET", "{k}s", "{k}none"), ("RPUSH", "{k}l", 1, 2), ("BLPOP", "{k}l", 0),
+    ("BLPOP", "{k}none", 0.01), ("OBJECT", "ENCODING", "{k}l"), ("DBSIZE",), ("KEYS", "*"),
+    ("EVAL", SCRIPT, 1, "{k}e"), ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "{k}s"),
+    ("EVAL", "return redis.error_reply('MINE no')", 0), ("EVALSHA", "0" * 40, 0),
+    ("MULTI",), ("SET", "{k}t", 1), ("ECHO", "between"), ("INCR", "{k}s"), ("CLIENT", "GETNAME"),
+    ("EVAL", SCRIPT, 1, "{k}e"), ("OBJECT", "ENCODING", "{k}t"), ("GET", "{k}t"), ("EXEC",),
+    ("WATCH", "{k}t"), ("SET", "{k}t", 2), ("MULTI",), ("GET", "{k}t"), ("EXEC",),
+    ("SELECT", 3), ("SET", "{k}s", 3), ("EVAL", SCRIPT, 1, "{k}e"), ("SELECT", 0),
+]
+
+
+def send_requests(client):
+    """One by one, as a pipeline, and with tokens, of which the second use is a repeat."""
+    for request in REQUESTS:
+        client(*request)
+    client.pipeline(*REQUESTS)
+    client.pipeline(*[("ONCE", f"token{time.time_ns()}", "INCR", "{k}n")] * 2)
+
+
+def counters(client):
+    stats = info_of(client, "stats")
+    commands = {name: re.sub(r"usec\w*=[\d.]+,", "", value)
+                for name, value in info_of(client, "commandstats").items()}
+    names = "keyspace_hits keyspace_misses total_commands_processed total_error_replies".split()
+    return (commands, info_of(client, "errorstats"), sorted(info_of(client, "latencystats")),
+            {name: stats[name] for name in names})
+
+
+@test(only="quoin")
+def a_request_is_counted_once_at_its_home(_):
+    def scenario(port):
+        with Client(port) as client, Client(leader_port()) as leader:
+            same([leader("CONFIG", "RESETSTAT"), client("CONFIG", "RESETSTAT")], [b"OK"] * 2)
+            send_requests(client)
+            found = counters(client)
+            commands, errors, _, stats = counters(leader)
+            same(set(commands) - {"cmdstat_config|resetstat", "cmdstat_info"}, set())
+            same((errors, stats["keyspace_hits"], stats["keyspace_misses"]), ({}, "0", "0"))
+            return found
+    same(compare(scenario)[0]["cmdstat_lpush"], "calls=6,rejected_calls=0,failed_calls=6")
+
+
+@test(only="quoin")
+def commands_are_counted_beyond_the_size_of_a_report(_):
+    def scenario(port):
+        with Client(port) as client, Client(port) as monitor:
+            same([monitor("MONITOR"), client("CONFIG", "RESETSTAT")], [b"OK"] * 2)
+            client("EVAL", "for i = 1, 9000 do redis.call('SET', KEYS[1], ARGV[1]) end", 1, "k",
+                   "x" * 120)
+            client("EVAL", "redis.call('SET', KEYS[1], string.rep('x', 2^21))", 1, "k")
+            return counters(client)
+    same(compare(scenario)[0]["cmdstat_set"], "calls=9001,rejected_calls=0,failed_calls=0")
+
+
+def read_monitor(monitor, client):
+    client("ECHO", "the end")
+    lines = []
+    while not (line := monitor.read()).endswith(b'"the end"'):
+        lines.append(re.sub(rb"^[\d.]+ |127\.0\.0\.1:\d+", b"", line))
+    return lines
+
+
+@test(only="quoin")
+def monitor_shows_the_commands_of_transactions_and_scripts(_):
+    def scenario(port):
+        with Client(leader_port()) as leader, Client(leader_port()) as other, \
+                Client(port) as client, Client(port) as monitor:
+            same([other("MONITOR"), monitor("MONITOR")], [b"OK"] * 2)
+            send_requests(client)
+            same(read_monitor(other, leader), [])
+            return read_monitor(monitor, client)
+    assert b'[3 lua] "GET" "{k}none"' in compare(scenario)
+
+
+@test(only="quoin")
+def the_logs_have_the_arguments_of_forwarded_commands(_):
+    def scenario(port):
+        kinds = ("slow", "large-request", "large-reply")
+        with Client(port) as client:
+            client("CLIENT", "SETNAME", "anna")
+            client.pipeline(*[("COMMANDLOG", "RESET", kind) for kind in kinds])
+            send_requests(client)
+            client.pipeline(("SET", "big", "x" * 2000), ("GET", "big"), ("MULTI",),
+                            ("SET", "big", "y" * 2000), ("EXEC",))
+            logs = [client("COMMANDLOG", "GET", -1, kind) for kind in kinds[::-1]][::-1]
+            return [[(entry[3], entry[5], kind == "slow" or entry[2]) for entry in log]
+                    for kind, log in zip(kinds, logs)]
+    slow, requests, replies = compare(
+        scenario, slowlog_log_slower_than=0, slowlog_max_len=1000,
+        commandlog_request_larger_than=1000, commandlog_reply_larger_than=1000)
+    same((len(slow) > 100, len(requests), len(replies)), (True, 2, 1))
+
+
+@test(only="quoin")
+def slow_commands_have_the_duration_of_their_execution(_):
+    def scenario(port):
+        with Client(port) as client:
+            client.pipeline(("SLOWLOG", "RESET"), ("LATENCY", "RESET"))
+            spin = "redis.call('SET', KEYS[1], 1) for i = 1, 2e7 do end"
+            client.pipeline(("GET", "k"), ("EVAL", spin, 1, "k"), ("GET", "k"))
+            slow = [entry[3][0] for entry in client("SLOWLOG", "GET") if entry[2] >= 20000]
+            return b"EVAL" in slow, b"command" in [row[0] for row in client("LATENCY", "LATEST")]
+    same(compare(scenario, latency_monitor_threshold=20), (True, True))
+
+
+@test(only="quoin")
+def a_denial_inside_a_script_is_logged_at_the_home(_):
+    def scenario(port):
+        with Client(port) as admin, Client(port) as client:
+            admin.pipeline(("ACL", "SETUSER", "bob", "on", "nopass", "~a*", "+@all"),
+                           ("ACL", "LOG", "RESET"))
+            client("AUTH", "bob", "")
+            reply = client("EVAL", "return redis.call('GET', 'b')", 0)
+            return reply, [entry[2:10] for entry in admin("ACL", "LOG")]
+    same(len(compare(scenario)[1]), 1)
+
+
+@test(only="quoin")
+def a_command_for_several_shards_is_counted_once(_):
+    with Nodes(3, shards=4, **PLAIN) as sharded:
+        sharded.wait_for_leaders()
+        number = next(number for number in sharded.running() if number != sharded.leader())
+        with tracking(sharded.port(number)) as client:
+            client("CONFIG", "RESETSTAT")
+            for key in range(20):
+                same(exchange(client, ("GET", key), ("SET", key, 1)),
+                     [None, b"OK", [b"invalidate", [b"%d" % key]]])
+            same([client("DBSIZE"), len(client("KEYS", "*"))], [20, 20])
+            same(exchange(client, ("FLUSHALL",))[:2], [b"OK", [b"invalidate", None]])
+            commands = counters(client)[0]
+            same([commands[f"cmdstat_{name}"].split(",")[0]
+                  for name in ("set", "dbsize", "keys", "flushall")],
+                 ["calls=20", "calls=1", "calls=1", "calls=1"])
+
+
+# --- Client-side caching ---
+
+def tracking(port, *options):
+    client = Client(port, protocol=3)
+    same(client("CLIENT", "TRACKING", "ON", *options), b"OK")
+    return client
+
+
+def exchange(client, *requests):
+    """Sends each request when the one before is answered. Returns the replies and the pushes."""
+    found = []
+    for request in (*requests, ("PING",)):
+        client.send(*request)
+        while isinstance(reply := client.read(), Push):
+            found.append(list(reply))
+        found.append(reply)
+    return found[:-1]
+
+
+WRITES = [
+    [("SET", "k", 1)], [("EVAL", "redis.call('SET', KEYS[1], 2)", 1, "k")],
+    [("MULTI",), ("INCR", "k"), ("EXEC",)], [("DEL", "k")], [("SET", "k", 1)], [("FLUSHALL",)],
+]
+
+
+@test(only="quoin")
+def the_invalidation_follows_the_reply_to_an_own_write(_):
+    for options in [(), ("NOLOOP",), ("BCAST",), ("BCAST", "NOLOOP")]:
+        def scenario(port):
+            with tracking(port, *options) as client:
+                return [exchange(client, ("GET", "k"), *write) for write in WRITES * 5]
+        message = [] if "NOLOOP" in options else [[b"invalidate", [b"k"]]]
+        same(compare(scenario)[0], [None, b"OK", *message])
+
+
+@test(only="quoin")
+def noloop_hides_no_change_of_another_client(_):
+    with tracking(follower_port(), "NOLOOP") as client, Client(leader_port()) as other:
+        for number in range(200):
+            exchange(client, ("HLEN", "noloop"))
+            client.send("HSET", "noloop", "own", number)
+            other("HSET", "noloop", "other", number)
+            found = []
+            while len(found) < 2:
+                found.append(client.read())
+            assert [b"invalidate", [b"noloop"]] in found, found
+
+
+@test(only="quoin")
+def keys_that_a_script_reads_are_invalidated(_):
+    def scenario(port):
+        read = "redis.call('GET', '{k}a') redis.call('GET', '{k}b') redis.call('SET', '{k}b', 1)"
+        with tracking(port) as client, Client(port) as other:
+            found = exchange(client, ("EVAL", read, 1, "{k}declared"))
+            other.pipeline(("SET", "{k}declared", 1), ("SET", "{k}a", 1))
+            return found, client.read()
+    same(compare(scenario), ([None, [b"invalidate", [b"{k}b"]]], [b"invalidate", [b"{k}a"]]))
+
+
+@test(only="quoin")
+def a_change_that_the_read_has_seen_causes_no_invalidation(_):
+    def scenario(port):
+        with tracking(port) as client, Client(port) as other:
+            other("SET", "k", 1)
+            return exchange(client, ("GET", "k"), ("SET", "l", 1))
+    same(compare(scenario), [b"1", b"OK"])
+
+
+@test(only="quoin")
+def too_many_reads_for_a_report_invalidate_the_whole_cache(_):
+    with tracking(follower_port()) as client:
+        script = "for i = 1, 12000 do redis.call('GET', string.rep('k', 100) .. i) end"
+        same(exchange(client, ("EVAL", script, 0)), [None, [b"invalidate", None]])
+
+
+@test(only="quoin")
+def a_message_to_the_own_connection_follows_the_reply(_):
+    def scenario(port):
+        publish = "redis.call('PUBLISH', 'news', 'x')"
+        with Client(port, protocol=3) as client:
+            client("SUBSCRIBE", "news")
+            found = []
+            for requests in [[("EVAL", publish, 0)],
+                             [("EVAL", "redis.call('INCR', 'n') " + publish, 0)],
+                             [("MULTI",), ("INCR", "n"), ("PUBLISH", "news", "y"), ("EXEC",)]] * 5:
+                found += exchange(client, *requests)
+            return found
+    same(compare(scenario)[:2], [None, [b"message", b"news", b"x"]])
+
+
+@test(only="quoin")
+def a_result_from_the_log_has_its_report(_):
+    with Cluster(3, cluster_enabled="no") as cluster:
+        leader = cluster.wait_for_leader()
+        home = next(number for number in cluster.nodes if number != leader)
+        with tracking(cluster.nodes[home].port) as client:
+            same([client("GET", "k"), client("CONFIG", "RESETSTAT")], [None, b"OK"])
+            cluster.links.cut_channel(leader, home, FORWARD)
+            script = "redis.call('GET', 'none') redis.call('SET', 'k', 1)"
+            same(exchange(client, ("EVAL", script, 0)), [None, [b"invalidate", [b"k"]]])
+            commands, _, _, stats = counters(client)
+            same([commands[f"cmdstat_{name}"][:8] for name in ("get", "set")], ["calls=1,"] * 2)
+            same(stats["keyspace_misses"], "1")
+
+
+if __name__ == "__main__":
+    main()
