@@ -16,7 +16,7 @@
 #include "base/bytes.h"
 #include "codec/resp_reply.h"
 #include "commands/command.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 #include "types/string/string.h"
 #include "types/value.h"
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "codec/rows.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 
 /* Appends a put or a delete of the object's K row. The LevelDB key of this row is 'K' ksid slot
  * hash key. */

@@ -31,7 +31,7 @@
 #include "keyspace/signals/signals.h"
 #include "keyspace/table.h"
 #include "keyspace/use.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 #include "types/string/string.h"
 #include "types/value.h"
 

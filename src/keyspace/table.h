@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/prng.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 
 enum {
     TABLE_PARTS = 512,

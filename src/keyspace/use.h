@@ -13,7 +13,7 @@
  * The fields of cold keys are lost. struct cold_uses keeps one byte for each of them. */
 #pragma once
 
-#include "types/object.h"
+#include "keyspace/object.h"
 
 enum hot_order {
     HOT_ORDER_RECENCY = 0, /* the least recently used object is removed first */

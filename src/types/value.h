@@ -16,7 +16,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 
 enum {
     VALUE_INLINE_MAX = 512,

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 #include "types/value.h"
 
 /* The value to be serialized. */

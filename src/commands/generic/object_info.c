@@ -1,6 +1,6 @@
 /* OBJECT: information about the representation of a key in memory. OBJECT ENCODING replies the
  * names that Redis would reply, with the same limits, because clients and tests compare them. The
- * real representation is different (types/object.h). */
+ * real representation is different (keyspace/object.h). */
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/help.h"

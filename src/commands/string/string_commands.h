@@ -7,7 +7,7 @@
  *   string_condition.c  conditional commands: DELEX, DELIFEQ, DIGEST */
 #pragma once
 
-#include "types/object.h"
+#include "keyspace/object.h"
 
 struct call;
 

@@ -3,7 +3,7 @@
  * Redis. */
 #pragma once
 
-#include "types/object.h"
+#include "keyspace/object.h"
 
 /* The digest of a data set. If the data set is empty, all fields are 0. */
 struct digest {

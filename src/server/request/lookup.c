@@ -1,7 +1,7 @@
 #include "server/request/lookup.h"
 
 #include "server/state.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 
 void parsed_request_init(struct parsed_request *parsed, const struct bytes *argv, int argc,
                          size_t size)

@@ -8,7 +8,7 @@
 #include "server/commands/once_commands.h"
 #include "server/commands/transaction_commands.h"
 #include "server/state.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 
 enum { SHOWN_MAX = 128 }; /* maximum number of bytes of the request that an error repeats */
 

@@ -19,7 +19,7 @@
 #include "server/request/refusal.h"
 #include "server/state.h"
 #include "server/commands/transaction_commands.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 
 /* Returns whether the client has turned the reply off (CLIENT REPLY). */
 static bool is_reply_muted(const struct session *session)

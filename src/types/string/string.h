@@ -15,7 +15,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
-#include "types/object.h"
+#include "keyspace/object.h"
 
 enum {
     STRING_INLINE_MAX = 2048,
