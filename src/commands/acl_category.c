@@ -4,13 +4,12 @@
 
 #include "base/assert.h"
 
-static const char *const names[] = {
-    "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
-    "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
-    "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting",
-};
+#define CATEGORY_NAME(group, group_name, category, name) name,
+#define CASE_OF_GROUP(group, group_name, category, name)                                           \
+    case group:                                                                                    \
+        return category;
 
-_Static_assert(COUNT_OF(names) == ACL_CATEGORY_COUNT, "one name per category");
+static const char *const names[] = {ACL_CATEGORIES(CATEGORY_NAME)};
 
 const char *acl_category_name(int position)
 {
@@ -31,18 +30,9 @@ uint32_t acl_category_find(struct bytes name)
 static uint32_t categories_of_group(enum command_group group)
 {
     switch (group) {
+        DATA_TYPES(DATA_SKIP, CASE_OF_GROUP, DATA_SKIP)
     case GROUP_GENERIC:
         return ACL_KEYSPACE;
-    case GROUP_STRING:
-        return ACL_STRING;
-    case GROUP_LIST:
-        return ACL_LIST;
-    case GROUP_SET:
-        return ACL_SET;
-    case GROUP_SORTED_SET:
-        return ACL_SORTEDSET;
-    case GROUP_HASH:
-        return ACL_HASH;
     case GROUP_PUBSUB:
         return ACL_PUBSUB;
     case GROUP_TRANSACTIONS:
@@ -51,14 +41,6 @@ static uint32_t categories_of_group(enum command_group group)
         return ACL_CONNECTION;
     case GROUP_SCRIPTING:
         return ACL_SCRIPTING;
-    case GROUP_HYPERLOGLOG:
-        return ACL_HYPERLOGLOG;
-    case GROUP_GEO:
-        return ACL_GEO;
-    case GROUP_STREAM:
-        return ACL_STREAM;
-    case GROUP_BITMAP:
-        return ACL_BITMAP;
     case GROUP_SERVER:
     case GROUP_CLUSTER:
     case GROUP_SENTINEL:

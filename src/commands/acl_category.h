@@ -11,32 +11,32 @@
 
 #include "commands/command.h"
 
-/* One bit for each category, in the order in which Redis lists them. */
-enum acl_category {
-    ACL_KEYSPACE = 1 << 0,
-    ACL_READ = 1 << 1,
-    ACL_WRITE = 1 << 2,
-    ACL_SET = 1 << 3,
-    ACL_SORTEDSET = 1 << 4,
-    ACL_LIST = 1 << 5,
-    ACL_HASH = 1 << 6,
-    ACL_STRING = 1 << 7,
-    ACL_BITMAP = 1 << 8,
-    ACL_HYPERLOGLOG = 1 << 9,
-    ACL_GEO = 1 << 10,
-    ACL_STREAM = 1 << 11,
-    ACL_PUBSUB = 1 << 12,
-    ACL_ADMIN = 1 << 13,
-    ACL_FAST = 1 << 14,
-    ACL_SLOW = 1 << 15,
-    ACL_BLOCKING = 1 << 16,
-    ACL_DANGEROUS = 1 << 17,
-    ACL_CONNECTION = 1 << 18,
-    ACL_TRANSACTION = 1 << 19,
-    ACL_SCRIPTING = 1 << 20,
-};
+/* All categories, in the order in which Redis lists them. CATEGORY has the arguments of GROUP in
+ * types/registry.h; these categories have no group of their own. */
+#define ACL_CATEGORIES(CATEGORY)                                                                   \
+    CATEGORY(, , ACL_KEYSPACE, "keyspace")                                                         \
+    CATEGORY(, , ACL_READ, "read")                                                                 \
+    CATEGORY(, , ACL_WRITE, "write")                                                               \
+    DATA_TYPES(DATA_SKIP, CATEGORY, DATA_SKIP)                                                     \
+    CATEGORY(, , ACL_PUBSUB, "pubsub")                                                             \
+    CATEGORY(, , ACL_ADMIN, "admin")                                                               \
+    CATEGORY(, , ACL_FAST, "fast")                                                                 \
+    CATEGORY(, , ACL_SLOW, "slow")                                                                 \
+    CATEGORY(, , ACL_BLOCKING, "blocking")                                                         \
+    CATEGORY(, , ACL_DANGEROUS, "dangerous")                                                       \
+    CATEGORY(, , ACL_CONNECTION, "connection")                                                     \
+    CATEGORY(, , ACL_TRANSACTION, "transaction")                                                   \
+    CATEGORY(, , ACL_SCRIPTING, "scripting")
 
-enum { ACL_CATEGORY_COUNT = 21 };
+#define ACL_POSITION(group, group_name, category, name) category##_POSITION,
+#define ACL_BIT(group, group_name, category, name)      category = 1 << category##_POSITION,
+
+enum { ACL_CATEGORIES(ACL_POSITION) ACL_CATEGORY_COUNT };
+
+/* One bit for each category. */
+enum acl_category { ACL_CATEGORIES(ACL_BIT) };
+
+_Static_assert(ACL_CATEGORY_COUNT < 32, "sets of categories are bits of an int");
 
 /* Returns the categories of a command, as bits of enum acl_category. Asserts that acl_extra
  * contains only existing categories. O(size of acl_extra). */

@@ -397,7 +397,7 @@ void call_set_string(struct call *c, struct bytes key, struct bytes value, int64
 
 void call_write_string(struct call *c, struct bytes key, size_t offset, struct bytes bytes)
 {
-    ASSERT(offset <= OBJECT_STRING_MAX && bytes.size <= OBJECT_STRING_MAX - offset);
+    ASSERT(offset <= STRING_SIZE_MAX && bytes.size <= STRING_SIZE_MAX - offset);
     uint64_t order;
     struct object *object = find_object(c, key, true, &order);
     if (c->is_aborted)

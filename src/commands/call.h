@@ -17,8 +17,7 @@
 #include "codec/resp_reply.h"
 #include "commands/command.h"
 #include "keyspace/object.h"
-#include "types/string/string.h"
-#include "types/value.h"
+#include "types/all/types.h"
 
 struct hot;
 struct keyspace;

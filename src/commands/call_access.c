@@ -34,8 +34,9 @@ void call_set_use_counter(const struct call *c, struct object *object, int count
 {
     ASSERT(counter >= -1 && counter <= UINT8_MAX);
     if (call_counts_uses(c))
-        object->access = use_with_counter(&c->shard.hot->policy, c->shard.hot->clock,
-                                          counter < 0 ? USE_COUNTER_FIRST : (uint8_t)counter);
+        object_set_access(object,
+                          use_with_counter(&c->shard.hot->policy, c->shard.hot->clock,
+                                           counter < 0 ? USE_COUNTER_FIRST : (uint8_t)counter));
 }
 
 void call_set_idle_seconds(const struct call *c, struct object *object, int64_t seconds)
@@ -45,6 +46,7 @@ void call_set_idle_seconds(const struct call *c, struct object *object, int64_t 
         return;
     const int64_t seconds_max = ((int64_t)UINT32_MAX << 16) / 1000000;
     uint64_t idle_us = (uint64_t)(seconds < seconds_max ? seconds : seconds_max) * 1000000;
-    object->access = use_with_idle(&c->shard.hot->policy, c->shard.hot->clock, object->access,
-                                   (uint32_t)((idle_us + UINT16_MAX) >> 16));
+    object_set_access(object,
+                      use_with_idle(&c->shard.hot->policy, c->shard.hot->clock, object->access,
+                                    (uint32_t)((idle_us + UINT16_MAX) >> 16)));
 }

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "types/registry.h"
 
 struct call;
 
@@ -102,24 +103,18 @@ enum command_secrets {
 
 enum { ONCE_ARGUMENTS = 2 }; /* ONCE and its token */
 
+#define GROUP_CONSTANT(group, name, category, category_name) group,
+
 enum command_group {
     GROUP_GENERIC,
-    GROUP_STRING,
-    GROUP_LIST,
-    GROUP_SET,
-    GROUP_SORTED_SET,
-    GROUP_HASH,
     GROUP_PUBSUB,
     GROUP_TRANSACTIONS,
     GROUP_CONNECTION,
     GROUP_SERVER,
     GROUP_SCRIPTING,
-    GROUP_HYPERLOGLOG,
     GROUP_CLUSTER,
     GROUP_SENTINEL,
-    GROUP_GEO,
-    GROUP_STREAM,
-    GROUP_BITMAP,
+    DATA_TYPES(DATA_SKIP, GROUP_CONSTANT, DATA_SKIP) /* GROUP_LIST and so on */
 };
 
 /* The flags of key arguments in Redis. COMMAND INFO and COMMAND GETKEYSANDFLAGS reply them. */
@@ -266,20 +261,13 @@ static inline bool command_publishes(const struct command *command)
     return (command->flags & both) == both;
 }
 
-/* The tables of all command families. Each ends with an entry whose name is NULL. */
-extern const struct command string_commands[];
-extern const struct command generic_commands[];
-extern const struct command set_commands[];
-extern const struct command zset_commands[];
-extern const struct command zset_algebra_commands[];
-extern const struct command list_commands[];
-extern const struct command stream_commands[];
-extern const struct command bitmap_commands[];
-extern const struct command geo_commands[];
-extern const struct command hyperloglog_commands[];
-extern const struct command generic_value_commands[];
-extern const struct command hash_commands[];
-extern const struct command introspection_commands[];
+/* Declares the rows of the commands of all data types, such as list_commands. Each array ends with
+ * an entry whose name is NULL. */
+#define COMMANDS_DECLARATION(rows) extern const struct command rows[];
+DATA_TYPES(DATA_SKIP, DATA_SKIP, COMMANDS_DECLARATION)
+
+/* The rows of the commands in this folder that belong to no data type. */
+extern const struct command generic_commands[], generic_value_commands[], introspection_commands[];
 
 /* A hash table with the commands of all families. */
 struct command_table;
@@ -290,9 +278,6 @@ void command_table_free(struct command_table *table); /* NULL is legal */
  * command names are unique. `context` is the component whose state the commands use, or NULL. It is
  * borrowed, and the command functions get it from call_context. */
 void command_table_add(struct command_table *table, const struct command *rows, void *context);
-
-/* Adds the commands of all families. */
-void command_table_add_all(struct command_table *table);
 
 /* Gives a command another name, under which only clients and scripts find it. An empty name removes
  * the command. ACL rules, statistics and the replies of COMMAND keep the names of the struct

@@ -35,26 +35,20 @@ static void write_text_field(struct fields *fields, const char *name, const char
     reply_bulk_string(fields->reply, text);
 }
 
+#define GROUP_NAME(group, name, category, category_name) [group] = (name),
+
 static const char *group_name(enum command_group group)
 {
     static const char *const names[] = {
         [GROUP_GENERIC] = "generic",
-        [GROUP_STRING] = "string",
-        [GROUP_LIST] = "list",
-        [GROUP_SET] = "set",
-        [GROUP_SORTED_SET] = "sorted-set",
-        [GROUP_HASH] = "hash",
         [GROUP_PUBSUB] = "pubsub",
         [GROUP_TRANSACTIONS] = "transactions",
         [GROUP_CONNECTION] = "connection",
         [GROUP_SERVER] = "server",
         [GROUP_SCRIPTING] = "scripting",
-        [GROUP_HYPERLOGLOG] = "hyperloglog",
         [GROUP_CLUSTER] = "cluster",
         [GROUP_SENTINEL] = "sentinel",
-        [GROUP_GEO] = "geo",
-        [GROUP_STREAM] = "stream",
-        [GROUP_BITMAP] = "bitmap",
+        DATA_TYPES(DATA_SKIP, GROUP_NAME, DATA_SKIP) /* "list" and so on */
     };
     ASSERT((size_t)group < COUNT_OF(names));
     return names[group];

@@ -5,6 +5,7 @@
 
 #include "base/endian.h"
 #include "codec/row_key.h"
+#include "types/all/types.h"
 #include "types/string/string.h"
 #include "types/value.h"
 
@@ -174,7 +175,7 @@ bool head_row_decode(struct bytes value, struct head *head)
     }
     return read_next_le64(&rest, &head->object_id) && read_next_le64(&rest, &head->size) &&
            rest.size == 0 && head->object_id != 0 && head->size > STRING_INLINE_MAX &&
-           head->size <= OBJECT_STRING_MAX;
+           head->size <= STRING_SIZE_MAX;
 }
 
 /* Decodes the whole value, because a field of a hash may expire before the key itself. The sweep of

@@ -32,6 +32,7 @@
 #include "keyspace/table.h"
 #include "keyspace/use.h"
 #include "keyspace/object.h"
+#include "types/all/types.h"
 #include "types/string/string.h"
 #include "types/value.h"
 

@@ -23,7 +23,7 @@ static void *move_bytes(void *pointer)
 
 static void *move_string(struct string_raw *raw)
 {
-    raw->data = move_bytes(raw->data);
+    string_raw_set_moved_data(raw, move_bytes(raw->data));
     return move_bytes(raw);
 }
 

@@ -82,9 +82,9 @@ static struct object *fill_chunked_string(struct hot *hot, struct keyspace *keys
     ASSERT(head->object_id != 0);
     bool is_body = raw != NULL;
     if (!is_body)
-        raw = mem_zero(sizeof(*raw));
-    raw->object_id = head->object_id;
-    raw->size = raw->logged_size = (uint32_t)head->size;
+        raw = string_raw_new_head(head->size);
+    ASSERT(raw->size == head->size);
+    string_raw_set_stored(raw, head->object_id);
     object = fill_raw_string(hot, keyspace, object, head, raw);
     object->state = is_body ? OBJECT_LOADED : OBJECT_HEAD;
     return object;
@@ -146,9 +146,7 @@ static struct object *fill_string_head(struct hot *hot, struct keyspace *keyspac
     uint64_t size = value_size - (value.size - head.inlined.size);
     if (size > STRING_INLINE_MAX)
         return NULL;
-    struct string_raw *raw = mem_zero(sizeof(*raw));
-    raw->size = (uint32_t)size;
-    object = fill_raw_string(hot, keyspace, object, &head, raw);
+    object = fill_raw_string(hot, keyspace, object, &head, string_raw_new_head(size));
     object->state = OBJECT_HEAD;
     return object;
 }
@@ -197,8 +195,7 @@ void hot_end_body_load(struct hot *hot, struct keyspace *keyspace, struct object
     ASSERT(object->encoding == ENCODING_RAW);
     struct string_raw *head = object_tail_pointer(object);
     ASSERT(raw->size == head->size && head->logged_size == head->size);
-    raw->object_id = head->object_id;
-    raw->logged_size = head->logged_size;
+    string_raw_set_stored(raw, head->object_id);
     hot_value_free(hot, keyspace, object);
     keyspace->memory += string_raw_memory(raw);
     memcpy(object_tail(object), &raw, sizeof(struct string_raw *));

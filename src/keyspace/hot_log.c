@@ -75,7 +75,7 @@ static void append_value_rows(struct hot *hot, struct value *value, struct buf *
     if (value->object_id != 0 || value->form == VALUE_FORM_HEAD ||
         type->inline_size(value) <= VALUE_INLINE_MAX)
         return;
-    value->object_id = new_object_id(hot);
+    value_set_object_id(value, new_object_id(hot));
     type->emit(value, rows);
 }
 
@@ -94,7 +94,7 @@ void hot_append_element_rows(struct hot *hot, const struct hot_slot *slot, struc
     if (object->encoding == ENCODING_RAW) {
         struct string_raw *raw = object_tail_pointer(object);
         if (raw->object_id == 0 && raw->size > STRING_INLINE_MAX)
-            raw->object_id = new_object_id(hot);
+            string_raw_set_object_id(raw, new_object_id(hot));
         if (raw->object_id != 0 && raw->data != NULL) {
             slot->keyspace->memory -= string_raw_memory(raw);
             string_raw_append_changed_chunks(raw, rows);

@@ -12,23 +12,13 @@
  * the tail points. */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/number.h"
+#include "types/registry.h"
+#include "types/string/string.h"
 
 enum {
-    OBJECT_KEY_MAX = 64 * 1024,            /* maximum size of a key */
-    OBJECT_STRING_MAX = 512 * 1024 * 1024, /* maximum size of a string value */
-    OBJECT_SIZE_UNIT = 16,                 /* unit of object.value_size for ENCODING_VALUE */
-};
-
-enum object_type {
-    TYPE_NONE = 0,
-    TYPE_STRING = 1,
-    TYPE_LIST = 2,
-    TYPE_SET = 3,
-    TYPE_ZSET = 4,
-    TYPE_HASH = 5,
-    TYPE_STREAM = 6,
-    TYPE_COUNT,
+    OBJECT_KEY_MAX = 64 * 1024, /* maximum size of a key */
+    OBJECT_SIZE_UNIT = 16,      /* unit of object.value_size for ENCODING_VALUE */
 };
 
 /* The state of a key in memory.
@@ -127,4 +117,56 @@ static inline void *object_tail_pointer(const struct object *object)
     void *pointer;
     memcpy(&pointer, object_tail_const(object), sizeof(pointer));
     return pointer;
+}
+
+/* Sets the result of a function of keyspace/use.h. */
+static inline void object_set_access(struct object *object, uint32_t access)
+{
+    object->access = access;
+}
+
+/* ---- objects of TYPE_STRING ---- */
+
+/* Returns the value as bytes. If the value is stored as an integer, writes it to `scratch`
+ * (STRING_INT_TEXT_MAX bytes) as decimal text, and the result points to `scratch`. The object must
+ * be in state OBJECT_LOADED. */
+static inline struct bytes string_value(const struct object *object, char *scratch)
+{
+    ASSERT(object->type == TYPE_STRING && object->state == OBJECT_LOADED);
+    if (object->encoding == ENCODING_EMBEDDED)
+        return bytes_of(object_tail_const(object), object->value_size);
+    if (object->encoding == ENCODING_INT) {
+        int64_t value;
+        memcpy(&value, object_tail_const(object), sizeof(value));
+        return bytes_of(scratch, number_format_i64(scratch, value));
+    }
+    ASSERT(object->encoding == ENCODING_RAW);
+    const struct string_raw *raw = object_tail_pointer(object);
+    return bytes_of(raw->data, raw->size);
+}
+
+/* Reads the value as an integer. Returns false if the value is not the canonical decimal of an
+ * int64. O(1), because a text that is too long for an int64 is not parsed. */
+static inline bool string_to_int(const struct object *object, int64_t *value)
+{
+    if (object->encoding == ENCODING_INT) {
+        memcpy(value, object_tail_const(object), sizeof(*value));
+        return true;
+    }
+    char scratch[STRING_INT_TEXT_MAX];
+    return number_parse_i64(string_value(object, scratch), value);
+}
+
+/* Returns the size of a string, or 0 if object is NULL. Only the head of the string must be in
+ * memory. */
+static inline size_t string_size(const struct object *object)
+{
+    char scratch[STRING_INT_TEXT_MAX];
+    if (object == NULL)
+        return 0;
+    if (object->encoding != ENCODING_RAW)
+        return string_value(object, scratch).size;
+    /* The size is valid even if only the head is in memory. */
+    const struct string_raw *raw = object_tail_pointer(object);
+    return raw->size;
 }

@@ -5,6 +5,7 @@
 
 #include "admin/cluster_state.h"
 #include "base/mem.h"
+#include "commands/all/register.h"
 #include "exec/exec_metrics.h"
 #include "keyspace/head_row.h"
 #include "node/internal.h"

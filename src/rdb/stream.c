@@ -1,4 +1,4 @@
-/* Writing and reading streams in the serialized format of Redis (DUMP and RESTORE):
+/* Streams in the formats of Redis:
  *
  *   nodes (id:16 bytes, be; listpack)*  entries  last-id  first-id  max-deleted-id  added
  *   groups (name last-id read  pending (id:16 delivered:le64 times)*
@@ -9,8 +9,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/number.h"
-#include "rdb/rdb.h"
-#include "commands/generic/dump.h"
+#include "rdb/codec.h"
 #include "types/stream/stream.h"
 
 enum {
@@ -168,10 +167,9 @@ static void put_group(const struct stream_group *group, struct buf *out)
     put_consumers(group, out);
 }
 
-void dump_stream(const struct value *stream, struct buf *out)
+static uint8_t write_stream(const struct value *stream, struct buf *out)
 {
     struct stream_info info = stream_info(stream);
-    buf_append_u8(out, RDB_STREAM_2);
     put_entries(stream, out);
     rdb_put_size(out, stream->count);
     put_id_as_sizes(out, info.last_id);
@@ -181,6 +179,7 @@ void dump_stream(const struct value *stream, struct buf *out)
     rdb_put_size(out, info.groups);
     for (uint32_t i = 0; i < info.groups; i++)
         put_group(stream_group_at(stream, i), out);
+    return RDB_STREAM_2;
 }
 
 /* ---- reading ---- */
@@ -246,9 +245,9 @@ static bool read_texts(struct bytes *rest, struct reading *reading, uint64_t cou
                        struct texts *texts)
 {
     for (; count > 0; count--) {
-        if (reading->text_size > RESTORE_TEXT_MAX || !listpack_next(rest, &reading->text))
+        if (reading->text_size > RDB_TEXT_MAX || !listpack_next(rest, &reading->text))
             return false;
-        reading->text_size += reading->text.size + RESTORE_PART_SIZE;
+        reading->text_size += reading->text.size + RDB_PART_SIZE;
         add_text(texts, buf_bytes(&reading->text));
     }
     return true;
@@ -266,7 +265,7 @@ static bool append_entry(struct reading *reading, struct stream_id id, bool has_
          * has counted all other texts. */
         reading->text_size += has_master_fields ? pairs[2 * i].size : 0;
     }
-    bool is_valid = reading->text_size <= RESTORE_TEXT_MAX &&
+    bool is_valid = reading->text_size <= RDB_TEXT_MAX &&
                     stream_id_compare(id, stream_info(reading->edit->value).last_id) > 0;
     if (is_valid)
         stream_append(reading->edit, id, pairs, (uint32_t)pair_count);
@@ -378,14 +377,14 @@ static const struct pending *find_pending(const struct buf *all, struct stream_i
     return NULL;
 }
 
-static bool read_consumer(struct bytes *rest, uint8_t type, struct edit *edit,
+static bool read_consumer(struct bytes *rest, uint8_t format, struct edit *edit,
                           struct stream_group *group, const struct buf *all)
 {
     struct buf name = {0};
     uint64_t seen_ms, active_ms, count;
     bool is_valid = rdb_read_string(rest, &name) && rdb_read_le64(rest, &seen_ms);
     active_ms = is_valid ? seen_ms : 0;
-    is_valid = is_valid && (type != RDB_STREAM_3 || rdb_read_le64(rest, &active_ms)) &&
+    is_valid = is_valid && (format != RDB_STREAM_3 || rdb_read_le64(rest, &active_ms)) &&
                rdb_read_size(rest, &count) && stream_consumer_find(group, buf_bytes(&name)) == NULL;
     if (is_valid) {
         bool is_nobody = name.size == 0 && seen_ms == 0; /* see put_consumers */
@@ -407,59 +406,57 @@ static bool read_consumer(struct bytes *rest, uint8_t type, struct edit *edit,
     return is_valid;
 }
 
-static bool read_group(struct bytes *rest, uint8_t type, struct edit *edit)
+static bool read_group(struct bytes *rest, uint8_t format, struct edit *edit)
 {
     struct buf name = {0}, all = {0};
     struct stream_id last;
     uint64_t read = 0, consumers = 0;
     bool is_valid = rdb_read_string(rest, &name) && read_id_as_sizes(rest, &last) &&
-                    (type == RDB_STREAM || rdb_read_size(rest, &read)) &&
+                    (format == RDB_STREAM || rdb_read_size(rest, &read)) &&
                     stream_group_find(edit->value, buf_bytes(&name)) == NULL &&
                     read_pending(rest, &all) && rdb_read_size(rest, &consumers);
     struct stream_group *group = NULL;
-    if (is_valid && type == RDB_STREAM)
+    if (is_valid && format == RDB_STREAM)
         read = (uint64_t)stream_entries_read_at(edit->value, last);
     if (is_valid)
         group = stream_group_add(edit, buf_bytes(&name), last, (int64_t)read);
     for (; is_valid && consumers > 0; consumers--)
-        is_valid = read_consumer(rest, type, edit, group, &all);
+        is_valid = read_consumer(rest, format, edit, group, &all);
     is_valid = is_valid && group->pending.count == all.size / sizeof(struct pending);
     buf_free(&name);
     buf_free(&all);
     return is_valid;
 }
 
-static bool read_stream(struct bytes rest, uint8_t type, struct edit *edit)
+static bool read_stream(struct rdb_reader *reader, uint8_t format, struct edit *edit)
 {
+    struct bytes *rest = &reader->rest;
     struct stream_id last, first, max_deleted = {0};
     uint64_t count, added, groups;
-    if (!read_nodes(&rest, edit) || !rdb_read_size(&rest, &count) ||
-        !read_id_as_sizes(&rest, &last))
+    if (!read_nodes(rest, edit) || !rdb_read_size(rest, &count) || !read_id_as_sizes(rest, &last))
         return false;
     added = count;
-    if (type != RDB_STREAM &&
-        (!read_id_as_sizes(&rest, &first) || !read_id_as_sizes(&rest, &max_deleted) ||
-         !rdb_read_size(&rest, &added)))
+    if (format != RDB_STREAM &&
+        (!read_id_as_sizes(rest, &first) || !read_id_as_sizes(rest, &max_deleted) ||
+         !rdb_read_size(rest, &added)))
         return false;
     if (count != edit->value->count ||
         stream_id_compare(last, stream_info(edit->value).last_id) < 0 ||
-        !rdb_read_size(&rest, &groups))
+        !rdb_read_size(rest, &groups))
         return false;
     stream_set_ids(edit, last, added, max_deleted);
     for (; groups > 0; groups--) {
-        if (!read_group(&rest, type, edit))
+        if (!read_group(rest, format, edit))
             return false;
     }
-    return rest.size == 0;
+    return true;
 }
 
-struct value *restore_stream(uint8_t type, struct bytes rest, const struct type_env *env)
+static bool accepts(uint8_t format, struct bytes input)
 {
-    if (type != RDB_STREAM && type != RDB_STREAM_2 && type != RDB_STREAM_3)
-        return NULL;
-    struct edit edit = edit_begin_detached(TYPE_STREAM, env);
-    if (read_stream(rest, type, &edit))
-        return edit.value;
-    value_free(edit.value);
-    return NULL;
+    (void)input;
+    return format == RDB_STREAM || format == RDB_STREAM_2 || format == RDB_STREAM_3;
 }
+
+const struct rdb_codec stream_codec = {
+    .write = write_stream, .accepts = accepts, .read = read_stream};

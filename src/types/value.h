@@ -1,5 +1,6 @@
 /* The common part of lists, sets, sorted sets, hashes and streams (struct value), and the interface
- * that each of these types implements in its own file (struct type).
+ * that each of these types implements in its own folder (struct type). types/all/types.h has the
+ * functions for a value of any type.
  *
  * On disk (store/FORMAT.md), a small value is stored inline: its K row contains all elements, in at
  * most VALUE_INLINE_MAX bytes. A larger value gets an object id. Its K row contains only a head,
@@ -16,7 +17,9 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
-#include "keyspace/object.h"
+#include "types/registry.h"
+
+struct object;
 
 enum {
     VALUE_INLINE_MAX = 512,
@@ -34,6 +37,13 @@ struct value {
     uint8_t form;       /* form in memory: VALUE_FORM_HEAD, or a constant of the type */
     uint16_t flags;     /* each type defines its own flags */
 };
+
+/* Gives an inline value or a new head the object id of its element rows. */
+static inline void value_set_object_id(struct value *value, uint64_t object_id)
+{
+    ASSERT(value->object_id == 0);
+    value->object_id = object_id;
+}
 
 /* Settings for the functions of the types: the directives that limit the encodings, with the same
  * names, and the seed for the hashes of elements. The seed must be the same on every node and must
@@ -74,10 +84,6 @@ struct edit {
     uint64_t order;
 };
 
-/* Creates an empty value that belongs to no key yet, for example for the result of SINTERSTORE or
- * RESTORE, and begins an edit of it. The caller owns the value. */
-struct edit edit_begin_detached(enum object_type type, const struct type_env *env);
-
 /* edit_put_row puts one element row, and edit_delete_row deletes one: they append the change to the
  * open entry. If the value has no element rows, they do nothing. `element` is the part of the row
  * key after the object id. */
@@ -106,6 +112,13 @@ void value_encode_name(uint8_t prefix, struct bytes name, struct buf *element, s
 MUST_USE bool value_decode_name(struct bytes element, struct bytes row_value, uint8_t *prefix,
                                 struct bytes *name, struct bytes *rest);
 
+enum digest_scope {
+    /* For DEBUG DIGEST: only the elements. Two servers that have executed the same commands at
+     * different times have equal digests, so it includes no times and no consumer groups. */
+    DIGEST_ELEMENTS,
+    DIGEST_EVERYTHING, /* for tests: everything that the rows of the value contain */
+};
+
 /* The functions that each type implements. Functions without the parameter `env` may run on any
  * thread if no other thread uses the value. */
 struct type {
@@ -126,12 +139,12 @@ struct type {
 
     /* The K row of a value with element rows contains the object id, the count, and a last part
      * that the type defines. encode_head appends this last part, and decode_head reads it. Both are
-     * NULL if the type has no such part. create_head creates a value with VALUE_FORM_HEAD. The
-     * caller sets its object_id and count before it calls decode_head. decode_head returns false if
-     * the bytes are damaged. */
+     * NULL if the type has no such part. create_head creates a value with VALUE_FORM_HEAD and this
+     * count. The caller sets its object_id before it calls decode_head. decode_head returns false
+     * if the bytes are damaged. */
     void (*encode_head)(const struct value *value, struct buf *out);
     bool (*decode_head)(struct value *value, struct bytes bytes);
-    struct value *(*create_head)(void);
+    struct value *(*create_head)(uint32_t count);
 
     /* Appends the rows of all elements. The object_id must be set. */
     void (*emit)(const struct value *value, struct buf *rows);
@@ -152,42 +165,14 @@ struct type {
     int64_t (*due_ms)(const struct value *value);
     uint32_t (*expire)(struct edit *edit, int64_t now_ms);
 
-    /* Returns a hash of the content, which does not depend on the form. For tests. O(n). */
-    uint64_t (*digest)(const struct value *value);
+    /* Returns a hash of the content, which does not depend on the form. O(n). */
+    uint64_t (*digest)(const struct value *value, enum digest_scope scope);
 
     /* Asserts every invariant of the value. O(n). */
     void (*check)(const struct value *value);
 };
 
-/* The implementations of struct type, each in its own file. */
-extern const struct type list_type, set_type, zset_type, hash_type, stream_type;
-
-/* Returns the implementation of a type. Returns NULL for strings and for invalid numbers. */
-const struct type *type_of(uint8_t object_type);
-/* Returns the name of any type, including "string", and "none" for TYPE_NONE. */
-const char *type_name(uint8_t object_type);
-
-/* Finds a type by its name, ignoring case. Returns TYPE_NONE if there is no such type. */
-enum object_type type_by_name(struct bytes name);
-
-/* Returns an upper estimate of the size of all rows of the value. O(1). */
-uint64_t value_rows_size(const struct value *value);
-
-/* Returns the Unix time in ms before which no element of the value expires, or 0 if no element has
- * an expiry. */
-int64_t value_earliest_expiry_ms(const struct value *value);
-size_t value_memory(const struct value *value);
-void value_free(struct value *value); /* NULL is legal */
-
-/* Returns true if the value is empty and its type does not keep empty values. */
-bool value_must_be_deleted(const struct value *value);
-
-/* Appends the part of the K row that follows type, flags and expiry. It begins with the object id
- * if the value has one. */
-void value_encode(const struct value *value, struct buf *out);
-
-/* Decodes the part of the K row that follows type, flags, expiry and object id. Returns the
- * complete value if it is inline, and a value with VALUE_FORM_HEAD if it has element rows. Returns
- * NULL if the bytes are damaged. */
-struct value *value_decode(uint8_t object_type, uint64_t object_id, struct bytes bytes,
-                           const struct type_env *env);
+/* Declares list_type and the other implementations of struct type. */
+#define TYPE_DECLARATION(constant, number, implementation, codec)                                  \
+    extern const struct type implementation;
+DATA_TYPES(TYPE_DECLARATION, DATA_SKIP, DATA_SKIP)

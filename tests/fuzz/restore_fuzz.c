@@ -4,7 +4,7 @@
  *   input := 0 type:u8 body                     any bytes
  *          | sample:u8 (at:u8 how:u8 byte:u8)*  a sample with replaced, added or removed bytes */
 #include "rdb/rdb.h"
-#include "commands/generic/dump.h"
+#include "rdb_body.h"
 #include "rdb_samples.h"
 #include "types/value.h"
 
@@ -25,10 +25,10 @@ static bool is_same(const struct value *value, const struct value *again, struct
 {
     const struct type *type = type_of(value->type);
     if (value->type != TYPE_STREAM)
-        return type->digest(again) == type->digest(value);
-    struct dump_source source = {.type = TYPE_STREAM, .value = again};
+        return type->digest(again, DIGEST_EVERYTHING) == type->digest(value, DIGEST_EVERYTHING);
+    struct rdb_source source = {.value = again};
     struct buf out = {0};
-    dump_write(&source, &out);
+    rdb_write_payload(&source, &out);
     bool is_equal = bytes_equal(buf_bytes(&out), payload);
     buf_free(&out);
     return is_equal;
@@ -42,8 +42,8 @@ static void try_body(uint8_t type, struct bytes body)
     if (value == NULL)
         return;
     type_of(value->type)->check(value);
-    struct dump_source source = {.type = value->type, .value = value};
-    dump_write(&source, &out);
+    struct rdb_source source = {.value = value};
+    rdb_write_payload(&source, &out);
     env.hash_max_listpack_entries = env.zset_max_listpack_entries = 1;
     struct value *again = read(buf_bytes(&out), &env);
     ASSERT(again != NULL);

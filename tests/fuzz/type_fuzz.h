@@ -12,6 +12,7 @@
 #pragma once
 
 #include "type_box.h"
+#include "types/all/types.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -36,7 +37,8 @@ static void fuzz_inline(const struct type_fuzz *fuzz, struct bytes bytes)
     type->encode_inline(value, &out);
     ASSERT(out.size == type->inline_size(value));
     struct value *again = type->decode_inline(buf_bytes(&out), &fuzz->other);
-    ASSERT(again != NULL && type->digest(again) == type->digest(value));
+    ASSERT(again != NULL &&
+           type->digest(again, DIGEST_EVERYTHING) == type->digest(value, DIGEST_EVERYTHING));
     value_free(again);
     value_free(value);
     buf_free(&out);
@@ -74,7 +76,8 @@ static void fuzz_load(const struct type_fuzz *fuzz, struct bytes k_row, const st
     value_encode(value, &head);
     struct value *again =
         type_box_load(fuzz->type, bytes_of(head.data + 8, head.size - 8), &emitted, env);
-    ASSERT(again != NULL && type->digest(again) == type->digest(value));
+    ASSERT(again != NULL &&
+           type->digest(again, DIGEST_EVERYTHING) == type->digest(value, DIGEST_EVERYTHING));
     value_free(again);
     value_free(value);
     row_map_free(&emitted);

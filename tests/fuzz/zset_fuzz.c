@@ -7,6 +7,7 @@
  *            | 2 count:u8 (damage:u8 name_size:u8 name score:le64)*     element rows
  *   damage  := below 240: none; otherwise it is added to the first byte of the element */
 #include "base/assert.h"
+#include "types/all/types.h"
 #include "types/zset/zset.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -32,7 +33,8 @@ static void try_inline(struct bytes bytes, const struct type_env *env)
     zset_type.encode_inline(value, &out);
     ASSERT(out.size == zset_type.inline_size(value));
     struct value *again = zset_type.decode_inline(buf_bytes(&out), env);
-    ASSERT(again != NULL && zset_type.digest(again) == zset_type.digest(value));
+    ASSERT(again != NULL && zset_type.digest(again, DIGEST_EVERYTHING) ==
+                                zset_type.digest(value, DIGEST_EVERYTHING));
     zset_type.free(again);
     zset_type.free(value);
     buf_free(&out);
@@ -82,7 +84,7 @@ static uint32_t count_rows(struct bytes rest)
 
 static void try_rows(struct bytes rest, uint32_t count, const struct type_env *env)
 {
-    struct value *value = zset_type.create_head();
+    struct value *value = zset_type.create_head(0);
     struct buf element = {0};
     struct bytes row_value;
     bool is_good = true;
@@ -93,7 +95,7 @@ static void try_rows(struct bytes rest, uint32_t count, const struct type_env *e
         is_good = zset_type.load_row(&value, buf_bytes(&element), row_value, env);
     if (is_good && zset_type.finish_load(&value, env)) {
         zset_type.check(value);
-        (void)zset_type.digest(value);
+        (void)zset_type.digest(value, DIGEST_EVERYTHING);
     }
     zset_type.free(value);
     buf_free(&element);

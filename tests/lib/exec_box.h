@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "commands/all/register.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
 #include "exec/executor.h"

@@ -3,6 +3,7 @@
 #include "keyspace/head_row.h"
 #include "keyspace/slot.h"
 #include "codec/row_key.h"
+#include "types/all/types.h"
 
 void hot_box_load_begin(struct hot_box_load *load, struct hot *hot, struct keyspace *keyspace,
                         uint64_t order, struct bytes key, struct object *object, bool needs_value)

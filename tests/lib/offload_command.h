@@ -11,14 +11,14 @@
 
 struct offload_dump {
     struct offload_work work;
-    struct dump_source source;
+    struct rdb_source source;
     struct buf payload;
 };
 
 static void offload_dump_run(struct offload_work *work)
 {
     struct offload_dump *dump = CONTAINER_OF(work, struct offload_dump, work);
-    dump_write(&dump->source, &dump->payload);
+    rdb_write_payload(&dump->source, &dump->payload);
 }
 
 static void offload_dump_free(struct offload_work *work)

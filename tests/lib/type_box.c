@@ -1,5 +1,7 @@
 #include "type_box.h"
 
+#include "types/all/types.h"
+
 enum { OBJECT_ID_SIZE = 8, ROW_PREFIX = 1 + OBJECT_ID_SIZE };
 
 static void fold(struct type_box *box)
@@ -70,7 +72,8 @@ static void check_equal(const struct type_box *box, const struct value *other)
     ASSERT(other != NULL);
     box->type->check(other);
     ASSERT(other->count == box->value->count);
-    ASSERT(box->type->digest(other) == box->type->digest(box->value));
+    ASSERT(box->type->digest(other, DIGEST_EVERYTHING) ==
+           box->type->digest(box->value, DIGEST_EVERYTHING));
 }
 
 static void check_copy(const struct type_box *box)

@@ -14,6 +14,7 @@
 #include "admin/admin.h"
 #include "base/assert.h"
 #include "commands/acl_category.h"
+#include "commands/all/register.h"
 #include "commands/command.h"
 #include "commands/command_reply.h"
 #include "exec/exec.h"

@@ -11,6 +11,7 @@
 
 #include "base/prng.h"
 #include "type_box.h"
+#include "types/all/types.h"
 #include "types/hash/hash.h"
 
 enum { FIELDS = 300, TEXT_MAX = 1100 };

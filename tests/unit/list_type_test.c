@@ -12,6 +12,7 @@
 #include "base/endian.h"
 #include "base/prng.h"
 #include "type_box.h"
+#include "types/all/types.h"
 #include "types/list/list.h"
 
 enum { ITEMS_MAX = 600, TEXT_MAX = 9000, KINDS = 60 };

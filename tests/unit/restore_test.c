@@ -11,8 +11,8 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
-#include "rdb/packed.h"
-#include "commands/generic/dump.h"
+#include "rdb/reader.h"
+#include "rdb_body.h"
 #include "rdb_samples.h"
 
 static bool is_taken(uint8_t type, struct bytes body)
@@ -168,9 +168,7 @@ static bool is_list_of_empty_taken(uint32_t count)
 static void empty_elements_count_towards_the_size_of_a_value(void **state)
 {
     (void)state;
-    enum {
-        BEYOND = RESTORE_TEXT_MAX / RESTORE_PART_SIZE + 2
-    }; /* the last one that fits, and one more */
+    enum { BEYOND = RDB_TEXT_MAX / RDB_PART_SIZE + 2 }; /* the last one that fits, and one more */
     assert_true(is_list_of_empty_taken(1000));
     assert_false(is_list_of_empty_taken(BEYOND));
 }

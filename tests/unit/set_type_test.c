@@ -11,6 +11,7 @@
 
 #include "base/prng.h"
 #include "type_box.h"
+#include "types/all/types.h"
 #include "types/set/set.h"
 
 enum { NAMES = 400, NAME_MAX = 1100 };

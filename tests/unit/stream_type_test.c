@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "type_box.h"
+#include "types/all/types.h"
 #include "types/stream/stream.h"
 
 enum { ENTRIES_MAX = 4000, GROUPS = 2, CONSUMERS = 3, PRODUCERS = 3, MESSAGES = 12, STEPS = 1500 };

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "type_box.h"
+#include "types/all/types.h"
 #include "types/hash/hash.h"
 #include "types/list/list.h"
 #include "types/set/set.h"

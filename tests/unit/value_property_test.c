@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "commands/all/register.h"
 #include "commands/call_run.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
@@ -78,7 +79,7 @@ static uint64_t state_of(const struct object *object)
         return hash_bytes(string_value(object, scratch), 1);
     const struct value *value = object_tail_pointer(object);
     const struct type *type = type_of(object->type);
-    uint64_t state = type->digest(value) ^ value->count;
+    uint64_t state = type->digest(value, DIGEST_EVERYTHING) ^ value->count;
     type->check(value);
     if (type->encode_head == NULL || object->type == TYPE_HASH || object->type == TYPE_SET)
         return state;

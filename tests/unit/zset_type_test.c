@@ -13,6 +13,7 @@
 #include "base/endian.h"
 #include "base/prng.h"
 #include "row_map.h"
+#include "types/all/types.h"
 #include "types/zset/zset.h"
 
 enum { ID = 77, NAMES = 700, NAME_MAX = 1100, ROW_PREFIX = 9 };
@@ -222,12 +223,12 @@ static void check_equal(const struct value *a, const struct value *b)
 {
     zset_type.check(b);
     assert_int_equal(a->count, b->count);
-    assert_true(zset_type.digest(a) == zset_type.digest(b));
+    assert_true(zset_type.digest(a, DIGEST_EVERYTHING) == zset_type.digest(b, DIGEST_EVERYTHING));
 }
 
 static struct value *load(const struct row_map *rows, uint32_t count, const struct type_env *env)
 {
-    struct value *value = zset_type.create_head();
+    struct value *value = zset_type.create_head(0);
     value->object_id = ID;
     value->count = count;
     zset_type.begin_load(&value, env);

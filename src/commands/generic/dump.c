@@ -1,127 +1,22 @@
-/* DUMP. Values are written in the oldest formats, which every version of Redis can read. A hash
- * with expiring fields needs the newer format of Redis 7.4, which restore.c describes. */
+/* DUMP and RESTORE. rdb/value.h has the format of their payloads. */
 #include "commands/generic/dump.h"
 
-#include "base/endian.h"
-#include "rdb/rdb.h"
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
-#include "types/hash/hash.h"
-#include "types/list/list.h"
-#include "types/set/set.h"
-#include "types/string/string.h"
-#include "types/zset/zset.h"
 
-/* ---- writing ---- */
+/* ---- DUMP ---- */
 
-static void dump_list(const struct value *list, struct buf *out)
-{
-    struct list_walk walk = list_walk_begin(list, 0, false);
-    struct list_item item;
-    buf_append_u8(out, RDB_LIST);
-    rdb_put_size(out, list->count);
-    while (list_next(&walk, &item))
-        rdb_put_string(out, item.element);
-}
-
-static void dump_set(const struct value *set, struct buf *out)
-{
-    struct set_item item;
-    buf_append_u8(out, RDB_SET);
-    rdb_put_size(out, set->count);
-    for (uint64_t cursor = 0; set_next(set, &cursor, &item);)
-        rdb_put_string(out, item.member);
-}
-
-static void dump_zset(const struct value *zset, struct buf *out)
-{
-    struct zset_walk walk = zset_walk_begin(zset, 0, zset->count, true);
-    struct zset_item item;
-    buf_append_u8(out, RDB_ZSET_2);
-    rdb_put_size(out, zset->count);
-    while (zset_next(&walk, &item)) {
-        rdb_put_string(out, item.member);
-        rdb_put_double(out, item.score);
-    }
-}
-
-/* Returns the earliest expiry of all fields, or 0 if no field expires. value_earliest_expiry_ms
- * would return only a lower bound. */
-static int64_t earliest_expire_ms(const struct value *hash)
-{
-    int64_t earliest_ms = 0;
-    struct hash_item item;
-    if (value_earliest_expiry_ms(hash) == 0)
-        return 0;
-    for (uint64_t cursor = 0; hash_next(hash, &cursor, &item);) {
-        if (item.expire_ms != 0 && (earliest_ms == 0 || item.expire_ms < earliest_ms))
-            earliest_ms = item.expire_ms;
-    }
-    return earliest_ms;
-}
-
-static void dump_hash(const struct value *hash, struct buf *out)
-{
-    struct hash_item item;
-    int64_t earliest_ms = earliest_expire_ms(hash);
-    buf_append_u8(out, earliest_ms == 0 ? RDB_HASH : RDB_HASH_DUE);
-    if (earliest_ms != 0)
-        put_le64(buf_extend(out, 8), (uint64_t)earliest_ms);
-    rdb_put_size(out, hash->count);
-    for (uint64_t cursor = 0; hash_next(hash, &cursor, &item);) {
-        if (earliest_ms != 0)
-            rdb_put_size(out,
-                         item.expire_ms == 0 ? 0 : (uint64_t)(item.expire_ms - earliest_ms) + 1);
-        rdb_put_string(out, item.field);
-        rdb_put_string(out, item.value);
-    }
-}
-
-static void dump_value(const struct dump_source *source, struct buf *out)
-{
-    switch ((enum object_type)source->type) {
-    case TYPE_STRING:
-        buf_append_u8(out, RDB_STRING);
-        rdb_put_string(out, source->text);
-        return;
-    case TYPE_LIST:
-        dump_list(source->value, out);
-        return;
-    case TYPE_SET:
-        dump_set(source->value, out);
-        return;
-    case TYPE_ZSET:
-        dump_zset(source->value, out);
-        return;
-    case TYPE_HASH:
-        dump_hash(source->value, out);
-        return;
-    case TYPE_STREAM:
-        dump_stream(source->value, out);
-        return;
-    case TYPE_NONE:
-    case TYPE_COUNT:
-        break;
-    }
-    UNREACHABLE();
-}
-
-struct dump_source dump_source_of(const struct object *object, char *scratch)
+struct rdb_source dump_source_of(const struct object *object, char *scratch)
 {
     ASSERT(object->state == OBJECT_LOADED);
-    struct dump_source source = {.type = object->type};
     if (object->type == TYPE_STRING)
-        source.text = string_value(object, scratch);
-    else
-        source.value = object_tail_pointer(object);
-    return source;
+        return (struct rdb_source){.text = string_value(object, scratch)};
+    return (struct rdb_source){.value = object_tail_pointer(object)};
 }
 
-void dump_write(const struct dump_source *source, struct buf *out)
+size_t dump_source_size(const struct rdb_source *source)
 {
-    ASSERT(out->size == 0);
-    dump_value(source, out);
-    rdb_put_footer(out, out->data[0] == RDB_HASH_DUE ? RDB_VERSION_DUE : RDB_VERSION_WRITTEN);
+    return source->value != NULL ? value_memory(source->value) : source->text.size;
 }
 
 void generic_dump(struct call *c)
@@ -134,11 +29,114 @@ void generic_dump(struct call *c)
         reply_null(&c->reply);
         return;
     }
-    struct dump_source source = dump_source_of(object, scratch);
-    size_t size = source.value != NULL ? value_memory(source.value) : source.text.size;
-    if (!call_expect_work(c, size / BYTES_PER_WORK))
+    struct rdb_source source = dump_source_of(object, scratch);
+    if (!call_expect_work(c, dump_source_size(&source) / BYTES_PER_WORK))
         return;
-    dump_write(&source, &payload);
+    rdb_write_payload(&source, &payload);
     reply_bulk(&c->reply, buf_bytes(&payload));
     buf_free(&payload);
+}
+
+/* ---- RESTORE ---- */
+
+struct restore {
+    bool replaces, is_absolute;
+    int64_t ttl_ms;
+    int64_t idle_seconds;
+    int64_t use_counter; /* the option FREQ; -1: not given */
+};
+
+static bool parse_options(struct call *c, struct restore *restore)
+{
+    int idle_at = 0, freq_at = 0; /* IDLETIME and FREQ exclude each other */
+    *restore = (struct restore){.use_counter = -1};
+    for (int at = 4; at < c->argc; at++) {
+        bool has_more = at + 1 < c->argc;
+        if (call_is_word(c, at, "replace")) {
+            restore->replaces = true;
+        } else if (call_is_word(c, at, "absttl")) {
+            restore->is_absolute = true;
+        } else if (call_is_word(c, at, "idletime") && has_more && freq_at == 0) {
+            idle_at = at;
+            if (!call_parse_int(c, ++at, &restore->idle_seconds))
+                return false;
+            if (restore->idle_seconds < 0) {
+                call_error(c, "ERR Invalid IDLETIME value, must be >= 0");
+                return false;
+            }
+        } else if (call_is_word(c, at, "freq") && has_more && idle_at == 0) {
+            freq_at = at;
+            if (!call_parse_int(c, ++at, &restore->use_counter))
+                return false;
+            if (restore->use_counter < 0 || restore->use_counter > UINT8_MAX) {
+                call_error(c, "ERR Invalid FREQ value, must be >= 0 and <= 255");
+                return false;
+            }
+        } else {
+            call_error_syntax(c);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool parse_restore(struct call *c, struct restore *restore)
+{
+    if (!parse_options(c, restore))
+        return false;
+    if (!restore->replaces && call_find_head(c, c->argv[1]) != NULL) {
+        call_error(c, "BUSYKEY Target key name already exists.");
+        return false;
+    }
+    if (!call_parse_int(c, 2, &restore->ttl_ms))
+        return false;
+    if (restore->ttl_ms >= 0)
+        return true;
+    call_error(c, "ERR Invalid TTL value, must be >= 0");
+    return false;
+}
+
+/* Decodes the payload and sets the key, or replies an error. */
+static void store_payload(struct call *c, int64_t expire_ms)
+{
+    struct rdb_result result;
+    enum rdb_err err = rdb_read_payload(c->argv[3], c->types, &result);
+    struct bytes key = c->argv[1], text = buf_bytes(&result.text);
+    if (err == RDB_BAD_FOOTER) {
+        call_error(c, "ERR DUMP payload version or checksum are wrong");
+    } else if (err != RDB_OK) {
+        call_error(c, "ERR Bad data format");
+    } else if (result.value == NULL) {
+        if (call_check_entry_size(c, key.size + text.size))
+            call_set_string(c, key, text, expire_ms);
+    } else if (call_check_value_size(c, result.value)) {
+        call_set_value(c, key, rdb_result_take_value(&result), expire_ms);
+    }
+    rdb_result_free(&result);
+}
+
+void generic_restore(struct call *c)
+{
+    struct restore restore;
+    enum { ELEMENT_SIZE = 16 }; /* approximate size of a small element */
+    if (!parse_restore(c, &restore) || !call_expect_work(c, c->argv[3].size / ELEMENT_SIZE))
+        return;
+    int64_t expire_ms = restore.ttl_ms;
+    if (expire_ms != 0 && !restore.is_absolute &&
+        __builtin_add_overflow(expire_ms, c->now_ms, &expire_ms))
+        expire_ms = INT64_MAX;
+    bool is_replaced = call_find_head(c, c->argv[1]) != NULL;
+    store_payload(c, expire_ms);
+    if (c->has_failed)
+        return;
+    /* The key does not exist if its expiry has passed already. */
+    struct object *object = call_find_head(c, c->argv[1]);
+    if (object != NULL) {
+        call_set_use_counter(c, object, (int)restore.use_counter);
+        call_set_idle_seconds(c, object, restore.idle_seconds);
+    }
+    if (object != NULL && is_replaced)
+        call_notify(c, 'n', "new", c->argv[1]);
+    call_notify(c, 'g', "restore", c->argv[1]);
+    reply_ok(&c->reply);
 }

@@ -4,7 +4,6 @@
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/help.h"
-#include "commands/string/string_commands.h"
 #include "keyspace/hot.h"
 
 enum { EMBSTR_SIZE_MAX = 44 };

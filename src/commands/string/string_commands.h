@@ -49,10 +49,6 @@ uint32_t string_delex_key_flags(const struct bytes *argv, int argc);
 /* Replies the value as a bulk string, or nil if object is NULL. */
 void string_reply_value(struct call *c, const struct object *object);
 
-/* Returns the size of a string, or 0 if object is NULL. Only the head of the string must be in
- * memory. */
-size_t string_size(const struct object *object);
-
 /* Checks that a change of a part of the string at key argv[1] fits into the log entry. The change
  * writes `written` bytes, and the string grows from old_size to new_size. If the change does not
  * fit, replies an error and returns false. */

@@ -9,7 +9,7 @@
 /* Maximum size of the table. The event loop waits while the table is computed, so this also limits
  * the delay to about a third of a second. Redis has the same limit, because its table must not
  * exceed proto-max-bulk-len. */
-enum { LCS_TABLE_MAX = OBJECT_STRING_MAX };
+enum { LCS_TABLE_MAX = STRING_SIZE_MAX };
 
 struct lcs_options {
     bool wants_length;

@@ -3,18 +3,6 @@
 
 #include "commands/call.h"
 
-size_t string_size(const struct object *object)
-{
-    char scratch[STRING_INT_TEXT_MAX];
-    if (object == NULL)
-        return 0;
-    if (object->encoding != ENCODING_RAW)
-        return string_value(object, scratch).size;
-    /* The size is valid even if only the head is in memory. */
-    const struct string_raw *raw = object_tail_pointer(object);
-    return raw->size;
-}
-
 void string_strlen(struct call *c)
 {
     struct object *object;

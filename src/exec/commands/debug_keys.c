@@ -372,7 +372,7 @@ void debug_populate(struct call *c)
     const char *range_error = "ERR value is out of range, must be positive";
     int64_t count, size = 0;
     if (!call_parse_int_range(c, 2, 0, INT64_MAX, &count, range_error) ||
-        (c->argc > 4 && !call_parse_int_range(c, 4, 0, OBJECT_STRING_MAX, &size, range_error)))
+        (c->argc > 4 && !call_parse_int_range(c, 4, 0, STRING_SIZE_MAX, &size, range_error)))
         return;
     const char *refusal = find_populate_error(run);
     if (prefix.size > OBJECT_KEY_MAX - 32)

@@ -29,7 +29,7 @@ struct payload {
     /* A copy for the worker, which may continue after the request was freed. */
     struct buf owned_key;
     int64_t ttl_ms; /* remaining time to live; 0: the key does not expire */
-    struct dump_source source;
+    struct rdb_source source;
     /* The serialized value. The run serializes small values, the worker big ones. */
     struct buf bytes;
     bool is_stored; /* The target server has stored the key. */
@@ -56,10 +56,9 @@ struct migration {
 };
 
 /* Returns true if the worker thread may read the value in hot memory (exec/run/offload.h). */
-static bool is_big(const struct dump_source *source)
+static bool is_big(const struct rdb_source *source)
 {
-    size_t size = source->value != NULL ? value_memory(source->value) : source->text.size;
-    return size >= HOT_GARBAGE_SIZE;
+    return dump_source_size(source) >= HOT_GARBAGE_SIZE;
 }
 
 /* Frees the migration. Called on the loop thread, after the run has ended or the worker thread has
@@ -107,7 +106,7 @@ static void append_restore_command(const struct migration *migration, struct pay
 {
     ASSERT(payload->bytes.size > 0 || is_big(&payload->source));
     if (payload->bytes.size == 0)
-        dump_write(&payload->source, &payload->bytes);
+        rdb_write_payload(&payload->source, &payload->bytes);
     ASSERT(payload->bytes.size > 0);
     reply_array(out, migration->replaces ? 5 : 4);
     reply_bulk_string(out, "RESTORE");
@@ -305,7 +304,7 @@ static void prepare_payload(struct call *c, struct migration *migration, struct 
     if (expire_ms != 0)
         payload->ttl_ms = expire_ms > c->now_ms ? expire_ms - c->now_ms : 1;
     if (!is_big(&payload->source))
-        dump_write(&payload->source, &payload->bytes);
+        rdb_write_payload(&payload->source, &payload->bytes);
 }
 
 /* Prepares all existing keys for the worker, which reads big values in hot memory. These values

@@ -439,8 +439,7 @@ static void start_element_read(struct load *load, uint64_t object_id)
 static void start_string_read(struct load *load, uint64_t object_id, uint64_t size)
 {
     ASSERT(size <= UINT32_MAX && load->body.raw == NULL && load->body.value == NULL);
-    load->body.raw = string_raw_new(bytes_of(NULL, 0), size);
-    load->body.raw->size = (uint32_t)size;
+    load->body.raw = string_raw_new_zeros(size);
     start_element_read(load, object_id);
 }
 
@@ -747,8 +746,7 @@ static struct load *start_string_part_read(struct exec_shard *es, struct keyspac
     size_t end = (size_t)end_chunk * STRING_CHUNK_SIZE;
     ASSERT(begin <= from && to <= end && begin < head->size);
     size_t size = (end < head->size ? end : head->size) - begin;
-    load->body.raw = string_raw_new(bytes_of(NULL, 0), size);
-    load->body.raw->size = (uint32_t)size;
+    load->body.raw = string_raw_new_zeros(size);
     load->reads_body = true;
     watch_add(es->watches, &load->watches, &load->is_part_stale, keyspace->database,
               object_key(object), false);

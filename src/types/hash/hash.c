@@ -58,9 +58,11 @@ static struct value *create(const struct type_env *env)
     return &hash->value;
 }
 
-static struct value *create_head(void)
+static struct value *create_head(uint32_t count)
 {
-    return &hash_new(VALUE_FORM_HEAD)->value;
+    struct hash *hash = hash_new(VALUE_FORM_HEAD);
+    hash->value.count = count;
+    return &hash->value;
 }
 
 static bool is_packed(const struct hash *hash)
@@ -493,7 +495,7 @@ static bool expire_earliest_field(struct edit *edit)
         elements_remove(table->elements, element);
         delete_row(edit, element_key(element));
         element_free(element);
-        edit->value->count--;
+        as_hash(edit->value)->value.count--;
     }
     due_item_free(&due);
     return is_due;
@@ -754,12 +756,14 @@ static struct value *copy(const struct value *value)
     return &twin->value;
 }
 
-static uint64_t compute_digest(const struct value *value)
+static uint64_t compute_digest(const struct value *value, enum digest_scope scope)
 {
     struct hash_item item;
     uint64_t sum = 0;
-    for (uint64_t cursor = 0; hash_next(value, &cursor, &item);)
-        sum += hash_bytes(item.field, hash_bytes(item.value, (uint64_t)item.expire_ms));
+    for (uint64_t cursor = 0; hash_next(value, &cursor, &item);) {
+        int64_t expiry = scope == DIGEST_EVERYTHING ? item.expire_ms : item.expire_ms != 0;
+        sum += hash_bytes(item.field, hash_bytes(item.value, (uint64_t)expiry));
+    }
     return sum;
 }
 

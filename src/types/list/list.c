@@ -48,9 +48,11 @@ static struct value *create(const struct type_env *env)
     return &list->value;
 }
 
-static struct value *create_head(void)
+static struct value *create_head(uint32_t count)
 {
-    return &list_new(VALUE_FORM_HEAD)->value;
+    struct list_value *list = list_new(VALUE_FORM_HEAD);
+    list->value.count = count;
+    return &list->value;
 }
 
 static void free_list(struct value *value)
@@ -185,7 +187,7 @@ static void convert_list_for_element(struct edit *edit, struct bytes element)
 static void update_encoding_name(struct edit *edit)
 {
     struct value *value = edit->value;
-    const struct list_value *list = as_list(value);
+    struct list_value *list = as_list(value);
     size_t size = value->form == FORM_PACK ? pack_size(list->pack) : list->nodes->size;
     bool is_over =
         size > list_node_size_max(edit->env) || value->count > list_node_count_max(edit->env);
@@ -193,9 +195,9 @@ static void update_encoding_name(struct edit *edit)
     small_max /= edit->env->list_max_listpack_size < 0 ? 2 : 1;
     bool is_small = size <= small_max && value->count <= list_node_count_max(edit->env) / 2;
     if (is_over)
-        value->flags |= FLAG_QUICKLIST;
+        list->value.flags |= FLAG_QUICKLIST;
     else if (is_small)
-        value->flags &= (uint16_t)~FLAG_QUICKLIST;
+        list->value.flags &= (uint16_t)~FLAG_QUICKLIST;
 }
 
 /* ---- changing ---- */
@@ -509,8 +511,9 @@ static struct value *copy(const struct value *value)
     return &twin->value;
 }
 
-static uint64_t compute_digest(const struct value *value)
+static uint64_t compute_digest(const struct value *value, enum digest_scope scope)
 {
+    (void)scope;
     struct list_walk walk = list_walk_begin(value, 0, false);
     struct list_item item;
     uint64_t hash = value->count;

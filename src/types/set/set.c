@@ -53,9 +53,11 @@ static struct value *create(const struct type_env *env)
     return &set->value;
 }
 
-static struct value *create_head(void)
+static struct value *create_head(uint32_t count)
 {
-    return &set_new(VALUE_FORM_HEAD)->value;
+    struct set *set = set_new(VALUE_FORM_HEAD);
+    set->value.count = count;
+    return &set->value;
 }
 
 static void free_members(struct set *set)
@@ -540,8 +542,9 @@ static struct value *copy(const struct value *value)
     return &twin->value;
 }
 
-static uint64_t compute_digest(const struct value *value)
+static uint64_t compute_digest(const struct value *value, enum digest_scope scope)
 {
+    (void)scope;
     struct set_item item;
     uint64_t sum = 0;
     for (uint64_t cursor = 0; set_next(value, &cursor, &item);)

@@ -262,11 +262,12 @@ static void encode_head(const struct value *value, struct buf *out)
         message_history_encode_head(stream->history, is_head, out);
 }
 
-static struct value *create_head(void)
+static struct value *create_head(uint32_t count)
 {
-    struct value *value = stream_create(NULL);
-    value->form = VALUE_FORM_HEAD;
-    return value;
+    struct stream *stream = as_stream(stream_create(NULL));
+    stream->value.form = VALUE_FORM_HEAD;
+    stream->value.count = count;
+    return &stream->value;
 }
 
 static bool decode_head(struct value *value, struct bytes bytes)
@@ -508,13 +509,11 @@ static uint64_t digest_group(const struct stream_group *group, uint64_t hash)
     return hash ^ (uint64_t)group->entries_read;
 }
 
-static uint64_t compute_digest(const struct value *value)
+static uint64_t digest_entries(const struct value *value)
 {
-    const struct stream *stream = as_stream(value);
     struct stream_walk walk = stream_walk_begin(value, (struct stream_id){0}, STREAM_ID_MAX, false);
     struct stream_entry entry;
-    uint64_t hash =
-        digest_id(stream->last_id, digest_id(stream->max_deleted_id, stream->entries_added));
+    uint64_t hash = value->count;
     while (stream_next(&walk, &entry)) {
         hash = digest_id(entry.id, hash);
         for (uint32_t i = entry.pair_count; i > 0; i--) {
@@ -523,6 +522,17 @@ static uint64_t compute_digest(const struct value *value)
             hash = hash_bytes(field.bytes, hash_bytes(text.bytes, hash));
         }
     }
+    return hash;
+}
+
+static uint64_t compute_digest(const struct value *value, enum digest_scope scope)
+{
+    const struct stream *stream = as_stream(value);
+    uint64_t hash = digest_entries(value);
+    if (scope == DIGEST_ELEMENTS)
+        return hash;
+    hash = hash_bytes(bytes_of(&stream->entries_added, sizeof(stream->entries_added)), hash);
+    hash = digest_id(stream->last_id, digest_id(stream->max_deleted_id, hash));
     for (uint32_t i = 0; i < stream->group_count; i++)
         hash = digest_group(stream->groups[i], hash);
     return hash ^ message_history_digest(stream->history);

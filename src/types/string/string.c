@@ -4,7 +4,6 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
-#include "base/number.h"
 #include "codec/rows.h"
 
 enum {
@@ -14,31 +13,6 @@ enum {
      * the new buffer consists of new pages, which the kernel fills with zeros. */
     LARGE_GAP_SIZE = 1 << 20,
 };
-
-struct bytes string_value(const struct object *object, char *scratch)
-{
-    ASSERT(object->type == TYPE_STRING && object->state == OBJECT_LOADED);
-    if (object->encoding == ENCODING_EMBEDDED)
-        return bytes_of(object_tail_const(object), object->value_size);
-    if (object->encoding == ENCODING_INT) {
-        int64_t value;
-        memcpy(&value, object_tail_const(object), sizeof(value));
-        return bytes_of(scratch, number_format_i64(scratch, value));
-    }
-    ASSERT(object->encoding == ENCODING_RAW);
-    const struct string_raw *raw = object_tail_pointer(object);
-    return bytes_of(raw->data, raw->size);
-}
-
-bool string_to_int(const struct object *object, int64_t *value)
-{
-    if (object->encoding == ENCODING_INT) {
-        memcpy(value, object_tail_const(object), sizeof(*value));
-        return true;
-    }
-    char scratch[STRING_INT_TEXT_MAX];
-    return number_parse_i64(string_value(object, scratch), value);
-}
 
 struct string_raw *string_raw_new(struct bytes value, size_t capacity)
 {
@@ -50,6 +24,38 @@ struct string_raw *string_raw_new(struct bytes value, size_t capacity)
     if (value.size > 0)
         memcpy(raw->data, value.data, value.size);
     return raw;
+}
+
+struct string_raw *string_raw_new_zeros(size_t size)
+{
+    struct string_raw *raw = string_raw_new(bytes_of(NULL, 0), size);
+    raw->size = (uint32_t)size;
+    return raw;
+}
+
+struct string_raw *string_raw_new_head(size_t size)
+{
+    ASSERT(size <= UINT32_MAX);
+    struct string_raw *raw = mem_zero(sizeof(*raw));
+    raw->size = (uint32_t)size;
+    return raw;
+}
+
+void string_raw_set_stored(struct string_raw *raw, uint64_t object_id)
+{
+    raw->object_id = object_id;
+    raw->logged_size = raw->size;
+}
+
+void string_raw_set_object_id(struct string_raw *raw, uint64_t object_id)
+{
+    ASSERT(raw->object_id == 0 && raw->logged_size == 0);
+    raw->object_id = object_id;
+}
+
+void string_raw_set_moved_data(struct string_raw *raw, uint8_t *data)
+{
+    raw->data = data;
 }
 
 void string_raw_free(struct string_raw *raw)
@@ -135,7 +141,7 @@ static void remember_gap(struct string_raw *raw, size_t offset, size_t end)
 
 void string_raw_write(struct string_raw *raw, size_t offset, struct bytes bytes)
 {
-    ASSERT(offset <= OBJECT_STRING_MAX && bytes.size <= OBJECT_STRING_MAX - offset);
+    ASSERT(offset <= STRING_SIZE_MAX && bytes.size <= STRING_SIZE_MAX - offset);
     ASSERT(raw->data != NULL);
     size_t end = offset + bytes.size;
     size_t changed_from = offset < raw->size ? offset : raw->size;

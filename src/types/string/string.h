@@ -8,16 +8,15 @@
  *   string := bytes                                   (inline)
  *           | size:le64                               (chunked; preceded by the object id)
  *
- * The functions that change a value maintain its size, encoding and dirty chunks. They never move
- * the object. If a change needs a larger object, the functions of keyspace/hot.h move the object
- * first. */
+ * This file implements the separate buffer and its rows. The other two forms are part of the object
+ * of the key (keyspace/object.h), so strings have no struct type. */
 #pragma once
 
 #include "base/assert.h"
 #include "base/buf.h"
-#include "keyspace/object.h"
 
 enum {
+    STRING_SIZE_MAX = 512 * 1024 * 1024,
     STRING_INLINE_MAX = 2048,
     STRING_CHUNK_SIZE = 4096,
     STRING_EMBEDDED_MAX = 1024, /* longer values get a separate buffer */
@@ -43,19 +42,25 @@ struct string_raw {
 
 _Static_assert(sizeof(struct string_raw) == 48, "one more byte would cost 16 for each value");
 
-/* Returns the value as bytes. If the value is stored as an integer, writes it to `scratch`
- * (STRING_INT_TEXT_MAX bytes) as decimal text, and the result points to `scratch`. The object must
- * be in state OBJECT_LOADED. */
-struct bytes string_value(const struct object *object, char *scratch);
-
-/* Reads the value as an integer. Returns false if the value is not the canonical decimal of an
- * int64. O(1), because a text that is too long for an int64 is not parsed. */
-bool string_to_int(const struct object *object, int64_t *value);
-
 /* Allocates a buffer of at least `capacity` bytes and copies the value into it. If the value is
  * empty, the buffer is filled with zeros up to `capacity`. */
 struct string_raw *string_raw_new(struct bytes value, size_t capacity);
 void string_raw_free(struct string_raw *raw); /* NULL is legal */
+
+/* Allocates a string of `size` zeros, into which string_raw_load_chunk copies rows. */
+struct string_raw *string_raw_new_zeros(size_t size);
+
+/* Allocates a string of which only the size is loaded. */
+struct string_raw *string_raw_new_head(size_t size);
+
+/* Records that the complete string is stored in the chunk rows of this object id. */
+void string_raw_set_stored(struct string_raw *raw, uint64_t object_id);
+
+/* Gives a string that has no chunk rows yet the object id for them. */
+void string_raw_set_object_id(struct string_raw *raw, uint64_t object_id);
+
+/* Records that the caller has moved the allocation raw->data to another address. */
+void string_raw_set_moved_data(struct string_raw *raw, uint8_t *data);
 
 /* Writes bytes at an offset and marks the changed chunks. If the offset is beyond the end of the
  * value, fills the gap with zeros. */
@@ -75,9 +80,8 @@ void string_raw_append_changed_chunks(struct string_raw *raw, struct buf *rows);
  * string_raw. */
 void string_raw_append_deletes(uint64_t object_id, uint32_t logged_size, struct buf *rows);
 
-/* Copies one chunk row into a value that is being loaded. Before the first row, the caller has
- * allocated the buffer with its final size and filled it with zeros. Returns false if the row does
- * not fit (damage, L11). */
+/* Copies one chunk row into a string from string_raw_new_zeros. Returns false if the row does not
+ * fit (damage, L11). */
 MUST_USE bool string_raw_load_chunk(struct string_raw *raw, struct bytes element,
                                     struct bytes value);
 

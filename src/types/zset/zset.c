@@ -56,9 +56,11 @@ static struct value *create(const struct type_env *env)
     return &zset->value;
 }
 
-static struct value *create_head(void)
+static struct value *create_head(uint32_t count)
 {
-    return &zset_new(VALUE_FORM_HEAD)->value;
+    struct zset *zset = zset_new(VALUE_FORM_HEAD);
+    zset->value.count = count;
+    return &zset->value;
 }
 
 static void free_table(struct zset_table *table)
@@ -690,8 +692,9 @@ static struct value *copy(const struct value *value)
     return &twin->value;
 }
 
-static uint64_t compute_digest(const struct value *value)
+static uint64_t compute_digest(const struct value *value, enum digest_scope scope)
 {
+    (void)scope;
     struct zset_walk walk = zset_walk_begin(value, 0, value->count, false);
     struct zset_item item;
     uint64_t hash = value->count;

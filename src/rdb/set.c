@@ -1,0 +1,65 @@
+/* Sets in the formats of Redis: plain members, a listpack, or an array of integers. */
+#include "base/endian.h"
+#include "base/number.h"
+#include "rdb/codec.h"
+#include "types/set/set.h"
+
+static uint8_t write_set(const struct value *set, struct buf *out)
+{
+    struct set_item item;
+    rdb_put_size(out, set->count);
+    for (uint64_t cursor = 0; set_next(set, &cursor, &item);)
+        rdb_put_string(out, item.member);
+    return RDB_SET;
+}
+
+static bool read_members(struct rdb_reader *reader, struct edit *edit)
+{
+    set_reserve(edit, reader->left);
+    while (rdb_read_part(reader)) {
+        if (!set_add(edit, buf_bytes(&reader->part)))
+            return false;
+    }
+    return rdb_has_read_all_parts(reader);
+}
+
+/* Reads a set of integers: a string that contains encoding:le32 count:le32 and the integers. */
+static bool read_intset(struct rdb_reader *reader, struct edit *edit)
+{
+    struct bytes set, head;
+    if (!rdb_read_string(&reader->rest, &reader->part))
+        return false;
+    set = buf_bytes(&reader->part);
+    if (!rdb_read_bytes(&set, 8, &head))
+        return false;
+    uint32_t width = get_le32(head.data), count = get_le32(head.data + 4);
+    if ((width != 2 && width != 4 && width != 8) || count == 0 || set.size != (size_t)count * width)
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        const uint8_t *at = set.data + (size_t)i * width;
+        int64_t value = width == 2   ? (int16_t)get_le16(at)
+                        : width == 4 ? (int32_t)get_le32(at)
+                                     : (int64_t)get_le64(at);
+        char text[NUMBER_INTEGER_SIZE_MAX];
+        if (!set_add(edit, bytes_of(text, number_format_i64(text, value))))
+            return false;
+    }
+    return true;
+}
+
+static bool read_set(struct rdb_reader *reader, uint8_t format, struct edit *edit)
+{
+    if (format == RDB_SET_INTSET)
+        return read_intset(reader, edit);
+    bool has_begun = format == RDB_SET ? rdb_begin_plain_parts(reader, 1)
+                                       : rdb_begin_packed_parts(reader, PACKED_LISTPACK);
+    return has_begun && read_members(reader, edit);
+}
+
+static bool accepts(uint8_t format, struct bytes input)
+{
+    (void)input;
+    return format == RDB_SET || format == RDB_SET_INTSET || format == RDB_SET_LISTPACK;
+}
+
+const struct rdb_codec set_codec = {.write = write_set, .accepts = accepts, .read = read_set};
