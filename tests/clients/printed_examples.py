@@ -38,7 +38,7 @@ if INSIDE not in os.environ:
 
 import readme  # noqa: E402
 from programs import check_node_packages, find  # noqa: E402
-from quoin import ROOT, main, program, same, test, wait_for  # noqa: E402
+from quoin import ROOT, builds_cluster, main, program, same, test, wait_for  # noqa: E402
 from resp import Client  # noqa: E402
 
 ADDRESSES = ("10.0.0.1", "10.0.0.2", "10.0.0.3")
@@ -53,6 +53,7 @@ class Terminal:
     """A directory that looks like the top of the project after `make`, and a shell in it."""
 
     def __init__(self, directory):
+        builds_cluster()  # the examples start their servers as they are printed
         self.directory = directory
         self.servers = []  # (command, process, path of its output)
         inspect = os.path.join(ROOT, os.environ.get("QUOIN_INSPECT", "utils/quoin-inspect"))

@@ -9,6 +9,7 @@ because the nodes balance their leaderships.
 """
 
 import os
+import shutil
 import time
 
 from resp import Client, ConnectionClosed, Error
@@ -18,7 +19,7 @@ LEADERS = (2, 3, FRONT)
 LEADER_SECONDS = 30
 # What names a resource of one process; the other nodes start without it.
 OF_ONE_PROCESS = ("unixsocket", "tls-port", "pidfile", "logfile", "bind", "daemonize", "supervised",
-                  "aclfile")
+                  "syslog-enabled")
 
 
 class BuildsCluster(BaseException):
@@ -48,6 +49,8 @@ class Companions:
             self.servers[node] = self.make_server(
                 *without_own_resources(self.front.words), *self.words(node), directory=directory,
                 port=self.ports[node][0], counting=self.front.counting, start=False, **directives)
+            if self.front.file:
+                self.servers[node].file = shutil.copy(self.front.file, directory)
             self.servers[node].start(wait=False)
         return self.words(FRONT)
 

@@ -308,8 +308,7 @@ def config_rewrite_keeps_what_was_set(_):
         with open(path, "w") as file:
             file.write("# a comment of mine\ntimeout 5\n\nmaxclients 100\n")
         server.words = []
-        original = server.command
-        server.command = lambda port: [original(port)[0], path] + original(port)[1:]
+        server.file = path
         server.start()
         with server.client() as client:
             asks(client, ("CONFIG GET maxclients", [b"maxclients", b"100"]),

@@ -39,7 +39,8 @@ def idle_clients_cannot_take_the_files_that_the_server_needs(_):
     with FewDescriptors(wal_segment_size="1mb", flush_bytes="1mb") as server:
         first = server.client()
         most = int(first("CONFIG", "GET", "maxclients")[1])
-        assert 500 < most < LIMIT, most
+        # A member of a cluster also reserves descriptors for the links to other nodes.
+        assert (300 if server.companions else 500) < most < LIMIT, most
         assert f"maxclients has been reduced from 10000 to {most}" in server.log(), server.log()
         others = [server.client() for _ in range(1100)]
         refused = [text for text in map(said, others) if text != b"PONG"]

@@ -12,7 +12,7 @@ import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import ROOT, free_port, main, program, same, test  # noqa: E402
+from quoin import ROOT, builds_cluster, free_port, main, program, same, test  # noqa: E402
 from resp import Client  # noqa: E402
 
 TOOL = os.path.join(ROOT, "utils/local-cluster")
@@ -23,6 +23,7 @@ class Bench:
     """A directory and ports of its own for the tool; whatever it started is stopped at the end."""
 
     def __init__(self, count=1, server=None, **env):
+        builds_cluster()
         self.root = tempfile.mkdtemp(prefix="quoin-test-")
         self.directory = os.path.join(self.root, "cluster")
         self.port = consecutive_ports(count)

@@ -48,26 +48,25 @@ def int_and_term_stop_the_server_and_other_signals_do_not(_):
             same(server.wait_until_ended(), 0)
 
 
-def start_daemon(directory, *words):
-    """Starts a server that goes to the background. Returns its port and its process id."""
-    with Server(start=False, directory=directory) as server:
-        pidfile = os.path.join(directory, "server.pid")
-        server.words = ["--daemonize", "yes", "--pidfile", pidfile,
-                        "--logfile", os.path.join(directory, "daemon.log"), *words]
-        server.port = 20000 + os.getpid() % 9000
-        server.start(wait=False)
-        same(server.process.wait(10), 0)
-        wait_for(lambda: os.path.exists(pidfile) and os.path.getsize(pidfile) > 0)
-        with open(pidfile) as file:
-            return server.port, int(file.read())
+def start_daemon(server):
+    """Starts the server so that it goes to the background. Returns its process id."""
+    pidfile = os.path.join(server.directory, "server.pid")
+    server.words = ["--daemonize", "yes", "--pidfile", pidfile,
+                    "--logfile", os.path.join(server.directory, "daemon.log")]
+    server.start(wait=False)
+    same(server.process.wait(10), 0)
+    wait_for(lambda: os.path.exists(pidfile) and os.path.getsize(pidfile) > 0)
+    with open(pidfile) as file:
+        return int(file.read())
 
 
 @test(only="quoin")
 def a_daemon_has_a_pidfile_and_a_log_until_it_stops(_):
-    with tempfile.TemporaryDirectory() as directory:
-        port, pid = start_daemon(directory)
+    with Server(start=False) as server:
+        directory, pid = server.directory, start_daemon(server)
         try:
-            with Client(port) as r:
+            with server.client() as r:
+                wait_for(lambda: parse_info(r("INFO", "persistence"))["loading"] == "0")
                 same(parse_info(r("INFO", "server"))["process_id"], str(pid))
                 asks(r, ("CONFIG GET daemonize", [b"daemonize", b"yes"]), ("SET a 1", "OK"))
             same(os.getsid(pid), pid)
@@ -101,12 +100,13 @@ def syslog_receives_the_lines_of_the_log(_):
         system_log.settimeout(30)
         try:
             with Server("--syslog-enabled", "yes", "--syslog-ident", "my-store",
-                        "--syslog-facility", "local3") as server:
+                        "--syslog-facility", "local3", start=False) as server:
+                server.start(wait=False)  # it blocks when ten lines are unread
                 line = system_log.recv(2000).decode()
                 # 19 is local3, 5 is notice.
                 assert line.startswith(f"<{19 * 8 + 5}>"), line
                 assert f"my-store[{server.pid}]: quoin" in line, line
-                assert "is starting" in server.log()
+                wait_for(lambda: "is starting" in server.log())
         finally:
             os.unlink(SYSTEM_LOG)
 
@@ -120,7 +120,7 @@ def upstart_continues_the_server_when_it_is_ready(_):
             wait_for(lambda: state_of(server.pid) == "T")
             os.kill(server.pid, signal.SIGCONT)
             wait_for(lambda: "Ready to accept connections" in server.log())
-            port = int(server.log().split("on port ")[1].split(",")[0])
+            port = int(server.log().split("connections on port ")[1].split(",")[0])
             with Client(port) as r:
                 same(parse_info(r("INFO", "server"))["process_supervised"], "upstart")
             same(server.stop(), 0)

@@ -77,6 +77,7 @@ def with_resp2_a_subscriber_may_only_do_so_much(r, s):
 def no_pattern_matches_the_empty_channel(r, s):
     subscribe(s, "PSUBSCRIBE", "*")
     same((r("PUBLISH", "", "x"), r("PUBLISH", "a", "x")), (0, 1))
+    same(s.read(), [b"pmessage", b"*", b"a", b"x"])
     subscribe(s, "SUBSCRIBE", "")
     same((r("PUBLISH", "", "x"), r("PUBSUB", "CHANNELS"), r("PUBSUB", "CHANNELS", "*")),
          (1, [b""], []))

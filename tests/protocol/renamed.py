@@ -21,8 +21,7 @@ def start_with(server, text):
     path = os.path.join(server.directory, "test.conf")
     with open(path, "w") as file:
         file.write(text)
-    original = server.command
-    server.command = lambda port: [original(port)[0], path] + original(port)[1:]
+    server.file = path
     server.start()
     return path
 

@@ -358,8 +358,7 @@ def the_settings_are_saved_and_used_after_a_restart(_):
         file.write("timeout 0\n")
     port = free_port()
     with Server(port=port, start=False) as server:
-        command = server.command
-        server.command = lambda port: [command(port)[0], path, *command(port)[1:]]
+        server.file = path
         server.start()
         values = directives()
         words = [str(word) for name, value in values.items()

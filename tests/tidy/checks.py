@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 from collections import Counter
 
+from differences import single_node_tests_name_a_difference
 from documents import documents_are_short, links_have_a_target, names_in_documents_exist
 from promises import promises_name_their_tests
 from structure import STRUCTURE_CHECKS
@@ -354,6 +355,7 @@ CHECKS = [
     tests_are_named_as_sentences,
     sources_are_formatted,
     promises_name_their_tests,
+    single_node_tests_name_a_difference,
     documents_are_short,
     links_have_a_target,
     names_in_documents_exist,
