@@ -1,6 +1,6 @@
 #include "admin/memory_report.h"
 
-#include "exec/records/script_changes.h"
+#include "exec/records/stored_scripts.h"
 #include "script/engine.h"
 #include "server/commands/function_commands.h"
 
@@ -190,7 +190,7 @@ static void collect_scripts(void *context, struct metric_output *out)
     struct exec *exec = report->cluster->exec;
     metrics_put(out,
                 &(struct script_values){.memory = script_engine_memory(exec_script_engine(exec)),
-                                        .scripts = exec_stored_script_count(exec),
+                                        .scripts = stored_scripts_count(exec_stored_scripts(exec)),
                                         .counts = function_count_all(report->server)});
 }
 

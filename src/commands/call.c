@@ -520,7 +520,7 @@ void call_rename(struct call *c, struct bytes from, struct bytes to)
     call_notify(c, 'n', "new", to);
 }
 
-static void finish_record_change(struct call *c, size_t size)
+void call_note_record_changes(struct call *c, size_t size)
 {
     hot_add_open_size(c->shard.hot, size);
     finish_change(c);
@@ -537,7 +537,7 @@ bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes d
         return false;
     records_put(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name,
                 data);
-    finish_record_change(c, name.size + data.size);
+    call_note_record_changes(c, name.size + data.size);
     return true;
 }
 
@@ -545,7 +545,7 @@ void call_delete_record(struct call *c, int kind, struct bytes name)
 {
     ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
     records_delete(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name);
-    finish_record_change(c, name.size);
+    call_note_record_changes(c, name.size);
 }
 
 /* Commands report their events without checking whether the change was made. */

@@ -390,6 +390,8 @@ void call_set_awaited_group(struct call *c, struct bytes group, bool claims);
  * deleted record must exist. */
 bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data);
 void call_delete_record(struct call *c, int kind, struct bytes name);
+/* For a command that has changed the records itself, and so added `size` bytes to the entry. */
+void call_note_record_changes(struct call *c, size_t size);
 
 /* Reports a keyspace event. A command calls this once for each event that it causes. event_class is
  * one of the letters "g$lshzxetmdn" of the directive notify-keyspace-events. */

@@ -64,6 +64,8 @@ enum command_run {
     /* With RUN_LOCAL: affects only its own connection, and need not wait for its earlier writes. */
     RUN_UNORDERED = 1 << 20,
     RUN_EXTERNAL = 1 << 21, /* changes other servers, like MIGRATE */
+    /* A request of a node, not of a client. It is not counted, paused or confirmed. */
+    RUN_INTERNAL = 1 << 22,
 };
 
 /* Properties for which other components treat a few commands specially. No component compares the

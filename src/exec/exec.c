@@ -8,7 +8,6 @@
 #include "exec/run/lend.h"
 #include "exec/state/load.h"
 #include "exec/run/offload.h"
-#include "exec/records/script_queue.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/run/suspend.h"
 #include "keyspace/records.h"
@@ -124,6 +123,20 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
 
 /* ---- creating and freeing an exec ---- */
 
+static void update_libraries(void *exec)
+{
+    exec_update_libraries(exec);
+}
+
+static void open_records(struct exec *exec)
+{
+    exec->record_owner = record_owner_new(exec_records(exec));
+    exec->stored_scripts =
+        stored_scripts_new(exec->record_owner, exec_records(exec), exec->scripts);
+    record_owner_set_handler(exec->record_owner, RECORD_LIBRARY,
+                             (struct record_handler){.finish = update_libraries, .context = exec});
+}
+
 static bool shard_init(struct exec *exec, struct exec_shard *es, const struct exec_options *options,
                        uint32_t id, struct buf *error)
 {
@@ -182,8 +195,6 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
     exec->script_fibers = fiber_pool_new(SCRIPT_STACK_SIZE);
     exec->scripts = script_engine_new();
     exec->functions = functions_new();
-    exec->stored_scripts = stored_scripts_new();
-    exec->script_queue = script_queue_new();
     exec->measure_us = options->measure_us;
     exec->prng = prng_init(options->seed);
     exec->hash_seed = options->hash_seed;
@@ -200,6 +211,7 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
         if (!shard_init(exec, &exec->shards[id], options, id, error))
             return false;
     }
+    open_records(exec);
     return true;
 }
 
@@ -224,6 +236,7 @@ void exec_set_home(struct exec *exec, struct home *home)
 {
     ASSERT(exec->home == NULL);
     exec->home = home;
+    record_writer_set_home(record_owner_writer(exec->record_owner), home);
     for (uint32_t id = 0; id < exec->shard_count; id++)
         home_handle_snapshot(home, id, exec->shards[id].hot->released);
 }
@@ -241,7 +254,7 @@ void exec_free(struct exec *exec)
     fiber_pool_free(exec->script_fibers);
     functions_free(exec->functions);
     stored_scripts_free(exec->stored_scripts);
-    script_queue_free(exec->script_queue);
+    record_owner_free(exec->record_owner);
     script_engine_free(exec->scripts);
     buf_free(&exec->row_read_now);
     mem_free(exec->deadlines);
@@ -321,9 +334,26 @@ void exec_announce_commit(struct exec *exec, uint32_t shard)
     (void)unused;
 }
 
-void exec_announce_record_change(struct exec *exec)
+void exec_apply_records(struct exec *exec)
 {
-    exec_announce_commit(exec, 0);
+    /* Otherwise the followers would apply the change only after the next heartbeat. */
+    if (record_owner_apply(exec->record_owner, shard_applied_index(exec->shards[0].shard)))
+        exec_announce_commit(exec, 0);
+}
+
+struct record_owner *exec_record_owner(const struct exec *exec)
+{
+    return exec->record_owner;
+}
+
+struct stored_scripts *exec_stored_scripts(const struct exec *exec)
+{
+    return exec->stored_scripts;
+}
+
+const char *exec_get_write_refusal(const struct exec *exec)
+{
+    return exec->refusal;
 }
 
 struct records *exec_records(const struct exec *exec)

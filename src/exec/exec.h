@@ -13,6 +13,8 @@
 
 struct call;
 struct exec;
+struct record_owner;
+struct stored_scripts;
 struct session;
 struct records;
 
@@ -252,14 +254,21 @@ bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard);
 /* Returns how often this node has lost the leadership of a shard. */
 uint64_t exec_lost_leaderships(const struct exec *exec);
 
-/* Returns the records of the cluster (keyspace/records.h), such as ACL users. The caller reads them
- * and processes their changes. */
+/* Return the records of the cluster (keyspace/records.h), their owner (exec/records/owner.h), and
+ * the scripts among them (exec/records/stored_scripts.h). */
 struct records *exec_records(const struct exec *exec);
+struct record_owner *exec_record_owner(const struct exec *exec);
+struct stored_scripts *exec_stored_scripts(const struct exec *exec);
 
-/* To be called after a record has changed. If this node leads the first shard, it sends the new
- * commit index to the other nodes. Otherwise they would apply the change only after the next
- * heartbeat. */
-void exec_announce_record_change(struct exec *exec);
+/* Passes the records that applied entries have changed to their handlers. To be called in each turn
+ * before requests are executed, and after entries were applied. */
+void exec_apply_records(struct exec *exec);
+
+/* Returns the command for a forwarded record write (exec/records/writer.h), or NULL. */
+const struct command *exec_find_record_write_command(struct bytes name);
+
+/* Returns the error with which this node refuses writes, for instance on a full disk, or NULL. */
+const char *exec_get_write_refusal(const struct exec *exec);
 
 /* Returns whether this node is the only member of the cluster. */
 bool exec_is_single_node(const struct exec *exec);

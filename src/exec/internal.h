@@ -4,7 +4,7 @@
  * functions of files that are listed above it:
  *
  *   entry, queue, leader    open log entries; lists of waiting requests; who leads a shard
- *   stored_scripts, script_changes   the scripts that all nodes have
+ *   stored_scripts                   the scripts that all nodes have
  *   route, load             which shards a request needs; loading of cold keys
  *   effects                 results of forwarded requests in the log
  *   read                    reads of rows on the reader threads
@@ -228,7 +228,7 @@ struct exec {
     struct script_engine *scripts;
     struct functions *functions;           /* functions.h */
     struct stored_scripts *stored_scripts; /* stored_scripts.h */
-    struct script_queue *script_queue;     /* script_changes.h */
+    struct record_owner *record_owner;     /* owner.h */
     struct list evaluations;               /* running scripts, the oldest first */
     struct list offloads;                  /* active offloads, including those of aborted runs */
     /* Loads that wait until LevelDB is open, or until fewer reads are in progress. */

@@ -69,7 +69,7 @@ static void handle_lost_leadership(struct exec_shard *es)
     watch_drop_held_notifications(es->watches);
     ASSERT(!es->hot->is_open || NODE_MUTANT(step_down_keeps_ahead));
     if (es->id == 0)
-        exec_reload_stored_scripts(es->exec);
+        stored_scripts_reload(es->exec->stored_scripts);
     readmit_waiting_requests(es);
 }
 

@@ -1,5 +1,7 @@
 /* The phases of a turn in their order, and the functions that report whether the loop may sleep. */
 #include "base/mutants.h"
+#include "exec/commands/record_writes.h"
+#include "exec/records/owner.h"
 #include "exec/request/admit.h"
 #include "exec/background/background.h"
 #include "exec/state/block.h"
@@ -14,7 +16,6 @@
 #include "exec/run/offload.h"
 #include "exec/state/queue.h"
 #include "exec/request/replica.h"
-#include "exec/records/script_queue.h"
 #include "exec/background/victim_search.h"
 #include "exec/run/walk.h"
 
@@ -67,8 +68,8 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
 void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    if (!list_is_empty(&exec->script_queue->changes) && exec_may_change_shard(&exec->shards[0]))
-        exec_write_script_changes(exec);
+    exec_execute_own_record_writes(exec);
+    record_owner_send_status(exec->record_owner);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
         if (!exec_is_lent(es))
@@ -187,7 +188,8 @@ bool exec_has_work(const struct exec *exec)
         if (exec->shards[id].holder == NULL && waiters_has_woken(exec->shards[id].waiters))
             return true;
     }
-    return !list_is_empty(&exec->ready) || !list_is_empty(&exec->finished) || exec->wake_now;
+    return !list_is_empty(&exec->ready) || !list_is_empty(&exec->finished) || exec->wake_now ||
+           record_owner_has_work(exec->record_owner);
 }
 
 bool exec_resumes_run_next_turn(const struct exec *exec)

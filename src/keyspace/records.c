@@ -66,13 +66,6 @@ static struct record_key compute_key(uint8_t kind, struct bytes name)
     return key;
 }
 
-static struct record_key make_record_key(enum record_kind kind, struct bytes name)
-{
-    ASSERT(kind == RECORD_USER || kind == RECORD_LIBRARY || kind == RECORD_SCRIPT ||
-           kind == RECORD_SCRIPT_FLUSHES);
-    return compute_key((uint8_t)kind, name);
-}
-
 static uint64_t hash_record_key(const struct record_key *key)
 {
     ASSERT(key->bytes[0] == PREFIX);
@@ -125,7 +118,7 @@ struct bytes record_newest_data(const struct record *record)
 bool records_find(const struct records *records, enum record_kind kind, struct bytes name,
                   struct bytes *data)
 {
-    struct record_key key = make_record_key(kind, name);
+    struct record_key key = compute_key((uint8_t)kind, name);
     const struct record *record = find_record(records, &key);
     if (record == NULL || !exists_in_newest_state(record))
         return false;
@@ -136,7 +129,7 @@ bool records_find(const struct records *records, enum record_kind kind, struct b
 bool records_find_applied(const struct records *records, enum record_kind kind, struct bytes name,
                           struct bytes *data)
 {
-    struct record_key key = make_record_key(kind, name);
+    struct record_key key = compute_key((uint8_t)kind, name);
     const struct record *record = find_record(records, &key);
     if (record == NULL || !record->exists)
         return false;
@@ -208,7 +201,7 @@ void records_put(struct records *records, uint64_t index, enum record_kind kind,
                  struct bytes data)
 {
     ASSERT(index > records->applied_index && name.size <= RECORD_NAME_MAX);
-    struct record_key key = make_record_key(kind, name);
+    struct record_key key = compute_key((uint8_t)kind, name);
     struct record *record = find_or_add_record(records, &key, name);
     ASSERT(record->newest_index <= index);
     struct buf value = {0};
@@ -227,7 +220,7 @@ void records_put(struct records *records, uint64_t index, enum record_kind kind,
 void records_delete(struct records *records, uint64_t index, enum record_kind kind,
                     struct bytes name)
 {
-    struct record_key key = make_record_key(kind, name);
+    struct record_key key = compute_key((uint8_t)kind, name);
     struct record *record = find_record(records, &key);
     ASSERT(record != NULL && exists_in_newest_state(record));
     ASSERT(index > records->applied_index && index >= record->newest_index);
@@ -338,11 +331,6 @@ bool records_apply_row(struct records *records, uint64_t index, const struct row
     record->exists = true;
     add_to_changed_records(records, record);
     return true;
-}
-
-uint64_t records_applied_index(const struct records *records)
-{
-    return records->applied_index;
 }
 
 void records_clear(struct records *records)

@@ -4,8 +4,8 @@
  *
  * The leader changes a record in its open entry, and records_find on the leader returns the new
  * data at once. When the entry is applied, each node, including the leader, adds the record to its
- * list of changes. The component that uses the record takes it from this list
- * (records_take_next_change).
+ * list of changes. exec/records/owner.h takes the record from this list, and passes it to the
+ * component that uses it.
  *
  * A record is one row (store/FORMAT.md, "M r"). */
 #pragma once
@@ -21,7 +21,10 @@ enum record_kind {
     RECORD_SCRIPT = 's',  /* a script for EVALSHA (exec/records/stored_scripts.h) */
     /* The number of SCRIPT FLUSH commands. There is one such record, with an empty name. */
     RECORD_SCRIPT_FLUSHES = 'n',
+    RECORD_SETTING = 'c', /* a directive of the cluster (server/request/settings.h) */
+    RECORD_PAUSE = 'p',   /* CLIENT PAUSE. There is one such record, with an empty name. */
 };
+enum { RECORD_KIND_COUNT = 6 };
 
 enum { RECORD_NAME_MAX = 64 * 1024 };
 
@@ -103,9 +106,6 @@ void records_clear(struct records *records);
  * empty. The caller then uses the fields `exists` and `data`. The record is valid until the next
  * call. */
 const struct record *records_take_next_change(struct records *records);
-
-/* Returns the index of the newest applied entry that changed a record; 0: there was none. */
-uint64_t records_applied_index(const struct records *records);
 
 /* Returns a number that increases with every change of a function library, also with a change that
  * is not applied yet, or that was dropped. */

@@ -4,7 +4,6 @@
 
 #include "base/mutants.h"
 #include "exec/run/culprits.h"
-#include "exec/records/script_changes.h"
 #include "forward/home.h"
 #include "membership/links.h"
 #include "node/internal.h"

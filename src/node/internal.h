@@ -213,8 +213,6 @@ MUST_USE bool node_limit_clock_skew(struct node *node);
 void node_flush_late_messages(struct node *node);
 
 /* scripts.c: exchanges scripts that are to be stored */
-void node_send_script_changes(struct node *node);
-void node_register_script_changes(struct node *node);
 
 /* forward.c: requests that one node forwards to another */
 /* REQUIRES: exec and the server exist. */

@@ -572,7 +572,6 @@ static bool open_server(struct node *node, struct buf *error)
         .owner = {.context = node, .is_replica = is_replica},
     };
     node->server = server_new(&options);
-    node_register_script_changes(node);
     node_register_read_index(node);
     server_register_config_set_function(node->server, apply_changed_config, node);
     server_register_tls_port_function(node->server, find_tls_port_of_leader, node);

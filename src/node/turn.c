@@ -397,7 +397,6 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_confirm_users(node);
     server_execute(node->server, node->now);
     exec_start_background_work(node->exec);
-    node_send_script_changes(node);
     node_exchange_commit_indexes(node);
     exec_propose_entries(node->exec);
     node_welcome_homes(node);

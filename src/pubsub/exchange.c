@@ -9,7 +9,6 @@ enum record {
     RECORD_REPORT = 1,
     RECORD_COUNT = 2,
     RECORD_MESSAGE = 3,
-    RECORD_APPLIED = 4, /* The sender has applied the cluster's records up to a log index. */
 };
 
 static size_t find_link(const struct exchange *exchange, uint64_t node)
@@ -63,13 +62,6 @@ static void queue_subscriber_count(const struct exchange *exchange, struct excha
     append_name(out, topic_name(topic));
 }
 
-static void queue_applied_index(const struct exchange *exchange, struct exchange_link *link)
-{
-    struct buf *out = get_send_queue(exchange, link);
-    put_u8(out, RECORD_APPLIED);
-    put_u64(out, exchange->applied);
-}
-
 /* The two nodes of a new link request all subscriber counts from each other. */
 static void add_link(struct exchange *exchange, uint64_t node)
 {
@@ -79,42 +71,6 @@ static void add_link(struct exchange *exchange, uint64_t node)
     batch_queue_init(&link->queue, (struct batch_window){EXCHANGE_BATCHES_MAX, SIZE_MAX});
     exchange->links[exchange->link_count++] = link;
     put_u8(get_send_queue(exchange, link), RECORD_REPORT);
-    queue_applied_index(exchange, link);
-}
-
-void exchange_report_applied_index(struct exchange *exchange, uint64_t index)
-{
-    exchange->applied = index;
-    for (size_t i = 0; i < exchange->link_count; i++)
-        queue_applied_index(exchange, exchange->links[i]);
-}
-
-bool exchange_all_nodes_have_applied(const struct exchange *exchange, uint64_t index)
-{
-    for (size_t i = 0; i < exchange->link_count; i++) {
-        if (exchange->links[i]->applied < index)
-            return false;
-    }
-    return true;
-}
-
-void exchange_mark_late_nodes(struct exchange *exchange, uint64_t index)
-{
-    for (size_t i = 0; i < exchange->link_count; i++) {
-        struct exchange_link *link = exchange->links[i];
-        if (link->applied < index)
-            link->late_index = index;
-    }
-}
-
-bool exchange_timely_nodes_have_applied(const struct exchange *exchange, uint64_t index)
-{
-    for (size_t i = 0; i < exchange->link_count; i++) {
-        const struct exchange_link *link = exchange->links[i];
-        if (link->applied < index && link->applied >= link->late_index)
-            return false;
-    }
-    return true;
 }
 
 static void queue_all_subscriber_counts(struct exchange *exchange, uint64_t node)
@@ -228,15 +184,6 @@ static bool handle_message(struct exchange *exchange, struct fields *fields)
     return true;
 }
 
-static bool handle_applied_index(struct exchange *exchange, uint64_t node, struct fields *fields)
-{
-    uint64_t index = read_u64(fields);
-    size_t at = find_link(exchange, node);
-    if (at < exchange->link_count && !fields->is_short)
-        exchange->links[at]->applied = index;
-    return !fields->is_short;
-}
-
 static bool handle_record(struct exchange *exchange, uint64_t node, struct fields *fields)
 {
     switch (read_u8(fields)) {
@@ -247,8 +194,6 @@ static bool handle_record(struct exchange *exchange, uint64_t node, struct field
         return handle_subscriber_count(exchange, node, fields);
     case RECORD_MESSAGE:
         return handle_message(exchange, fields);
-    case RECORD_APPLIED:
-        return handle_applied_index(exchange, node, fields);
     default:
         return false;
     }

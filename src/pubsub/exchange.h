@@ -1,5 +1,4 @@
-/* Exchanges pub/sub messages and numbers of subscribers between the nodes of a cluster. Also
- * reports up to which log entry each node has applied the records (keyspace/records.h).
+/* Exchanges pub/sub messages and numbers of subscribers between the nodes of a cluster.
  *
  * Each node reports to all others the exact number of its subscribers for each channel and pattern.
  * So a message is sent only to nodes that have subscribers, and PUBLISH can reply at once with the
@@ -40,9 +39,6 @@ struct exchange_link {
     /* A ring, indexed by the number of a batch: the epoch of the oldest record in each unanswered
      * batch and in the open one. */
     uint64_t epochs[EXCHANGE_BATCHES_MAX + 1];
-    uint64_t applied; /* The node has applied the cluster's records up to this log index. */
-    /* The node is late until it has applied the records up to this log index. */
-    uint64_t late_index;
     uint64_t message_epoch; /* the epoch of the newest message for the node; 0: none */
     /* Since this time the link has had unanswered records, but no answer has arrived. */
     uint64_t waiting_since_us;
@@ -55,9 +51,8 @@ struct exchange {
     void *ctx; /* the first argument of `deliver` */
     struct exchange_link *links[RPC_NODES_MAX];
     size_t link_count;
-    uint64_t applied; /* This node has applied the cluster's records up to this log index. */
-    uint64_t epoch;   /* incremented by each exchange_flush */
-    uint64_t now_us;  /* set by the owner in each turn, in microseconds since boot */
+    uint64_t epoch;  /* incremented by each exchange_flush */
+    uint64_t now_us; /* set by the owner in each turn, in microseconds since boot */
     uint64_t sent, received, dropped; /* numbers of messages, for all links together */
 };
 
@@ -69,22 +64,6 @@ void exchange_fini(struct exchange *exchange);
 /* Queues a message for the node. Drops the message if there is no link to the node. */
 void exchange_queue_message(struct exchange *exchange, uint64_t node, enum topic_kind kind,
                             struct bytes channel, struct bytes message);
-
-/* Reports to the other nodes that this node has applied the cluster's records up to the log
- * index. */
-void exchange_report_applied_index(struct exchange *exchange, uint64_t index);
-
-/* Returns whether every linked node has applied the cluster's records up to the log index.
- * O(links). */
-bool exchange_all_nodes_have_applied(const struct exchange *exchange, uint64_t index);
-
-/* If a client sends many commands one after the other that each wait for all nodes, a slow node
- * should delay only the first of them. exchange_mark_late_nodes marks a node as late if it has not
- * applied the cluster's records up to the log index. Once the node has applied them, it is no
- * longer late. exchange_timely_nodes_have_applied returns whether all nodes that are not late have
- * applied the records up to the log index. O(links). */
-void exchange_mark_late_nodes(struct exchange *exchange, uint64_t index);
-bool exchange_timely_nodes_have_applied(const struct exchange *exchange, uint64_t index);
 
 /* Sends all queued records, and the new subscriber counts of all topics that have changed. Must be
  * called at least once per turn. */

@@ -21,7 +21,7 @@ enum rpc_kind {
     RPC_SYNC_MODE = 2,  /* membership/reports.c */
     RPC_PUBSUB = 3,     /* pubsub/exchange.h */
     RPC_TLS_PORT = 4,   /* membership/reports.c */
-    RPC_SCRIPT = 5,     /* exec/records/script_changes.c */
+    RPC_RECORDS = 5,    /* exec/records/confirmation.h */
     RPC_FORWARD = 6,    /* forward/links.h */
     RPC_READ_INDEX = 7, /* node/commit_rounds.c */
     RPC_KILL = 12,      /* server/request/script_kill.h */

@@ -2,6 +2,7 @@
  * functions for clients without a socket. Each phase visits only the clients that have work to
  * do. */
 #include "base/mem.h"
+#include "exec/records/owner.h"
 #include "net/listener.h"
 #include "server/request/command_stats.h"
 #include "server/resp/accept.h"
@@ -50,6 +51,8 @@ struct server *server_new(const struct server_options *options)
     slowlog_init(&server->large_replies);
     pubsub_init(server, options->rpc, options->seed);
     script_kills_init(server, options->rpc);
+    record_confirmation_connect(record_owner_confirmation(exec_record_owner(server->exec)),
+                                options->rpc);
     users_init(server);
     proxies_init(server);
     list_init(&server->monitors);
@@ -266,7 +269,7 @@ void server_execute(struct server *server, struct turn_time now)
     server->pubsub.exchange.now_us = now.boot_us;
     server->gated_in_turn = 0;
     (void)stopwatch_lap_us(&server->stopwatch); /* the first command starts now */
-    users_apply_records(server);
+    exec_apply_records(server->exec);
     stale_users_update(server);
     handshakes_close_overdue(server);
     server_run_maintenance(server);
@@ -302,7 +305,7 @@ void server_handle_applied_entries(struct server *server)
 {
     server->needs_turn = false;
     if (!list_is_empty(&server->waits.all))
-        users_apply_records(server); /* A request may wait for a change that is applied now. */
+        exec_apply_records(server->exec); /* A request may wait for a change that is applied now. */
     tracking_send_broadcasts(server);
     waits_check(&server->waits, server->now.boot_us);
     pubsub_handle_applied_entries(server);
@@ -320,7 +323,7 @@ void server_write(struct server *server)
     connections_write(&server->connections);
     /* The reply to a change of users may just have been sent. The next turn accepts connections and
      * delivers messages of other nodes before it executes requests. */
-    users_apply_records(server);
+    exec_apply_records(server->exec);
     connections_close_marked(&server->connections);
     if (server->connections.io != NULL)
         io_threads_publish(server->connections.io);

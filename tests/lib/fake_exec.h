@@ -12,7 +12,7 @@
 #include "base/number.h"
 #include "commands/call_run.h"
 #include "exec/exec.h"
-#include "exec/records/script_changes.h"
+#include "exec/records/stored_scripts.h"
 #include "script/engine.h"
 
 enum { FAKE_SHARDS = 4, FAKE_KEYS_MAX = 256, FAKE_WAITING_MAX = 64, FAKE_SLOT = 7 };
@@ -54,6 +54,10 @@ struct exec {
     uint64_t cancels;
     struct list watches;
     struct script_engine *scripts;
+    /* The fake writes no records, so record writes stay pending. */
+    struct records *records;
+    struct record_owner *record_owner;
+    struct stored_scripts *stored_scripts;
     struct exec_callbacks callbacks;
     bool keeps_expired;
 };
@@ -63,6 +67,9 @@ static inline struct exec *fake_exec_new(void)
     struct exec *exec = mem_zero(sizeof(*exec));
     list_init(&exec->watches);
     exec->scripts = script_engine_new();
+    exec->records = records_new();
+    exec->record_owner = record_owner_new(exec->records);
+    exec->stored_scripts = stored_scripts_new(exec->record_owner, exec->records, exec->scripts);
     return exec;
 }
 
@@ -72,6 +79,9 @@ static inline void fake_exec_free(struct exec *exec)
         buf_free(&exec->keys[i].name);
         buf_free(&exec->keys[i].value);
     }
+    stored_scripts_free(exec->stored_scripts);
+    record_owner_free(exec->record_owner);
+    records_free(exec->records);
     script_engine_free(exec->scripts);
     mem_free(exec);
 }
@@ -520,11 +530,32 @@ void exec_track_changes(struct exec *exec, bool is_on)
 
 struct records *exec_records(const struct exec *exec)
 {
-    (void)exec;
-    return NULL; /* the fake has no records */
+    return exec->records;
 }
 
-void exec_announce_record_change(struct exec *exec)
+struct record_owner *exec_record_owner(const struct exec *exec)
+{
+    return exec->record_owner;
+}
+
+struct stored_scripts *exec_stored_scripts(const struct exec *exec)
+{
+    return exec->stored_scripts;
+}
+
+const struct command *exec_find_record_write_command(struct bytes name)
+{
+    (void)name;
+    return NULL;
+}
+
+const char *exec_get_write_refusal(const struct exec *exec)
+{
+    (void)exec;
+    return NULL;
+}
+
+void exec_apply_records(struct exec *exec)
 {
     (void)exec;
 }
@@ -567,62 +598,6 @@ struct script_engine *exec_script_engine(struct exec *exec)
     return exec->scripts;
 }
 
-/* The fake stores scripts only in the engine. */
-bool exec_has_script(const struct exec *exec, struct bytes sha)
-{
-    return script_find(exec->scripts, sha) != NULL;
-}
-
-bool exec_is_script_stored(const struct exec *exec, struct bytes sha)
-{
-    return exec_has_script(exec, sha);
-}
-
-struct script_change *exec_create_script_change(struct exec *exec, enum script_change_kind kind,
-                                                struct bytes text)
-{
-    (void)exec_add_script_change(exec, kind, text);
-    return NULL;
-}
-
-const char *exec_add_script_change(struct exec *exec, enum script_change_kind kind,
-                                   struct bytes text)
-{
-    (void)text;
-    if (kind == SCRIPT_CHANGE_FLUSH)
-        script_remove_all(exec->scripts);
-    return NULL;
-}
-
-enum script_change_state exec_check_script_change(const struct script_change *change,
-                                                  const char **error)
-{
-    (void)change;
-    (void)error;
-    return SCRIPT_CHANGE_APPLIED;
-}
-
-void exec_free_script_change(struct script_change *change)
-{
-    (void)change;
-}
-
-uint64_t exec_stored_script_count(const struct exec *exec)
-{
-    return script_engine_script_count(exec->scripts);
-}
-
-void exec_apply_script_record(struct exec *exec, const struct record *record)
-{
-    (void)exec;
-    (void)record;
-}
-
-void exec_update_script_changes(struct exec *exec)
-{
-    (void)exec;
-}
-
 enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
 {
     (void)exec;
@@ -636,11 +611,6 @@ const char *exec_get_busy_error(const struct exec *exec)
     return NULL;
 }
 
-const struct script *exec_find_script(struct exec *exec, struct bytes sha)
-{
-    return script_find(exec_script_engine(exec), sha);
-}
-
 bool exec_get_running_function(const struct exec *exec, struct exec_running_function *running)
 {
     (void)exec;
@@ -652,11 +622,6 @@ bool exec_request_changes_records(const struct request *request)
 {
     (void)request;
     return false;
-}
-
-void exec_update_libraries(struct exec *exec)
-{
-    (void)exec;
 }
 
 bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library)

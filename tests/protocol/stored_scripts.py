@@ -5,8 +5,10 @@ leader and after a restart.
 
 import hashlib
 import os
+import signal
 import sys
 import threading
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
@@ -181,6 +183,65 @@ def the_leader_of_any_shard_stores_scripts(_):
         for number in nodes.running():
             with nodes[number].client() as client:
                 ask(client, ["SCRIPT", "EXISTS", *map(sha, scripts.values())], [0] * len(scripts))
+
+
+@test(only="quoin")
+def script_exists_finds_the_script_of_an_eval_at_once_through_any_node(_):
+    with Nodes(3, shards=3, cluster_enabled="no") as nodes:
+        wait_for(lambda: len({nodes.leader(shard) for shard in range(3)}) > 1, what="two leaders")
+        with nodes[1].client() as one, nodes[2].client() as two, nodes[3].client() as three:
+            clients = (one, two, three)
+            for number in range(90):
+                script = f"return {number}"
+                ask(clients[number % 3], ["EVAL", script, 1, f"k{number}"], number)
+                ask(clients[number // 3 % 3], ["SCRIPT", "EXISTS", sha(script), sha("")], [1, 0])
+
+
+@test(only="quoin")
+def a_forwarded_transaction_runs_the_script_that_it_has_loaded(_):
+    with Nodes(3, shards=3, cluster_enabled="no") as nodes:
+        for number in range(12):
+            script = f"return {number}"
+            with nodes[number % 3 + 1].client() as client:
+                same(client.pipeline(["MULTI"], ["SCRIPT", "LOAD", script],
+                                     ["EVALSHA", sha(script), 1, f"k{number}"], ["EXEC"])[-1],
+                     [sha(script).encode(), number])
+                ask(client, ["SCRIPT", "EXISTS", sha(script)], [1])
+
+
+@test(only="quoin")
+def scripts_are_stored_for_a_user_with_few_rights(_):
+    """The leader executes the record write although the default user may do nothing."""
+    with Nodes(3, cluster_enabled="no") as nodes:
+        leader, follower = nodes.leader(), followers(nodes)[0]
+        with nodes[follower].client() as client:
+            ask(client, "ACL SETUSER app on >p ~* -@all +eval +script|load +script|exists", "OK")
+            ask(client, "ACL SETUSER default -@all +info", "OK")
+            ask(client, "AUTH app p", "OK")
+            ask(client, ["SCRIPT", "LOAD", LOADED], sha(LOADED).encode())
+            ask(client, ["EVAL", EVALUATED, 1, "k"], both()[1])
+            ask(client, ["SCRIPT", "EXISTS", sha(LOADED), sha(EVALUATED)], [1, 1])
+            assert client("SCRIPT", "FLUSH").startswith(b"NOPERM")
+            for name in ("flush-scripts", "record-write"):
+                assert client(name, "").startswith(b"ERR unknown command")
+        assert "cmdstat_record-write" not in nodes[leader].info("commandstats")
+
+
+@test(only="quoin")
+def a_frozen_node_delays_only_the_first_command_for_scripts(_):
+    with Nodes(3) as nodes:
+        follower, frozen = followers(nodes)
+        with nodes[follower].client() as client:
+            nodes[frozen].process.send_signal(signal.SIGSTOP)
+            try:
+                begin = time.monotonic()
+                for number in range(20):
+                    script = f"return {number}"
+                    ask(client, ["SCRIPT", "EXISTS", sha(script)], [0])
+                    ask(client, ["SCRIPT", "LOAD", script], sha(script).encode())
+                assert time.monotonic() - begin < 4
+            finally:
+                nodes[frozen].process.send_signal(signal.SIGCONT)
 
 
 @test(only="quoin")

@@ -198,30 +198,6 @@ static void a_change_is_known_when_every_linked_node_has_answered(void **state)
     assert_true(exchange_epoch_is_confirmed(exchange, epoch));
 }
 
-static void a_late_node_is_ignored_until_it_has_caught_up(void **state)
-{
-    struct node *nodes = *state;
-    struct exchange *exchange = &nodes[0].exchange;
-    assert_true(exchange_timely_nodes_have_applied(exchange, 5));
-    link_up(nodes, 0, 1);
-    link_up(nodes, 0, 2);
-    exchange_report_applied_index(&nodes[1].exchange, 5);
-    settle(nodes);
-    assert_false(exchange_all_nodes_have_applied(exchange, 5));
-    assert_false(exchange_timely_nodes_have_applied(exchange, 5));
-    exchange_mark_late_nodes(exchange, 5); /* node 2 */
-    assert_true(exchange_timely_nodes_have_applied(exchange, 5));
-    assert_false(exchange_timely_nodes_have_applied(exchange, 6)); /* node 1 is not late */
-    assert_false(exchange_all_nodes_have_applied(exchange, 5));
-    exchange_report_applied_index(&nodes[1].exchange, 6);
-    exchange_report_applied_index(&nodes[2].exchange, 5);
-    settle(nodes);
-    assert_false(exchange_timely_nodes_have_applied(exchange, 6));
-    exchange_report_applied_index(&nodes[2].exchange, 6);
-    settle(nodes);
-    assert_true(exchange_timely_nodes_have_applied(exchange, 6));
-}
-
 static void messages_arrive_in_order_and_once(void **state)
 {
     struct node *nodes = *state;
@@ -261,7 +237,7 @@ static void messages_above_the_limit_are_dropped_and_counts_are_not(void **state
 
 static void malformed_batches_are_refused(void **state)
 {
-    enum { MESSAGE_AT = 10 };
+    enum { MESSAGE_AT = 1 };
     struct node *nodes = *state;
     struct buf batch = {0};
     link_up(nodes, 0, 1);
@@ -270,8 +246,8 @@ static void malformed_batches_are_refused(void **state)
     exchange_flush(&nodes[0].exchange);
     buf_append(&batch, buf_bytes(&nodes[0].wire.sent[1]));
     for (size_t size = 1; size < batch.size; size++) {
-        /* The first records of a link end at these positions. */
-        bool is_whole = size == 1 || size == MESSAGE_AT;
+        /* The first record of a link ends at this position. */
+        bool is_whole = size == MESSAGE_AT;
         assert_int_equal(receive(&nodes[1], 0, bytes_of(batch.data, size)), is_whole);
     }
     assert_true(receive(&nodes[1], 0, buf_bytes(&batch)));
@@ -290,7 +266,6 @@ int main(void)
         NODES_TEST(a_topic_lives_as_long_as_somebody_needs_it),
         NODES_TEST(nodes_learn_of_subscribers_before_and_after_the_link),
         NODES_TEST(a_change_is_known_when_every_linked_node_has_answered),
-        NODES_TEST(a_late_node_is_ignored_until_it_has_caught_up),
         NODES_TEST(messages_arrive_in_order_and_once),
         NODES_TEST(messages_above_the_limit_are_dropped_and_counts_are_not),
         NODES_TEST(malformed_batches_are_refused),

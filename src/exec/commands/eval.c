@@ -7,7 +7,7 @@
 #include "commands/call_run.h"
 #include "exec/commands/tables.h"
 #include "exec/records/functions.h"
-#include "exec/records/script_changes.h"
+#include "exec/records/stored_scripts.h"
 #include "exec/request/admit.h"
 #include "exec/request/route.h"
 #include "exec/request/transaction.h"
@@ -324,7 +324,8 @@ static void execute_if_allowed(struct call *c, const struct callable *callable, 
 static void run_script(struct call *c, const struct script *script, int key_count)
 {
     ASSERT(!run_of(c)->is_aborted);
-    exec_store_evaluated_script(run_of(c)->exec, script);
+    if (run_of(c)->exec->refusal == NULL)
+        stored_scripts_submit_evaluated(run_of(c)->exec->stored_scripts, script);
     struct callable callable = {
         .script = script, .flags = script_flags(script), .has_flags = script_has_shebang(script)};
     execute_if_allowed(c, &callable, key_count);
@@ -368,7 +369,7 @@ static void eval_command(struct call *c)
 static void evalsha_command(struct call *c)
 {
     int key_count;
-    const struct script *script = exec_find_script(run_of(c)->exec, c->argv[1]);
+    const struct script *script = stored_scripts_find(run_of(c)->exec->stored_scripts, c->argv[1]);
     if (script == NULL)
         call_error(c, "NOSCRIPT No matching script. Please use EVAL.");
     else if (parse_key_count(c, &key_count))

@@ -1,9 +1,10 @@
+/* An index of the newest records of scripts, which on the leader of shard 0 include changes that
+ * are not applied yet. The index has the sizes and the order for the limits. */
 #include "exec/records/stored_scripts.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "codec/fields.h"
-#include "keyspace/records.h"
 
 /* Describes a script in the newest records. Only the record has its text. */
 struct stored_script {
@@ -16,23 +17,21 @@ struct stored_script {
 };
 
 struct stored_scripts {
+    struct records *records;
+    struct record_writer *writer;
+    struct script_engine *engine;
     struct hash_index by_sha;
     struct list evaluated; /* ordered by index */
     struct list loaded;    /* the scripts of SCRIPT LOAD */
     uint64_t evaluated_count;
     size_t evaluated_size, loaded_size;
-    uint64_t flushes; /* number of SCRIPT FLUSH commands in the applied records */
+    uint64_t flushes;     /* number of SCRIPT FLUSH commands in the applied records */
+    uint64_t flush_write; /* number of the last record write of this node for SCRIPT FLUSH */
 };
 
 #define FLUSHES_NAME BYTES_LITERAL("")
 
-struct stored_scripts *stored_scripts_new(void)
-{
-    struct stored_scripts *scripts = mem_zero(sizeof(*scripts));
-    list_init(&scripts->evaluated);
-    list_init(&scripts->loaded);
-    return scripts;
-}
+/* ---- the index ---- */
 
 static void remove_script(struct stored_scripts *scripts, struct stored_script *script)
 {
@@ -67,59 +66,20 @@ static void remove_all_scripts(struct stored_scripts *scripts)
     ASSERT(scripts->loaded_size == 0);
 }
 
-void stored_scripts_free(struct stored_scripts *scripts)
-{
-    if (scripts == NULL)
-        return;
-    remove_all_scripts(scripts);
-    hash_index_fini(&scripts->by_sha);
-    mem_free(scripts);
-}
-
-/* ---- finding ---- */
-
-uint64_t stored_scripts_hash_sha(const char *sha)
+static uint64_t hash_sha(const char *sha)
 {
     return hash_bytes(bytes_of(sha, SCRIPT_SHA_SIZE), 0);
 }
 
 static struct stored_script *find_script(const struct stored_scripts *scripts, const char *sha)
 {
-    struct hash_node *node = hash_index_find(&scripts->by_sha, stored_scripts_hash_sha(sha));
+    struct hash_node *node = hash_index_find(&scripts->by_sha, hash_sha(sha));
     for (; node != NULL; node = hash_index_find_next(&scripts->by_sha, node)) {
         struct stored_script *script = CONTAINER_OF(node, struct stored_script, by_sha);
         if (memcmp(script->sha, sha, SCRIPT_SHA_SIZE) == 0)
             return script;
     }
     return NULL;
-}
-
-bool exec_newest_records_have_script(const struct exec *exec, const char *sha, bool is_loaded)
-{
-    const struct stored_script *script = find_script(exec->stored_scripts, sha);
-    return script != NULL && (script->is_loaded || !is_loaded);
-}
-
-size_t exec_newest_loaded_scripts_size(const struct exec *exec)
-{
-    return exec->stored_scripts->loaded_size;
-}
-
-uint64_t exec_stored_script_count(const struct exec *exec)
-{
-    return exec->stored_scripts->by_sha.count;
-}
-
-uint64_t exec_newest_script_flush_count(const struct exec *exec)
-{
-    struct bytes data;
-    bool is_found = records_find(exec_records(exec), RECORD_SCRIPT_FLUSHES, FLUSHES_NAME, &data);
-    return is_found && data.size == sizeof(uint64_t) ? get_le64(data.data) : 0;
-}
-
-uint64_t exec_applied_script_flush_count(const struct exec *exec)
-{
-    return exec->stored_scripts->flushes;
 }
 
 /* The data of a record: is_loaded:u8 index:le64 text. It may come from a damaged disk. */
@@ -136,19 +96,6 @@ static bool parse_record(struct bytes data, struct content *content)
     content->index = read_u64(&fields);
     content->text = fields.rest;
     return !fields.is_short;
-}
-
-bool exec_find_applied_script(const struct exec *exec, const char *sha, bool is_loaded,
-                              struct bytes *text)
-{
-    struct bytes data;
-    struct content content;
-    if (!records_find_applied(exec_records(exec), RECORD_SCRIPT, bytes_of(sha, SCRIPT_SHA_SIZE),
-                              &data) ||
-        !parse_record(data, &content))
-        return false;
-    *text = content.text;
-    return content.is_loaded || !is_loaded;
 }
 
 /* ---- following the records ---- */
@@ -178,28 +125,27 @@ static void add_script(struct stored_scripts *scripts, const char *sha,
     script->index = content->index;
     script->size = content->text.size;
     list_init(&script->link);
-    hash_index_add(&scripts->by_sha, &script->by_sha, stored_scripts_hash_sha(sha));
+    hash_index_add(&scripts->by_sha, &script->by_sha, hash_sha(sha));
     if (!script->is_loaded) {
         add_to_evaluated_scripts(scripts, script);
         return;
     }
     list_push_back(&scripts->loaded, &script->link);
-    script->size += STORED_SCRIPT_OVERHEAD;
+    script->size += RECORD_OVERHEAD;
     scripts->loaded_size += script->size;
 }
 
 /* Adds, replaces or removes a script to match its newest record. */
-static void update_script(struct exec *exec, struct bytes name)
+static void update_script(struct stored_scripts *scripts, struct bytes name)
 {
-    struct stored_scripts *scripts = exec->stored_scripts;
     struct bytes data;
     struct content content;
     if (name.size != SCRIPT_SHA_SIZE)
         return;
     const char *sha = (const char *)name.data;
     struct stored_script *old = find_script(scripts, sha);
-    bool exists = records_find(exec_records(exec), RECORD_SCRIPT, name, &data) &&
-                  parse_record(data, &content);
+    bool exists =
+        records_find(scripts->records, RECORD_SCRIPT, name, &data) && parse_record(data, &content);
     if (exists && old != NULL && old->index == content.index && old->is_loaded == content.is_loaded)
         return;
     if (old != NULL)
@@ -209,94 +155,257 @@ static void update_script(struct exec *exec, struct bytes name)
     ASSERT(exists == (find_script(scripts, sha) != NULL));
 }
 
-void exec_reload_stored_scripts(struct exec *exec)
+void stored_scripts_reload(struct stored_scripts *scripts)
 {
     const struct record *record = NULL;
-    remove_all_scripts(exec->stored_scripts);
-    while ((record = records_next(exec_records(exec), RECORD_SCRIPT, record)) != NULL)
-        update_script(exec, buf_bytes(&record->name));
+    remove_all_scripts(scripts);
+    while ((record = records_next(scripts->records, RECORD_SCRIPT, record)) != NULL)
+        update_script(scripts, buf_bytes(&record->name));
+}
+
+static void apply_script(void *context, const struct record *record)
+{
+    update_script(context, buf_bytes(&record->name));
+}
+
+static uint64_t parse_flush_count(struct bytes data)
+{
+    return data.size == sizeof(uint64_t) ? get_le64(data.data) : 0;
 }
 
 /* SCRIPT FLUSH also removes the compiled scripts. Those that were stored after it are compiled
  * again from their records. */
-static void apply_flushes(struct exec *exec, struct bytes data)
+static void apply_flushes(void *context, const struct record *record)
 {
-    uint64_t flushes = data.size == sizeof(uint64_t) ? get_le64(data.data) : 0;
-    if (flushes == exec->stored_scripts->flushes)
+    struct stored_scripts *scripts = context;
+    uint64_t flushes = parse_flush_count(buf_bytes(&record->data));
+    if (!record->exists || flushes == scripts->flushes)
         return;
-    exec->stored_scripts->flushes = flushes;
-    script_remove_all(exec->scripts);
+    scripts->flushes = flushes;
+    script_remove_all(scripts->engine);
 }
 
-void exec_apply_script_record(struct exec *exec, const struct record *record)
+struct stored_scripts *stored_scripts_new(struct record_owner *owner, struct records *records,
+                                          struct script_engine *engine)
 {
-    if (record_kind(record) == RECORD_SCRIPT)
-        update_script(exec, buf_bytes(&record->name));
-    else if (record_kind(record) == RECORD_SCRIPT_FLUSHES && record->exists)
-        apply_flushes(exec, buf_bytes(&record->data));
+    struct stored_scripts *scripts = mem_zero(sizeof(*scripts));
+    scripts->records = records;
+    scripts->writer = record_owner_writer(owner);
+    scripts->engine = engine;
+    list_init(&scripts->evaluated);
+    list_init(&scripts->loaded);
+    record_owner_set_handler(owner, RECORD_SCRIPT,
+                             (struct record_handler){.apply = apply_script, .context = scripts});
+    record_owner_set_handler(owner, RECORD_SCRIPT_FLUSHES,
+                             (struct record_handler){.apply = apply_flushes, .context = scripts});
+    return scripts;
 }
 
-/* ---- the leader of the first shard ---- */
-
-static void write_record(struct exec_shard *es, enum record_kind kind, struct bytes name,
-                         struct bytes data)
+void stored_scripts_free(struct stored_scripts *scripts)
 {
-    ASSERT(es->id == 0 && es->hot->is_open && exec_leads(es));
-    records_put(es->hot->records, es->hot->open_index, kind, name, data);
-    hot_add_open_size(es->hot, name.size + data.size + STORED_SCRIPT_OVERHEAD);
+    if (scripts == NULL)
+        return;
+    remove_all_scripts(scripts);
+    hash_index_fini(&scripts->by_sha);
+    mem_free(scripts);
 }
 
-static void delete_script(struct exec_shard *es, const char *sha)
+/* ---- finding scripts ---- */
+
+static uint64_t count_pending_flushes(const struct stored_scripts *scripts)
 {
-    ASSERT(es->id == 0 && es->hot->is_open);
-    struct bytes name = bytes_of(sha, SCRIPT_SHA_SIZE);
-    records_delete(es->hot->records, es->hot->open_index, RECORD_SCRIPT, name);
-    hot_add_open_size(es->hot, STORED_SCRIPT_OVERHEAD);
-    update_script(es->exec, name);
-    ASSERT(!exec_newest_records_have_script(es->exec, sha,
-                                            false)); /* exec_write_script relies on this. */
+    return record_writer_count(scripts->writer, RECORD_CHANGE_FLUSH_SCRIPTS);
 }
 
-void exec_write_script(struct exec_shard *es, const char *sha, struct bytes text, bool is_loaded)
+static bool find_applied(const struct stored_scripts *scripts, struct bytes sha,
+                         struct content *content)
 {
-    ASSERT(es->id == 0 && es->hot->is_open); /* The record contains the index of the entry. */
-    const struct stored_scripts *scripts = es->exec->stored_scripts;
+    char lower[SCRIPT_SHA_SIZE];
+    struct bytes data;
+    return count_pending_flushes(scripts) == 0 && script_copy_sha(sha, lower) &&
+           records_find_applied(scripts->records, RECORD_SCRIPT, bytes_of(lower, sizeof(lower)),
+                                &data) &&
+           parse_record(data, content);
+}
+
+/* Finds the text in a pending write that no SCRIPT FLUSH of this node follows. */
+static bool find_pending(const struct stored_scripts *scripts, struct bytes sha, struct bytes *text)
+{
+    char lower[SCRIPT_SHA_SIZE];
+    if (!script_copy_sha(sha, lower))
+        return false;
+    const struct record_write *write =
+        record_writer_find(scripts->writer, bytes_of(lower, sizeof(lower)), scripts->flush_write);
+    if (write == NULL)
+        return false;
+    size_t from = write->change == RECORD_CHANGE_EVAL_SCRIPT ? sizeof(uint64_t) : 0;
+    *text = write->argument.size == from
+                ? BYTES_LITERAL("")
+                : bytes_of(write->argument.data + from, write->argument.size - from);
+    return true;
+}
+
+const struct script *stored_scripts_find(struct stored_scripts *scripts, struct bytes sha)
+{
+    struct content content;
+    struct buf error = {0};
+    const struct script *script = script_find(scripts->engine, sha);
+    if (script != NULL ||
+        !(find_applied(scripts, sha, &content) || find_pending(scripts, sha, &content.text)))
+        return script;
+    script = script_find_or_compile(scripts->engine, content.text, &error);
+    buf_free(&error);
+    /* The record may be damaged. */
+    return script != NULL && bytes_equal_nocase(bytes_of_string(script_sha(script)), sha) ? script
+                                                                                          : NULL;
+}
+
+bool stored_scripts_is_applied(const struct stored_scripts *scripts, struct bytes sha)
+{
+    struct content content;
+    return find_applied(scripts, sha, &content);
+}
+
+bool stored_scripts_exists(const struct stored_scripts *scripts, struct bytes sha)
+{
+    struct bytes text;
+    return stored_scripts_is_applied(scripts, sha) || find_pending(scripts, sha, &text);
+}
+
+bool stored_scripts_is_loaded(const struct stored_scripts *scripts, struct bytes sha)
+{
+    struct content content;
+    return find_applied(scripts, sha, &content) && content.is_loaded;
+}
+
+uint64_t stored_scripts_count(const struct stored_scripts *scripts)
+{
+    return scripts->by_sha.count;
+}
+
+/* ---- submitting writes ---- */
+
+/* Nobody waits for this write, so a later SCRIPT FLUSH through another node may overtake it. The
+ * write contains the number of SCRIPT FLUSH commands before it, so that the leader notices this. */
+void stored_scripts_submit_evaluated(struct stored_scripts *scripts, const struct script *script)
+{
+    uint64_t pending_flushes = count_pending_flushes(scripts);
+    if (pending_flushes == 0 && find_script(scripts, script_sha(script)) != NULL)
+        return;
+    struct bytes sha = bytes_of(script_sha(script), SCRIPT_SHA_SIZE), text = script_text(script);
+    struct bytes ignored;
+    if (text.size > STORED_EVAL_TEXT_MAX || find_pending(scripts, sha, &ignored))
+        return;
+    struct buf argument = {0};
+    put_u64(&argument, scripts->flushes + pending_flushes);
+    buf_append(&argument, text);
+    record_write_release(record_writer_submit(scripts->writer, RECORD_CHANGE_EVAL_SCRIPT, sha,
+                                              buf_bytes(&argument)));
+    buf_free(&argument);
+}
+
+struct record_write *stored_scripts_submit_loaded(struct stored_scripts *scripts,
+                                                  const struct script *script)
+{
+    return record_writer_submit(scripts->writer, RECORD_CHANGE_LOAD_SCRIPT,
+                                bytes_of(script_sha(script), SCRIPT_SHA_SIZE), script_text(script));
+}
+
+/* The compiled scripts are removed at once, for the next commands of a transaction. */
+struct record_write *stored_scripts_submit_flush(struct stored_scripts *scripts)
+{
+    struct record_write *write = record_writer_submit(scripts->writer, RECORD_CHANGE_FLUSH_SCRIPTS,
+                                                      bytes_of(NULL, 0), bytes_of(NULL, 0));
+    if (write == NULL)
+        return NULL;
+    scripts->flush_write = write->number;
+    script_remove_all(scripts->engine);
+    return write;
+}
+
+/* ---- the leader of shard 0 ---- */
+
+static uint64_t find_newest_flush_count(const struct stored_scripts *scripts)
+{
+    struct bytes data = {0};
+    (void)records_find(scripts->records, RECORD_SCRIPT_FLUSHES, FLUSHES_NAME, &data);
+    return parse_flush_count(data);
+}
+
+static void compute_sha(struct bytes text, char out[static SCRIPT_SHA_SIZE])
+{
+    struct buf sha = {0};
+    script_append_sha(&sha, text);
+    memcpy(out, sha.data, SCRIPT_SHA_SIZE);
+    buf_free(&sha);
+}
+
+static void write_script(struct stored_scripts *scripts, struct record_entry *entry,
+                         const char *sha, struct bytes text, bool is_loaded)
+{
     struct bytes name = bytes_of(sha, SCRIPT_SHA_SIZE);
     struct buf data = {0};
-    if (exec_newest_records_have_script(es->exec, sha, is_loaded))
-        return;
     put_u8(&data, is_loaded);
-    put_u64(&data, es->hot->open_index);
+    put_u64(&data, entry->index);
     buf_append(&data, text);
-    write_record(es, RECORD_SCRIPT, name, buf_bytes(&data));
+    record_entry_put(entry, RECORD_SCRIPT, name, buf_bytes(&data));
     buf_free(&data);
-    update_script(es->exec, name);
-    /* Otherwise each turn would write the script again. */
-    ASSERT(exec_newest_records_have_script(es->exec, sha, is_loaded));
-    while (scripts->evaluated_count > STORED_EVAL_MAX ||
-           scripts->evaluated_size > STORED_EVAL_SIZE_MAX) {
-        char oldest[SCRIPT_SHA_SIZE];
-        ASSERT(!list_is_empty(&scripts->evaluated));
-        memcpy(oldest, CONTAINER_OF(scripts->evaluated.next, struct stored_script, link)->sha,
-               sizeof(oldest));
-        delete_script(es, oldest);
-    }
+    update_script(scripts, name);
 }
 
-void exec_write_script_flush(struct exec_shard *es)
+static void delete_oldest_script(struct stored_scripts *scripts, struct record_entry *entry)
 {
-    ASSERT(es->id == 0 && es->hot->is_open);
-    const struct records *records = es->hot->records;
-    const struct record *record = NULL, *next = records_next(records, RECORD_SCRIPT, NULL);
+    struct stored_script *oldest =
+        CONTAINER_OF(scripts->evaluated.next, struct stored_script, link);
+    record_entry_delete(entry, RECORD_SCRIPT, bytes_of(oldest->sha, SCRIPT_SHA_SIZE));
+    remove_script(scripts, oldest);
+}
+
+bool stored_scripts_write_evaluated(struct stored_scripts *scripts, struct record_entry *entry,
+                                    struct bytes argument)
+{
+    char sha[SCRIPT_SHA_SIZE];
+    struct fields fields = fields_of(argument);
+    uint64_t flushes = read_u64(&fields);
+    if (fields.is_short || fields.rest.size > STORED_EVAL_TEXT_MAX)
+        return false;
+    compute_sha(fields.rest, sha);
+    if (flushes < find_newest_flush_count(scripts) || find_script(scripts, sha) != NULL)
+        return true;
+    write_script(scripts, entry, sha, fields.rest, false);
+    while (scripts->evaluated_count > STORED_EVAL_MAX ||
+           scripts->evaluated_size > STORED_EVAL_SIZE_MAX)
+        delete_oldest_script(scripts, entry);
+    return true;
+}
+
+/* A script that is loaded already is written again. Its entry may not be applied on all nodes yet,
+ * and the reply waits only for the entry of its own write. */
+const char *stored_scripts_write_loaded(struct stored_scripts *scripts, struct record_entry *entry,
+                                        struct bytes text)
+{
+    char sha[SCRIPT_SHA_SIZE];
+    compute_sha(text, sha);
+    const struct stored_script *old = find_script(scripts, sha);
+    size_t size = text.size + RECORD_OVERHEAD;
+    if (size > entry->size_max)
+        return "ERR the script is larger than entry-max";
+    if ((old == NULL || !old->is_loaded) && scripts->loaded_size + size > STORED_LOAD_SIZE_MAX)
+        return "ERR the scripts of SCRIPT LOAD are too large; delete them with SCRIPT FLUSH";
+    write_script(scripts, entry, sha, text, true);
+    return NULL;
+}
+
+void stored_scripts_write_flush(struct stored_scripts *scripts, struct record_entry *entry)
+{
+    const struct record *record, *next = records_next(scripts->records, RECORD_SCRIPT, NULL);
     uint8_t flushes[sizeof(uint64_t)];
-    put_le64(flushes, exec_newest_script_flush_count(es->exec) + 1);
+    put_le64(flushes, find_newest_flush_count(scripts) + 1);
     while ((record = next) != NULL) {
-        next = records_next(records, RECORD_SCRIPT, record);
-        records_delete(es->hot->records, es->hot->open_index, RECORD_SCRIPT,
-                       buf_bytes(&record->name));
-        hot_add_open_size(es->hot, STORED_SCRIPT_OVERHEAD);
+        next = records_next(scripts->records, RECORD_SCRIPT, record);
+        record_entry_delete(entry, RECORD_SCRIPT, buf_bytes(&record->name));
     }
-    write_record(es, RECORD_SCRIPT_FLUSHES, FLUSHES_NAME, bytes_of(flushes, sizeof(flushes)));
-    exec_reload_stored_scripts(es->exec);
-    ASSERT(exec_stored_script_count(es->exec) == 0);
+    record_entry_put(entry, RECORD_SCRIPT_FLUSHES, FLUSHES_NAME,
+                     bytes_of(flushes, sizeof(flushes)));
+    remove_all_scripts(scripts);
 }

@@ -2,11 +2,14 @@
  * newest ones of EVAL. Each of them is a record (keyspace/records.h). So all nodes have it, also
  * after a change of leader or a restart. A node compiles a script when it is called there first.
  *
- * On the leader of the first shard, the functions with "newest" in their names include changes that
- * are not applied yet. script_changes.h decides when a script is stored. */
+ * Any node may store a script, by a record write (writer.h). EVAL does not wait for its write. If
+ * the write fails, only the record is missing, and the next run of the script submits another one.
+ *
+ * A SHA-1 of type `struct bytes` comes from a client: it has any case, and may be invalid. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/records/owner.h"
+#include "exec/records/record_entry.h"
 #include "script/engine.h"
 
 enum {
@@ -15,39 +18,50 @@ enum {
     STORED_EVAL_SIZE_MAX = 8 << 20,
     /* A longer script of EVAL is not stored, so that it does not displace many others. */
     STORED_EVAL_TEXT_MAX = 1 << 20,
-    /* Maximum total size of the scripts of SCRIPT LOAD. */
+    /* Maximum total size of the scripts of SCRIPT LOAD, each with RECORD_OVERHEAD. */
     STORED_LOAD_SIZE_MAX = 64 << 20,
-    /* Each script counts for at least this size, because its record and its row need memory. */
-    STORED_SCRIPT_OVERHEAD = 512,
 };
 
 struct stored_scripts;
 
-struct stored_scripts *stored_scripts_new(void);
-void stored_scripts_free(struct stored_scripts *scripts);
-
-/* For a hash index of scripts. `sha` has SCRIPT_SHA_SIZE digits in lower case. */
-uint64_t stored_scripts_hash_sha(const char *sha);
-
-/* Returns whether the newest records contain the script. With is_loaded, a script that only EVAL
- * has stored does not count. `sha` has SCRIPT_SHA_SIZE digits in lower case. O(1) */
-bool exec_newest_records_have_script(const struct exec *exec, const char *sha, bool is_loaded);
-/* Returns the total size of the newest scripts of SCRIPT LOAD. */
-size_t exec_newest_loaded_scripts_size(const struct exec *exec);
-/* Returns how often SCRIPT FLUSH has deleted all scripts. */
-uint64_t exec_newest_script_flush_count(const struct exec *exec);
-uint64_t exec_applied_script_flush_count(const struct exec *exec);
-
-/* Finds the text of a script in the applied records. With is_loaded, does not find a script that
- * only EVAL has stored. The text is valid until a record changes. */
-bool exec_find_applied_script(const struct exec *exec, const char *sha, bool is_loaded,
-                              struct bytes *text);
-
-/* These functions write to the open entry of the first shard. exec_write_script has no effect if
- * the script is stored already, except that SCRIPT LOAD makes a script of EVAL permanent. When
- * there are too many scripts of EVAL, the same entry deletes the oldest ones. */
-void exec_write_script(struct exec_shard *es, const char *sha, struct bytes text, bool is_loaded);
-void exec_write_script_flush(struct exec_shard *es);
+/* Borrows all arguments, and sets the handlers for the records of scripts. */
+struct stored_scripts *stored_scripts_new(struct record_owner *owner, struct records *records,
+                                          struct script_engine *engine);
+void stored_scripts_free(struct stored_scripts *scripts); /* NULL is legal */
 
 /* To be called when changes of records are dropped before they were applied. */
-void exec_reload_stored_scripts(struct exec *exec);
+void stored_scripts_reload(struct stored_scripts *scripts);
+
+/* ---- for commands ---- */
+
+/* Finds a script, and compiles it if necessary. Returns NULL if no node has stored the script and
+ * this node does not have it either. Valid as long as the result of script_find. */
+const struct script *stored_scripts_find(struct stored_scripts *scripts, struct bytes sha);
+
+/* stored_scripts_is_applied returns whether the record of the script is applied, and no SCRIPT
+ * FLUSH of this node is pending. stored_scripts_exists also counts the pending writes of this node,
+ * and stored_scripts_is_loaded does not count a script that only EVAL has stored. O(1) */
+bool stored_scripts_is_applied(const struct stored_scripts *scripts, struct bytes sha);
+bool stored_scripts_exists(const struct stored_scripts *scripts, struct bytes sha);
+bool stored_scripts_is_loaded(const struct stored_scripts *scripts, struct bytes sha);
+
+/* Returns the number of scripts. On the leader, it includes changes that are not applied yet. */
+uint64_t stored_scripts_count(const struct stored_scripts *scripts);
+
+/* Stores a script that EVAL or EVALSHA runs, unless it is stored already. */
+void stored_scripts_submit_evaluated(struct stored_scripts *scripts, const struct script *script);
+/* SCRIPT LOAD and SCRIPT FLUSH. The result is that of record_writer_submit. */
+MUST_USE struct record_write *stored_scripts_submit_loaded(struct stored_scripts *scripts,
+                                                           const struct script *script);
+MUST_USE struct record_write *stored_scripts_submit_flush(struct stored_scripts *scripts);
+
+/* ---- for the leader of shard 0, which executes these writes (changes.h) ---- */
+
+/* Returns false if the argument is malformed. When there are too many scripts of EVAL, the same
+ * entry deletes the oldest ones. */
+MUST_USE bool stored_scripts_write_evaluated(struct stored_scripts *scripts,
+                                             struct record_entry *entry, struct bytes argument);
+/* Returns NULL, or the error for the client. A script of EVAL becomes permanent. */
+const char *stored_scripts_write_loaded(struct stored_scripts *scripts, struct record_entry *entry,
+                                        struct bytes text);
+void stored_scripts_write_flush(struct stored_scripts *scripts, struct record_entry *entry);

@@ -1,7 +1,7 @@
 #include "exec/request/route.h"
 
 #include "exec/records/functions.h"
-#include "exec/records/script_changes.h"
+#include "exec/records/stored_scripts.h"
 #include "keyspace/slot.h"
 #include "keyspace/signals/watch.h"
 #include "placement/router.h"
@@ -123,7 +123,7 @@ bool exec_script_is_readonly(struct exec *exec, const struct command *command,
     }
     /* argv[1] is a SHA-1 for EVALSHA, and a text for EVAL. The text of a valid script is never the
      * SHA-1 of another one. */
-    const struct script *script = exec_find_script(exec, argv[1]);
+    const struct script *script = stored_scripts_find(exec->stored_scripts, argv[1]);
     struct buf error = {0};
     if (script == NULL && argv[1].size > 2 && memcmp(argv[1].data, "#!", 2) == 0)
         script = script_find_or_compile(exec->scripts, argv[1], &error);

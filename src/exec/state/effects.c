@@ -86,6 +86,9 @@ static void add_effect_row(struct exec_shard *es, struct request *request, uint6
     if ((has_published || exec_publishes_events(es->exec)) &&
         !NODE_MUTANT(logged_replies_overtake_messages))
         effect.flags |= EFFECT_AWAITS_ANSWER;
+    /* The home must not reply from its log before the other nodes use the new records. */
+    if (exec_request_changes_records(request) && (request->command->runs & RUN_INTERNAL) == 0)
+        effect.flags |= EFFECT_AWAITS_ANSWER;
     /* Without its reply, the effect still tells the home not to send the request again. The home
      * returns the reply as soon as it has applied the entry, so the reply must not show entries of
      * other shards (L1). */

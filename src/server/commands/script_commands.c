@@ -1,80 +1,72 @@
-/* The command SCRIPT. Scripts belong to the whole cluster (exec/records/script_changes.h). Clients
+/* The command SCRIPT. Scripts belong to the whole cluster (exec/records/stored_scripts.h). Clients
  * may send SCRIPT LOAD and SCRIPT FLUSH to any node. In a transaction, these commands reply before
  * the other nodes have received the change. */
 #include "server/commands/script_commands.h"
 
 #include "commands/call.h"
 #include "commands/help.h"
-#include "exec/records/script_changes.h"
+#include "exec/records/stored_scripts.h"
 #include "script/engine.h"
+#include "server/request/record_wait.h"
 #include "server/request/script_kill.h"
-#include "server/request/script_wait.h"
 #include "server/state.h"
 
-static struct exec *exec_of(const struct call *c)
+/* Applications load many scripts one after the other. */
+static const struct write_wait_options wait_options = {.skips_late_nodes = true};
+
+static struct stored_scripts *scripts_of(const struct session *session)
 {
-    return c->session->server->exec;
+    return exec_stored_scripts(session->server->exec);
 }
 
-static void reply_sha(struct server *server, const struct bytes *argv, int argc,
-                      struct reply *reply)
+/* A command of a transaction cannot report a later failure of its write. So it is refused if this
+ * node refuses writes. */
+static bool may_submit_write(struct call *c)
 {
-    (void)server;
-    (void)argc;
-    struct buf sha = {0};
-    script_append_sha(&sha, argv[2]);
-    reply_bulk(reply, buf_bytes(&sha));
-    buf_free(&sha);
-}
-
-static void reply_which_scripts_exist(struct server *server, const struct bytes *argv, int argc,
-                                      struct reply *reply)
-{
-    reply_array(reply, (size_t)argc - 2);
-    for (int i = 2; i < argc; i++)
-        reply_int(reply, exec_has_script(server->exec, argv[i]));
-}
-
-/* Changes the scripts of the cluster, and replies when the change is complete. */
-static void change_scripts(struct call *c, enum script_change_kind kind, struct bytes text,
-                           script_reply_fn *finish)
-{
-    struct script_change *change = NULL;
-    const char *error = NULL;
-    if (c->in_transaction)
-        error = exec_add_script_change(exec_of(c), kind, text);
-    else
-        change = exec_create_script_change(exec_of(c), kind, text);
+    const char *error = c->in_transaction ? exec_get_write_refusal(c->session->server->exec) : NULL;
     if (error != NULL)
         call_error(c, "%s", error);
-    else if (change == NULL)
-        finish(c->session->server, c->argv, c->argc, &c->reply);
-    else
-        script_wait_for_change(c, change, finish);
+    return error == NULL;
 }
 
 static void script_load(struct call *c)
 {
     struct buf error = {0};
-    if (script_find_or_compile(exec_script_engine(exec_of(c)), c->argv[2], &error) == NULL)
+    struct stored_scripts *scripts = scripts_of(c->session);
+    const struct script *script =
+        script_find_or_compile(exec_script_engine(c->session->server->exec), c->argv[2], &error);
+    if (script == NULL)
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
-    else
-        change_scripts(c, SCRIPT_CHANGE_LOAD, c->argv[2], reply_sha);
+    else if (stored_scripts_is_loaded(scripts, bytes_of_string(script_sha(script))))
+        reply_bulk_string(&c->reply, script_sha(script));
+    else if (may_submit_write(c))
+        record_wait_for_write(c, stored_scripts_submit_loaded(scripts, script), wait_options);
     buf_free(&error);
 }
 
-/* After SCRIPT EXISTS has returned 1, a client may rely on EVALSHA. So if EVAL has started to store
- * one of the scripts, the reply waits until it is stored. */
+static bool are_scripts_applied(const struct session *session, const struct bytes *argv, int argc)
+{
+    for (int i = 2; i < argc; i++) {
+        if (!stored_scripts_is_applied(scripts_of(session), argv[i]))
+            return false;
+    }
+    return true;
+}
+
+static void reply_which_scripts_exist(const struct session *session, const struct bytes *argv,
+                                      int argc, struct reply *reply)
+{
+    reply_array(reply, (size_t)argc - 2);
+    for (int i = 2; i < argc; i++)
+        reply_int(reply, stored_scripts_exists(scripts_of(session), argv[i]));
+}
+
+/* EVAL replies before its script is stored, and any node may have executed it. So a missing script
+ * is reported only after the pending writes of all nodes have ended. */
 static void script_exists(struct call *c)
 {
-    bool has_pending = false;
-    for (int i = 2; i < c->argc; i++)
-        has_pending |= exec_has_script(exec_of(c), c->argv[i]) &&
-                       !exec_is_script_stored(exec_of(c), c->argv[i]);
-    if (has_pending && !c->in_transaction)
-        script_wait_for_scripts(c, reply_which_scripts_exist);
-    else
-        reply_which_scripts_exist(c->session->server, c->argv, c->argc, &c->reply);
+    static const struct round_wait_kind kind = {are_scripts_applied, reply_which_scripts_exist};
+    record_wait_for_round(c, &kind);
 }
 
 static void script_flush_all(struct call *c)
@@ -84,12 +76,13 @@ static void script_flush_all(struct call *c)
         call_error(c, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
         return;
     }
-    change_scripts(c, SCRIPT_CHANGE_FLUSH, bytes_of(NULL, 0), script_wait_reply_ok);
+    if (may_submit_write(c))
+        record_wait_for_write(c, stored_scripts_submit_flush(scripts_of(c->session)), wait_options);
 }
 
 static void script_show(struct call *c)
 {
-    const struct script *script = exec_find_script(exec_of(c), c->argv[2]);
+    const struct script *script = stored_scripts_find(scripts_of(c->session), c->argv[2]);
     if (script == NULL)
         call_error(c, "NOSCRIPT No matching script. Please use EVAL.");
     else

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "exec/records/writer.h"
 #include "forward/serving.h"
 #include "server/request/lifetime.h"
 #include "server/request/run.h"
@@ -210,7 +211,10 @@ static bool read_command(struct proxy *proxy, struct bytes *rest, struct forward
     if (!forward_read_command(rest, &proxy->args, command))
         return false;
     parsed_request_init(&proxy->parsed, command->argv, command->argc, size - rest->size);
-    lookup_command(proxy->session, command->argv, command->argc, &proxy->parsed);
+    if (serving_identity(proxy->served).client == RECORD_WRITER_CLIENT)
+        lookup_record_write(command->argv[0], &proxy->parsed);
+    else
+        lookup_command(proxy->session, command->argv, command->argc, &proxy->parsed);
     return true;
 }
 

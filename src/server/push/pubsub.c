@@ -19,10 +19,9 @@ enum {
 };
 
 struct confirmation {
-    /* If subscriptions have changed: the epoch (pubsub/exchange.h) that all nodes must receive. */
+    /* The epoch (pubsub/exchange.h) that all nodes must receive. */
     uint64_t epoch;
     confirmation_fn *complete;
-    struct exec_gate gate; /* If records have changed: the log entry that all nodes must apply. */
 };
 
 /* ---- delivery on this node ---- */
@@ -218,36 +217,6 @@ bool pubsub_wait_for_nodes(struct session *session, confirmation_fn *complete)
     begin_confirmation(session, &kind,
                        (struct confirmation){.epoch = exchange->epoch, .complete = complete});
     return true;
-}
-
-static bool is_record_change_confirmed(struct session *session, void *state)
-{
-    const struct server *server = session->server;
-    const struct confirmation *confirmation = state;
-    return exec_gate_is_open(server->exec, confirmation->gate) &&
-           exchange_all_nodes_have_applied(&server->pubsub.exchange, confirmation->gate.index);
-}
-
-static void complete_record_change(struct session *session, void *state)
-{
-    const struct confirmation *confirmation = state;
-    session_complete_confirmed_request(session, confirmation->gate);
-    mem_free(state);
-}
-
-static const struct wait_kind record_wait = {.is_over = is_record_change_confirmed,
-                                             .resume = complete_record_change,
-                                             .cancel = cancel_confirmation};
-
-void pubsub_wait_for_record_change(struct session *session, struct exec_gate gate)
-{
-    ASSERT(gate.index > 0);
-    begin_confirmation(session, &record_wait, (struct confirmation){.gate = gate});
-}
-
-bool pubsub_awaits_record_change(const struct session *session)
-{
-    return session->wait.kind == &record_wait;
 }
 
 /* ---- functions that are called once per turn ---- */

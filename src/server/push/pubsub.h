@@ -43,12 +43,6 @@ void pubsub_unsubscribe_all(struct session *session);
 typedef void confirmation_fn(struct session *session);
 bool pubsub_wait_for_nodes(struct session *session, confirmation_fn *complete);
 
-/* Delays the completion of a request that has changed records, such as ACL SETUSER, until the
- * change is applied, and until all linked nodes use the new records, but for at most one second.
- * `gate` is the log entry with the change. session_complete_confirmed_request is called later. */
-void pubsub_wait_for_record_change(struct session *session, struct exec_gate gate);
-bool pubsub_awaits_record_change(const struct session *session);
-
 /* Both functions are called in each turn. pubsub_send_to_nodes sends the new messages and changed
  * subscriptions to the other nodes, after requests were executed. pubsub_handle_applied_entries
  * sends the events and messages of applied entries. */

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "exec/records/owner.h"
 #include "forward/home.h"
 #include "server/request/refusal.h"
 #include "server/request/results.h"
@@ -26,10 +27,9 @@ static const char *const UNKNOWN =
 void server_set_home(struct server *server, struct home *home)
 {
     ASSERT(server->forwarding.home == NULL && server->client_count == 0);
-    if (server->config->cluster_enabled)
-        return; /* Clients of Redis Cluster are redirected. */
     server->forwarding.home = home;
-    exec_enable_forwarding(server->exec);
+    if (!server->config->cluster_enabled) /* Clients of Redis Cluster are redirected. */
+        exec_enable_forwarding(server->exec);
 }
 
 bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect)
@@ -554,7 +554,10 @@ void forwarding_handle_answers(struct server *server)
     while (forwarding->home != NULL && home_next_answer(forwarding->home, &answer)) {
         struct session *session = session_find(server, answer.client);
         has_answers = true;
-        if (session != NULL)
+        if (answer.client == RECORD_WRITER_CLIENT)
+            record_writer_handle_answer(record_owner_writer(exec_record_owner(server->exec)),
+                                        &answer);
+        else if (session != NULL)
             handle_answer(session, &answer);
     }
     if (has_answers && forwarding->is_full) {

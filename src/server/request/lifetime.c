@@ -9,7 +9,7 @@ struct session *session_open(struct server *server, struct front_end *front_end,
 {
     struct session *session = session_new(server, front_end, owner, peer);
     login_begin(session);
-    if (!front_end->has_remote_clients)
+    if (!front_end->has_remote_clients && !server->config->cluster_enabled)
         session->home = server->forwarding.home;
     session->output.keeps_requests = session->home != NULL;
     return session;

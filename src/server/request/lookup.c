@@ -40,6 +40,14 @@ void lookup_command(struct session *session, const struct bytes *argv, int argc,
     }
 }
 
+void lookup_record_write(struct bytes name, struct parsed_request *parsed)
+{
+    parsed->is_looked_up = true;
+    parsed->command = exec_find_record_write_command(name);
+    parsed->container = NULL;
+    parsed->stats = NULL;
+}
+
 /* Returns the argument that is the first key of the request, or NULL if it is not found at once. */
 static const struct bytes *find_first_key(const struct parsed_request *parsed,
                                           const struct bytes *argv, int argc)

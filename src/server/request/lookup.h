@@ -42,3 +42,7 @@ void lookup_fetch_object(const struct session *session, const struct parsed_requ
 /* Finds only the command. */
 void lookup_command(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);
+
+/* Like lookup_command, for a record write of another node (exec/records/writer.h). Its command has
+ * no statistics. */
+void lookup_record_write(struct bytes name, struct parsed_request *parsed);

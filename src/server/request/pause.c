@@ -35,6 +35,8 @@ bool pause_delay_if_needed(struct session *session, const struct command *comman
     ASSERT(server_is_paused(server) && session->request_state == REQUEST_READY);
     bool runs_transaction = (command->runs & RUN_QUEUE) != 0 && transaction_can_run(session);
     const struct request *request = &session->request;
+    if ((command->runs & RUN_INTERNAL) != 0)
+        return false;
     if (!server->pause.is_all && request->token == NULL &&
         !may_change_data(server, command, request->argv) &&
         !(runs_transaction && transaction_may_change_data(server, session->transaction)))

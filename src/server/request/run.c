@@ -12,6 +12,7 @@
 #include "commands/call_run.h"
 #include "os/crash.h"
 #include "server/request/command_stats.h"
+#include "server/request/record_wait.h"
 #include "server/session/client_texts.h"
 #include "server/commands/once_commands.h"
 #include "server/request/pause.h"
@@ -126,8 +127,9 @@ static void finish_exec_request(struct session *session)
         session_discard_transaction(session);
         request->queue = NULL;
     }
-    if (changes_records && request->result.gate_count == 1)
-        pubsub_wait_for_record_change(session, request->result.gates[0]);
+    if (changes_records && request->result.gate_count == 1 &&
+        (request->command->runs & RUN_INTERNAL) == 0)
+        record_wait_for_entry(session, request->result.gates[0]);
     else
         finish_request(session, request->result.gates, request->result.gate_count);
     if (request->result.unpublished.size > 0)

@@ -26,7 +26,7 @@ void session_complete_request(struct session *session);
 void session_finish_delayed_reply(struct session *session);
 void session_fail_waiting_request(struct session *session, const char *error);
 
-/* Completes a request that was delayed by pubsub_wait_for_record_change. */
+/* Completes a request that was delayed by record_wait_for_entry. */
 void session_complete_confirmed_request(struct session *session, struct exec_gate gate);
 
 /* Completes a request that was forwarded to another node and for which the client does not wait.

@@ -3,9 +3,15 @@
 #include "base/mem.h"
 #include "codec/fields.h"
 #include "forward/home.h"
-#include "server/request/script_wait.h"
+#include "server/request/run.h"
 #include "server/state.h"
 
+enum {
+    WAIT_MAX_US = 5 * 1000 * 1000,    /* for the answers of the other nodes */
+    WAIT_AFTER_KILL_US = 1000 * 1000, /* the same, after a node has ended a script */
+};
+
+/* One command that waits for the answers of other nodes. */
 struct script_kill {
     struct list link; /* script_kills.waiting */
     uint64_t number;
@@ -39,6 +45,69 @@ static void send_to_nodes(struct server *server, struct script_kill *kill)
     buf_free(&message);
 }
 
+/* Returns whether all nodes that are still linked have answered. */
+static bool is_answered(const struct server *server, const struct script_kill *kill)
+{
+    for (size_t i = 0; i < kill->node_count; i++) {
+        if (rpc_is_linked(server->script_kills.rpc, kill->nodes[i]))
+            return false;
+    }
+    return true;
+}
+
+/* Returns the error for the client, according to the answers so far; NULL: the reply is OK. */
+static const char *find_error(const struct server *server, const struct script_kill *kill)
+{
+    switch (kill->result) {
+    case EXEC_KILL_DONE:
+        return NULL;
+    case EXEC_KILL_NONE:
+        return is_answered(server, kill)
+                   ? "NOTBUSY No scripts in execution right now."
+                   : "TRYAGAIN A node has not answered; the other nodes execute no script";
+    case EXEC_KILL_REFUSED:
+        return "UNKILLABLE Sorry the script already executed write commands against the dataset. "
+               "You can either wait the script termination or kill the server in a hard way using "
+               "the SHUTDOWN NOSAVE command.";
+    case EXEC_KILL_OTHER:
+        return kill->is_function ? EXEC_BUSY_SCRIPT : EXEC_BUSY_FUNCTION;
+    }
+    UNREACHABLE();
+}
+
+static bool free_kill(struct session *session, void *state)
+{
+    struct script_kill *kill = state;
+    (void)session;
+    list_remove(&kill->link);
+    mem_free(kill);
+    return true;
+}
+
+static bool is_over(struct session *session, void *state)
+{
+    const struct script_kill *kill = state;
+    uint64_t deadline_us = session->server->now.boot_us + WAIT_AFTER_KILL_US;
+    if (kill->result == EXEC_KILL_DONE && deadline_us < session->wait.deadline_us)
+        session_set_deadline(session, deadline_us);
+    return is_answered(session->server, kill);
+}
+
+static void resume(struct session *session, void *state)
+{
+    struct reply reply = session_begin_reply(session);
+    const char *error = find_error(session->server, state);
+    if (error != NULL)
+        reply_error(&reply, "%s", error);
+    else
+        reply_ok(&reply);
+    (void)free_kill(session, state);
+    session_finish_delayed_reply(session);
+}
+
+static const struct wait_kind kill_wait = {
+    .is_over = is_over, .resume = resume, .cancel = free_kill};
+
 void script_kill_execute(struct call *c, bool is_function)
 {
     struct server *server = c->session->server;
@@ -50,16 +119,16 @@ void script_kill_execute(struct call *c, bool is_function)
     send_to_nodes(server, kill);
     if (kill->node_count > 0 && !c->in_transaction) {
         list_push_back(&server->script_kills.waiting, &kill->link);
-        script_wait_for_kill(c, kill);
+        session_wait(c->session, &kill_wait, kill, server->now.boot_us + WAIT_MAX_US);
         return;
     }
     kill->node_count = 0;
-    const char *error = script_kill_error(server, kill);
+    const char *error = find_error(server, kill);
     if (error != NULL)
         call_error(c, "%s", error);
     else
         reply_ok(&c->reply);
-    script_kill_free(kill);
+    (void)free_kill(c->session, kill);
 }
 
 static enum rpc_outcome receive_kill(void *server, const struct rpc_message *request,
@@ -106,43 +175,4 @@ void script_kills_init(struct server *server, struct rpc *rpc)
     server->script_kills.rpc = rpc;
     list_init(&server->script_kills.waiting);
     rpc_register(rpc, RPC_KILL, &handler, server);
-}
-
-bool script_kill_is_answered(const struct server *server, const struct script_kill *kill)
-{
-    for (size_t i = 0; i < kill->node_count; i++) {
-        if (rpc_is_linked(server->script_kills.rpc, kill->nodes[i]))
-            return false;
-    }
-    return true;
-}
-
-bool script_kill_has_succeeded(const struct script_kill *kill)
-{
-    return kill->result == EXEC_KILL_DONE;
-}
-
-const char *script_kill_error(const struct server *server, const struct script_kill *kill)
-{
-    switch (kill->result) {
-    case EXEC_KILL_DONE:
-        return NULL;
-    case EXEC_KILL_NONE:
-        return script_kill_is_answered(server, kill)
-                   ? "NOTBUSY No scripts in execution right now."
-                   : "TRYAGAIN A node has not answered; the other nodes execute no script";
-    case EXEC_KILL_REFUSED:
-        return "UNKILLABLE Sorry the script already executed write commands against the dataset. "
-               "You can either wait the script termination or kill the server in a hard way using "
-               "the SHUTDOWN NOSAVE command.";
-    case EXEC_KILL_OTHER:
-        return kill->is_function ? EXEC_BUSY_SCRIPT : EXEC_BUSY_FUNCTION;
-    }
-    UNREACHABLE();
-}
-
-void script_kill_free(struct script_kill *kill)
-{
-    list_remove(&kill->link);
-    mem_free(kill);
 }

@@ -7,8 +7,6 @@
 #include "commands/call.h"
 #include "server/frontend.h"
 
-struct script_kill; /* one command that waits for the answers of other nodes */
-
 struct script_kills {
     struct rpc *rpc;
     uint64_t last_number;
@@ -20,11 +18,3 @@ void script_kills_init(struct server *server, struct rpc *rpc);
 
 /* Implements both commands. In a transaction, the reply has only the result of this node. */
 void script_kill_execute(struct call *c, bool is_function);
-
-/* Returns whether all nodes that are still linked have answered. */
-bool script_kill_is_answered(const struct server *server, const struct script_kill *kill);
-/* Returns whether a node has ended a script. */
-bool script_kill_has_succeeded(const struct script_kill *kill);
-/* Returns the error for the client, according to the answers so far; NULL: the reply is OK. */
-const char *script_kill_error(const struct server *server, const struct script_kill *kill);
-void script_kill_free(struct script_kill *kill);

@@ -93,7 +93,7 @@ static void end_connection(struct session *session)
 {
     bool awaits_change =
         session->request_state == REQUEST_WAITING &&
-        (pubsub_awaits_record_change(session) || exec_request_changes_records(&session->request));
+        (session->wait.kind->outlives_user || exec_request_changes_records(&session->request));
     if (awaits_change)
         session->is_closing = true;
     else

@@ -26,7 +26,7 @@ void server_doubt_users(struct server *server, struct records *unapplied)
 {
     ASSERT(server->client_count == 0);
     server->stale_users.are_stale = !NODE_MUTANT(replicas_answer_at_once);
-    users_apply_records(server);
+    exec_apply_records(server->exec);
     const struct record *record;
     while ((record = records_take_next_change(unapplied)) != NULL) {
         struct account *account = record_kind(record) == RECORD_USER

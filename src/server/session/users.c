@@ -6,8 +6,7 @@
 #include "acl/log.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "exec/records/script_changes.h"
-#include "keyspace/records.h"
+#include "exec/records/owner.h"
 #include "os/text_file.h"
 #include "server/session/session.h"
 #include "server/session/client_texts.h"
@@ -179,17 +178,10 @@ void users_apply_requirepass(struct server *server)
     add_configured_password(server);
 }
 
-/* Returns NULL in tests without exec/. */
-static struct records *get_records(const struct server *server)
-{
-    return server->exec == NULL ? NULL : exec_records(server->exec);
-}
-
 bool users_is_standard_user_stored(const struct server *server)
 {
-    const struct records *records = get_records(server);
     struct bytes data;
-    return records != NULL && records_find(records, RECORD_USER, DEFAULT_NAME, &data);
+    return records_find(exec_records(server->exec), RECORD_USER, DEFAULT_NAME, &data);
 }
 
 /* Logs that the record of a user replaces its configuration. Otherwise an operator who edits the
@@ -205,8 +197,9 @@ static void log_override(struct server *server, struct account *account)
               (int)account->name.size, (const char *)account->name.data);
 }
 
-static void apply_user_record(struct server *server, const struct record *record)
+static void apply_user_record(void *context, const struct record *record)
 {
+    struct server *server = context;
     struct users *users = &server->users;
     struct account *account = find_or_add_account(users, buf_bytes(&record->name));
     struct bytes data = buf_bytes(&record->data);
@@ -227,29 +220,9 @@ static void apply_user_record(struct server *server, const struct record *record
         account->change.is_deleted = true;
 }
 
-void users_apply_records(struct server *server)
+static void finish_user_records(void *server)
 {
-    struct records *records = get_records(server);
-    const struct record *record;
-    bool has_changed = false, has_changed_user = false, has_new_library = false;
-    while (records != NULL && (record = records_take_next_change(records)) != NULL) {
-        has_changed = true;
-        if (record_kind(record) == RECORD_USER)
-            apply_user_record(server, record);
-        has_changed_user |= record_kind(record) == RECORD_USER;
-        has_new_library |= record_kind(record) == RECORD_LIBRARY;
-        exec_apply_script_record(server->exec, record);
-    }
-    if (has_changed_user)
-        sessions_apply_user_changes(server);
-    if (records != NULL)
-        exec_update_script_changes(server->exec);
-    if (has_new_library)
-        exec_update_libraries(server->exec);
-    if (!has_changed)
-        return;
-    exec_announce_record_change(server->exec);
-    exchange_report_applied_index(&server->pubsub.exchange, records_applied_index(records));
+    sessions_apply_user_changes(server);
 }
 
 /* ---- users of the configuration ---- */
@@ -339,6 +312,9 @@ void users_init(struct server *server)
         add_configured_user(server, DEFAULT_NAME, bytes_of_string(DEFAULT_RULES), &error);
     ASSERT(is_good);
     users->standard = users_find(server, DEFAULT_NAME);
+    record_owner_set_handler(
+        exec_record_owner(server->exec), RECORD_USER,
+        (struct record_handler){apply_user_record, finish_user_records, server});
 }
 
 void users_fini(struct server *server)

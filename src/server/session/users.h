@@ -49,7 +49,9 @@ struct users {
     uint64_t denied_commands, denied_keys, denied_channels;
 };
 
-/* Creates the default user. The command table must already be complete. */
+/* Creates the default user, and sets the handler for the records of users. A changed record closes
+ * the connections that have lost a permission which they use (login.h). The command table must
+ * already be complete. */
 void users_init(struct server *server);
 void users_fini(struct server *server);
 
@@ -64,10 +66,6 @@ bool users_is_standard_user_stored(const struct server *server);
 /* Must be called after each change of the configuration. If requirepass has changed, it becomes the
  * only password of the default user on this node, until the next ACL SETUSER default. */
 void users_apply_requirepass(struct server *server);
-
-/* Applies the user records that have changed since the last call, and closes the connections that
- * have lost a permission which they use (sessions.h). Called in each turn. */
-void users_apply_records(struct server *server);
 
 /* Returns the user with this name, or NULL if the user does not exist. */
 struct account *users_find(const struct server *server, struct bytes name);

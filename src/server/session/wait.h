@@ -43,6 +43,8 @@ struct wait_kind {
      * is NULL. Returns false if the request is not blocked. */
     bool (*unblock)(struct session *session, void *state, const char *error);
     enum wait_at_stop at_stop;
+    /* The request may have deleted its own user. Its reply is sent before the session is closed. */
+    bool outlives_user;
 };
 
 struct wait {

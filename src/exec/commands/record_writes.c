@@ -1,0 +1,92 @@
+/* Executes record writes (exec/records/writer.h) on the leader of shard 0. A forwarded write is a
+ * request like any other, with a command that is in no table, so that no client can send it. */
+#include "exec/commands/record_writes.h"
+
+#include "commands/call.h"
+#include "exec/records/changes.h"
+#include "exec/request/admit.h"
+#include "exec/state/entry.h"
+
+/* Returns NULL or the error. *size becomes the bytes that were added to the open entry. */
+static const char *execute_change(struct exec_shard *es, enum record_change change,
+                                  struct bytes argument, size_t *size)
+{
+    ASSERT(es->id == 0 && es->hot->is_open && es->holder == NULL);
+    struct record_entry entry = {.records = es->records,
+                                 .index = es->hot->open_index,
+                                 .now_us = exec_read_time_us(es),
+                                 .size_max = es->exec->limits.entry_size_max};
+    const char *error = record_change_execute(&entry, es->exec->stored_scripts, change, argument);
+    *size = entry.size;
+    return error;
+}
+
+/* ---- forwarded writes ---- */
+
+static command_fn record_write_command;
+
+/* The submitting node has checked the permissions of its client. CMD_NO_AUTH prevents a second
+ * check against the user of the proxy. */
+#define ROW(runs_)                                                                                 \
+    {                                                                                              \
+        .name = "record-write", .arity = 2, .function = record_write_command,                      \
+        .flags = CMD_NO_AUTH | CMD_SKIP_MONITOR | CMD_SKIP_SLOWLOG,                                \
+        .runs = RUN_CHANGES_RECORDS | RUN_INTERNAL | (runs_),                                      \
+    }
+
+/* An operator needs settings and CLIENT UNPAUSE also while the disk is full. */
+static const struct command rows[RECORD_CHANGE_COUNT] = {
+    [RECORD_CHANGE_EVAL_SCRIPT] = ROW(0),        [RECORD_CHANGE_LOAD_SCRIPT] = ROW(0),
+    [RECORD_CHANGE_FLUSH_SCRIPTS] = ROW(0),      [RECORD_CHANGE_SETTINGS] = ROW(RUN_MAKES_ROOM),
+    [RECORD_CHANGE_PAUSE] = ROW(RUN_MAKES_ROOM),
+};
+
+static void record_write_command(struct call *c)
+{
+    struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
+    size_t size;
+    const char *error = execute_change(&exec->shards[0], (enum record_change)(c->command - rows),
+                                       c->argv[1], &size);
+    if (size > 0)
+        call_note_record_changes(c, size);
+    if (error != NULL)
+        call_error(c, "%s", error);
+    else
+        reply_ok(&c->reply);
+}
+
+const struct command *exec_find_record_write_command(struct bytes name)
+{
+    for (int change = 0; change < RECORD_CHANGE_COUNT; change++) {
+        if (bytes_is_word(name, record_change_name((enum record_change)change)))
+            return &rows[change];
+    }
+    return NULL;
+}
+
+/* ---- a node without links ---- */
+
+static void execute_own_write(struct exec_shard *es, struct record_writer *writer,
+                              struct record_write *write)
+{
+    const char *error = es->exec->refusal;
+    size_t size = 0;
+    exec_open_entry(es);
+    if (error == NULL)
+        error = execute_change(es, write->change, buf_bytes(&write->argument), &size);
+    hot_add_open_size(es->hot, size);
+    record_writer_set_result(writer, write, size == 0 ? 0 : es->hot->open_index,
+                             bytes_of_string(error == NULL ? "" : error));
+    exec_close_full_entry(es);
+}
+
+/* Such a node is the only voter, so no other entry can get the index of the write. */
+void exec_execute_own_record_writes(struct exec *exec)
+{
+    struct record_writer *writer = record_owner_writer(exec->record_owner);
+    struct exec_shard *es = &exec->shards[0];
+    struct record_write *write;
+    while ((write = record_writer_next_unsent(writer)) != NULL && exec_may_change_shard(es) &&
+           (exec->refusal != NULL || shard_backlog_bytes(es->shard) < exec->limits.backlog_max))
+        execute_own_write(es, writer, write);
+}

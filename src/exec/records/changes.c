@@ -1,0 +1,102 @@
+/* Each change checks its whole argument first, so that it changes all of its records or none. */
+#include "exec/records/changes.h"
+
+#include "codec/fields.h"
+
+#define MALFORMED "ERR the leader of shard 0 has received a malformed change of a record"
+
+enum pause_mode { PAUSE_END = 0, PAUSE_WRITES = 1, PAUSE_ALL = 2 };
+
+/* ---- settings ---- */
+
+void record_change_append_setting(struct buf *argument, struct bytes name, struct bytes value)
+{
+    put_u32(argument, (uint32_t)name.size);
+    buf_append(argument, name);
+    put_u32(argument, (uint32_t)value.size);
+    buf_append(argument, value);
+}
+
+static bool read_setting(struct fields *fields, struct bytes *name, struct bytes *value)
+{
+    *name = read_bytes(fields, read_u32(fields));
+    *value = read_bytes(fields, read_u32(fields));
+    return !fields->is_short && name->size <= RECORD_NAME_MAX;
+}
+
+static const char *write_settings(struct record_entry *entry, struct bytes argument)
+{
+    struct bytes name, value;
+    for (struct fields fields = fields_of(argument); fields.rest.size > 0;) {
+        if (!read_setting(&fields, &name, &value))
+            return MALFORMED;
+    }
+    for (struct fields fields = fields_of(argument); read_setting(&fields, &name, &value);)
+        record_entry_put(entry, RECORD_SETTING, name, value);
+    return NULL;
+}
+
+/* ---- the pause ---- */
+
+void record_change_append_pause(struct buf *argument, uint64_t duration_us, bool is_all,
+                                bool ends_pause)
+{
+    put_u8(argument, ends_pause ? PAUSE_END : is_all ? PAUSE_ALL : PAUSE_WRITES);
+    put_u64(argument, duration_us);
+}
+
+struct pause_record pause_record_parse(struct bytes data)
+{
+    struct fields fields = fields_of(data);
+    struct pause_record pause;
+    pause.written_us = read_u64(&fields);
+    pause.until_us = read_u64(&fields);
+    pause.is_all = read_u8(&fields) != 0;
+    bool is_valid = fields_are_complete(&fields) && pause.written_us <= pause.until_us &&
+                    pause.until_us <= INT64_MAX;
+    return is_valid ? pause : (struct pause_record){0};
+}
+
+/* The end of a pause is written, too, even if there is no pause. The reply then waits for this
+ * entry, and so for an earlier end that is not applied yet. */
+static const char *write_pause(struct record_entry *entry, struct bytes argument)
+{
+    struct fields fields = fields_of(argument);
+    uint8_t mode = read_u8(&fields);
+    uint64_t duration_us = read_u64(&fields);
+    if (!fields_are_complete(&fields) || mode > PAUSE_ALL || duration_us > INT64_MAX / 2)
+        return MALFORMED;
+    struct bytes name = BYTES_LITERAL(""), old_data = {0};
+    (void)records_find(entry->records, RECORD_PAUSE, name, &old_data);
+    struct pause_record old = pause_record_parse(old_data);
+    uint64_t until_us = entry->now_us + (mode == PAUSE_END ? 0 : duration_us);
+    bool continues = mode != PAUSE_END && old.until_us > entry->now_us;
+    struct buf data = {0};
+    put_u64(&data, entry->now_us);
+    put_u64(&data, continues && old.until_us > until_us ? old.until_us : until_us);
+    put_u8(&data, mode == PAUSE_ALL || (continues && old.is_all));
+    record_entry_put(entry, RECORD_PAUSE, name, buf_bytes(&data));
+    buf_free(&data);
+    return NULL;
+}
+
+/* ---- all changes ---- */
+
+const char *record_change_execute(struct record_entry *entry, struct stored_scripts *scripts,
+                                  enum record_change change, struct bytes argument)
+{
+    switch (change) {
+    case RECORD_CHANGE_EVAL_SCRIPT:
+        return stored_scripts_write_evaluated(scripts, entry, argument) ? NULL : MALFORMED;
+    case RECORD_CHANGE_LOAD_SCRIPT:
+        return stored_scripts_write_loaded(scripts, entry, argument);
+    case RECORD_CHANGE_FLUSH_SCRIPTS:
+        stored_scripts_write_flush(scripts, entry);
+        return NULL;
+    case RECORD_CHANGE_SETTINGS:
+        return write_settings(entry, argument);
+    case RECORD_CHANGE_PAUSE:
+        return write_pause(entry, argument);
+    }
+    UNREACHABLE();
+}

@@ -1,0 +1,37 @@
+/* Lets a request wait until all nodes use the records that it has changed
+ * (exec/records/confirmation.h). So the next command of the client finds the change, whichever node
+ * executes it. A node that does not answer delays the reply by at most one second. */
+#pragma once
+
+#include "commands/call.h"
+#include "exec/exec.h"
+
+struct record_write;
+
+/* For a request that exec has executed, such as ACL SETUSER. `gate` is its log entry. The request
+ * is then completed with the reply that it already has. */
+void record_wait_for_entry(struct session *session, struct exec_gate gate);
+
+struct write_wait_options {
+    /* A node that is late (confirmation.h) does not delay the reply. */
+    bool skips_late_nodes;
+    const char *note; /* a static text that is appended to an error; NULL: none */
+};
+
+/* For a command that has submitted a record write, which this function releases. write NULL: the
+ * writer has refused it. The reply is an error, or the name of the write, or OK if it has no name.
+ * In a transaction the command cannot wait, so it replies as if the write had succeeded. */
+void record_wait_for_write(struct call *c, struct record_write *write,
+                           struct write_wait_options options);
+
+/* The functions of a command that waits for the record writes of all nodes. */
+struct round_wait_kind {
+    /* Returns whether the reply is known without further waiting. */
+    bool (*is_known)(const struct session *session, const struct bytes *argv, int argc);
+    void (*reply)(const struct session *session, const struct bytes *argv, int argc,
+                  struct reply *reply);
+};
+
+/* Replies when this node has applied the writes that any node has submitted by now, but at once in
+ * a transaction. `kind` must be static. */
+void record_wait_for_round(struct call *c, const struct round_wait_kind *kind);
