@@ -179,7 +179,6 @@ static enum config_err set_directive(struct config *config, struct bytes name, s
     const struct config_directive *directive = config_find_directive(name);
     const struct config_unsupported *unsupported = config_find_unsupported(name);
     if (directive == NULL) {
-        ASSERT(unsupported != NULL); /* check_directive_names refused all other names */
         return refuse_directive(error, name, unsupported->why);
     }
     struct config_fault fault;
@@ -276,7 +275,6 @@ static uint64_t max(uint64_t a, uint64_t b)
 /* Returns the configured size, but at most one of `parts` equal parts of the disk. */
 static uint64_t limit_to_disk_share(uint64_t configured, uint64_t disk_size, uint64_t parts)
 {
-    ASSERT(parts > 0);
     return disk_size == 0 ? configured : min(configured, max(disk_size / parts, DISK_SHARE_MIN));
 }
 

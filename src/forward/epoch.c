@@ -375,7 +375,6 @@ void home_handle_snapshot(struct home *home, uint32_t shard_id, uint64_t index)
 static void handle_welcome(struct home *home, struct home_shard *shard,
                            const struct forward_message *message)
 {
-    ASSERT(message->epoch == shard->epoch);
     if (shard->is_entered)
         return;
     shard->is_entered = true;

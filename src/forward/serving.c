@@ -67,7 +67,6 @@ struct serving {
 
 struct serving *serving_new(struct transport *transport, uint32_t shard_count)
 {
-    ASSERT(shard_count > 0);
     struct serving *serving = mem_zero(sizeof(*serving));
     serving->transport = transport;
     serving->shard_count = shard_count;

@@ -95,7 +95,6 @@ void transport_free(struct transport *transport)
 
 bool transport_open_link(struct transport *transport, uint64_t node)
 {
-    ASSERT(node != 0);
     transport_close_link(transport, node);
     for (size_t i = 0; i < TRANSPORT_NODES; i++) {
         struct channel *channel = &transport->channels[i];
@@ -255,7 +254,6 @@ static struct stream *choose_stream(struct channel *channel)
     uint32_t count = 0;
     for (struct list *each = at->next; each != at && count < TRANSPORT_STREAMS; each = each->next)
         count++;
-    ASSERT(count > 0);
     for (uint32_t i = channel->part_count++ % count + 1; i > 0; i--)
         at = at->next;
     return CONTAINER_OF(at, struct stream, link);

@@ -61,7 +61,6 @@ void ballast_find_file(struct health *health)
 void ballast_reserve(struct health *health)
 {
     struct ballast *ballast = &health->ballast;
-    ASSERT(health->subjects.shards != NULL);
     ASSERT(!ballast->is_busy); /* The job would use the same file. */
     uint64_t free_bytes, size = ballast_target_now(health);
     if (ballast->size >= size || !read_free_bytes(health, &free_bytes))
@@ -75,7 +74,6 @@ void ballast_reserve(struct health *health)
 
 static void log_ballast_release(const struct health *health, uint64_t size, const char *why)
 {
-    ASSERT(size > 0 && why != NULL);
     log_write(health->options.log, LOG_LEVEL_WARNING,
               "Disk space: the disk of %s is full: released %llu kB of the ballast file %s. Free "
               "some disk space",
@@ -85,7 +83,6 @@ static void log_ballast_release(const struct health *health, uint64_t size, cons
 void ballast_release(struct health *health, const char *why)
 {
     struct ballast *ballast = &health->ballast;
-    ASSERT(health->ballast.path != NULL);
     if (ballast->is_busy || ballast->size == 0)
         return;
     ballast_delete(ballast->path);
@@ -98,7 +95,6 @@ void ballast_release(struct health *health, const char *why)
  * the other half to be opened again. Opening deletes the files that the compaction has written. */
 void ballast_release_half(struct health *health)
 {
-    ASSERT(health->ballast.path != NULL);
     static const char *const WHY = "so that LevelDB can merge deletes";
     struct ballast *ballast = &health->ballast;
     uint64_t half = ballast->size / 2;
@@ -131,7 +127,6 @@ static void end_reserve_job(struct job *job)
 void ballast_reserve_again(struct health *health)
 {
     struct ballast *ballast = &health->ballast;
-    ASSERT(health->subjects.store_worker != NULL);
     uint64_t target = ballast_target_now(health), reserve = health->limits.disk_reserve;
     if (ballast->is_busy || ballast->size >= target || ballast->failures >= FAILURES_MAX ||
         health->free_bytes < reserve + reserve / 8 + target)

@@ -12,7 +12,6 @@
 
 static void log_damage(struct health *health, const struct shard *shard, const char *text)
 {
-    ASSERT(shard_id(shard) < health->subjects.shard_count && text != NULL);
     bool *is_logged = &health->shards[shard_id(shard)].is_damage_logged;
     if (*is_logged)
         return;
@@ -27,7 +26,6 @@ static void log_damage(struct health *health, const struct shard *shard, const c
 
 static void handle_damage(struct health *health, struct shard *shard)
 {
-    ASSERT(shard_id(shard) < health->subjects.shard_count);
     const char *text = shard_damage_text(shard);
     if (text == NULL || shard_has_lost_rows(shard)) {
         health->shards[shard_id(shard)].is_damage_logged = false;

@@ -11,7 +11,6 @@ enum {
 
 struct health *health_new(const struct health_options *options)
 {
-    ASSERT(options->disk != NULL && options->log != NULL && options->dir != NULL);
     struct health *health = mem_zero(sizeof(*health));
     health->options = *options;
     health->limits = options->limits;
@@ -36,7 +35,6 @@ bool health_found_full_disk(const struct health *health)
 void health_begin_watching(struct health *health, const struct health_subjects *subjects)
 {
     ASSERT(health->subjects.shards == NULL && subjects->shard_count > 0);
-    ASSERT(subjects->wal != NULL && subjects->store_worker != NULL);
     health->subjects = *subjects;
     health->shards = mem_zero(subjects->shard_count * sizeof(*health->shards));
     ballast_reserve(health);

@@ -36,7 +36,6 @@ const char *space_find_problem(const struct space_state *state)
 
 static void refuse_writes(struct health *health, const char *problem)
 {
-    ASSERT(problem != NULL);
     if (health->refusal[0] == 0)
         log_write(health->options.log, LOG_LEVEL_WARNING,
                   "Disk space: writes are refused: %s; %llu MB are free in %s. Writes are accepted "
@@ -69,7 +68,6 @@ const char *health_refusal_text(const struct health *health)
  * disk space. They need space in existing log segments, and some space for LevelDB. */
 size_t health_deletes_max(const struct health *health)
 {
-    ASSERT(health->subjects.wal != NULL);
     const struct wal *wal = health->subjects.wal;
     bool are_accepted = health_write_error(health) != NULL && !wal_is_full(wal) &&
                         wal_room_bytes(wal) >= DELETES_LOG_ROOM &&
@@ -88,7 +86,6 @@ struct stores {
 
 static struct stores summarize_stores(const struct health *health)
 {
-    ASSERT(health->subjects.shard_count > 0);
     struct stores stores = {0};
     for (uint32_t id = 0; id < health->subjects.shard_count; id++) {
         const struct shard *shard = health->subjects.shards[id];
@@ -107,7 +104,6 @@ static struct stores summarize_stores(const struct health *health)
 
 static void update_refusal(struct health *health, bool log_is_full, const struct stores *stores)
 {
-    ASSERT(stores->needed >= ROOM_SPARE);
     struct space_state state = {
         .free_bytes = health->free_bytes,
         .limits = health->limits,
@@ -135,7 +131,6 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
  * although it reports free space. */
 static bool is_space_low(const struct health *health, const struct stores *stores)
 {
-    ASSERT(stores->needed >= ROOM_SPARE);
     return stores->are_full || health->free_bytes < 2 * health->limits.disk_reserve ||
            health->free_bytes < stores->needed + wal_size_bytes(health->subjects.wal);
 }
@@ -143,7 +138,6 @@ static bool is_space_low(const struct health *health, const struct stores *store
 bool health_check_disk_space(struct health *health, uint64_t boot_us,
                              const struct health_limits *limits, bool took_deletes)
 {
-    ASSERT(health->subjects.shards != NULL);
     ASSERT(boot_us >= health->checked_us);
     struct disk *disk = health->options.disk;
     bool log_is_full = wal_is_full(health->subjects.wal);

@@ -21,7 +21,6 @@ static bool update(struct stall *stall, uint64_t now_us, bool is_busy, uint64_t 
     bool is_stalled = now_us - stall->progress_us > busy_max_us;
     bool has_changed = is_stalled != stall->is_stalled;
     stall->is_stalled = is_stalled;
-    ASSERT(is_busy || !is_stalled);
     return has_changed;
 }
 
@@ -76,7 +75,6 @@ static void watch_flush_errors(struct health *health, uint32_t id)
 /* Without other voters, no node could replace this one. Then a slow disk only delays the writes. */
 void stall_step(struct health *health)
 {
-    ASSERT(health->subjects.wal != NULL);
     if (health->subjects.peers != NULL || shard_has_other_voters(health->subjects.shards[0]))
         watch_log(health);
     if (shard_has_other_voters(health->subjects.shards[0]))

@@ -10,7 +10,6 @@ enum { DECLINED_US = 60000000 }; /* a failed transfer is not repeated for this l
  * so the number may be out of date for a moment. */
 uint32_t membership_count_led_shards(const struct membership *membership, uint64_t node)
 {
-    ASSERT(node != 0);
     uint32_t leads = 0;
     for (uint32_t id = 0; id < membership->options.shard_count; id++)
         leads += shard_leader(membership->options.shards[id]) == node;
@@ -37,7 +36,6 @@ static size_t count_led_shards_per_voter(const struct membership *membership,
                                          struct plan_load loads[static MEMBERS_MAX])
 {
     const struct members *members = membership_first_shard_members(membership);
-    ASSERT(members->count <= MEMBERS_MAX);
     size_t count = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t node = members->at[i].node;
@@ -70,7 +68,6 @@ static bool has_failed_recently(const struct membership *membership, uint32_t id
  * transfer. */
 void membership_balance_leaders(struct membership *membership)
 {
-    ASSERT(membership->options.shard_count > 1);
     struct plan_load loads[MEMBERS_MAX];
     size_t count = count_led_shards_per_voter(membership, loads);
     uint64_t to = plan_transfer_target(loads, count, membership->options.identity->node_id);

@@ -100,7 +100,6 @@ static bool append_entry_error(struct buf *error, struct bytes entry, const char
 
 bool cluster_list_parse(const char *text, struct members *out, struct buf *error)
 {
-    ASSERT(text != NULL);
     *out = (struct members){0};
     for (const char *at = text; at != NULL && *text != 0;) {
         const char *end = strchrnul(at, ',');

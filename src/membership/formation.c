@@ -91,7 +91,6 @@ void formation_begin_waiting(struct formation_wait *wait, const struct formation
                              const struct members *listed)
 {
     ASSERT(options->identity->cluster_id == 0 && options->peers != NULL);
-    ASSERT(options->shards > 0 && listed->count <= MEMBERS_MAX);
     *wait = (struct formation_wait){.options = *options, .listed = *listed};
 }
 
@@ -141,7 +140,6 @@ static void check_invitation(const struct formation_wait *wait, const struct for
 static bool handle_form_request(struct formation_wait *wait, const struct peers_input *input,
                                 struct buf *error)
 {
-    ASSERT(input->kind == PEERS_IN_REQUEST);
     const struct formation_options *options = &wait->options;
     struct formation formation;
     struct buf refusal = {0};
@@ -174,7 +172,6 @@ static bool handle_form_request(struct formation_wait *wait, const struct peers_
  * already belongs to a cluster. */
 static void record_listed_node(struct formation_wait *wait, const struct peers_input *input)
 {
-    ASSERT(input->kind == PEERS_IN_LINK_UP);
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         if (wait->listed.at[i].node == input->node)
             wait->nodes[i] =
@@ -207,7 +204,6 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
  * cluster instead. */
 static bool can_found_cluster(const struct formation_wait *wait)
 {
-    ASSERT(wait->listed.count <= MEMBERS_MAX);
     uint64_t self = wait->options.identity->node_id;
     if (wait->listed.at[0].node != self)
         return false;
@@ -224,7 +220,6 @@ static bool can_found_cluster(const struct formation_wait *wait)
  * other nodes already belong to the cluster and do not found a second one. */
 static bool found_cluster(struct formation_wait *wait, struct buf *error)
 {
-    ASSERT(can_found_cluster(wait));
     const struct formation_options *options = &wait->options;
     const struct identity *identity = options->identity;
     /* The ids of the data directory were made from `seed`, so another seed is needed. */

@@ -13,7 +13,6 @@ enum { VERSION = 3, HEX_SIZE = 16 };
 
 static char *identity_path(const char *dir)
 {
-    ASSERT(dir != NULL);
     struct buf path = {0};
     buf_printf(&path, "%s/quoin.id", dir);
     buf_append_u8(&path, 0);
@@ -155,7 +154,6 @@ static enum identity_err check_identity_text(const char *path, struct bytes text
 enum identity_err identity_read(struct disk *disk, const char *dir, struct identity *out,
                                 struct buf *error)
 {
-    ASSERT(disk != NULL);
     char *path = identity_path(dir);
     struct buf text = {0};
     enum identity_err result;

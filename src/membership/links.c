@@ -8,7 +8,6 @@
 
 void links_connect(struct peers *peers, struct log *log, const struct member *member)
 {
-    ASSERT(peers != NULL && member->node != 0);
     if (member->host[0] == 0)
         return;
     struct peers_member peer = {.node = member->node,
@@ -31,7 +30,6 @@ struct listed {
 
 static bool is_listed(const struct listed *listed, uint64_t node)
 {
-    ASSERT(listed->count <= PEERS_MAX);
     for (size_t i = 0; i < listed->count; i++) {
         if (listed->nodes[i] == node)
             return true;
@@ -41,7 +39,6 @@ static bool is_listed(const struct listed *listed, uint64_t node)
 
 static void add_listed(struct listed *listed, uint64_t node)
 {
-    ASSERT(node != 0);
     if (listed->count < PEERS_MAX)
         listed->nodes[listed->count++] = node;
 }
@@ -51,7 +48,6 @@ static void add_listed(struct listed *listed, uint64_t node)
  * authoritative. */
 static void link_members(struct membership *membership, struct listed *listed)
 {
-    ASSERT(listed->count == 0);
     const struct membership_options *options = &membership->options;
     for (uint32_t id = 0; id < options->shard_count; id++) {
         const struct members *members = shard_members(options->shards[id]);
@@ -72,7 +68,6 @@ static void link_members(struct membership *membership, struct listed *listed)
  * added to a cluster, and keeps its links until then. */
 static void update_links(struct membership *membership)
 {
-    ASSERT(membership->options.peers != NULL);
     const struct membership_options *options = &membership->options;
     struct listed listed = {0};
     uint64_t version = 1 + membership->joining_count;

@@ -12,7 +12,6 @@ size_t plan_find_additions(const struct members *first, const struct members *ow
                            struct plan_change out[static MEMBERS_MAX])
 {
     size_t count = 0;
-    ASSERT(first->count <= MEMBERS_MAX);
     for (uint32_t i = 0; i < first->count; i++) {
         struct member member = first->at[i];
         const struct member *here = members_find(own, member.node);
@@ -29,7 +28,6 @@ size_t plan_find_additions(const struct members *first, const struct members *ow
 bool plan_find_removal(const struct members *first, const struct members *own,
                        struct plan_change *out)
 {
-    ASSERT(own->count <= MEMBERS_MAX);
     for (uint32_t i = 0; i < own->count; i++) {
         const struct member *member = &own->at[i];
         const struct member *wanted = members_find(first, member->node);
@@ -52,7 +50,6 @@ bool plan_has_quorum_without(const struct plan_peer *peers, size_t count, uint64
         voters++;
         well += peers[i].is_well;
     }
-    ASSERT(well <= voters);
     return well > voters / 2;
 }
 
@@ -60,7 +57,6 @@ uint64_t plan_transfer_target(const struct plan_load *loads, size_t count, uint6
 {
     uint32_t own = 0;
     const struct plan_load *least = NULL;
-    ASSERT(self != 0);
     for (size_t i = 0; i < count; i++) {
         if (loads[i].node == self)
             own = loads[i].leads;

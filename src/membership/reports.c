@@ -17,7 +17,6 @@ void membership_set_own_tls_port(struct membership *membership, uint16_t port)
 static void send_to_members(const struct membership *membership, enum rpc_kind kind,
                             struct bytes payload)
 {
-    ASSERT(membership->options.peers != NULL && payload.size > 0);
     const struct membership_options *options = &membership->options;
     const struct members *members = membership_first_shard_members(membership);
     for (uint32_t i = 0; i < members->count; i++) {
@@ -33,7 +32,6 @@ void reports_send(struct membership *membership)
                              .mode = wal_sync_mode(membership->options.wal),
                              .tls_port = membership->own_tls_port};
     const struct report *sent = &membership->sent_report;
-    ASSERT(current.mode <= WAL_SYNC_NO);
     ASSERT(membership->now_us >= membership->report_sent_us);
     if (membership->now_us - membership->report_sent_us < SEND_US && sent->mode == current.mode &&
         sent->tls_port == current.tls_port)
@@ -94,13 +92,11 @@ enum wal_sync membership_weakest_sync(const struct membership *membership)
         if (member != NULL && member->is_voter && known->mode > weakest)
             weakest = known->mode;
     }
-    ASSERT(weakest <= WAL_SYNC_NO);
     return weakest;
 }
 
 uint16_t membership_tls_port(const struct membership *membership, uint64_t node)
 {
-    ASSERT(node != 0);
     if (node == membership->options.identity->node_id)
         return membership->own_tls_port;
     for (size_t i = 0; i < PEERS_MAX; i++) {

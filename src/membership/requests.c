@@ -45,7 +45,6 @@ const struct member *membership_joining_at(const struct membership *membership, 
 
 bool membership_is_leaving(const struct membership *membership, uint64_t node)
 {
-    ASSERT(node != 0);
     for (size_t i = 0; i < membership->leaving_count; i++) {
         if (membership->leaving[i].node == node)
             return true;
@@ -55,7 +54,6 @@ bool membership_is_leaving(const struct membership *membership, uint64_t node)
 
 bool membership_can_reach(const struct membership *membership, uint64_t boot_us, uint64_t node)
 {
-    ASSERT(node != 0);
     const struct membership_options *options = &membership->options;
     struct peers_status status;
     if (node == options->identity->node_id)
@@ -103,7 +101,6 @@ bool membership_has_quorum_without(const struct membership *membership, uint32_t
 static bool is_unknown_to_all_shards(const struct membership *membership, uint64_t node,
                                      struct buf *error)
 {
-    ASSERT(node != 0);
     for (uint32_t id = 0; id < membership->options.shard_count; id++) {
         const struct members *members = shard_members(membership->options.shards[id]);
         bool is_member = members_find(members, node) != NULL;
@@ -139,7 +136,6 @@ void membership_drop_remove_request(struct membership *membership, size_t positi
 /* Returns the position of the node in membership->joining, or joining_count if it is not there. */
 static size_t find_joining(const struct membership *membership, uint64_t node)
 {
-    ASSERT(membership->joining_count <= MEMBERS_MAX);
     size_t at = 0;
     while (at < membership->joining_count && membership->joining[at].member.node != node)
         at++;

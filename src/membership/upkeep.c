@@ -21,7 +21,6 @@ enum {
 
 static void log_change(struct log *log, uint32_t id, enum raft_change_kind kind, ull node)
 {
-    ASSERT(node != 0);
     switch (kind) {
     case RAFT_ADD_LEARNER:
         log_write(log, LOG_LEVEL_NOTICE, "Shard %u: adding node %llu as a learner", id, node);
@@ -69,7 +68,6 @@ static bool propose_change(struct membership *membership, uint32_t id, enum raft
  * complete or older than JOIN_MAX_US. */
 static void add_joining_node(struct membership *membership)
 {
-    ASSERT(membership->joining_count <= MEMBERS_MAX);
     const struct members *members = membership_first_shard_members(membership);
     for (size_t i = membership->joining_count; i-- > 0;) {
         struct joining *joining = &membership->joining[i];
@@ -96,7 +94,6 @@ static void add_joining_node(struct membership *membership)
  * function tries all learners until one is accepted. */
 static void promote_learners(struct membership *membership)
 {
-    ASSERT(shard_may_execute(membership->options.shards[0]));
     const struct members *members = membership_first_shard_members(membership);
     for (uint32_t i = 0; i < members->count; i++) {
         struct member member = members->at[i];
@@ -110,7 +107,6 @@ static void promote_learners(struct membership *membership)
  * this node does not have the current member list of a shard. */
 static bool may_vote_in_other_shard(const struct membership *membership, uint64_t node)
 {
-    ASSERT(node != 0);
     for (uint32_t id = 1; id < membership->options.shard_count; id++) {
         const struct member *member =
             members_find(shard_members(membership->options.shards[id]), node);
@@ -126,7 +122,6 @@ static bool may_vote_in_other_shard(const struct membership *membership, uint64_
  * change their members. */
 static void remove_leaving_node(struct membership *membership)
 {
-    ASSERT(membership->leaving_count <= MEMBERS_MAX);
     const struct members *members = membership_first_shard_members(membership);
     for (size_t i = membership->leaving_count; i-- > 0;) {
         const struct leaving leaving = membership->leaving[i];
@@ -157,7 +152,6 @@ static void remove_leaving_node(struct membership *membership)
  * change was proposed. */
 static bool add_missing_member(struct membership *membership, uint32_t id)
 {
-    ASSERT(id > 0 && id < membership->options.shard_count);
     struct plan_change changes[MEMBERS_MAX];
     size_t count = plan_find_additions(membership_first_shard_members(membership),
                                        shard_members(membership->options.shards[id]), changes);
@@ -190,7 +184,6 @@ static bool remove_or_demote(struct membership *membership, uint32_t id,
  * first: if shard 0 has the member by then, only this node's copy of shard 0 was out of date. */
 static void remove_surplus_member(struct membership *membership, uint32_t id)
 {
-    ASSERT(id > 0 && id < membership->options.shard_count);
     struct upkeep *upkeep = &membership->upkeep[id];
     struct plan_change change;
     if (!plan_find_removal(membership_first_shard_members(membership),
@@ -268,7 +261,6 @@ void membership_step(struct membership *membership, uint64_t boot_us)
 void membership_handle_link_up(struct membership *membership, const struct peers_input *input)
 {
     const struct membership_options *options = &membership->options;
-    ASSERT(input->kind == PEERS_IN_LINK_UP);
     if (input->link.channel != PEERS_FORWARD)
         return;
     for (size_t i = 0; i < membership->joining_count; i++) {

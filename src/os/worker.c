@@ -156,7 +156,6 @@ static struct queue wait_for_jobs(struct worker *worker)
 /* Passes the completed jobs to the loop. Returns the jobs of `rest` to the front of the queue. */
 static void complete_jobs(struct worker *worker, struct queue *completed, struct queue *rest)
 {
-    ASSERT(completed->count > 0);
     lock(worker);
     /* Otherwise an earlier job has woken the loop, which has not taken it back yet. */
     bool must_wake = worker->done.first == NULL;
@@ -356,7 +355,6 @@ static size_t find_in_queue(const struct queue *queue, const struct job *job)
     size_t position = 0;
     for (const struct job *at = queue->first; at != NULL && at != job; at = at->next)
         position++;
-    ASSERT(position <= queue->count);
     return position;
 }
 

@@ -154,7 +154,6 @@ bool peer_can_deliver_postponed_request(const struct peer *peer)
 
 static void postpone_request(struct peer *peer, struct bytes request)
 {
-    ASSERT(request.size >= CALL_HEAD);
     if (peer->requests.postponed_delivered > 0)
         buf_consume(&peer->requests.postponed, peer->requests.postponed_delivered);
     peer->requests.postponed_delivered = 0;

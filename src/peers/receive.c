@@ -10,7 +10,6 @@ enum { RTT_SHARE = 8 };
  * Raft group. */
 static uint64_t decode_next_pulse(struct peer *peer, struct peers_input *out)
 {
-    ASSERT(peer->batch_left > 0);
     peer->batch_left--;
     out->kind = peer->batch_kind == FRAME_PULSE ? PEERS_IN_PULSE : PEERS_IN_PULSE_ANSWER;
     out->pulse.group = read_u32(&peer->batch);

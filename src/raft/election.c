@@ -17,7 +17,6 @@
  * configuration and has no lease (lease.c). */
 static bool must_wait_after_start(const struct raft *raft)
 {
-    ASSERT(raft->now_us >= raft->started_us);
     if (RAFT_MUTANT(raft, vote_at_once_after_restart))
         return false;
     return raft->now_us - raft->started_us < raft->config.election_min_us &&
@@ -26,7 +25,6 @@ static bool must_wait_after_start(const struct raft *raft)
 
 static bool has_leader_contact(const struct raft *raft)
 {
-    ASSERT(!raft->has_contact || raft->contact_us <= raft->now_us);
     if (raft->role == RAFT_LEADER)
         return raft_quorum_is_in_contact(raft, raft->config.election_min_us);
     return raft->has_contact && raft->now_us - raft->contact_us < raft->config.election_min_us;
@@ -64,7 +62,6 @@ void raft_note_pulse(struct raft *raft, uint64_t now_us, raft_node leader, raft_
  * node with a log that is complete enough to win the election and to commit the removal. */
 static bool is_voter_or_leaving(const struct raft *raft)
 {
-    ASSERT(raft->membership_before.index <= raft->membership.index);
     if (raft_is_voter(raft))
         return true;
     const struct raft_members *before = &raft->membership_before.members;
@@ -99,7 +96,6 @@ static void request_votes(struct raft *raft)
 
 static void count_own_vote(struct raft *raft)
 {
-    ASSERT(raft->role == RAFT_PRE_CANDIDATE || raft->role == RAFT_CANDIDATE);
     struct raft_peer *self = raft_peer_find(raft, raft->config.id);
     if (self != NULL) /* a removed member can lead without counting itself (thesis 4.2.2) */
         self->has_granted = true;
@@ -146,7 +142,6 @@ static void start_pre_vote(struct raft *raft)
  * would be redirected to that leader, and an outdated member list would be treated as current. */
 static void clear_known_leader(struct raft *raft)
 {
-    ASSERT(raft->role != RAFT_LEADER);
     raft->leader = 0;
     raft->role_changed = true;
     raft->is_dirty = true;
@@ -179,7 +174,6 @@ void raft_start_election(struct raft *raft)
 static void queue_vote_answer(struct raft *raft, const struct raft_message *request,
                               bool is_granted)
 {
-    ASSERT(request->kind == RAFT_PRE_VOTE || request->kind == RAFT_VOTE);
     bool is_pre_vote = request->kind == RAFT_PRE_VOTE;
     struct raft_message answer = {
         .kind = is_pre_vote ? RAFT_PRE_VOTE_ANSWER : RAFT_VOTE_ANSWER,
@@ -202,7 +196,6 @@ static bool log_is_up_to_date(const struct raft *raft, const struct raft_vote *v
  * (thesis 9.6). */
 void raft_on_pre_vote(struct raft *raft, const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_PRE_VOTE);
     bool is_granted = message->term > raft->hard.term && !raft_leader_may_have_lease(raft) &&
                       log_is_up_to_date(raft, &message->vote);
     queue_vote_answer(raft, message, is_granted);
@@ -222,7 +215,6 @@ static bool must_refuse_all_votes(const struct raft *raft, const struct raft_vot
  * 3.4). */
 static bool may_vote_for(const struct raft *raft, raft_node candidate)
 {
-    ASSERT(candidate != 0);
     if (RAFT_MUTANT(raft, vote_twice_in_a_term))
         return raft->role == RAFT_FOLLOWER;
     return raft->hard.vote == candidate || (raft->hard.vote == 0 && raft->leader == 0);
@@ -238,7 +230,6 @@ static bool may_vote_for(const struct raft *raft, raft_node candidate)
  * win must end an older term. */
 void raft_on_vote(struct raft *raft, const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_VOTE);
     bool refuses = must_refuse_all_votes(raft, &message->vote);
     if (message->term > raft->hard.term) {
         if (refuses)
@@ -262,7 +253,6 @@ void raft_on_vote(struct raft *raft, const struct raft_message *message)
 /* Counts a granted vote. Answers to an earlier campaign have another term and are ignored. */
 void raft_on_vote_answer(struct raft *raft, const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_VOTE_ANSWER || message->kind == RAFT_PRE_VOTE_ANSWER);
     bool is_pre_vote = message->kind == RAFT_PRE_VOTE_ANSWER;
     enum raft_role requesting = is_pre_vote ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE;
     raft_term requested_term = is_pre_vote ? raft->hard.term + 1 : raft->hard.term;

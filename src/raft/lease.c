@@ -21,7 +21,6 @@ static uint64_t newest_answered_round(const struct raft_peer *peer)
  * node contains all of them. */
 uint64_t raft_next_heartbeat_us(const struct raft *raft)
 {
-    ASSERT(raft->config.heartbeat_us > 0);
     uint64_t interval_us = raft->config.heartbeat_us;
     return raft->now_us - raft->now_us % interval_us + interval_us;
 }

@@ -49,7 +49,6 @@ void raft_log_fini(struct raft_log *log)
 /* Returns the number of runs that begin at or before `index`, by a binary search. */
 static uint32_t count_runs_until(const struct raft_log *log, raft_index index)
 {
-    ASSERT(log->run_count <= log->run_max);
     uint32_t low = 0, high = log->run_count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
@@ -142,7 +141,6 @@ void raft_log_compact(struct raft_log *log, raft_index index)
  * and no new term would have room. */
 raft_index raft_log_lowest_allowed_start(const struct raft_log *log)
 {
-    ASSERT(log->run_count <= log->run_max);
     uint32_t kept = log->run_max / 2;
     return log->run_count <= kept ? log->base_index : log->runs[log->run_count - kept].first - 1;
 }
@@ -162,7 +160,6 @@ void raft_log_reset(struct raft_log *log, raft_index index, raft_term term)
 
 raft_index raft_log_find_match(const struct raft_log *log, raft_index index, raft_term term)
 {
-    ASSERT(log->last >= log->base_index);
     if (index > log->last)
         index = log->last;
     /* each step skips a whole run, so the time does not depend on the number of entries */

@@ -26,7 +26,6 @@ bool raft_members_are_valid(const struct raft_members *members)
 
 const struct raft_member *raft_members_find(const struct raft_members *members, raft_node id)
 {
-    ASSERT(members->count <= RAFT_MEMBERS_MAX);
     for (uint32_t i = 0; i < members->count; i++)
         if (members->at[i].id == id)
             return &members->at[i];
@@ -35,7 +34,6 @@ const struct raft_member *raft_members_find(const struct raft_members *members, 
 
 uint32_t raft_members_count_voters(const struct raft_members *members)
 {
-    ASSERT(members->count <= RAFT_MEMBERS_MAX);
     uint32_t voters = 0;
     for (uint32_t i = 0; i < members->count; i++)
         voters += members->at[i].is_voter;
@@ -49,7 +47,6 @@ const struct raft_membership *raft_membership(const struct raft *raft)
 
 bool raft_is_voter(const struct raft *raft)
 {
-    ASSERT(raft->config.id != 0);
     const struct raft_member *self = raft_members_find(&raft->membership.members, raft->config.id);
     return self != NULL && self->is_voter;
 }
@@ -62,7 +59,6 @@ bool raft_is_lone_voter(const struct raft *raft)
 /* Updates the peers after a change of the configuration. The next raft_ready reports the change. */
 static void note_members_changed(struct raft *raft)
 {
-    ASSERT(raft->membership.members.count <= RAFT_MEMBERS_MAX);
     raft_update_peers(raft);
     raft->members_changed = true;
     raft->is_dirty = true;
@@ -81,7 +77,6 @@ void raft_members_adopt(struct raft *raft, const struct raft_membership *members
 
 bool raft_members_can_undo_from(const struct raft *raft, raft_index first)
 {
-    ASSERT(first > 0);
     return first > raft->membership_before.index;
 }
 
@@ -128,7 +123,6 @@ static enum raft_err check_change_is_allowed(const struct raft *raft)
  * larger, but the new member could not acknowledge anything yet (thesis 4.2.1). */
 static enum raft_err add_learner(struct raft_members *members, raft_node node)
 {
-    ASSERT(node != 0 && members->count <= RAFT_MEMBERS_MAX);
     if (raft_members_find(members, node) != NULL)
         return RAFT_KNOWN;
     if (members->count == RAFT_MEMBERS_MAX)
@@ -141,7 +135,6 @@ static enum raft_err add_learner(struct raft_members *members, raft_node node)
  * caller then discards them. */
 static enum raft_err set_voter(struct raft_members *members, raft_node node, bool is_voter)
 {
-    ASSERT(node != 0 && members->count <= RAFT_MEMBERS_MAX);
     const struct raft_member *found = raft_members_find(members, node);
     if (found == NULL || found->is_voter == is_voter)
         return RAFT_UNKNOWN;
@@ -151,7 +144,6 @@ static enum raft_err set_voter(struct raft_members *members, raft_node node, boo
 
 static enum raft_err remove_member(struct raft_members *members, raft_node node)
 {
-    ASSERT(node != 0 && members->count <= RAFT_MEMBERS_MAX);
     const struct raft_member *found = raft_members_find(members, node);
     if (found == NULL)
         return RAFT_UNKNOWN;
@@ -166,7 +158,6 @@ static enum raft_err remove_member(struct raft_members *members, raft_node node)
 static enum raft_err change_members(struct raft *raft, struct raft_members *members,
                                     struct raft_change change)
 {
-    ASSERT(raft->role == RAFT_LEADER);
     const struct raft_peer *peer = raft_peer_find(raft, change.node);
     switch (change.kind) {
     case RAFT_ADD_LEARNER:

@@ -7,7 +7,6 @@
  * one of the same kind to the same peer. */
 static struct raft_answer *find_answer_place(struct raft *raft, const struct raft_message *answer)
 {
-    ASSERT(raft->outbox.answer_count <= RAFT_ANSWERS_MAX);
     for (uint32_t i = 0; i < raft->outbox.answer_count; i++) {
         struct raft_answer *held = &raft->outbox.answers[i];
         if (held->message.to == answer->to && held->message.kind == answer->kind)

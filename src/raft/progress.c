@@ -14,7 +14,6 @@
 
 struct raft_peer *raft_peer_find(struct raft *raft, raft_node id)
 {
-    ASSERT(raft->membership.members.count <= RAFT_MEMBERS_MAX);
     for (uint32_t i = 0; i < raft->membership.members.count; i++)
         if (raft->peers[i].id == id)
             return &raft->peers[i];
@@ -62,7 +61,6 @@ void raft_peer_wait_for_snapshot(struct raft_peer *peer)
 
 bool raft_window_is_full(const struct raft *raft, const struct raft_peer *peer)
 {
-    ASSERT(peer->window_count <= raft->config.inflight_max);
     return peer->window_count == raft->config.inflight_max;
 }
 
@@ -84,7 +82,6 @@ void raft_window_pop_newest(struct raft_peer *peer)
 void raft_window_remove_acknowledged(const struct raft *raft, struct raft_peer *peer,
                                      raft_index index)
 {
-    ASSERT(peer->window_count <= raft->config.inflight_max);
     while (peer->window_count > 0 && peer->window[peer->window_start] <= index) {
         peer->window_start = (peer->window_start + 1) % raft->config.inflight_max;
         peer->window_count--;
@@ -105,7 +102,6 @@ void raft_peer_begin_catch_up(const struct raft *raft, struct raft_peer *peer)
  * peer may have truncated or lost its log since then. */
 static void reset_peer(struct raft *raft, struct raft_peer *peer)
 {
-    ASSERT(peer->id != 0 && peer->window != NULL);
     raft_node id = peer->id;
     bool is_voter = peer->is_voter;
     raft_index *window = peer->window;

@@ -23,7 +23,6 @@ static void check_config(const struct raft_config *config)
  * bits. */
 static uint64_t compute_lease_us(const struct raft_config *config)
 {
-    ASSERT(config->clock_drift_ppm < 500000);
     if (RAFT_MUTANT_CONFIG(config, lease_ignores_drift))
         return config->election_min_us;
     uint64_t million = 1000000, drift = config->clock_drift_ppm;
@@ -121,7 +120,6 @@ static bool follow_sender(struct raft *raft, const struct raft_message *message)
 static struct raft_accepted handle_leader_message(struct raft *raft,
                                                   const struct raft_message *message)
 {
-    ASSERT(message->term > 0 && message->term <= RAFT_TERM_MAX);
     struct raft_accepted none = {1, 0};
     if (message->term < raft->hard.term) {
         raft_answer_stale_leader(raft, message);
@@ -146,7 +144,6 @@ static struct raft_accepted handle_leader_message(struct raft *raft,
  * a follower. An answer of an earlier term is outdated. */
 static bool answer_is_current(struct raft *raft, const struct raft_message *message)
 {
-    ASSERT(message->term <= RAFT_TERM_MAX);
     if (message->term > raft->hard.term)
         raft_become_follower(raft, message->term, 0);
     return message->term == raft->hard.term;
@@ -235,7 +232,6 @@ struct raft_accepted raft_step(struct raft *raft, uint64_t now_us,
  * for one. */
 static void tick_leader(struct raft *raft)
 {
-    ASSERT(raft->role == RAFT_LEADER);
     if (raft->leadership.has_resigned ||
         !raft_quorum_is_in_contact(raft, raft->config.election_max_us)) {
         raft_become_follower(raft, raft->hard.term, 0);

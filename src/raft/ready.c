@@ -10,7 +10,6 @@
 
 static void send_install_notice(struct raft *raft, struct raft_peer *peer)
 {
-    ASSERT(raft->role == RAFT_LEADER);
     peer->install_notice_due = false;
     /* The entries after the snapshot are compacted, so the follower could not continue from this
      * snapshot. */
@@ -88,7 +87,6 @@ static void report_state_to_store(const struct raft *raft, struct raft_ready *ou
  * vain. */
 static void report_snapshots(struct raft *raft, struct raft_ready *out)
 {
-    ASSERT(raft->in_ready);
     out->offer.from = raft->follower.offer_from;
     out->offer.term = raft->hard.term;
     out->offer.index = raft->follower.offer.index;

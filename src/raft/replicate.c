@@ -140,7 +140,6 @@ void raft_note_slow_append(struct raft *raft, raft_node to)
 
 static bool append_is_sane(const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_APPEND);
     const struct raft_append *append = &message->append;
     if (!is_valid_index(append->prev_index) || append->prev_term > message->term)
         return false;
@@ -252,7 +251,6 @@ static raft_index append_received_entries(struct raft *raft, const struct raft_a
  * entries are equal as well (Log Matching, thesis 3.5). */
 static bool previous_entry_matches(const struct raft *raft, const struct raft_append *append)
 {
-    ASSERT(raft->role == RAFT_FOLLOWER);
     const struct raft_log *log = &raft->log;
     if (append->prev_index <= log->base_index)
         return true; /* committed entries are in every leader's log */
@@ -357,7 +355,6 @@ static uint64_t acknowledged_index(const struct raft_peer *peer)
  * 4.2.2). */
 static void step_down_if_removed(struct raft *raft)
 {
-    ASSERT(raft->role == RAFT_LEADER);
     if (raft->commit >= raft->membership.index && !raft_is_voter(raft))
         raft_become_follower(raft, raft->hard.term, 0);
 }
@@ -408,7 +405,6 @@ static void move_probe_back(struct raft *raft, struct raft_peer *peer,
 static void on_append_refused(struct raft *raft, struct raft_peer *peer,
                               const struct raft_append_answer *answer)
 {
-    ASSERT(raft->role == RAFT_LEADER);
     if (answer->index <= peer->match) {
         if (answer->round <= peer->match_round || RAFT_MUTANT(raft, lost_entries_stay_acknowledged))
             return; /* the peer has accepted a later append */
@@ -435,7 +431,6 @@ static void on_append_refused(struct raft *raft, struct raft_peer *peer,
 static void on_append_accepted(struct raft *raft, struct raft_peer *peer,
                                const struct raft_append_answer *answer)
 {
-    ASSERT(raft->role == RAFT_LEADER);
     if (answer->round < peer->ack_round_min)
         return; /* the peer may have lost these entries since then */
     bool has_advanced = raft_peer_note_match(raft, peer, answer->index);
@@ -454,7 +449,6 @@ static void on_append_accepted(struct raft *raft, struct raft_peer *peer,
 
 static void note_condition(struct raft_peer *peer, bool rows_lost, uint8_t sickness)
 {
-    ASSERT(peer->id != 0);
     peer->sickness = sickness;
     peer->rows_lost = rows_lost;
     if (rows_lost && !peer->install_runs)
@@ -466,7 +460,6 @@ static void note_condition(struct raft_peer *peer, bool rows_lost, uint8_t sickn
  * sent yet. */
 void raft_on_append_answer(struct raft *raft, const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_APPEND_ANSWER);
     const struct raft_append_answer *answer = &message->append_answer;
     struct raft_peer *peer = raft_peer_find(raft, message->from);
     if (raft->role != RAFT_LEADER || peer == NULL)
@@ -560,7 +553,6 @@ static void detect_lost_messages(struct raft_peer *peer, raft_index received)
  * need. It counts as contact to the peer. It also shows whether messages were lost. */
 void raft_on_heartbeat_answer(struct raft *raft, const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_HEARTBEAT_ANSWER);
     const struct raft_heartbeat_answer *answer = &message->heartbeat_answer;
     struct raft_peer *peer = raft_peer_find(raft, message->from);
     if (raft->role != RAFT_LEADER || peer == NULL)
@@ -613,7 +605,6 @@ void raft_note_install_begun(struct raft *raft, uint64_t now_us, raft_node peer_
 /* The delay before the next attempt doubles with each failure. */
 void raft_note_install_abandoned(struct raft *raft, uint64_t now_us, raft_node peer_id)
 {
-    ASSERT(!raft->in_ready);
     raft_set_time(raft, now_us);
     struct raft_peer *peer = raft_peer_find(raft, peer_id);
     if (raft->role != RAFT_LEADER || peer == NULL || !peer->install_runs)

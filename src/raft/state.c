@@ -19,7 +19,6 @@ void raft_count_refused_message(struct raft *raft)
  * then, and this node must neither vote for another leader nor campaign. */
 void raft_restart_election_timer(struct raft *raft)
 {
-    ASSERT(raft->config.election_min_us < raft->config.election_max_us);
     raft->election_deadline_us =
         raft->now_us +
         prng_between(&raft->prng, raft->config.election_min_us, raft->config.election_max_us - 1);
@@ -54,7 +53,6 @@ void raft_set_role(struct raft *raft, enum raft_role role)
  * elected and deposed by messages of a single turn. */
 static void clear_leader_state(struct raft *raft)
 {
-    ASSERT(raft->role == RAFT_LEADER);
     if (raft->leadership.noop_due)
         raft_log_remove_from(&raft->log, raft->leadership.noop);
     raft->leadership.noop = 0;

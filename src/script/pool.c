@@ -81,7 +81,6 @@ static void shrink_largest_idle_interpreter(struct interpreters *set)
         if (!interpreter->is_busy && (largest == NULL || interpreter->memory > largest->memory))
             largest = interpreter;
     }
-    ASSERT(largest != NULL);
     if (largest->is_collected)
         close_interpreter(largest);
     else

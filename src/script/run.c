@@ -17,7 +17,6 @@ static lua_State *prepare_thread(struct interpreter *interpreter)
 
 static void prepare_run(struct script_run *run, struct bytes title)
 {
-    ASSERT(run->host != NULL && run->out.out != NULL);
     run->reply_begin = run->out.out->size;
     run->is_error_counted = false;
     run->protocol = 2;

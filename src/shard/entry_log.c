@@ -7,7 +7,6 @@ enum { RING_START = 64 };
 
 void entry_log_init(struct entry_log *log, uint64_t base)
 {
-    ASSERT(base < UINT64_MAX);
     *log = (struct entry_log){
         .ring = mem_zero(RING_START * sizeof(struct entry_slot)),
         .mask = RING_START - 1,
@@ -18,7 +17,6 @@ void entry_log_init(struct entry_log *log, uint64_t base)
 
 void entry_log_fini(struct entry_log *log)
 {
-    ASSERT(log->last >= log->base);
     entry_log_compact(log, log->last);
     mem_free(log->ring);
     *log = (struct entry_log){0};
@@ -27,7 +25,6 @@ void entry_log_fini(struct entry_log *log)
 static void grow_ring(struct entry_log *log)
 {
     uint64_t capacity = (log->mask + 1) * 2;
-    ASSERT(log->last - log->base <= log->mask + 1);
     struct entry_slot *ring = mem_zero(capacity * sizeof(struct entry_slot));
     for (uint64_t index = log->base + 1; index <= log->last; index++)
         ring[index & (capacity - 1)] = log->ring[index & log->mask];
@@ -41,7 +38,6 @@ void entry_log_append(struct entry_log *log, struct entry *entry)
     ASSERT(entry->index == log->last + 1);
     if (log->last - log->base > log->mask)
         grow_ring(log);
-    ASSERT(log->last - log->base <= log->mask);
     log->last++;
     log->bytes += entry->size;
     log->ring[log->last & log->mask] = (struct entry_slot){entry, log->start + log->bytes};

@@ -35,13 +35,11 @@ bool fsm_is_busy(const struct fsm *fsm)
 
 bool fsm_is_flushed(const struct fsm *fsm)
 {
-    ASSERT(store_flushed(fsm->store).applied_index <= store_applied(fsm->store).applied_index);
     return store_flushed(fsm->store).applied_index == store_applied(fsm->store).applied_index;
 }
 
 void fsm_apply(struct fsm *fsm, struct entry *entry, uint64_t now_ms)
 {
-    ASSERT(entry->index == store_applied(fsm->store).applied_index + 1);
     store_apply(fsm->store, entry);
     if (fsm->oldest_ms == 0)
         fsm->oldest_ms = now_ms;
@@ -64,7 +62,6 @@ static void end_preparation(struct job *job)
 
 bool fsm_prepare_entry(struct fsm *fsm, struct entry *entry, struct worker *worker)
 {
-    ASSERT(entry->index == store_applied(fsm->store).applied_index + 1);
     if (fsm->is_preparing || worker_is_full(worker))
         return !fsm->is_preparing;
     struct job *job = store_prepare_large_entry(fsm->store, entry);
@@ -111,7 +108,6 @@ static void end_flush(struct job *job)
 static void freeze_rows_when_due(struct fsm *fsm, const struct fsm_flush_policy *policy,
                                  uint64_t now_ms)
 {
-    ASSERT(fsm->flush_state == FSM_FLUSH_IDLE);
     if (!flush_is_due(fsm, policy, now_ms) || !store_flush_begin(fsm->store, &fsm->flush))
         return;
     adopt_job(fsm, &fsm->flush.job, end_flush);
@@ -126,7 +122,6 @@ static void freeze_rows_when_due(struct fsm *fsm, const struct fsm_flush_policy 
 static void submit_flush_when_synced(struct fsm *fsm, uint64_t wal_synced_index,
                                      struct worker *worker)
 {
-    ASSERT(fsm->flush_state == FSM_FLUSH_FROZEN);
     ASSERT(fsm->flush.applied_index <= store_applied(fsm->store).applied_index);
     if (fsm->flush.applied_index > wal_synced_index && !NODE_MUTANT(flush_ahead_of_log))
         return;
@@ -146,7 +141,6 @@ static void end_maintenance(struct job *job)
  * moves the rows of a large flush to tables, or reads the rows that a sweep will delete. */
 static void submit_maintenance(struct fsm *fsm, uint64_t now_ms, struct worker *worker)
 {
-    ASSERT(fsm->work == NULL);
     fsm->work = store_maintenance_begin(fsm->store, now_ms);
     if (fsm->work == NULL)
         return;

@@ -56,7 +56,6 @@ enum raft_err shard_transfer_leadership(struct shard *shard, uint64_t boot_us, u
  * disk works. */
 static bool can_become_leader(const struct shard *shard, const struct raft_peer_status *peer)
 {
-    ASSERT(peer->id != shard->node_id);
     bool can_store = !shard->is_not_electable || peer->match > raft_stored_index(shard->raft);
     return peer->is_voter && peer->is_caught_up && !peer->has_lost_rows && can_store;
 }
@@ -72,7 +71,6 @@ static uint64_t transfer_to_best_voter(struct shard *shard, uint64_t boot_us, ui
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     const struct raft_peer_status *best = NULL;
     size_t count = raft_peers(shard->raft, peers);
-    ASSERT(to != shard->node_id);
     for (size_t i = 0; i < count; i++) {
         bool is_meant = (to == 0 || peers[i].id == to) && peers[i].sickness <= sickness_max;
         if (is_meant && can_become_leader(shard, &peers[i]) &&

@@ -19,7 +19,6 @@ struct raft_membership shard_membership_of(const struct members *members, uint64
  * so indexes that the Raft core's log does not have are ignored. */
 static struct bytes find_newest_members(struct shard *shard)
 {
-    ASSERT(shard->log.base <= entry_log_last(&shard->log));
     uint64_t last = entry_log_last(&shard->log), base = raft_base_index(shard->raft);
     if (raft_last_index(shard->raft) < last)
         last = raft_last_index(shard->raft);
@@ -46,7 +45,6 @@ void shard_reload_members(struct shard *shard)
 
 const struct members *shard_members(const struct shard *shard)
 {
-    ASSERT(shard->members.count <= MEMBERS_MAX);
     return &shard->members;
 }
 
@@ -97,7 +95,6 @@ enum raft_err shard_change_members(struct shard *shard, uint64_t boot_us, struct
 bool shard_members_are_committed(const struct shard *shard)
 {
     uint64_t commit = raft_commit_index(shard->raft);
-    ASSERT(raft_applied_index(shard->raft) <= commit);
     return raft_leader(shard->raft) != 0 && !shard->has_lost_rows && shard->members.count > 0 &&
            raft_membership(shard->raft)->index <= commit &&
            raft_applied_index(shard->raft) == commit;

@@ -11,7 +11,6 @@ static bool decode_configurations(const struct raft_message *message,
                                   const struct entry_view *entries, struct raft_membership *changes,
                                   uint32_t *count)
 {
-    ASSERT(message->kind == RAFT_APPEND);
     *count = 0;
     for (uint32_t i = 0; i < message->append.count; i++) {
         struct members members;
@@ -38,7 +37,6 @@ static struct entry *make_entry(const struct entry_view *view)
 
 static struct entry *store_entry(const struct entry_view *view, uint64_t index)
 {
-    ASSERT(index > 0);
     struct entry *entry = make_entry(view);
     entry->index = index;
     entry->term = view->term;
@@ -69,7 +67,6 @@ static void store_accepted_entries(struct shard *shard, const struct raft_messag
 /* True if the message replaces entries in the log that a leader of an earlier term had sent. */
 static bool replaces_entries(const struct shard *shard, const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_APPEND);
     const struct entry_log *log = &shard->log;
     for (uint32_t i = 0; i < message->append.count; i++) {
         uint64_t index = message->append.prev_index + 1 + i;
@@ -86,7 +83,6 @@ static bool replaces_entries(const struct shard *shard, const struct raft_messag
  * replacement frees space. */
 static bool log_is_full(const struct shard *shard, const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_APPEND);
     return shard->apply_backlog_max != 0 && message->append.count > 0 &&
            shard_backlog_bytes(shard) >= 2 * shard->apply_backlog_max &&
            !replaces_entries(shard, message);
@@ -97,7 +93,6 @@ static bool log_is_full(const struct shard *shard, const struct raft_message *me
  * a full log could never be applied and freed. */
 static bool raises_commit(const struct shard *shard, const struct raft_message *message)
 {
-    ASSERT(message->kind == RAFT_APPEND);
     const struct raft_append *append = &message->append;
     raft_index committed =
         append->commit < append->prev_index ? append->commit : append->prev_index;
@@ -109,7 +104,6 @@ static bool raises_commit(const struct shard *shard, const struct raft_message *
 static void handle_append(struct shard *shard, uint64_t boot_us, struct raft_message *message,
                           const struct entry_view *entries)
 {
-    ASSERT(!shard->is_frozen);
     struct raft_membership *changes = NULL;
     uint32_t count = 0;
     for (uint32_t i = 0; i < message->append.count; i++)
@@ -163,30 +157,25 @@ void shard_note_append_sent(struct shard *shard, const struct raft_message *mess
 
 void shard_resume_append(struct shard *shard, uint64_t node)
 {
-    ASSERT(node != shard->node_id);
     raft_resume_appends(shard->raft, node);
 }
 
 void shard_note_slow_append(struct shard *shard, uint64_t node)
 {
-    ASSERT(node != shard->node_id);
     raft_note_slow_append(shard->raft, node);
 }
 
 void shard_handle_link_down(struct shard *shard, uint64_t node)
 {
-    ASSERT(node != shard->node_id);
     raft_note_unreachable(shard->raft, node);
 }
 
 void shard_handle_pulse(struct shard *shard, uint64_t boot_us, uint64_t leader, uint64_t term)
 {
-    ASSERT(leader != shard->node_id);
     raft_note_pulse(shard->raft, boot_us, leader, term);
 }
 
 void shard_handle_pulse_answer(struct shard *shard, uint64_t boot_us, uint64_t node, uint64_t term)
 {
-    ASSERT(node != shard->node_id);
     raft_note_pulse_answer(shard->raft, boot_us, node, term);
 }

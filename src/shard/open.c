@@ -22,7 +22,6 @@ enum {
  * Returns false. */
 static bool add_error(struct buf *error, uint32_t id, const char *why, uint64_t a, uint64_t b)
 {
-    ASSERT(why != NULL);
     if (error->size > 0)
         buf_append_string(error, "; ");
     buf_printf(error, "shard %u: %s: %llu, %llu", id, why, (unsigned long long)a,
@@ -73,7 +72,6 @@ static bool leveldb_is_behind(const struct wal_group_state *group, uint64_t inde
 
 void shard_append_repair_command(uint64_t node_id, struct buf *error)
 {
-    ASSERT(node_id != 0);
     buf_printf(error,
                "; node %llu must not vote again: send RAFT REMOVE %llu to the cluster, and start a "
                "node with an empty directory and a new number",
@@ -105,7 +103,6 @@ static enum fit report_lost_rows(const struct shard_options *options, const char
 static enum fit compare_with_log(const struct shard_options *options, struct store_meta applied,
                                  struct buf *error)
 {
-    ASSERT(options->recovered != NULL);
     const struct wal_group_state *group = options->recovered;
     uint64_t index = applied.applied_index;
     if (options->wal_is_fresh && index > 0)
@@ -164,7 +161,6 @@ static struct raft *new_raft(const struct shard_options *options,
                              const struct wal_group_state *group, struct store_meta applied,
                              const struct members *members, bool has_lost_rows)
 {
-    ASSERT(members->count <= MEMBERS_MAX);
     size_t change_count;
     struct raft_membership *changes =
         find_configurations(group, applied.applied_index, &change_count);
@@ -252,7 +248,6 @@ const char *shard_start_text(enum shard_start start)
 static enum shard_start classify_start(const struct shard *shard,
                                        const struct shard_options *options, enum fit fit)
 {
-    ASSERT(fit != FIT_REFUSED);
     if (fit == FIT_ROWS_LOST)
         return SHARD_START_ROWS_LOST;
     if (fit == FIT_INSTALLED)
@@ -267,7 +262,6 @@ static enum shard_start classify_start(const struct shard *shard,
 static bool read_members(const struct shard_options *options, enum fit fit,
                          struct store_meta applied, struct members *out)
 {
-    ASSERT(fit != FIT_REFUSED);
     struct bytes bytes = applied.members;
     if (fit == FIT_ROWS_LOST)
         bytes = options->recovered->members.size > 0 ? buf_bytes(&options->recovered->members)
@@ -325,7 +319,6 @@ void shard_set_start_reason(struct shard *shard, struct bytes why)
 static enum fit open_rows(struct shard *shard, const struct shard_options *options,
                           struct buf *error)
 {
-    ASSERT(options->store.dir != NULL);
     struct store_options store = options->store;
     store.takes_lost = options->has_others && !options->wal_is_fresh;
     enum store_err err = fsm_open(&shard->fsm, &store, error);
@@ -360,7 +353,6 @@ void shard_close(struct shard *shard)
 {
     if (shard == NULL)
         return;
-    ASSERT(!shard_store_is_busy(shard));
     fsm_close(&shard->fsm);
     entry_log_fini(&shard->log);
     entry_log_fini(&shard->replaced);

@@ -8,26 +8,22 @@
 
 bool shard_read_begin(struct shard *shard, struct store_read *read)
 {
-    ASSERT(read->keys != NULL || (read->rows_max > 0 && read->bytes_max > 0));
     return store_read_begin(shard->fsm.store, read);
 }
 
 enum store_err shard_read_end(struct shard *shard, struct store_read *read)
 {
-    ASSERT(read->source != NULL); /* the read has begun and has not ended */
     return store_read_end(shard->fsm.store, read);
 }
 
 enum store_found shard_find_buffered_row(const struct shard *shard, struct bytes key,
                                          struct bytes *value)
 {
-    ASSERT(key.size > 0);
     return store_find_buffered_row(shard->fsm.store, key, value);
 }
 
 bool shard_read_now(struct shard *shard, struct bytes key, struct buf *value)
 {
-    ASSERT(key.size > 0);
     return store_read_now(shard->fsm.store, key, value);
 }
 
@@ -56,7 +52,6 @@ bool shard_store_is_busy(const struct shard *shard)
 struct shard_buffer shard_buffer(const struct shard *shard)
 {
     const struct fsm *fsm = &shard->fsm;
-    ASSERT(fsm->store != NULL);
     return (struct shard_buffer){
         .bytes = store_buffered_bytes(fsm->store),
         .rows = store_buffered_rows(fsm->store),
@@ -97,7 +92,6 @@ bool shard_has_lost_rows(const struct shard *shard)
 
 bool shard_has_other_voters(const struct shard *shard)
 {
-    ASSERT(shard->members.count <= MEMBERS_MAX);
     for (uint32_t i = 0; i < shard->members.count; i++) {
         if (shard->members.at[i].is_voter && shard->members.at[i].node != shard->node_id)
             return true;
@@ -132,7 +126,6 @@ bool shard_give_up_rows(struct shard *shard)
 
 bool shard_start_without_rows(struct shard *shard, struct bytes why)
 {
-    ASSERT(why.size > 0);
     if (!shard_has_other_voters(shard) || store_damage_text(shard->fsm.store) == NULL ||
         !discard_rows(shard))
         return false;

@@ -33,7 +33,6 @@ uint64_t shard_deadline_us(const struct shard *shard)
 
 static void grow_pending(struct shard *shard)
 {
-    ASSERT(shard->pending_to - shard->pending_from == shard->pending_mask + 1);
     uint64_t capacity = (shard->pending_mask + 1) * 2;
     struct shard_pending *grown = mem_alloc(capacity * sizeof(*grown));
     for (uint64_t at = shard->pending_from; at < shard->pending_to; at++)
@@ -52,7 +51,6 @@ static void record_wal_batch(struct shard *shard, uint64_t index, struct raft_ma
     ASSERT(index <= entry_log_last(&shard->log));
     if (shard->pending_to - shard->pending_from > shard->pending_mask)
         grow_pending(shard);
-    ASSERT(shard->pending_to - shard->pending_from <= shard->pending_mask);
     ASSERT(shard->pending_to == shard->pending_from ||
            shard->pending[(shard->pending_to - 1) & shard->pending_mask].batch <= batch);
     shard->pending[shard->pending_to++ & shard->pending_mask] = (struct shard_pending){
@@ -134,7 +132,6 @@ bool shard_next_raft_output(struct shard *shard, uint64_t boot_us, struct raft_r
     if (shard->is_frozen || !raft_has_output(shard->raft))
         return false;
     raft_ready(shard->raft, boot_us, out);
-    ASSERT(out->message_count == 0 || out->messages != NULL);
     ASSERT(out->reads_confirmed >= shard->reads_confirmed);
     shard->reads_confirmed = out->reads_confirmed;
     if (out->leader != 0)
@@ -252,7 +249,6 @@ void shard_set_apply_backlog_max(struct shard *shard, uint64_t size)
  * still applies an entry that it has prepared, because LevelDB receives no rows before that. */
 static bool must_pause_applying(const struct shard *shard)
 {
-    ASSERT(!shard->has_lost_rows); /* a shard without rows applies nothing */
     return shard->lead_term == 0 && shard->apply_backlog_max != 0 &&
            !store_has_preparation(shard->fsm.store) &&
            store_buffered_bytes(shard->fsm.store) >= shard->apply_backlog_max;
@@ -262,7 +258,6 @@ static bool must_pause_applying(const struct shard *shard)
  * applied, or another entry with that index. */
 static void record_replay_end(struct shard *shard, uint64_t index, uint64_t now_ms)
 {
-    ASSERT(index == shard_applied_index(shard));
     if (shard->recovery.replay_us != 0 || shard->recovery.kind != SHARD_START_REPLAYED ||
         index < shard->recovery.applied + shard->recovery.replayed)
         return;
@@ -307,7 +302,6 @@ void shard_flush(struct shard *shard, const struct fsm_flush_policy *policy, uin
     /* A change of members requests a flush, and the mark follows the flush (L3). So the members can
      * be read from LevelDB, even if the log does not have the MEMBERS entry any more. */
     struct fsm_flush_policy wanted = *policy;
-    ASSERT(policy->bytes_max > 0 && worker != NULL);
     wanted.is_wanted |= store_flushed(shard->fsm.store).applied_index < shard->members_applied;
     bool waits = fsm_submit_due_jobs(&shard->fsm, &wanted, now_ms, shard->synced_index, worker);
     ASSERT(!waits || shard->fsm.flush.applied_index <= shard_applied_index(shard));
@@ -324,7 +318,6 @@ struct bytes shard_take_flush_error(struct shard *shard)
 
 bool shard_has_executed(const struct shard *shard, const struct entry *entry)
 {
-    ASSERT(entry->term > 0);
     return shard->lead_term != 0 && entry->term == shard->lead_term;
 }
 
@@ -337,7 +330,6 @@ uint64_t shard_propose(struct shard *shard, struct buf *payload)
     *payload = (struct buf){0};
     entry->index = raft_reserve_next_index(shard->raft);
     entry->term = raft_term_now(shard->raft);
-    ASSERT(entry->index == entry_log_last(&shard->log) + 1);
     ASSERT(entry->term == shard->lead_term);
     entry_log_append(&shard->log, entry);
     return entry->index;
@@ -395,7 +387,6 @@ uint64_t shard_log_bytes_above(const struct shard *shard, uint64_t index)
 
 struct shard_status shard_status(const struct shard *shard)
 {
-    ASSERT(raft_commit_index(shard->raft) <= raft_last_index(shard->raft));
     return (struct shard_status){
         .start = shard->recovery.kind,
         .start_replayed = shard->recovery.replayed,

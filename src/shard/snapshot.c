@@ -29,7 +29,6 @@ bool shard_export_begin(struct shard *shard, struct store_export *export)
 bool shard_export_read(struct shard *shard, struct store_export *export, size_t bytes_max,
                        struct worker *readers)
 {
-    ASSERT(bytes_max > 0 && readers != NULL);
     return fsm_submit_export_read(&shard->fsm, export, bytes_max, readers);
 }
 
@@ -42,7 +41,6 @@ void shard_report_snapshot_begun(struct shard *shard, uint64_t boot_us, uint64_t
 
 void shard_report_snapshot_aborted(struct shard *shard, uint64_t boot_us, uint64_t node)
 {
-    ASSERT(node != shard->node_id);
     raft_note_install_abandoned(shard->raft, boot_us, node);
 }
 
@@ -68,7 +66,6 @@ bool shard_needs_snapshot(const struct shard *shard, uint64_t index)
 
 bool shard_accepts_snapshot(const struct shard *shard, uint64_t from, const struct store_meta *meta)
 {
-    ASSERT(from != shard->node_id);
     return raft_role(shard->raft) != RAFT_LEADER && raft_leader(shard->raft) == from &&
            meta->applied_term <= raft_term_now(shard->raft) &&
            shard_needs_snapshot(shard, meta->applied_index);
@@ -158,7 +155,6 @@ void shard_import_delete_old(struct shard *shard, struct store_import *import,
 
 bool shard_import_abandon(struct shard *shard, struct store_import *import, struct worker *worker)
 {
-    ASSERT(worker != NULL);
     if (!store_import_abandon(shard->fsm.store, import))
         return false;
     fsm_submit_import_job(&shard->fsm, import, worker);

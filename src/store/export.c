@@ -9,7 +9,6 @@
 
 static size_t row_size(struct bytes key, struct bytes value)
 {
-    ASSERT(key.size > 0);
     return ROWS_HEADER_SIZE + key.size + value.size;
 }
 
@@ -17,7 +16,6 @@ static size_t row_size(struct bytes key, struct bytes value)
  * larger than a chunk could otherwise never be sent. */
 static bool chunk_is_full(const struct store_export *export, struct bytes key, struct bytes value)
 {
-    ASSERT(export->bytes_max > 0);
     return export->row_count > 0 && export->rows.size + row_size(key, value) > export->bytes_max;
 }
 
@@ -58,7 +56,6 @@ static void run_export_job(struct job *job)
 {
     struct store_export *export = CONTAINER_OF(job, struct store_export, job);
     const struct kv_ops *ops = export->kv->ops;
-    ASSERT(export->is_reading && export->snapshot != NULL);
     struct kv_iterator *iterator = ops->iterator_new(export->kv, export->snapshot);
     ops->seek(iterator, buf_bytes(&export->next));
     export->complete = add_rows(export, ops, iterator);
@@ -80,7 +77,6 @@ bool store_export_begin(struct store *store, struct store_export *export)
     ASSERT(export->store == NULL && export->snapshot == NULL && !export->is_reading);
     if (!export_may_begin(store))
         return false;
-    ASSERT(store->kv != NULL);
     ASSERT(!store->flush_under_way); /* LevelDB has exactly the rows up to the flushed index */
     buf_clear(&export->members);
     buf_append(&export->members, buf_bytes(&store->flushed.members));
@@ -118,7 +114,6 @@ static void release_snapshot(struct store_export *export)
  * */
 static void abort_export(struct store_export *export, enum store_err err, struct bytes why)
 {
-    ASSERT(err != STORE_OK);
     release_snapshot(export);
     export->err = err;
     export->complete = false;

@@ -50,7 +50,6 @@ static bool is_large_element(const struct tree_item *item)
  * them in the order of the batch, and they are read in ascending order. */
 static size_t add_rows(const struct kv_ops *ops, struct kv_batch *batch, const struct tree *rows)
 {
-    ASSERT(rows != NULL);
     struct tree_item item;
     size_t count = 0, large_count = 0;
     struct tree_cursor cursor = tree_last(rows);

@@ -15,7 +15,6 @@ enum { DIGITS = 8, NUMBER_MAX = 99999999 };
 
 static struct buf make_path(const struct generation_dir *dir, const char *name)
 {
-    ASSERT(name[0] != 0);
     struct buf path = {0};
     generation_append_path(dir, name, &path);
     return path;
@@ -32,14 +31,12 @@ static const char *path_text(const struct buf *path)
 static enum store_err report_disk_error(enum disk_err err, const struct buf *path,
                                         const char *action, struct buf *error)
 {
-    ASSERT(err != DISK_OK);
     buf_printf(error, "%s: cannot %s: %s", path_text(path), action, disk_err_text(err));
     return err == DISK_FULL ? STORE_FULL : STORE_IO;
 }
 
 void generation_append_path(const struct generation_dir *dir, const char *name, struct buf *out)
 {
-    ASSERT(dir->path[0] != 0 && name[0] != 0);
     buf_printf(out, "%s/%s", dir->path, name);
     buf_append_u8(out, 0);
 }
@@ -78,13 +75,11 @@ static enum store_err list_generations(const struct generation_dir *dir, struct 
         at += name.size + 1;
     }
     buf_free(&all);
-    ASSERT(out->size % GENERATION_NAME_SIZE == 0);
     return err == DISK_OK || err == DISK_ABSENT ? STORE_OK : STORE_IO;
 }
 
 static bool list_contains(const struct buf *list, const char *name)
 {
-    ASSERT(list->size % GENERATION_NAME_SIZE == 0);
     for (size_t at = 0; at < list->size; at += GENERATION_NAME_SIZE) {
         if (memcmp(list->data + at, name, GENERATION_NAME_SIZE) == 0)
             return true;
@@ -107,7 +102,6 @@ static enum disk_err read_file(const struct generation_dir *dir, const char *nam
 static enum store_err explain_missing_current(const struct generation_dir *dir,
                                               const struct buf *found, struct buf *error)
 {
-    ASSERT(found->size % GENERATION_NAME_SIZE == 0);
     struct buf content = {0};
     enum disk_err creating = read_file(dir, "CREATING", &content);
     buf_free(&content);
@@ -144,7 +138,6 @@ static enum store_err parse_current(const struct generation_dir *dir, struct byt
 enum store_err generation_find_current(const struct generation_dir *dir,
                                        char name[GENERATION_NAME_SIZE], struct buf *error)
 {
-    ASSERT(dir->disk != NULL && dir->path[0] != 0);
     struct buf found = {0};
     struct buf content = {0};
     enum store_err err = list_generations(dir, &found, error);
@@ -166,7 +159,6 @@ enum store_err generation_find_current(const struct generation_dir *dir,
 
 enum store_err generation_sync_current(const struct generation_dir *dir, struct buf *error)
 {
-    ASSERT(dir->path[0] != 0);
     enum disk_err err =
         DURABLE_STEP(found_current_synced, dir->disk->ops->sync_dir(dir->disk, dir->path));
     if (err == DISK_OK)
@@ -217,7 +209,6 @@ static enum store_err destroy_generation(const struct generation_dir *dir, const
 enum store_err generation_create_first(const struct generation_dir *dir,
                                        char name[GENERATION_NAME_SIZE], struct buf *error)
 {
-    ASSERT(dir->path[0] != 0);
     generation_format_name(1, name);
     struct buf own = {0};
     buf_printf(&own, "%s", dir->path);
@@ -249,7 +240,6 @@ static enum store_err find_last_generation_number(const struct generation_dir *d
 {
     struct buf found = {0};
     enum store_err err = list_generations(dir, &found, error);
-    ASSERT(found.size % GENERATION_NAME_SIZE == 0);
     for (size_t at = 0; at < found.size; at += GENERATION_NAME_SIZE) {
         uint32_t number = parse_generation_number((const char *)found.data + at);
         *last = number > *last ? number : *last;
@@ -263,7 +253,6 @@ static enum store_err find_last_generation_number(const struct generation_dir *d
 static enum store_err create_generation_after(const struct generation_dir *dir, uint32_t last,
                                               char *name, struct buf *error)
 {
-    ASSERT(last <= NUMBER_MAX);
     if (last >= NUMBER_MAX) {
         buf_printf(error, "%s: the generation numbers are used up", dir->path);
         return STORE_IO;
@@ -280,7 +269,6 @@ static enum store_err create_generation_after(const struct generation_dir *dir, 
 enum store_err generation_create_next(const struct generation_dir *dir, const char *current,
                                       char name[GENERATION_NAME_SIZE], struct buf *error)
 {
-    ASSERT(dir->path[0] != 0);
     uint32_t last = 0;
     enum store_err err = STORE_OK;
     if (current[0] != 0) {
@@ -300,7 +288,6 @@ enum store_err generation_create_next(const struct generation_dir *dir, const ch
 
 enum store_err generation_unpublish(const struct generation_dir *dir, struct buf *error)
 {
-    ASSERT(dir->path[0] != 0);
     struct buf path = make_path(dir, "CURRENT");
     enum disk_err err =
         DURABLE_STEP(current_removed, dir->disk->ops->remove(dir->disk, path_text(&path)));
@@ -314,7 +301,6 @@ enum store_err generation_unpublish(const struct generation_dir *dir, struct buf
 
 void generation_remove(const struct generation_dir *dir, const char *name)
 {
-    ASSERT(name[0] != 0);
     struct buf ignored = {0};
     (void)destroy_generation(dir, name, &ignored);
     buf_free(&ignored);

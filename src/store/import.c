@@ -86,7 +86,6 @@ static void fail_import(struct store_import *import, const char *why)
 
 static void add_rows_to_batch(struct store_import *import)
 {
-    ASSERT(import->target->kv != NULL && import->target->batch != NULL);
     struct store_import_target *target = import->target;
     struct bytes rest = target->chunk;
     struct bytes last = buf_bytes(&target->last_key);
@@ -114,7 +113,6 @@ static void add_rows_to_batch(struct store_import *import)
 
 static void write_batch(struct store_import *import)
 {
-    ASSERT(import->target->batch != NULL);
     struct store_import_target *target = import->target;
     const struct kv_ops *ops = target->kv->ops;
     enum kv_err err =
@@ -210,7 +208,6 @@ static void delete_old_generation(struct store_import *import)
 
 static void run_import_job(struct job *job)
 {
-    ASSERT(CONTAINER_OF(job, struct store_import, job)->is_busy);
     struct store_import *import = CONTAINER_OF(job, struct store_import, job);
     ASSERT(!import->target->was_run);
     import->target->was_run = true;
@@ -237,7 +234,6 @@ static void run_import_job(struct job *job)
 
 static void prepare_job(struct store_import *import, enum import_step step)
 {
-    ASSERT(import->target != NULL);
     ASSERT(!import->is_busy);
     ASSERT(import->target->store->import == import);
     import->is_busy = true;

@@ -59,7 +59,6 @@ bool meta_is_reserved_key(struct bytes key)
 
 void meta_put_position(struct kv *kv, struct kv_batch *batch, const struct meta *meta)
 {
-    ASSERT(batch != NULL);
     uint8_t applied[APPLIED_SIZE];
     put_le64(applied, meta->index);
     put_le64(applied + 8, meta->term);
@@ -70,7 +69,6 @@ void meta_put_position(struct kv *kv, struct kv_batch *batch, const struct meta 
 
 void meta_put_installed(struct kv *kv, struct kv_batch *batch, uint64_t index)
 {
-    ASSERT(batch != NULL);
     uint8_t value[sizeof(uint64_t)];
     put_le64(value, index);
     kv->ops->batch_put(batch, installed_key, bytes_of(value, sizeof(value)));
@@ -78,7 +76,6 @@ void meta_put_installed(struct kv *kv, struct kv_batch *batch, uint64_t index)
 
 void meta_put_identity(struct kv *kv, struct kv_batch *batch, const struct meta_identity *identity)
 {
-    ASSERT(batch != NULL);
     uint8_t value[IDENTITY_SIZE];
     put_le32(value, FORMAT_VERSION);
     put_le32(value + 4, identity->shard);
@@ -110,7 +107,6 @@ enum store_err store_err_from_kv(enum kv_err err)
 static enum store_err read_row(struct kv *kv, const char *path, struct bytes key, struct buf *out,
                                struct buf *error)
 {
-    ASSERT(key.size > 1 && key.data[0] == ROW_KIND_META);
     bool found = false;
     buf_clear(out);
     enum kv_err err = kv->ops->get(kv, NULL, key, out, &found, error);
@@ -182,7 +178,6 @@ static enum store_err parse_applied_row(const char *path, struct bytes value, st
 enum store_err meta_read(struct kv *kv, const char *path, const struct meta_identity *identity,
                          struct meta *out, struct buf *error)
 {
-    ASSERT(kv != NULL && path[0] != 0);
     struct buf value = {0};
     enum store_err err = read_row(kv, path, identity_key, &value, error);
     if (err == STORE_OK)

@@ -36,7 +36,6 @@ struct store_read_source {
 
 static void add_row(struct layer *layer, struct buffered_row row)
 {
-    ASSERT(layer->count <= layer->capacity);
     if (layer->count == layer->capacity) {
         layer->capacity = layer->capacity == 0 ? 16 : layer->capacity * 2;
         layer->rows = mem_realloc(layer->rows, layer->capacity * sizeof(struct buffered_row));
@@ -70,7 +69,6 @@ static void add_buffered_rows_of_range(struct layer *layer, const struct store_r
 static void add_buffered_rows_of_keys(const struct store *store, struct layer *layer,
                                       const struct store_read *read)
 {
-    ASSERT(layer->count == 0);
     for (size_t i = 0; i < read->key_count; i++) {
         struct buffered_row row = {.key = read->keys[i]};
         row.found = store_find_buffered_row(store, row.key, &row.value);
@@ -92,7 +90,6 @@ static void retain_buffer(struct layer *layer, struct row_buffer *buffer)
 static struct store_read_source *record_read_source(struct store *store,
                                                     const struct store_read *read)
 {
-    ASSERT(store->kv != NULL);
     struct store_read_source *source = mem_zero(sizeof(*source));
     source->kv = store->kv;
     retain_buffer(&source->layers[0], store->active);
@@ -120,14 +117,12 @@ enum store_err store_check_row_sizes(struct bytes key, struct bytes value, struc
 static void append_result(struct store_read *read, enum row_op op, struct bytes key,
                           struct bytes value)
 {
-    ASSERT(read->err == STORE_OK);
     rows_append(&read->rows, op, key, value);
     read->row_count++;
 }
 
 static void read_stored_key(struct store_read *read, struct bytes key, struct buf *value)
 {
-    ASSERT(read->err == STORE_OK);
     struct store_read_source *source = read->source;
     bool found = false;
     buf_clear(value);
@@ -163,7 +158,6 @@ static void read_keys(struct store_read *read)
  * key, a row of LevelDB may be outdated, because the newer buffered row is missing. */
 static struct bytes find_end_of_result(const struct store_read *read)
 {
-    ASSERT(read->source != NULL);
     struct bytes lowest = read->to;
     for (size_t i = 0; i < COUNT_OF(read->source->layers); i++) {
         struct bytes bound = read->source->layers[i].bound;
@@ -285,7 +279,6 @@ static bool add_lowest_row(struct merge *merge)
 
 static void read_range(struct store_read *read)
 {
-    ASSERT(read->keys == NULL && read->rows_max > 0 && read->bytes_max > 0);
     struct store_read_source *source = read->source;
     const struct kv_ops *ops = source->kv->ops;
     struct merge merge = {.read = read, .bound = find_end_of_result(read)};
@@ -308,7 +301,6 @@ static void read_range(struct store_read *read)
  * recorded, never the store. */
 static void run_read_job(struct job *job)
 {
-    ASSERT(CONTAINER_OF(job, struct store_read, job)->source != NULL);
     struct store_read *read = CONTAINER_OF(job, struct store_read, job);
     ASSERT(read->err == STORE_OK && read->row_count == 0 && read->rows.size == 0);
     if (read->keys != NULL)

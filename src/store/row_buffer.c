@@ -24,7 +24,6 @@ struct row_buffer *row_buffer_new(void)
 
 static void retain_entry(struct row_buffer *buffer, struct entry *entry)
 {
-    ASSERT(buffer->entry_count <= buffer->entry_capacity);
     if (buffer->entry_count == buffer->entry_capacity) {
         size_t capacity =
             buffer->entry_capacity == 0 ? ENTRIES_AT_FIRST : buffer->entry_capacity * 2;
@@ -79,7 +78,6 @@ static void add_entry(struct row_buffer *buffer, struct entry *entry,
 
 size_t row_buffer_add(struct row_buffer *buffer, struct entry *entry)
 {
-    ASSERT(buffer->refs > 0 && buffer->rows != NULL);
     struct row_counts counts = {0};
     row_buffer_collect_rows(buffer->rows, entry, &counts);
     add_entry(buffer, entry, &counts);
@@ -119,7 +117,6 @@ bool row_buffer_free_some(struct row_buffer *buffer, size_t entry_max)
  * exists. */
 size_t row_buffer_memory(const struct row_buffer *buffer)
 {
-    ASSERT(buffer->entry_count <= buffer->entry_capacity);
     size_t index = buffer->rows == NULL ? 0 : tree_memory(buffer->rows);
     size_t entries = buffer->entry_count * sizeof(struct entry);
     return index + entries + buffer->entry_capacity * sizeof(struct entry *) + buffer->payload_size;

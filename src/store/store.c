@@ -45,7 +45,6 @@ const char *store_err_text(enum store_err err)
 
 static struct store *store_new(const struct store_options *options)
 {
-    ASSERT(options->dir != NULL && options->disk != NULL && options->env != NULL);
     struct store *store = mem_zero(sizeof(*store));
     store_set_small_rows_max(store, 0);
     store->dir_path = mem_copy_string(options->dir);
@@ -91,7 +90,6 @@ static enum store_err write_first_generation(const struct store *store, struct b
 
 static void set_generation_path(struct store *store)
 {
-    ASSERT(store->generation[0] != 0);
     buf_clear(&store->path);
     generation_append_path(&store->dir, store->generation, &store->path);
 }
@@ -124,7 +122,6 @@ static enum store_err create_first_generation(struct store *store, struct bytes 
  * mark, or lack entries before those that were flushed later (L2, L3). */
 static enum store_err sync_recovered_rows(const struct store *store, struct buf *error)
 {
-    ASSERT(store->path.size > 0);
     struct disk *disk = store->dir.disk;
     const char *path = (const char *)store->path.data;
     enum disk_err err =
@@ -161,7 +158,6 @@ enum store_err store_open_generation(const struct store *store, struct kv **out,
  * directory, a second process or a failing disk. */
 static bool rows_are_replaceable(enum store_err err)
 {
-    ASSERT(err != STORE_OK);
     return err == STORE_ABSENT || err == STORE_LOST || err == STORE_DAMAGED;
 }
 
@@ -184,7 +180,6 @@ static void mark_rows_lost(struct store *store, enum store_err err, const struct
 enum store_err store_open(struct store **out, const struct store_options *options,
                           struct buf *error)
 {
-    ASSERT(options->dir[0] != 0);
     *out = NULL;
     buf_clear(error);
     struct store *store = store_new(options);
@@ -289,14 +284,12 @@ struct store_meta store_flushed(const struct store *store)
 
 static void apply_rows(struct store *store, struct entry *entry)
 {
-    ASSERT(entry->kind == ENTRY_ROWS);
     store->counters.refused_rows += store_add_rows(store, entry);
     store->applied.stamp_us = entry_stamp_us(entry);
 }
 
 static void apply_members(struct store *store, const struct entry *entry)
 {
-    ASSERT(entry->kind == ENTRY_MEMBERS);
     buf_clear(&store->applied.members);
     buf_append(&store->applied.members, bytes_of(entry->payload, entry->size));
 }
@@ -334,7 +327,6 @@ static enum store_found find_in_buffer(const struct row_buffer *buffer, struct b
 enum store_found store_find_buffered_row(const struct store *store, struct bytes key,
                                          struct bytes *value)
 {
-    ASSERT(key.size > 0);
     enum store_found found = find_in_buffer(store->active, key, value);
     return found != STORE_UNKNOWN ? found : find_in_buffer(store->frozen.buffer, key, value);
 }
@@ -380,7 +372,6 @@ size_t store_buffered_key_rows(const struct store *store)
  * release. */
 size_t store_buffer_memory(const struct store *store)
 {
-    ASSERT(store->active != NULL);
     size_t size = row_buffer_memory(store->active);
     if (store->frozen.buffer != NULL)
         size += row_buffer_memory(store->frozen.buffer);

@@ -92,7 +92,6 @@ void sweep_discard(struct sweep *sweep)
 
 static void add_edit(struct slice *slice, enum row_op op, struct bytes key)
 {
-    ASSERT(key.size > 0);
     rows_append(&slice->sweep->edits, op, key, (struct bytes){0});
     slice->sweep->edit_count++;
 }
@@ -138,7 +137,6 @@ static void replace_buffer_content(struct buf *to, struct bytes from)
  * maximum. */
 static void extend_deleted_range(struct sweep *sweep, struct bytes key, size_t value_size)
 {
-    ASSERT(key.size > 0);
     if (sweep->first.size == 0 || bytes_compare(key, buf_bytes(&sweep->first)) < 0)
         replace_buffer_content(&sweep->first, key);
     if (sweep->last.size == 0 || bytes_compare(key, buf_bytes(&sweep->last)) > 0)
@@ -196,7 +194,6 @@ static bool delete_rows_with_prefix(struct slice *slice, const struct buf *prefi
 /* Deletes the rows that the G row names. Returns true if the edits include the last of them. */
 static bool delete_named_rows(struct slice *slice, const struct row_key *named)
 {
-    ASSERT(named->kind == ROW_KIND_SWEEP);
     struct buf prefix = {0};
     if (named->sweep == ROW_SWEEP_OBJECT)
         row_key_append_element_prefix(&prefix, named->object);
@@ -236,7 +233,6 @@ static bool find_sweep_row(struct slice *slice, struct row_key *named)
 
 void sweep_read_slice(struct sweep *sweep)
 {
-    ASSERT(sweep->kv != NULL);
     ASSERT(sweep->edit_count == 0 && sweep->cursor.size > 0 && !sweep->finished);
     struct slice slice = {.sweep = sweep, .ops = sweep->kv->ops};
     slice.iterator = slice.ops->iterator_new(sweep->kv, NULL);

@@ -50,7 +50,6 @@ bool store_sweep_is_pending(const struct store *store)
 
 static void set_error(struct store *store, enum store_err err, const struct buf *error)
 {
-    ASSERT(err != STORE_OK);
     store->err = err;
     buf_clear(&store->error);
     buf_append(&store->error, buf_bytes(error));
@@ -118,7 +117,6 @@ void store_handle_error(struct store *store, enum store_err err, const struct bu
 
 void store_handle_read_error(struct store *store, enum store_err err, const struct buf *error)
 {
-    ASSERT(err != STORE_OK);
     if (err == STORE_DAMAGED)
         record_damage(store, error);
     else
@@ -167,7 +165,6 @@ bool store_give_up_rows(struct store *store)
  * database. */
 static void run_open_job(struct job *job)
 {
-    ASSERT(CONTAINER_OF(job, struct work, job)->kind == WORK_OPEN);
     struct work *work = CONTAINER_OF(job, struct work, job);
     if (work->kv != NULL)
         work->kv->ops->close(work->kv);
@@ -179,21 +176,18 @@ static void run_open_job(struct job *job)
 
 static void run_memtable_job(struct job *job)
 {
-    ASSERT(CONTAINER_OF(job, struct work, job)->kind == WORK_WRITE_MEMTABLE);
     struct work *work = CONTAINER_OF(job, struct work, job);
     DURABLE_STEP_VOID(memory_pushed_out, work->kv->ops->write_memtable(work->kv));
 }
 
 static void run_reclaim_job(struct job *job)
 {
-    ASSERT(CONTAINER_OF(job, struct work, job)->kind == WORK_RECLAIM);
     const struct work *work = CONTAINER_OF(job, struct work, job);
     work->kv->ops->reclaim(work->kv, work->first, work->last);
 }
 
 static void run_sweep_job(struct job *job)
 {
-    ASSERT(CONTAINER_OF(job, struct work, job)->kind == WORK_SWEEP);
     struct work *work = CONTAINER_OF(job, struct work, job);
     ASSERT(work->store->sweep.kv == work->kv);
     sweep_read_slice(&work->store->sweep);
@@ -201,7 +195,6 @@ static void run_sweep_job(struct job *job)
 
 static void run_reclaim_values_job(struct job *job)
 {
-    ASSERT(CONTAINER_OF(job, struct work, job)->kind == WORK_RECLAIM_VALUES);
     struct work *work = CONTAINER_OF(job, struct work, job);
     enum kv_err err = work->kv->ops->reclaim_values(work->kv, &work->more, &work->error);
     work->err = store_err_from_kv(err);

@@ -52,7 +52,6 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
  * stopped, and the leader tries again later. */
 void receiving_handle_open(struct transfer *transfer, const struct peers_input *input)
 {
-    ASSERT(input->kind == PEERS_IN_STREAM_OPEN);
     uint32_t id = input->stream.group;
     struct shard *shard = shard_at(transfer, id);
     struct receiving *receiving = &transfer->receiving[id];
@@ -79,7 +78,6 @@ void receiving_handle_open(struct transfer *transfer, const struct peers_input *
  * be writing the previous one. */
 void receiving_handle_input(struct transfer *transfer, const struct peers_input *input)
 {
-    ASSERT(input->stream.group < transfer->options.shard_count);
     struct receiving *receiving = &transfer->receiving[input->stream.group];
     if (receiving->state == RECEIVING_NONE || receiving->node != input->node ||
         receiving->stream != input->stream.stream)
@@ -125,7 +123,6 @@ static size_t complete_rows_size(const struct buf *arrived)
  * switch, when LevelDB cannot be read. */
 static void keep_meta_rows(struct receiving *receiving)
 {
-    ASSERT(receiving->writing.size > 0);
     struct bytes rest = buf_bytes(&receiving->writing);
     struct row row;
     while (rows_next(&rest, &row) == ROWS_OK) {
@@ -183,7 +180,6 @@ static void publish_snapshot(struct transfer *transfer, uint32_t id, struct rece
 static void process_received_rows(struct transfer *transfer, uint32_t id,
                                   struct receiving *receiving)
 {
-    ASSERT(receiving->state == RECEIVING_ROWS && !receiving->import.is_busy);
     uint64_t still_us = transfer->now_us - receiving->moved_us;
     uint64_t row_max = transfer->limits.row_max + ROWS_KEY_MAX + ROWS_HEADER_SIZE;
     grant_credit(transfer, receiving, receiving->writing.size);
@@ -256,7 +252,6 @@ static void delete_old_rows(struct transfer *transfer, uint32_t id, struct recei
  * ended. */
 static void continue_aborting(struct transfer *transfer, uint32_t id, struct receiving *receiving)
 {
-    ASSERT(receiving->state == RECEIVING_ABORTING);
     bool has_ended = receiving->is_ending && receiving->import.state == STORE_IMPORT_IDLE;
     receiving->is_ending =
         !has_ended && shard_import_abandon(shard_at(transfer, id), &receiving->import,

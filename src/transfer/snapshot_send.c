@@ -49,7 +49,6 @@ static void end_sending(struct transfer *transfer, struct sending *sending)
  * grows with each failure. */
 static void abort_sending(struct transfer *transfer, struct sending *sending, const char *why)
 {
-    ASSERT(why != NULL);
     struct shard *shard = shard_at(transfer, sending->shard);
     log_write_limited(transfer->options.log, transfer->now_us, LOG_LEVEL_WARNING,
                       "Shard %u: could not send the snapshot to node %llu: %s", sending->shard,
@@ -86,7 +85,6 @@ static enum peers_err open_stream(struct transfer *transfer, struct sending *sen
 static bool find_receiver_progress(const struct transfer *transfer, const struct sending *sending,
                                    struct raft_peer_status *out)
 {
-    ASSERT(sending->node != 0);
     struct raft_peer_status members[RAFT_MEMBERS_MAX];
     size_t count = shard_peers(shard_at(transfer, sending->shard), members);
     for (size_t i = 0; i < count; i++) {
@@ -104,7 +102,6 @@ static bool find_receiver_progress(const struct transfer *transfer, const struct
 static uint64_t lowest_accepted_index(const struct transfer *transfer,
                                       const struct sending *sending)
 {
-    ASSERT(sending->state == SENDING_WAITING);
     struct raft_peer_status member;
     uint64_t applied = shard_applied_index(shard_at(transfer, sending->shard));
     if (find_receiver_progress(transfer, sending, &member) && member.state != RAFT_SNAPSHOT)
@@ -197,7 +194,6 @@ static void send_chunk(struct transfer *transfer, struct sending *sending)
  * does not show this, because a member that lost its rows accepts entries all the time. */
 static bool snapshot_is_acknowledged(const struct transfer *transfer, const struct sending *sending)
 {
-    ASSERT(sending->state == SENDING_ROWS || sending->state == SENDING_SENT);
     struct raft_peer_status member;
     if (!find_receiver_progress(transfer, sending, &member))
         return true; /* the member was removed in the meantime */
@@ -209,7 +205,6 @@ static bool snapshot_is_acknowledged(const struct transfer *transfer, const stru
  * retention_choose_entries keeps. */
 static void finish_sending(struct transfer *transfer, struct sending *sending)
 {
-    ASSERT(sending->state == SENDING_ROWS || sending->state == SENDING_SENT);
     transfer->sent++;
     if (sending->state != SENDING_SENT)
         transfer_stop_stream(transfer, sending->node, sending->stream, true);
@@ -221,7 +216,6 @@ static void finish_sending(struct transfer *transfer, struct sending *sending)
 static const char *find_abort_reason(const struct transfer *transfer, const struct sending *sending,
                                      bool is_acked)
 {
-    ASSERT(sending->state == SENDING_ROWS || sending->state == SENDING_SENT);
     uint64_t index = sending->rows.meta.applied_index, now_us = transfer->now_us;
     if (shard_log_bytes_above(shard_at(transfer, sending->shard), index) >
         transfer->limits.behind_max)
@@ -284,7 +278,6 @@ void sending_step(struct transfer *transfer, struct sending *sending)
 
 void sending_handle_stop(struct transfer *transfer, uint64_t node, uint64_t stream)
 {
-    ASSERT(node != 0);
     for (int i = 0; i < SNAPSHOT_SENDS_MAX; i++) {
         struct sending *sending = &transfer->sending[i];
         bool has_stream = sending->state == SENDING_ROWS || sending->state == SENDING_SENT;

@@ -36,7 +36,6 @@ void transfer_free(struct transfer *transfer)
 /* Stops a stream. The other node is notified that the stream ended without a result. */
 void transfer_stop_stream(struct transfer *transfer, uint64_t node, uint64_t stream, bool is_ours)
 {
-    ASSERT(node != 0);
     if (stream != 0)
         peers_stream_stop(transfer->options.peers, node, stream, is_ours);
 }
@@ -58,7 +57,6 @@ void transfer_handle_input(struct transfer *transfer, uint64_t now_us,
  * link uses the same numbers again. */
 void transfer_handle_link_down(struct transfer *transfer, uint64_t now_us, uint64_t node)
 {
-    ASSERT(node != 0);
     transfer->now_us = now_us;
     for (uint32_t id = 0; id < transfer->options.shard_count; id++) {
         struct receiving *receiving = &transfer->receiving[id];
@@ -77,7 +75,6 @@ void transfer_handle_link_down(struct transfer *transfer, uint64_t now_us, uint6
  * get their part of it first. */
 void transfer_step(struct transfer *transfer, uint64_t now_us, const struct transfer_limits *limits)
 {
-    ASSERT(transfer->options.peers != NULL);
     transfer->now_us = now_us;
     transfer->limits = *limits;
     for (int i = 0; i < SNAPSHOT_SENDS_MAX; i++) {

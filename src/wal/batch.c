@@ -13,7 +13,6 @@ void wal_batch_init(struct wal_batch *batch)
 
 static void release_entries(struct wal_batch *batch)
 {
-    ASSERT(batch->parts.size % sizeof(struct wal_part) == 0);
     for (size_t i = 0; i < wal_batch_part_count(batch); i++)
         entry_release(wal_batch_part(batch, i)->entry);
 }
@@ -48,7 +47,6 @@ void wal_batch_clear(struct wal_batch *batch)
 
 bool wal_batch_is_empty(const struct wal_batch *batch)
 {
-    ASSERT(batch->bytes.size >= WAL_HEADER_SIZE);
     return batch->bytes.size == WAL_HEADER_SIZE;
 }
 
@@ -115,7 +113,6 @@ void wal_batch_add_record(struct wal_batch *batch, const struct wal_record *reco
  * WAL_ALIGN, so that a search for valid batches after a damaged one has few offsets to try. */
 void wal_batch_close(struct wal_batch *batch)
 {
-    ASSERT(wal_batch_size(batch) >= WAL_HEADER_SIZE);
     uint64_t size = wal_batch_size(batch);
     size_t padding = (size_t)(wal_round_up(size, WAL_ALIGN) - size);
     if (padding > 0)

@@ -86,7 +86,6 @@ bool wal_looks_like_batch(struct bytes segment, uint64_t segment_number, uint64_
 enum wal_found wal_check_batch(struct bytes segment, uint64_t segment_number, uint64_t offset,
                                uint64_t secret, struct wal_header *header)
 {
-    ASSERT(segment_number > 0);
     ASSERT(offset % WAL_ALIGN == 0);
     if (!wal_looks_like_batch(segment, segment_number, offset))
         return WAL_FOUND_NOTHING;
@@ -208,7 +207,6 @@ static void write_file_name(char *out, uint64_t number, const char *suffix)
 
 void wal_segment_name(char *out, uint64_t number)
 {
-    ASSERT(number > 0);
     write_file_name(out, number, ".wal");
 }
 

@@ -19,7 +19,6 @@ void wal_spans_clear(struct wal_spans *spans)
 /* Removes the spans that have become empty, and keeps the order of the others. */
 static void remove_empty_spans(struct wal_spans *spans)
 {
-    ASSERT(spans->count <= spans->capacity);
     size_t kept = 0;
     for (size_t i = 0; i < spans->count; i++)
         if (spans->items[i].first <= spans->items[i].last)
@@ -85,7 +84,6 @@ void wal_spans_add_copies(struct wal_spans *spans, uint64_t segment, uint64_t fi
 /* Entries up to the log start are not needed. A segment without spans can then be deleted. */
 void wal_spans_compact(struct wal_spans *spans, uint64_t base)
 {
-    ASSERT(base < UINT64_MAX);
     for (size_t i = 0; i < spans->count; i++)
         if (spans->items[i].first <= base)
             spans->items[i].first = base + 1;

@@ -13,7 +13,6 @@ enum {
  * because the next batch is written there. */
 size_t wal_dead_segment_count(const struct wal *wal)
 {
-    ASSERT(wal_segment_count(wal) > 0);
     size_t count = 0;
     while (count + 1 < wal_segment_count(wal) && wal_segment_at(wal, count)->number < wal->needed)
         count++;
@@ -55,7 +54,6 @@ static void update_spare_max(struct wal *wal)
 
 static bool has_too_many_spares(const struct wal *wal)
 {
-    ASSERT(!wal->busy);
     return wal->writer.spare_count > wal->writer.spare_max;
 }
 
@@ -82,7 +80,6 @@ static bool should_prepare_segment(const struct wal *wal)
  * this segment would keep its disk space, and the next start would have to read it. */
 static bool should_leave_segment(const struct wal *wal)
 {
-    ASSERT(!wal->busy); /* while busy is set, the writer belongs to the WAL thread */
     const struct wal_writer *writer = &wal->writer;
     return writer->size > writer->segment_size && wal->needed > writer->segment &&
            wal->in_flight == NULL && !wal->prepare_refused;

@@ -35,7 +35,6 @@ static struct wal_segment *log_file_at(const struct buf *list, size_t at)
 
 static size_t log_file_count(const struct buf *list)
 {
-    ASSERT(list->size % sizeof(struct wal_segment) == 0);
     return list->size / sizeof(struct wal_segment);
 }
 
@@ -48,13 +47,11 @@ static enum wal_err fail_with_disk_error(const struct found *found, const char *
 
 static const char *path_of(struct found *found, const char *name)
 {
-    ASSERT(name[0] != 0);
     return wal_path(&found->path, found->dir, name);
 }
 
 static const char *segment_path(struct found *found, uint64_t number)
 {
-    ASSERT(number > 0);
     char name[WAL_NAME_SIZE];
     wal_segment_name(name, number);
     return path_of(found, name);
@@ -109,7 +106,6 @@ static enum wal_err list_log_files(struct found *found)
 static enum wal_err read_open_file(struct found *found, struct disk_file *file, const char *path,
                                    struct buf *content)
 {
-    ASSERT(file != NULL);
     uint64_t size = 0;
     if (file->ops->size(file, &size) != DISK_OK)
         return fail_with_disk_error(found, path, "size");
@@ -132,7 +128,6 @@ static enum wal_err read_open_file(struct found *found, struct disk_file *file, 
 static enum wal_err read_segment(struct found *found, struct wal_segment *segment,
                                  struct buf *content)
 {
-    ASSERT(segment->number > 0);
     const char *path = segment_path(found, segment->number);
     struct disk_file *file = NULL;
     for (int i = 0; i < 2; i++) {
@@ -220,7 +215,6 @@ static enum wal_err remove_file(struct found *found, const char *path)
  * synced, so the remaining numbers are always consecutive. */
 static enum wal_err remove_empty_segments(struct found *found, uint64_t last)
 {
-    ASSERT(found->segments.size % sizeof(struct wal_segment) == 0);
     size_t count = log_file_count(&found->segments);
     while (count > 0 && log_file_at(&found->segments, count - 1)->number > last) {
         uint64_t number = log_file_at(&found->segments, count - 1)->number;
@@ -262,7 +256,6 @@ static enum wal_err truncate_last_segment(struct found *found, uint64_t end)
  * acknowledged; in the other modes they may have been. */
 static void append_truncation_note(const struct wal_scan *scan, struct buf *note)
 {
-    ASSERT(scan->expected > 0);
     if (scan->torn_end <= scan->end)
         return;
     char name[WAL_NAME_SIZE];
@@ -466,7 +459,6 @@ static enum wal_err recover_log(struct found *found, struct wal_scan *scan,
                                 const struct wal_options *options, struct buf *note,
                                 struct wal **out)
 {
-    ASSERT(*out == NULL);
     enum wal_err err = make_log_dir(found);
     if (err == WAL_OK)
         err = list_log_files(found);

@@ -42,7 +42,6 @@ void wal_replay_fini(struct wal_replay *replay)
 
 static void append_entry(struct wal_replay_group *group, const struct wal_record *record)
 {
-    ASSERT(group->state.entry_count <= group->capacity);
     ASSERT(record->index > group->state.base.index);
     struct wal_group_state *state = &group->state;
     if (state->entry_count == group->capacity) {
@@ -66,7 +65,6 @@ static void append_entry(struct wal_replay_group *group, const struct wal_record
 /* Keeps only the entries with indexes from min to max, in their order. */
 static void keep_entries_between(struct wal_replay_group *group, uint64_t min, uint64_t max)
 {
-    ASSERT(group->state.entry_count <= group->capacity);
     struct wal_group_state *state = &group->state;
     size_t kept = 0;
     group->top = 0;
@@ -105,7 +103,6 @@ static void delete_entries_from(struct wal_replay_group *group, uint64_t index)
 static void replay_entry(struct wal_replay_group *group, uint64_t segment,
                          const struct wal_record *record)
 {
-    ASSERT(record->kind == WAL_RECORD_ENTRY || record->kind == WAL_RECORD_COPY);
     bool copy = record->kind == WAL_RECORD_COPY;
     if (!copy)
         delete_entries_from(group, record->index);
@@ -143,7 +140,6 @@ static void replay_base(struct wal_replay_group *group, struct wal_position base
  * replaced. */
 static void replay_reset(struct wal_replay_group *group, const struct wal_record *record)
 {
-    ASSERT(record->kind == WAL_RECORD_RESET);
     ASSERT(record->index >= group->state.mark.index);
     struct wal_position position = {record->index, record->term};
     keep_entries_between(group, 1, 0);
@@ -167,7 +163,6 @@ static enum wal_err refuse_record(struct buf *error, const struct wal_record *re
 static enum wal_err replay_record(struct wal_replay *replay, uint64_t segment,
                                   const struct wal_record *record, struct buf *error)
 {
-    ASSERT(segment > 0);
     if (record->group >= replay->group_count)
         return refuse_record(error, record, "the group does not exist");
     struct wal_replay_group *group = &replay->groups[record->group];
@@ -209,7 +204,6 @@ static enum wal_err replay_record(struct wal_replay *replay, uint64_t segment,
 static enum wal_err check_store_record(const struct wal_replay *replay, struct bytes *records,
                                        struct buf *error)
 {
-    ASSERT(replay->group_count > 0);
     struct wal_record record;
     if (wal_next_record(records, &record) != WAL_NEXT_RECORD || record.kind != WAL_RECORD_STORE) {
         buf_append_string(error, "the segment does not begin with a STORE record");
@@ -233,7 +227,6 @@ static enum wal_err check_store_record(const struct wal_replay *replay, struct b
 enum wal_err wal_replay_batch(struct wal_replay *replay, uint64_t segment, bool opens,
                               struct bytes records, struct buf *error)
 {
-    ASSERT(segment > 0 && replay->groups != NULL);
     enum wal_err err = opens ? check_store_record(replay, &records, error) : WAL_OK;
     while (err == WAL_OK) {
         struct wal_record record;
@@ -264,7 +257,6 @@ static int compare_by_index(const void *a, const void *b)
  * index, because then the log is damaged. */
 static bool remove_duplicates(struct wal_group_state *state, struct buf *error)
 {
-    ASSERT(state->entry_count == 0 || state->entries != NULL);
     size_t kept = 0;
     for (size_t i = 0; i < state->entry_count; i++) {
         struct entry *entry = state->entries[i];
@@ -307,7 +299,6 @@ static bool check_entries_are_consecutive(const struct wal_group_state *state, s
  * wrong order. */
 enum wal_err wal_replay_finish(struct wal_replay *replay, struct buf *error)
 {
-    ASSERT(replay->groups != NULL);
     for (uint32_t i = 0; i < replay->group_count; i++) {
         struct wal_replay_group *group = &replay->groups[i];
         struct wal_group_state *state = &group->state;
@@ -325,7 +316,6 @@ enum wal_err wal_replay_finish(struct wal_replay *replay, struct buf *error)
 
 struct wal_recovery *wal_replay_move_to_recovery(struct wal_replay *replay)
 {
-    ASSERT(replay->groups != NULL);
     struct wal_recovery *recovery = mem_zero(sizeof(*recovery));
     recovery->group_count = replay->group_count;
     recovery->groups = mem_zero(replay->group_count * sizeof(*recovery->groups));

@@ -8,7 +8,6 @@
 
 void wal_scan_init(struct wal_scan *scan, const char *dir, uint32_t group_count, uint64_t store_id)
 {
-    ASSERT(dir != NULL && dir[0] != 0);
     *scan = (struct wal_scan){.dir = dir};
     wal_replay_init(&scan->replay, group_count, store_id);
 }
@@ -21,7 +20,6 @@ void wal_scan_fini(struct wal_scan *scan)
 static void append_file_and_offset(const struct wal_scan *scan, uint64_t segment, uint64_t offset,
                                    struct buf *error)
 {
-    ASSERT(segment > 0);
     char name[WAL_NAME_SIZE];
     wal_segment_name(name, segment);
     buf_printf(error, "%s/%s: offset %" PRIu64 ": ", scan->dir, name, offset);
@@ -55,7 +53,6 @@ static enum wal_err refuse_missing_batch(const struct wal_scan *scan,
                                          const struct wal_header *header, uint64_t offset,
                                          struct buf *error)
 {
-    ASSERT(scan->expected > 0 && header->number != scan->expected);
     bool elsewhere = scan->segment != 0 && scan->segment != header->segment;
     append_file_and_offset(scan, elsewhere ? scan->segment : header->segment,
                            elsewhere ? scan->end : offset, error);
@@ -71,7 +68,6 @@ static enum wal_err refuse_missing_batch(const struct wal_scan *scan,
 static enum wal_err read_batches(struct wal_scan *scan, uint64_t number, struct bytes segment,
                                  uint64_t *offset, struct buf *error)
 {
-    ASSERT(*offset == 0);
     for (;;) {
         struct wal_header header = {0};
         enum wal_found found = wal_check_batch(segment, number, *offset, scan->secret, &header);

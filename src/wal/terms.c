@@ -49,7 +49,6 @@ uint64_t wal_terms_at(const struct wal_terms *terms, uint64_t index)
  * `base`. */
 void wal_terms_compact(struct wal_terms *terms, uint64_t base)
 {
-    ASSERT(terms->count <= terms->capacity);
     size_t gone = 0;
     while (gone + 1 < terms->count && terms->items[gone + 1].first <= base + 1)
         gone++;

@@ -99,7 +99,6 @@ static void set_members(struct wal_opening_state *facts, struct bytes members)
 static void add_position_record(struct wal *wal, enum wal_record_kind kind, uint32_t group,
                                 struct wal_position position, struct bytes payload)
 {
-    ASSERT(payload.size <= WAL_MEMBERS_SIZE_MAX);
     struct wal_record record = {.kind = kind,
                                 .group = group,
                                 .index = position.index,
@@ -153,7 +152,6 @@ void wal_put_reset(struct wal *wal, uint32_t group, struct wal_position position
 
 uint64_t wal_collecting_batch(const struct wal *wal)
 {
-    ASSERT(wal->batch_number > 0);
     return wal->batch_number;
 }
 
@@ -197,7 +195,6 @@ static void append_opening_state(struct wal_batch *opening, uint32_t group,
  * would then use entries of the replaced log. */
 void wal_fill_opening_batch(const struct wal *wal, struct wal_batch *opening)
 {
-    ASSERT(wal->group_count > 0 && wal->group_count <= WAL_GROUPS_MAX);
     ASSERT(wal->in_flight == NULL); /* `submitted` includes the changes of a batch in flight */
     wal_batch_clear(opening);
     struct wal_record store = {
@@ -265,7 +262,6 @@ static void init_job(struct wal *wal)
 
 bool wal_submit_task(struct wal *wal, struct worker *worker)
 {
-    ASSERT(!wal->busy);
     init_job(wal);
     wal->busy = worker_submit(worker, &wal->task.job);
     return wal->busy;
@@ -400,7 +396,6 @@ static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
  * is the segment with the oldest live entry of any group. */
 static void update_oldest_needed_segment(struct wal *wal)
 {
-    ASSERT(wal->group_count > 0);
     uint64_t needed = UINT64_MAX;
     for (uint32_t i = 0; i < wal->group_count; i++) {
         uint64_t oldest = wal_spans_oldest_segment(&wal->groups[i].spans);
@@ -462,7 +457,6 @@ static void finish_written_batch(struct wal *wal)
 
 static void handle_completed_task(struct wal *wal)
 {
-    ASSERT(wal->task.result == WAL_RESULT_OK);
     switch (wal->task.kind) {
     case WAL_TASK_WRITE:
         finish_written_batch(wal);
@@ -488,7 +482,6 @@ static void handle_completed_task(struct wal *wal)
  * flight. */
 static void handle_full_disk(struct wal *wal)
 {
-    ASSERT(wal->task.result == WAL_RESULT_FULL);
     if (wal->task.kind == WAL_TASK_PREPARE || wal->task.kind == WAL_TASK_SWITCH) {
         wal->prepare_refused = true;
         return;
@@ -535,7 +528,6 @@ static void end_task(struct job *job)
 /* Returns whether the collecting batch is small and fits into the current segment. */
 static bool is_small_write(const struct wal *wal)
 {
-    ASSERT(!wal->busy && !wal_batch_is_empty(wal->collecting));
     uint64_t size = wal_batch_size(wal->collecting);
     return size <= WAL_WRITE_INLINE_MAX && size <= wal->writer.size - wal->writer.offset;
 }
@@ -687,7 +679,6 @@ bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uint64_t *fi
         const struct wal_spans *spans = &wal->groups[i].spans;
         if (wal_spans_oldest_segment(spans) != wal->needed)
             continue;
-        ASSERT(spans->items[0].first <= spans->items[0].last);
         *group = i;
         *first = spans->items[0].first;
         *last = spans->items[0].last;
@@ -701,7 +692,6 @@ bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uint64_t *fi
  * this index would prevent the deletion of these segments. */
 uint64_t wal_log_start_for_newest_segments(const struct wal *wal, uint32_t group)
 {
-    ASSERT(wal->oldest_tail_segment > 0);
     const struct wal_spans *spans = &group_of(wal, group)->spans;
     uint64_t base = 0;
     for (size_t i = 0; i < spans->count && spans->items[i].segment < wal->oldest_tail_segment; i++)

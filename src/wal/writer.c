@@ -57,7 +57,6 @@ static enum wal_result report_failure(struct wal_writer *writer, const char *cal
 static enum wal_result result_of_disk_call(struct wal_writer *writer, enum disk_err err,
                                            const char *call, uint64_t segment, uint64_t offset)
 {
-    ASSERT(segment > 0);
     if (err == DISK_OK)
         return WAL_RESULT_OK;
     if (err == DISK_FULL) {
@@ -72,7 +71,6 @@ static enum wal_result result_of_disk_call(struct wal_writer *writer, enum disk_
 static enum wal_result sync_file(struct wal_writer *writer, struct disk_file *file,
                                  uint64_t segment, uint64_t offset)
 {
-    ASSERT(file != NULL);
     uint64_t start = clock_boot_us();
     if (file->ops->sync(file) != DISK_OK)
         return report_failure(writer, "fdatasync", segment, offset);
@@ -86,7 +84,6 @@ static enum wal_result sync_file(struct wal_writer *writer, struct disk_file *fi
 
 static enum wal_result sync_dir(struct wal_writer *writer, uint64_t segment)
 {
-    ASSERT(segment > 0);
     if (writer->disk->ops->sync_dir(writer->disk, writer->dir) != DISK_OK)
         return report_failure(writer, "fsync of the directory", segment, 0);
     return WAL_RESULT_OK;
@@ -137,7 +134,6 @@ static void build_iovecs(struct wal_writer *writer, const struct wal_batch *batc
 
 static size_t iovec_count(const struct wal_writer *writer)
 {
-    ASSERT(writer->iovecs.size % sizeof(struct iovec) == 0);
     return writer->iovecs.size / sizeof(struct iovec);
 }
 

@@ -104,7 +104,6 @@ static enum kv_err classify_error_text(const char *text)
 /* Converts LevelDB's error text, which is NULL on success, and frees it. */
 static enum kv_err convert_error(char *text, const char *path, struct buf *error)
 {
-    ASSERT(path != NULL);
     if (text == NULL)
         return KV_OK;
     enum kv_err err = classify_error_text(text);
@@ -116,7 +115,6 @@ static enum kv_err convert_error(char *text, const char *path, struct buf *error
 static leveldb_options_t *options_new(const struct leveldb_env *env,
                                       const struct kv_options *wanted)
 {
-    ASSERT(env->cache != NULL && env->bloom != NULL);
     leveldb_options_t *options = leveldb_options_create();
     leveldb_options_set_create_if_missing(options, wanted->create);
     leveldb_options_set_paranoid_checks(options, 1);
@@ -136,7 +134,6 @@ static leveldb_options_t *options_new(const struct leveldb_env *env,
 
 static void kv_free(struct leveldb_kv *kv)
 {
-    ASSERT(kv->path != NULL);
     leveldb_writeoptions_destroy(kv->synced);
     leveldb_options_destroy(kv->options);
     mem_free(kv->path);
@@ -155,7 +152,6 @@ static leveldb_readoptions_t *read_options_new(const struct kv_snapshot *snapsho
 
 static void op_close(struct kv *kv)
 {
-    ASSERT(kv_of(kv)->db != NULL);
     leveldb_close(kv_of(kv)->db);
     kv_free(kv_of(kv));
 }
@@ -168,7 +164,6 @@ static struct kv_batch *op_batch_new(struct kv *kv)
 
 static void op_batch_free(struct kv_batch *batch)
 {
-    ASSERT(batch != NULL);
     leveldb_writebatch_destroy(library_batch(batch));
 }
 
@@ -192,7 +187,6 @@ static void create_overlay(const struct leveldb_kv *base, struct buf *error);
  * Without a new file the directory has no changes, and its sync takes microseconds. */
 static enum kv_err op_write(struct kv *kv, struct kv_batch *batch, struct buf *error)
 {
-    ASSERT(batch != NULL);
     struct leveldb_kv *self = kv_of(kv);
     char *text = NULL;
     leveldb_write(self->db, self->synced, library_batch(batch), &text);
@@ -210,13 +204,11 @@ static enum kv_err op_write(struct kv *kv, struct kv_batch *batch, struct buf *e
 
 static struct kv_snapshot *op_snapshot_new(struct kv *kv)
 {
-    ASSERT(kv_of(kv)->db != NULL);
     return (struct kv_snapshot *)(size_t)leveldb_create_snapshot(kv_of(kv)->db);
 }
 
 static void op_snapshot_free(struct kv *kv, struct kv_snapshot *snapshot)
 {
-    ASSERT(snapshot != NULL);
     leveldb_release_snapshot(kv_of(kv)->db, library_snapshot(snapshot));
 }
 
@@ -240,7 +232,6 @@ static enum kv_err op_get(struct kv *kv, const struct kv_snapshot *snapshot, str
 /* LevelDB copies the read options, so they can be freed before the iterator. */
 static struct kv_iterator *op_iterator_new(struct kv *kv, const struct kv_snapshot *snapshot)
 {
-    ASSERT(kv_of(kv)->db != NULL);
     leveldb_readoptions_t *options = read_options_new(snapshot);
     struct kv_iterator *iterator = mem_alloc(sizeof(*iterator));
     iterator->library = leveldb_create_iterator(kv_of(kv)->db, options);
@@ -251,7 +242,6 @@ static struct kv_iterator *op_iterator_new(struct kv *kv, const struct kv_snapsh
 
 static void op_iterator_free(struct kv_iterator *iterator)
 {
-    ASSERT(iterator->library != NULL);
     leveldb_iter_destroy(iterator->library);
     mem_free(iterator);
 }
@@ -298,7 +288,6 @@ static enum kv_err op_iterator_err(const struct kv_iterator *iterator, struct bu
  * letters. */
 static void op_write_memtable(struct kv *kv)
 {
-    ASSERT(kv_of(kv)->db != NULL);
     leveldb_compact_range(kv_of(kv)->db, "\x01", 1, "\x01", 1);
 }
 
@@ -374,7 +363,6 @@ static void run_open_job(struct job *job)
 {
     struct opening *opening = CONTAINER_OF(job, struct opening, job);
     struct leveldb_kv *kv = opening->kv;
-    ASSERT(kv->db == NULL && opening->text == NULL);
     kv->db = leveldb_open(kv->options, kv->path, &opening->text);
 }
 
@@ -383,7 +371,6 @@ static void run_open_job(struct job *job)
  * the event loop for processor time. */
 static enum kv_err open_in_background(struct leveldb_kv *kv, struct buf *error)
 {
-    ASSERT(kv->db == NULL);
     struct opening opening = {.job = {.run = run_open_job}, .kv = kv};
     worker_call_in_background("quoin-store", &opening.job);
     return convert_error(opening.text, kv->path, error);
@@ -426,7 +413,6 @@ static enum kv_err open_one_database(struct kv_env *env, const char *path,
         kv_free(kv);
         return err;
     }
-    ASSERT(kv->db != NULL);
     *out = &kv->kv;
     return KV_OK;
 }
@@ -548,7 +534,6 @@ static const struct kv_env_ops leveldb_env_ops = {
 
 struct kv_env *kv_leveldb_new(struct disk *disk, size_t cache_size)
 {
-    ASSERT(disk != NULL);
     struct leveldb_env *env = mem_alloc(sizeof(*env));
     *env = (struct leveldb_env){.env = {.ops = &leveldb_env_ops}, .disk = disk};
     env->cache = leveldb_cache_create_lru(cache_size);

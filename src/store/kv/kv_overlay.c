@@ -266,7 +266,6 @@ static const struct kv_ops overlay_kv_ops = {
 
 struct kv *kv_overlay_new(struct kv *base, struct kv *overlay)
 {
-    ASSERT(base != NULL && overlay != NULL);
     struct overlay_kv *self = mem_alloc(sizeof(*self));
     *self = (struct overlay_kv){.kv.ops = &overlay_kv_ops, .base = base, .overlay = overlay};
     return &self->kv;

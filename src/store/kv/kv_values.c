@@ -746,7 +746,6 @@ static const struct kv_env_ops values_env_ops = {
 struct kv_env *kv_values_new(struct disk *disk, struct kv_env *inner,
                              const struct kv_values_options *options)
 {
-    ASSERT(disk != NULL && inner != NULL);
     struct values_env *env = mem_zero(sizeof(*env));
     env->env.ops = &values_env_ops;
     env->disk = disk;

@@ -165,7 +165,6 @@ static bool is_log_name(struct bytes name)
 static bool read_nonempty_file(struct disk *disk, const char *dir, struct bytes name,
                                struct buf *path, struct buf *content)
 {
-    ASSERT(name.size > 0);
     buf_clear(path);
     buf_printf(path, "%s/%.*s", dir, (int)name.size, (const char *)name.data);
     buf_append_u8(path, 0);
@@ -248,7 +247,6 @@ static bool cut_torn_manifest(struct disk *disk, const char *dir, struct buf *no
 
 bool leveldb_log_cut_torn_ends(struct disk *disk, const char *dir, struct buf *note)
 {
-    ASSERT(disk != NULL && dir[0] != 0);
     bool has_cut_manifest = cut_torn_manifest(disk, dir, note);
     return cut_torn_log(disk, dir, note) || has_cut_manifest;
 }

@@ -117,7 +117,6 @@ struct value_position value_position_of(uint64_t database, struct bytes key,
 
 static struct segment *segment_of(const struct value_positions *positions, uint64_t hash)
 {
-    ASSERT(positions->directory != NULL);
     return positions->directory[positions->depth == 0 ? 0 : hash >> (64 - positions->depth)];
 }
 
