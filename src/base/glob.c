@@ -69,7 +69,7 @@ static struct bytes find_plain_part(struct bytes pattern, size_t at)
     return bytes_of(pattern.data + at, end - at);
 }
 
-/* Matches a plain part of the pattern that begins at *at, behind a '*', in linear time. Advances in
+/* Matches a plain part of the pattern that begins at *at, after a '*', in linear time. Advances in
  * the pattern and in the text. Returns false if the whole pattern cannot match. */
 static bool skip_plain_part(struct bytes pattern, size_t *at, struct bytes text, size_t *pos)
 {

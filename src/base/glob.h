@@ -11,7 +11,7 @@
 
 enum {
     GLOB_PATTERN_MAX = 65536, /* Longer patterns match nothing. */
-    /* Behind a '*', a part of the pattern with '?', '[' or '\' (with ignore_case: any part) is
+    /* After a '*', a part of the pattern with '?', '[' or '\' (with ignore_case: any part) is
      * tried at each position of the text. The match fails when these attempts have read GLOB_WORK
      * bytes of the pattern, and GLOB_WORK_PER_BYTE more for each byte of the text. Otherwise one
      * PUBLISH could occupy every node that has a subscriber for hours. */

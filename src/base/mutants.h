@@ -152,7 +152,7 @@
     /* ---- bugs that only a storm can show, in which clients accept no error ---- */              \
     /* A write of a lost leadership that was not committed is not sent to the new leader. */       \
     X(lost_writes_are_not_repeated)                                                                \
-    /* A blocked request waits for its whole timeout again behind each new leader. */              \
+    /* A blocked request waits for its whole timeout again at each new leader. */                  \
     X(timeouts_begin_again)                                                                        \
     /* A blocked XREAD misses the entries that were added before it reached a new leader. */       \
     X(blocked_reads_begin_again)                                                                   \

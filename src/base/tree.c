@@ -571,9 +571,9 @@ static void insert_slot(struct tree_node *node, uint32_t at, struct slot slot)
     ASSERT(node->count < NODE_SLOTS && at <= node->count && !node->is_leaf);
     struct bytes key = bytes_of(slot.key, slot.key_size);
     adapt_prefix_to_key(node, key);
-    uint32_t behind = node->count - at;
-    memmove(&node->heads[at + 1], &node->heads[at], behind * sizeof(node->heads[0]));
-    memmove(&node->slots[at + 1], &node->slots[at], behind * sizeof(node->slots[0]));
+    uint32_t moved = node->count - at;
+    memmove(&node->heads[at + 1], &node->heads[at], moved * sizeof(node->heads[0]));
+    memmove(&node->slots[at + 1], &node->slots[at], moved * sizeof(node->slots[0]));
     node->heads[at] = next_eight_bytes(key, node->skip);
     node->slots[at] = slot;
     node->sorted = ++node->count;

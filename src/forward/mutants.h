@@ -36,7 +36,7 @@
     X(late_writes_count_as_not_executed)                                                           \
     /* A request that changes other servers (MIGRATE) is sent to a second leader. */               \
     X(migrations_are_repeated)                                                                     \
-    /* A blocked request begins its wait anew behind each new leader. */                           \
+    /* A blocked request begins its wait anew at each new leader. */                               \
     X(block_states_are_forgotten)                                                                  \
     /* The home confirms earlier results that it has not received. */                              \
     X(missing_results_are_confirmed)                                                               \

@@ -1,4 +1,4 @@
-/* A request costs at most one node. Repeating a request behind a new leader is right if the old
+/* A request costs at most one node. Repeating a request at a new leader is right if the old
  * leader was killed, and fatal if the request has killed it. So a leader sends *notices* about
  * single requests to their homes:
  *

@@ -5,7 +5,7 @@
  * So it is divided into parts, and each batch contains small messages as well as parts. Only
  * TRANSPORT_WINDOW bytes are under way at a time, so the connection never has a long queue either.
  *
- * The messages of each client arrive in order: what follows a large message is sent behind it, in
+ * The messages of each client arrive in order: what follows a large message is sent after it, in
  * the same *stream* of parts.
  *
  * A node also sends messages to itself, when it leads a shard and is the home of requests for it.

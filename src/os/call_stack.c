@@ -83,7 +83,7 @@ void call_stack_log(struct log *log, const void *first)
     while (begin > 0 && frames[begin] != first)
         begin--;
     struct symbols symbols = map_symbols();
-    /* A return address is behind its call, and may already belong to the next function. */
+    /* A return address is after its call, and may already belong to the next function. */
     for (int i = begin; i >= 0 && i < count; i++)
         log_frame(log, &symbols, i - begin, (const char *)frames[i] - (frames[i] != first));
 }

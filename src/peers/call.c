@@ -58,9 +58,8 @@ enum peers_err peers_send_request(struct peers *peers, uint64_t node, uint8_t ki
         return PEERS_NOT_LINKED;
     if (exceeds_request_limits(peer->requests.out_count, peer->requests.out_size, payload.size))
         return PEERS_FULL;
-    *id = (struct rpc_id){.link = link->incarnation,
-                          .number = ++peer->requests.last_sent,
-                          .size = (uint32_t)payload.size};
+    *id = (struct rpc_id){
+        .link = link->serial, .number = ++peer->requests.last_sent, .size = (uint32_t)payload.size};
     peer->requests.out_count++;
     peer->requests.out_size += payload.size;
     append_request_or_answer(link_begin_frame(link), *id, kind, payload);
@@ -92,7 +91,7 @@ enum peers_err peers_send_answer(struct peers *peers, uint64_t node, struct rpc_
     ASSERT(payload.size <= PEERS_REQUEST_MAX);
     struct peer *peer = peers_find(peers, node);
     struct link *link = peer == NULL ? NULL : peer_active_link(peer, PEERS_FORWARD);
-    if (link == NULL || link->incarnation != id.link)
+    if (link == NULL || link->serial != id.link)
         return PEERS_NOT_LINKED;
     ASSERT(id.number > 0 && id.number <= peer->requests.last_received &&
            peer->requests.in_count > 0);
@@ -137,7 +136,7 @@ bool peer_next_postponed_request(struct peer *peer, struct link *link, struct pe
     struct fields fields =
         fields_of(bytes_of(peer->requests.postponed.data + peer->requests.postponed_delivered,
                            peer->requests.postponed.size - peer->requests.postponed_delivered));
-    struct rpc_id id = {.link = link->incarnation, .number = read_u64(&fields)};
+    struct rpc_id id = {.link = link->serial, .number = read_u64(&fields)};
     id.size = read_u32(&fields);
     uint8_t kind = read_u8(&fields);
     peer->requests.postponed_delivered += CALL_HEAD + id.size;
@@ -184,7 +183,7 @@ enum input_result peer_receive_call(struct peer *peer, struct link *link, const 
                                     struct peers_input *out)
 {
     struct fields fields = fields_of(frame->payload);
-    struct rpc_id id = {.link = link->incarnation, .number = read_u64(&fields)};
+    struct rpc_id id = {.link = link->serial, .number = read_u64(&fields)};
     id.size = read_u32(&fields);
     uint8_t kind = read_u8(&fields);
     if (fields.is_short)

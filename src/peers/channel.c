@@ -76,7 +76,7 @@ void peers_activate_link(struct peers *peers, struct peer *peer, struct link *li
         peers_close_link(peers, peer, link->channel);
     }
     link->state = LINK_UP;
-    link->incarnation = ++peers->links_made;
+    link->serial = ++peers->links_made;
     link->up_us = peers->now.boot_us;
     channel->link = link;
     channel->run = link->run;

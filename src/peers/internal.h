@@ -169,7 +169,7 @@ struct peer {
     /* entries were refused; peers_next_input returns PEERS_IN_APPEND_ROOM later */
     bool has_refused_entries;
     /* Entries were refused because the link is sending a large entry. They may be sent after it. */
-    bool has_refused_behind_large;
+    bool has_refused_during_large;
 
     struct peer_requests requests;
     uint32_t requests_delivered; /* requests delivered since the last tick */

@@ -143,7 +143,7 @@ static void add_channel_status(struct peers_status *out, const struct channel *c
     if (!link_is_up(link))
         return;
     out->is_linked[at] = true;
-    out->incarnation[at] = link->incarnation;
+    out->serial[at] = link->serial;
     out->queued[at] = link_unsent_bytes(link);
 }
 

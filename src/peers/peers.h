@@ -10,7 +10,7 @@
  * channel never has two connections that were dialled from both sides. If the other node has no
  * link for a while, it sends a *dial request*: a handshake that never becomes a link, but makes the
  * node with the smaller id dial at once. A connection with a complete handshake is a *link*. Links
- * are numbered (incarnation). A newer link of a channel replaces the older one, whose unread bytes
+ * are numbered (serial). A newer link of a channel replaces the older one, whose unread bytes
  * are discarded (L8).
  *
  * In the handshake both nodes prove that they have the cluster's secret (HMAC-SHA256 over both
@@ -241,7 +241,7 @@ struct peers_input {
         struct peers_notice notice;
         struct {
             enum peers_channel channel;
-            uint64_t incarnation;
+            uint64_t serial;
             /* Cluster id of the peer, proved by the handshake; 0: the peer is in no cluster yet. */
             uint64_t cluster_id;
             uint64_t store_id; /* store id of the peer, proved by the handshake */
@@ -363,7 +363,7 @@ struct peers_clock {
 struct peers_status {
     struct peers_member member;
     bool is_linked[PEERS_CHANNELS];
-    uint64_t incarnation[PEERS_CHANNELS];
+    uint64_t serial[PEERS_CHANNELS];
     size_t queued[PEERS_CHANNELS]; /* unsent bytes */
     uint64_t rtt_us;               /* round-trip time of heartbeats, smoothed; 0: unknown */
     /* When the last byte on the control channel was received, in microseconds since boot; 0:
@@ -411,10 +411,10 @@ struct peers_counters peers_counters(const struct peers *peers);
 bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor);
 
 /* Create or close the link of one channel, on this node only. A new link replaces the old one.
- * Incarnations must increase. If peers_wire_handshake was not called before, the peer has the store
- * id of its member record. */
+ * Serial numbers must increase. If peers_wire_handshake was not called before, the peer has the
+ * store id of its member record. */
 void peers_wire_open_link(struct peers *peers, uint64_t node, enum peers_channel channel,
-                          uint64_t incarnation);
+                          uint64_t serial);
 void peers_wire_close_link(struct peers *peers, uint64_t node, enum peers_channel channel);
 
 /* Moves the queued bytes of a link to the end of out. */

@@ -260,7 +260,7 @@ static void fill_link_event(struct peers_input *out, enum peers_input_kind kind,
     out->link.channel = channel;
     if (link == NULL)
         return;
-    out->link.incarnation = link->incarnation;
+    out->link.serial = link->serial;
     out->link.cluster_id = link->cluster_id;
     out->link.store_id = link->store_id;
 }
@@ -277,7 +277,7 @@ static bool next_channel_input(struct peers *peers, struct peer *peer, enum peer
         return true;
     }
     if (at == PEERS_APPEND && peer_has_append_room(peer)) {
-        peer->has_refused_entries = peer->has_refused_behind_large = false;
+        peer->has_refused_entries = peer->has_refused_during_large = false;
         out->kind = PEERS_IN_APPEND_ROOM;
         return true;
     }

@@ -151,7 +151,7 @@ uint32_t peers_send_append(struct peers *peers, uint32_t group, const struct raf
         return count;
     }
     if (must_wait) {
-        peer->has_refused_behind_large = true;
+        peer->has_refused_during_large = true;
         return 0;
     }
     if (count > 0 && is_large(peers, entries[0])) {
@@ -177,9 +177,9 @@ bool peer_has_append_room(struct peer *peer)
 {
     struct link *link = peer_active_link(peer, PEERS_APPEND);
     if (link == NULL)
-        return peer->has_refused_entries || peer->has_refused_behind_large;
+        return peer->has_refused_entries || peer->has_refused_during_large;
     return (peer->has_refused_entries && link_unsent_bytes(link) <= PEERS_APPEND_QUEUE_AIM) ||
-           (peer->has_refused_behind_large && link->parts_out.entry == NULL);
+           (peer->has_refused_during_large && link->parts_out.entry == NULL);
 }
 
 bool peers_is_sending_entries(const struct peers *peers, uint64_t node, uint32_t group)

@@ -69,13 +69,14 @@ static void send_keepalive(struct peers *peers, struct link *link)
     link_write(link);
 }
 
-/* peer_runs: the loop of the peer has sent something recently, so the link should not be silent. */
+/* is_peer_active: the loop of the peer has sent something recently, so the link should not be
+ * silent. */
 static void watch_link(struct peers *peers, const struct peer *peer, struct link *link,
-                       bool peer_runs, bool is_keepalive_due)
+                       bool is_peer_active, bool is_keepalive_due)
 {
     const struct peers_options *options = &peers->options;
     uint64_t silent_max = options->silent_us / options->tick_us * 2 / 3;
-    link->silent_ticks += peer_runs;
+    link->silent_ticks += is_peer_active;
     if (peers->now.boot_us - peer->watch.input_us >= options->silent_us)
         link_fail(link, LINK_SILENT, NULL);
     else if (link->silent_ticks >= silent_max && link->silent_ticks >= SILENT_TICKS_MIN)
@@ -85,11 +86,11 @@ static void watch_link(struct peers *peers, const struct peer *peer, struct link
 }
 
 static void judge_channel(const struct peers *peers, struct channel_watch *watch, bool is_linked,
-                          bool peer_runs)
+                          bool is_peer_active)
 {
     uint64_t now_us = peers->now.boot_us;
     const uint64_t *failed_us = watch->failed_us;
-    watch->missing_ticks = is_linked ? 0 : watch->missing_ticks + peer_runs;
+    watch->missing_ticks = is_linked ? 0 : watch->missing_ticks + is_peer_active;
     bool is_missing =
         watch->missing_ticks >= (failed_us[0] != 0 ? REPLACE_TICKS : FIRST_LINK_TICKS);
     bool is_unsteady = failed_us[1] != 0 && now_us - failed_us[1] < UNSTEADY_US;
@@ -114,14 +115,14 @@ void watch_peer(struct peers *peers, struct peer *peer)
     if (peers->loop == NULL)
         return;
     uint64_t turn_us = peer->watch.turn_us;
-    bool peer_runs =
+    bool is_peer_active =
         turn_us != 0 && peers->now.boot_us - turn_us < LATE_TICKS * peers->options.tick_us;
     bool is_keepalive_due = take_due_keepalive(peers, peer);
     for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
         struct link *link = peer_active_link(peer, (enum peers_channel)channel);
         if (link != NULL)
-            watch_link(peers, peer, link, peer_runs, is_keepalive_due);
-        judge_channel(peers, &peer->watch.channels[channel], link != NULL, peer_runs);
+            watch_link(peers, peer, link, is_peer_active, is_keepalive_due);
+        judge_channel(peers, &peer->watch.channels[channel], link != NULL, is_peer_active);
     }
 }
 

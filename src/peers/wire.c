@@ -31,17 +31,17 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
 }
 
 void peers_wire_open_link(struct peers *peers, uint64_t node, enum peers_channel channel,
-                          uint64_t incarnation)
+                          uint64_t serial)
 {
     ASSERT(peers->loop == NULL);
     struct peer *peer = peers_find(peers, node);
-    ASSERT(peer != NULL && incarnation > 0);
+    ASSERT(peer != NULL && serial > 0);
     struct link *link = link_new(NULL, -1, 0, LINK_GREETING);
     link->node = node;
     link->channel = channel;
     link->cluster_id = peers->self.cluster_id;
     link->store_id = peer->wire_store_id != 0 ? peer->wire_store_id : peer->member.store_id;
-    peers->links_made = incarnation - 1;
+    peers->links_made = serial - 1;
     peers_activate_link(peers, peer, link);
 }
 

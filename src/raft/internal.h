@@ -37,9 +37,9 @@ enum {
     RAFT_STALLS_MAX = 3,
 };
 
-/* ---- log.c: the term of each index, as runs of equal terms ---- */
+/* ---- log.c: the term of each index, as ranges of equal terms ---- */
 
-struct raft_run {
+struct raft_term_range {
     raft_index first;
     raft_term term;
 };
@@ -55,14 +55,15 @@ struct raft_log {
     uint64_t generation; /* increases when submitted entries are removed */
     /* A snapshot replaced the log, and no raft_ready has reported that yet. */
     bool was_reset;
-    /* The runs of the entries base_index + 1 .. last; `first` and `term` increase from run to
-     * run. */
-    struct raft_run *runs;
-    uint32_t run_count;
-    uint32_t run_max;
+    /* The ranges of the entries base_index + 1 .. last; `first` and `term` increase from range to
+     * range. */
+    struct raft_term_range *ranges;
+    uint32_t range_count;
+    uint32_t range_max;
 };
 
-void raft_log_init(struct raft_log *log, const struct raft_restored *restored, uint32_t spare_runs);
+void raft_log_init(struct raft_log *log, const struct raft_restored *restored,
+                   uint32_t spare_ranges);
 void raft_log_fini(struct raft_log *log);
 /* returns 0 if the log has no such entry */
 raft_term raft_log_term(const struct raft_log *log, raft_index index);
@@ -113,7 +114,7 @@ struct raft_peer {
     /* The next fields describe the transfer of a snapshot to this peer. */
     bool rows_lost;          /* the peer's last answer reported that its rows are lost */
     bool install_wanted;     /* the peer needs a snapshot that the caller has not begun to send */
-    bool install_runs;       /* the caller is sending a snapshot */
+    bool is_installing;      /* the caller is sending a snapshot */
     bool install_notice_due; /* the INSTALL message is not sent yet */
     raft_index install_index;
     uint64_t install_not_before_us;

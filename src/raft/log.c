@@ -1,9 +1,9 @@
 /* What the Raft core stores of the log: the term of each index, without payloads.
  *
- * All entries of one leadership are adjacent and have the same term. Such a sequence is a run. The
- * log is a table with the first index and the term of each run. A lookup is a binary search over
- * the runs, and the table stays small however long the log is. Three positions follow an entry to
- * the disk:
+ * All entries of one leadership are adjacent and have the same term. Such a sequence is a term
+ * range. The log is a table with the first index and the term of each range. A lookup is a binary
+ * search over the ranges, and the table stays small however long the log is. Three positions follow
+ * an entry to the disk:
  *
  *   base_index <= stored <= submitted <= last
  *
@@ -17,25 +17,26 @@
 
 #include "base/mem.h"
 
-/* Restores the terms of the log. The table has room for spare_runs runs in addition to the restored
- * ones. */
-void raft_log_init(struct raft_log *log, const struct raft_restored *restored, uint32_t spare_runs)
+/* Restores the terms of the log. The table has room for spare_ranges ranges in addition to the
+ * restored ones. */
+void raft_log_init(struct raft_log *log, const struct raft_restored *restored,
+                   uint32_t spare_ranges)
 {
-    uint32_t runs = 0;
+    uint32_t ranges = 0;
     raft_term term = 0;
     for (size_t i = 0; i < restored->term_count; i++) {
         ASSERT(restored->terms[i] >= restored->base_term && restored->terms[i] >= term);
         ASSERT(restored->terms[i] > 0 && restored->terms[i] <= restored->hard.term);
-        runs += restored->terms[i] != term;
+        ranges += restored->terms[i] != term;
         term = restored->terms[i];
     }
     *log = (struct raft_log){
         .base_index = restored->base_index,
         .base_term = restored->base_term,
         .last = restored->base_index,
-        .run_max = runs + spare_runs,
+        .range_max = ranges + spare_ranges,
     };
-    log->runs = mem_alloc(sizeof(*log->runs) * log->run_max);
+    log->ranges = mem_alloc(sizeof(*log->ranges) * log->range_max);
     for (size_t i = 0; i < restored->term_count; i++)
         raft_log_append(log, restored->terms[i]);
     log->submitted = log->stored = log->last;
@@ -43,16 +44,16 @@ void raft_log_init(struct raft_log *log, const struct raft_restored *restored, u
 
 void raft_log_fini(struct raft_log *log)
 {
-    mem_free(log->runs);
+    mem_free(log->ranges);
 }
 
-/* Returns the number of runs that begin at or before `index`, by a binary search. */
-static uint32_t count_runs_until(const struct raft_log *log, raft_index index)
+/* Returns the number of ranges that begin at or before `index`, by a binary search. */
+static uint32_t count_ranges_until(const struct raft_log *log, raft_index index)
 {
-    uint32_t low = 0, high = log->run_count;
+    uint32_t low = 0, high = log->range_count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        if (log->runs[middle].first <= index)
+        if (log->ranges[middle].first <= index)
             low = middle + 1;
         else
             high = middle;
@@ -68,25 +69,25 @@ raft_term raft_log_term(const struct raft_log *log, raft_index index)
         return log->base_term;
     if (index < log->base_index || index > log->last)
         return 0;
-    uint32_t run = count_runs_until(log, index);
-    ASSERT(run > 0);
-    return log->runs[run - 1].term;
+    uint32_t range = count_ranges_until(log, index);
+    ASSERT(range > 0);
+    return log->ranges[range - 1].term;
 }
 
 /* Returns the term of the last entry. If the log is empty, this is the term at the log start. */
 raft_term raft_log_last_term(const struct raft_log *log)
 {
-    return log->run_count == 0 ? log->base_term : log->runs[log->run_count - 1].term;
+    return log->range_count == 0 ? log->base_term : log->ranges[log->range_count - 1].term;
 }
 
 /* Returns whether an entry of `term` can be stored at index `first`, after the entries from `first`
- * on were removed. This needs a free place in the table of runs, unless the entry before `first`
+ * on were removed. This needs a free place in the table of ranges, unless the entry before `first`
  * has the same term. */
 bool raft_log_has_room(const struct raft_log *log, raft_index first, raft_term term)
 {
     ASSERT(first > log->base_index && first <= log->last + 1);
-    uint32_t left = count_runs_until(log, first - 1);
-    return left < log->run_max || log->runs[left - 1].term == term;
+    uint32_t left = count_ranges_until(log, first - 1);
+    return left < log->range_max || log->ranges[left - 1].term == term;
 }
 
 /* Appends an entry of `term`. Terms never decrease in the log: a leader appends only entries of its
@@ -95,10 +96,10 @@ void raft_log_append(struct raft_log *log, raft_term term)
 {
     ASSERT(term > 0 && term >= raft_log_last_term(log));
     log->last++;
-    if (log->run_count > 0 && log->runs[log->run_count - 1].term == term)
+    if (log->range_count > 0 && log->ranges[log->range_count - 1].term == term)
         return;
-    ASSERT(log->run_count < log->run_max);
-    log->runs[log->run_count++] = (struct raft_run){log->last, term};
+    ASSERT(log->range_count < log->range_max);
+    log->ranges[log->range_count++] = (struct raft_term_range){log->last, term};
 }
 
 /* Removes the entries from `first` on. If no raft_ready has reported these entries, no batch
@@ -106,7 +107,7 @@ void raft_log_append(struct raft_log *log, raft_term term)
 void raft_log_remove_from(struct raft_log *log, raft_index first)
 {
     ASSERT(first > log->base_index && first <= log->last);
-    log->run_count = count_runs_until(log, first - 1);
+    log->range_count = count_ranges_until(log, first - 1);
     log->last = first - 1;
     if (first > log->submitted)
         return;
@@ -123,26 +124,27 @@ void raft_log_compact(struct raft_log *log, raft_index index)
     ASSERT(index > log->base_index && index <= log->submitted);
     log->base_term = raft_log_term(log, index);
     log->base_index = index;
-    uint32_t through = count_runs_until(log, index);
+    uint32_t through = count_ranges_until(log, index);
     ASSERT(through > 0);
-    /* The run that contains `index` is deleted if it ends there. Otherwise it continues after
+    /* The range that contains `index` is deleted if it ends there. Otherwise it continues after
      * `index` and is shortened. */
-    bool ends =
-        index == log->last || (through < log->run_count && log->runs[through].first == index + 1);
+    bool ends = index == log->last ||
+                (through < log->range_count && log->ranges[through].first == index + 1);
     uint32_t gone = ends ? through : through - 1;
-    log->run_count -= gone;
-    memmove(log->runs, log->runs + gone, sizeof(*log->runs) * log->run_count);
+    log->range_count -= gone;
+    memmove(log->ranges, log->ranges + gone, sizeof(*log->ranges) * log->range_count);
     if (!ends)
-        log->runs[0].first = index + 1;
+        log->ranges[0].first = index + 1;
 }
 
-/* Returns the lowest log start that leaves half of the table of runs free. If elections are
+/* Returns the lowest log start that leaves half of the table of ranges free. If elections are
  * frequent and entries are rare, old entries that are kept for slow followers could fill the table,
  * and no new term would have room. */
 raft_index raft_log_lowest_allowed_start(const struct raft_log *log)
 {
-    uint32_t kept = log->run_max / 2;
-    return log->run_count <= kept ? log->base_index : log->runs[log->run_count - kept].first - 1;
+    uint32_t kept = log->range_max / 2;
+    return log->range_count <= kept ? log->base_index
+                                    : log->ranges[log->range_count - kept].first - 1;
 }
 
 /* Empties the log after a snapshot was installed. The log start becomes the index of the snapshot.
@@ -152,7 +154,7 @@ void raft_log_reset(struct raft_log *log, raft_index index, raft_term term)
     ASSERT(index > 0 && term > 0);
     log->base_index = log->last = log->submitted = index;
     log->base_term = term;
-    log->run_count = 0;
+    log->range_count = 0;
     log->stored = 0; /* until the reset is durable, a crash would restore the old log */
     log->generation++;
     log->was_reset = true;
@@ -162,9 +164,9 @@ raft_index raft_log_find_match(const struct raft_log *log, raft_index index, raf
 {
     if (index > log->last)
         index = log->last;
-    /* each step skips a whole run, so the time does not depend on the number of entries */
+    /* each step skips a whole range, so the time does not depend on the number of entries */
     while (index > log->base_index && raft_log_term(log, index) > term)
-        index = log->runs[count_runs_until(log, index) - 1].first - 1;
+        index = log->ranges[count_ranges_until(log, index) - 1].first - 1;
     return index;
 }
 
@@ -180,14 +182,14 @@ void raft_log_check(const struct raft_log *log)
 {
     ASSERT(log->last >= log->base_index && log->submitted <= log->last);
     ASSERT(log->stored <= log->submitted);
-    ASSERT(log->run_count <= log->run_max);
-    ASSERT((log->run_count == 0) == (log->last == log->base_index));
-    for (uint32_t i = 0; i < log->run_count; i++) {
-        const struct raft_run *run = &log->runs[i];
-        ASSERT(run->first <= log->last && run->term >= log->base_term && run->term > 0);
+    ASSERT(log->range_count <= log->range_max);
+    ASSERT((log->range_count == 0) == (log->last == log->base_index));
+    for (uint32_t i = 0; i < log->range_count; i++) {
+        const struct raft_term_range *range = &log->ranges[i];
+        ASSERT(range->first <= log->last && range->term >= log->base_term && range->term > 0);
         if (i == 0)
-            ASSERT(run->first == log->base_index + 1);
+            ASSERT(range->first == log->base_index + 1);
         else
-            ASSERT(run->first > run[-1].first && run->term > run[-1].term);
+            ASSERT(range->first > range[-1].first && range->term > range[-1].term);
     }
 }

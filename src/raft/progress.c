@@ -260,7 +260,7 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
         out[count++] = (struct raft_peer_status){
             .id = peer->id,
             .is_voter = peer->is_voter,
-            .is_installing = peer->install_runs,
+            .is_installing = peer->is_installing,
             .has_lost_rows = peer->rows_lost,
             .has_lost_entries = peer->match < peer->lost_match,
             .sickness = peer->sickness,

@@ -15,7 +15,7 @@ static void check_config(const struct raft_config *config)
     ASSERT(config->election_min_us < config->election_max_us);
     ASSERT(config->clock_drift_ppm < 500000);
     ASSERT(config->append_entries_max > 0 && config->inflight_max > 0);
-    ASSERT(config->term_runs_max >= 2);
+    ASSERT(config->term_ranges_max >= 2);
 }
 
 /* Returns the duration of the lease: election_min_us * (1 - drift) / (1 + drift), see lease.c. The
@@ -49,7 +49,7 @@ static void restore_members(struct raft *raft, const struct raft_restored *resto
  * log start. */
 static void restore_state(struct raft *raft, const struct raft_restored *restored)
 {
-    raft_log_init(&raft->log, restored, raft->config.term_runs_max);
+    raft_log_init(&raft->log, restored, raft->config.term_ranges_max);
     raft->hard = restored->hard;
     raft->rows_lost = restored->rows_lost;
     raft->promises_lost = restored->promises_lost;

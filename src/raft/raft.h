@@ -117,11 +117,11 @@ struct raft_config {
     uint32_t clock_drift_ppm;
     uint32_t append_entries_max; /* maximum number of entries in one append message; not 0 */
     uint32_t inflight_max;       /* maximum number of unanswered appends to each peer; not 0 */
-    /* How many term runs the log may have in addition to the restored ones; at least 2. A term run
-     * is a sequence of entries with the same term. At the limit, this node does not campaign, and
-     * it accepts no entries of a new term until raft_note_compacted has removed a run. 1024 is
-     * plenty. */
-    uint32_t term_runs_max;
+    /* How many term ranges the log may have in addition to the restored ones; at least 2. A term
+     * range is a sequence of entries with the same term. At the limit, this node does not campaign,
+     * and it accepts no entries of a new term until raft_note_compacted has removed a range. 1024
+     * is plenty. */
+    uint32_t term_ranges_max;
     uint64_t seed; /* for the random election timeouts */
 #ifdef RAFT_MUTANTS
     int mutant; /* enum raft_mutant: a planted bug, in simulators only */
@@ -326,13 +326,13 @@ struct raft_ready {
 struct raft;
 
 /* Creates the Raft core of one member. Allocates all memory that the core ever uses: about 13 KiB,
- * 72 bytes * inflight_max and 16 bytes * term_runs_max. Asserts that the fields of `restored` are
+ * 72 bytes * inflight_max and 16 bytes * term_ranges_max. Asserts that the fields of `restored` are
  * in the documented ranges, so the caller must first verify what it has read from disk. */
 struct raft *raft_new(const struct raft_config *config, const struct raft_restored *restored,
                       uint64_t now_us);
 void raft_free(struct raft *raft); /* NULL is legal */
 
-/* Checks every invariant with ASSERT. O(members + term runs). */
+/* Checks every invariant with ASSERT. O(members + term ranges). */
 void raft_check(const struct raft *raft);
 
 /* Handles all deadlines up to now_us. Call it at raft_deadline() at the latest; earlier calls are
@@ -504,7 +504,7 @@ struct raft_hard_state raft_hard_state(const struct raft *raft);
 raft_term raft_term_now(const struct raft *raft);
 raft_index raft_base_index(const struct raft *raft);
 /* Returns the lowest log start that is allowed when the caller keeps old entries for slow
- * followers. Even older entries could fill the table of term runs, and the log would have no room
+ * followers. Even older entries could fill the table of term ranges, and the log would have no room
  * for new terms. */
 raft_index raft_lowest_allowed_log_start(const struct raft *raft);
 raft_term raft_base_term(const struct raft *raft);

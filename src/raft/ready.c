@@ -96,7 +96,7 @@ static void report_snapshots(struct raft *raft, struct raft_ready *out)
         return;
     for (uint32_t i = 0; i < raft->membership.members.count; i++) {
         const struct raft_peer *peer = &raft->peers[i];
-        bool is_due = peer->install_wanted && !peer->install_runs &&
+        bool is_due = peer->install_wanted && !peer->is_installing &&
                       raft->now_us >= peer->install_not_before_us;
         bool is_reachable = raft->now_us - peer->contact_us < raft->config.election_max_us;
         if (is_due && is_reachable)

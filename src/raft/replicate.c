@@ -439,7 +439,7 @@ static void on_append_accepted(struct raft *raft, struct raft_peer *peer,
     if (can_replicate)
         raft_peer_start_replication(peer);
     if (peer->state != RAFT_SNAPSHOT && !answer->rows_lost) {
-        peer->install_wanted = peer->install_runs = false;
+        peer->install_wanted = peer->is_installing = false;
         peer->install_failures = 0;
     }
     raft_continue_transfer(raft, peer);
@@ -451,7 +451,7 @@ static void note_condition(struct raft_peer *peer, bool rows_lost, uint8_t sickn
 {
     peer->sickness = sickness;
     peer->rows_lost = rows_lost;
-    if (rows_lost && !peer->install_runs)
+    if (rows_lost && !peer->is_installing)
         peer->install_wanted = true;
 }
 
@@ -597,7 +597,7 @@ void raft_note_install_begun(struct raft *raft, uint64_t now_us, raft_node peer_
         return;
     ASSERT(index >= raft->log.base_index && index <= raft->applied && index > 0);
     peer->install_wanted = false;
-    peer->install_runs = peer->install_notice_due = true;
+    peer->is_installing = peer->install_notice_due = true;
     peer->install_index = index;
     raft->is_dirty = true;
 }
@@ -607,9 +607,9 @@ void raft_note_install_abandoned(struct raft *raft, uint64_t now_us, raft_node p
 {
     raft_set_time(raft, now_us);
     struct raft_peer *peer = raft_peer_find(raft, peer_id);
-    if (raft->role != RAFT_LEADER || peer == NULL || !peer->install_runs)
+    if (raft->role != RAFT_LEADER || peer == NULL || !peer->is_installing)
         return;
-    peer->install_runs = peer->install_notice_due = false;
+    peer->is_installing = peer->install_notice_due = false;
     /* A peer that lost its rows reports that again in its next answer. */
     peer->install_wanted = peer->state == RAFT_SNAPSHOT;
     peer->install_not_before_us = now_us + (raft->config.election_min_us << peer->install_failures);

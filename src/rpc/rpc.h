@@ -29,7 +29,7 @@ enum rpc_kind {
 
 /* Identifies a request. Its answer has the same id. */
 struct rpc_id {
-    uint64_t link;   /* incarnation of the link */
+    uint64_t link;   /* serial number of the link */
     uint64_t number; /* number of the request on that link */
     uint32_t size;   /* size of the request in bytes */
 };

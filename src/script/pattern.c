@@ -92,7 +92,7 @@ static inline bool is_in_class(uint8_t character, uint8_t letter)
     return is_member == (letter >= 'a');
 }
 
-/* Matches a character with the set from `set`, which is its '[', to `end`, behind its ']'. */
+/* Matches a character with the set from `set`, which is its '[', to `end`, after its ']'. */
 static bool is_in_set(uint8_t character, const char *set, const char *end)
 {
     bool is_complement = set[1] == '^';
@@ -271,7 +271,7 @@ static bool match_balanced_text(struct pattern *pattern)
 }
 
 /* %f[set] matches between a character that is not in the set and one that is. Zero bytes stand for
- * the characters before and behind the text. */
+ * the characters before and after the text. */
 static bool match_frontier(struct pattern *pattern)
 {
     const char *set = pattern->item + 2, *at = pattern->at;

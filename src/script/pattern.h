@@ -46,7 +46,7 @@ struct pattern {
  * May push a value, which must stay on the Lua stack while the struct is used. */
 void pattern_init(struct pattern *pattern, lua_State *lua, struct bytes text, struct bytes source);
 
-/* Matches at the place `at` of the text. `items` points to the source, behind its anchor '^' if it
+/* Matches at the place `at` of the text. `items` points to the source, after its anchor '^' if it
  * has one. The pattern ends at the first zero byte. Returns the end of the match, or NULL. */
 const char *pattern_match(struct pattern *pattern, const char *items, const char *at);
 

@@ -136,7 +136,7 @@ static int string_gmatch(lua_State *lua)
 enum { REPLACEMENT = 3 }; /* the argument */
 
 /* Appends the replacement text, in which %0 is the match, and %1 to %9 are its captures. As in Lua,
- * a '%' at the end appends the zero byte behind the text. */
+ * a '%' at the end appends the zero byte after the text. */
 static void add_expanded_text(lua_State *lua, luaL_Buffer *out, const struct pattern *pattern,
                               struct match match)
 {

@@ -224,7 +224,7 @@ static bool write_big_number(lua_State *lua, struct reply *out, uint8_t protocol
     return true;
 }
 
-/* A head with more than one digit moves the elements behind it, again at each level of nesting. */
+/* A head with more than one digit moves the elements after it, again at each level of nesting. */
 static void count_move(lua_State *lua, const struct reply *out, size_t mark, size_t count)
 {
     if (count >= 10 && out->out->size > mark)

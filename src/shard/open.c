@@ -12,7 +12,7 @@ enum {
     CLOCK_DRIFT_PPM = 1000,
     APPEND_ENTRIES_MAX = 256,
     INFLIGHT_MAX = 64,
-    TERM_RUNS_MAX = 1024,
+    TERM_RANGES_MAX = 1024,
     MARKS_START = 64,
 };
 
@@ -175,7 +175,7 @@ static struct raft *new_raft(const struct shard_options *options,
         .clock_drift_ppm = CLOCK_DRIFT_PPM,
         .append_entries_max = APPEND_ENTRIES_MAX,
         .inflight_max = INFLIGHT_MAX,
-        .term_runs_max = TERM_RUNS_MAX,
+        .term_ranges_max = TERM_RANGES_MAX,
         .seed = options->seed,
     };
     struct raft_restored restored = {

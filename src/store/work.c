@@ -31,7 +31,7 @@ enum {
     VALUES_PERIOD_MS = 10000,
 };
 
-/* Schedules a sweep. A pass in progress may already be behind the position of the new G rows, so
+/* Schedules a sweep. A pass in progress may already be past the position of the new G rows, so
  * another pass follows. */
 void store_schedule_sweep(struct store *store)
 {

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-enum { RUNS_AT_START = 4 };
+enum { RANGES_AT_START = 4 };
 
 void wal_terms_free(struct wal_terms *terms)
 {
@@ -19,7 +19,7 @@ void wal_terms_clear(struct wal_terms *terms)
     terms->count = 0;
 }
 
-/* Removes the runs that the new entry replaces: an entry with another term truncates the log. */
+/* Removes the ranges that the new entry replaces: an entry with another term truncates the log. */
 void wal_terms_set(struct wal_terms *terms, uint64_t first, uint64_t term)
 {
     ASSERT(first > 0);
@@ -28,13 +28,13 @@ void wal_terms_set(struct wal_terms *terms, uint64_t first, uint64_t term)
     if (terms->count > 0 && terms->items[terms->count - 1].term == term)
         return;
     if (terms->count == terms->capacity) {
-        terms->capacity = terms->capacity == 0 ? RUNS_AT_START : terms->capacity * 2;
+        terms->capacity = terms->capacity == 0 ? RANGES_AT_START : terms->capacity * 2;
         terms->items = mem_realloc(terms->items, terms->capacity * sizeof(*terms->items));
     }
-    terms->items[terms->count++] = (struct wal_term_run){first, term};
+    terms->items[terms->count++] = (struct wal_term_range){first, term};
 }
 
-/* Searches from the newest run, because copies and conflicts are usually close to the end of the
+/* Searches from the newest range, because copies and conflicts are usually close to the end of the
  * log. */
 uint64_t wal_terms_at(const struct wal_terms *terms, uint64_t index)
 {
@@ -45,8 +45,8 @@ uint64_t wal_terms_at(const struct wal_terms *terms, uint64_t index)
     return terms->items[i - 1].term;
 }
 
-/* Deletes the runs up to `base`. The run that contains base + 1 is kept, even if it begins below
- * `base`. */
+/* Deletes the ranges up to `base`. The range that contains base + 1 is kept, even if it begins
+ * below `base`. */
 void wal_terms_compact(struct wal_terms *terms, uint64_t base)
 {
     size_t gone = 0;

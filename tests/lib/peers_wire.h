@@ -80,8 +80,8 @@ static inline bool is_refused(struct box *box, enum peers_channel channel, int k
                               struct bytes payload)
 {
     struct buf frame = {0};
-    uint64_t incarnation = box_status(box, 1, 0).links + 100;
-    peers_wire_open_link(box->nodes[1].peers, 1, channel, incarnation);
+    uint64_t serial = box_status(box, 1, 0).links + 100;
+    peers_wire_open_link(box->nodes[1].peers, 1, channel, serial);
     wire_turn(box, 1);
     box_forget(&box->nodes[1]);
     size_t at = frame_begin(&frame);

@@ -81,7 +81,7 @@ static void crash(struct world *world, uint32_t n)
             world->shards[id].leads[term].is_alive &= world->shards[id].leads[term].node != n;
     }
     for (uint32_t other = 0; other < NODES; other++)
-        world->incarnation[n][other] = world->incarnation[other][n] = 0;
+        world->serial[n][other] = world->serial[other][n] = 0;
     open_node(world, n);
 }
 
@@ -89,7 +89,7 @@ static void crash(struct world *world, uint32_t n)
 static void update_link(struct world *world, uint32_t n, uint32_t other)
 {
     struct node *node = &world->nodes[n];
-    uint64_t present = world->incarnation[n][other];
+    uint64_t present = world->serial[n][other];
     if (node->seen[other] == present || relay_chance(world, world->lag))
         return;
     if (node->seen[other] != 0) {
@@ -127,7 +127,7 @@ static void send_batches(struct world *world, uint32_t n, uint32_t to)
     struct buf bytes = {0};
     while (transport_next_batch(node->transport, to + 1, &bytes)) {
         struct packet *packet = mem_zero(sizeof(*packet));
-        packet->incarnation = n == to ? 0 : node->seen[to];
+        packet->serial = n == to ? 0 : node->seen[to];
         packet->bytes = bytes;
         list_push_back(&world->packets[n][to], &packet->link);
         bytes = (struct buf){0};
@@ -142,7 +142,7 @@ static void receive_packets(struct world *world, uint32_t n, uint32_t from)
     while (!list_is_empty(packets) && !relay_chance(world, world->lag)) {
         struct packet *packet = CONTAINER_OF(packets->next, struct packet, link);
         list_remove(&packet->link);
-        if (packet->incarnation == node->seen[from]) {
+        if (packet->serial == node->seen[from]) {
             handle_batch(world, n, from + 1, buf_bytes(&packet->bytes));
             transport_confirm_batch(world->nodes[from].transport, n + 1, packet->bytes.size);
         }
@@ -202,7 +202,7 @@ static void step_node(struct world *world, uint32_t n)
 static void inject_faults(struct world *world)
 {
     uint32_t a = relay_below(world, NODES), b = relay_below(world, NODES);
-    uint64_t *link = &world->incarnation[a][b];
+    uint64_t *link = &world->serial[a][b];
     for (uint32_t id = 0; id < SHARDS; id++) {
         struct shard *shard = &world->shards[id];
         bool is_leaderless = !shard->leads[shard->term].is_alive;
@@ -212,7 +212,7 @@ static void inject_faults(struct world *world)
             relay_commit(world, shard);
     }
     if (a != b && (*link == 0 ? relay_below(world, 10) == 0 : relay_chance(world, world->cut)))
-        world->incarnation[b][a] = *link = *link == 0 ? ++world->last_incarnation : 0;
+        world->serial[b][a] = *link = *link == 0 ? ++world->last_serial : 0;
     if (relay_chance(world, world->crash))
         crash(world, a);
 }

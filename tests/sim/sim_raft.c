@@ -532,7 +532,7 @@ static void heal(struct sim *sim)
 static void act_in_health(struct sim *sim)
 {
     struct raft_net *net = sim->net;
-    raft_index keep = net->options.config.term_runs_max > 8 ? 5 : 0;
+    raft_index keep = net->options.config.term_ranges_max > 8 ? 5 : 0;
     sim->action_due_us = net->now_us + net->options.config.heartbeat_us;
     for (uint32_t n = 0; n < net->node_count; n++) {
         raft_net_apply(net, n);

@@ -112,7 +112,7 @@ struct world {
     struct identity identity;
     struct peers *peers;
     struct membership *membership;
-    uint64_t incarnation;
+    uint64_t serial;
     bool has_open_entry;
 };
 

@@ -81,7 +81,7 @@ static void unread_requests_of_a_replaced_link_are_discarded(void **state)
     assert_int_equal(box.nodes[1].note_count, 2);
     assert_int_equal(box.nodes[1].notes[0].input.kind, PEERS_IN_LINK_DOWN);
     assert_int_equal(box.nodes[1].notes[1].input.kind, PEERS_IN_LINK_UP);
-    assert_int_equal(box.nodes[1].notes[1].input.link.incarnation, 50);
+    assert_int_equal(box.nodes[1].notes[1].input.link.serial, 50);
     assert_int_equal(peers_send_answer(box.nodes[1].peers, 1, read, 0, BYTES_LITERAL("late")),
                      PEERS_NOT_LINKED);
     peers_wire_close_link(box.nodes[0].peers, 2, PEERS_FORWARD);

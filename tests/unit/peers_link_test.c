@@ -202,7 +202,7 @@ static void a_newer_link_replaces_the_older(void **state)
     UNTIL(all_are_down(1) && box_all_linked(&box));
     struct peers_status after = box_status(&box, 1, 0);
     for (int i = 0; i < PEERS_CHANNELS; i++)
-        assert_true(after.incarnation[i] > before.incarnation[i]);
+        assert_true(after.serial[i] > before.serial[i]);
     assert_int_equal(box_count(&box, 1, PEERS_IN_LINK_UP), PEERS_CHANNELS);
     assert_int_equal(peers_send_request(box.nodes[0].peers, 2, 0, BYTES_LITERAL("new"), &id),
                      PEERS_OK);

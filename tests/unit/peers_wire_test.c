@@ -360,7 +360,7 @@ static void without_a_link_messages_are_dropped_and_counted(void **state)
 static void a_flipped_bit_ends_the_link(void **state)
 {
     (void)state;
-    uint64_t incarnation = 10;
+    uint64_t serial = 10;
     struct prng prng = prng_init(1);
     for (int i = 0; i < 300; i++) {
         struct raft_message message = message_of(RAFT_VOTE);
@@ -389,9 +389,9 @@ static void a_flipped_bit_ends_the_link(void **state)
         assert_int_equal(box_count(&box, 1, PEERS_IN_MESSAGE), 0);
         wire_turn(&box, 1);
         assert_int_equal(peers_counters(box.nodes[1].peers).frames_refused, before + 1);
-        incarnation++;
-        peers_wire_open_link(box.nodes[0].peers, 2, PEERS_CONTROL, incarnation);
-        peers_wire_open_link(box.nodes[1].peers, 1, PEERS_CONTROL, incarnation);
+        serial++;
+        peers_wire_open_link(box.nodes[0].peers, 2, PEERS_CONTROL, serial);
+        peers_wire_open_link(box.nodes[1].peers, 1, PEERS_CONTROL, serial);
     }
     assert_true(box_status(&box, 1, 0).refused >= 300);
 }

@@ -15,11 +15,11 @@ static struct raft_message append_of(raft_node from, raft_term of_term, raft_ind
 
 /* Creates a Raft core without a network, for tests about one follower. */
 static struct raft *new_core(raft_term hard_term, const raft_term *terms, size_t count,
-                             uint32_t runs_max)
+                             uint32_t ranges_max)
 {
     struct raft_config config = raft_net_config();
     config.id = 1;
-    config.term_runs_max = runs_max;
+    config.term_ranges_max = ranges_max;
     struct raft_restored restored = {
         .hard = {hard_term, 0},
         .terms = terms,

@@ -30,7 +30,7 @@ struct world {
     struct trio trio;
     struct side sides[TRIO_MAX];
     struct log log;
-    uint64_t incarnation;
+    uint64_t serial;
     bool is_cut; /* No bytes are moved between the transfer components. */
 };
 
@@ -80,12 +80,11 @@ static void open_side(struct world *world, size_t at)
 
 static void link_up(struct world *world)
 {
-    world->incarnation++;
+    world->serial++;
     for (size_t from = 0; from < world->trio.count; from++) {
         for (size_t to = 0; to < world->trio.count; to++) {
             if (from != to)
-                peers_wire_open_link(world->sides[from].peers, to + 1, PEERS_BULK,
-                                     world->incarnation);
+                peers_wire_open_link(world->sides[from].peers, to + 1, PEERS_BULK, world->serial);
         }
     }
 }

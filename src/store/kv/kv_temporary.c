@@ -9,7 +9,7 @@
 /* A row. Several lists may contain it. */
 struct kept_row {
     uint32_t refs;
-    struct bytes key, value; /* both point behind the struct */
+    struct bytes key, value; /* both point to bytes after the struct */
 };
 
 /* All rows of a database at one moment, sorted by key. A list never changes. */

@@ -1,5 +1,5 @@
 /* Two rules make the order of writes safe. A batch writes all of its values to one file and syncs
- * them before LevelDB gets the batch with the pointers. And only the newest file grows, behind the
+ * them before LevelDB gets the batch with the pointers. And only the newest file grows, after the
  * last byte that a V row of LevelDB covers, so the values of a failed batch are overwritten.
  *
  * The V rows say which files exist and how long they are. They are in the same batches as the

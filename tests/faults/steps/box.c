@@ -87,12 +87,12 @@ static void link_up(struct box *box, int at)
     for (int other = 0; other < box->count; other++) {
         if (other == at || peers_of(box, other) == NULL)
             continue;
-        box->incarnation++;
+        box->serial++;
         for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
             peers_wire_open_link(peers_of(box, at), (uint64_t)other + 1,
-                                 (enum peers_channel)channel, box->incarnation);
+                                 (enum peers_channel)channel, box->serial);
             peers_wire_open_link(peers_of(box, other), (uint64_t)at + 1,
-                                 (enum peers_channel)channel, box->incarnation);
+                                 (enum peers_channel)channel, box->serial);
         }
     }
 }

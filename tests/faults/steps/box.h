@@ -18,7 +18,7 @@ struct box {
     bool is_wanted[BOX_MACHINES_MAX]; /* the machine should be running */
     /* The last index that the node acknowledged to the leader. */
     uint64_t promised[BOX_MACHINES_MAX];
-    uint64_t incarnation; /* number of the next link */
+    uint64_t serial; /* number of the next link */
     struct writer writer;
     uint64_t ticks, stops;
     uint64_t tick_us;

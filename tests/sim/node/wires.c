@@ -169,7 +169,7 @@ static void change_end(struct wires *wires, struct wire *wire, int node, int oth
         break_wire(wires, wire); /* the other node was removed after the handshake */
     else if (wire->is_made)
         peers_wire_open_link(wires->peers[node], (uint64_t)other + 1, (enum peers_channel)channel,
-                             ++wires->incarnation);
+                             ++wires->serial);
     else
         peers_wire_close_link(wires->peers[node], (uint64_t)other + 1, (enum peers_channel)channel);
 }

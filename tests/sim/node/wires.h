@@ -5,7 +5,7 @@
  * this at different times. A cut delays all bytes in one direction, except those that have already
  * arrived at a paused node. If a cut lasts long, the nodes close the link themselves. After some
  * time a broken link is connected again, if both nodes still need it. Each end then gets a new
- * incarnation number. */
+ * serial number. */
 #pragma once
 
 #include "base/buf.h"
@@ -57,7 +57,7 @@ struct wires {
     struct peers *peers[WIRES_NODES_MAX]; /* NULL: the node is not running */
     bool is_paused[WIRES_NODES_MAX];
     uint64_t now_us;
-    uint64_t incarnation;
+    uint64_t serial;
     bool is_quiet;                                           /* there are no new faults */
     uint64_t cut_until_us[WIRES_NODES_MAX][WIRES_NODES_MAX]; /* from, to */
     struct wire wires[WIRES_NODES_MAX][WIRES_NODES_MAX][4];  /* [a][b], a < b */

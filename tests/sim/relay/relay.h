@@ -133,12 +133,12 @@ struct node {
     uint32_t known_term[SHARDS]; /* the newest term that the node knows */
     struct list proxies;
     struct client clients[CLIENTS];
-    uint64_t seen[NODES]; /* incarnation of the link, as this node sees it; 0: none */
+    uint64_t seen[NODES]; /* serial number of the link, as this node sees it; 0: none */
 };
 
 struct packet {
     struct list link;
-    uint64_t incarnation;
+    uint64_t serial;
     struct buf bytes;
 };
 
@@ -148,8 +148,8 @@ struct world {
     uint64_t now_us, last_run, last_client;
     struct shard shards[SHARDS];
     struct node nodes[NODES];
-    uint64_t incarnation[NODES][NODES]; /* the present link of each pair; 0: none */
-    uint64_t last_incarnation;
+    uint64_t serial[NODES][NODES]; /* the present link of each pair; 0: none */
+    uint64_t last_serial;
     struct list packets[NODES][NODES]; /* from, to */
     struct request requests[REQUESTS_MAX];
     uint32_t request_count;
