@@ -70,7 +70,7 @@ static void assert_same(const struct identity *a, const struct identity *b)
     buf_free(&y);
 }
 
-static void what_was_written_comes_back(void **state)
+static void a_written_identity_is_read_unchanged(void **state)
 {
     (void)state;
     struct identity identity = some_identity(), read;
@@ -100,7 +100,7 @@ static void version_1_is_read_as_one_voter(void **state)
     assert_true(read.members.at[0].node == 1 && read.members.at[0].is_voter);
 }
 
-static void version_2_says_nothing_of_the_log(void **state)
+static void version_2_has_no_field_for_the_log(void **state)
 {
     (void)state;
     struct identity read;
@@ -124,7 +124,7 @@ static void no_file_is_absent_and_no_error(void **state)
     sim_disk_free(disk);
 }
 
-static void a_newer_version_is_told_from_damage(void **state)
+static void a_newer_version_is_distinguished_from_damage(void **state)
 {
     (void)state;
     struct identity read;
@@ -164,7 +164,7 @@ static void every_cut_and_every_flipped_bit_is_refused(void **state)
 #define REST "00000000000000000000000000"
 
 /* The checksum is correct, so only the check of the line can detect the error. */
-static void a_line_that_nobody_writes_is_refused(void **state)
+static void an_unknown_line_is_refused(void **state)
 {
     (void)state;
     static const char HEAD[] = "quoin-id 3\n"
@@ -268,13 +268,13 @@ static void the_second_write_replaces_the_first_or_changes_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_written_comes_back),
+        cmocka_unit_test(a_written_identity_is_read_unchanged),
         cmocka_unit_test(version_1_is_read_as_one_voter),
-        cmocka_unit_test(version_2_says_nothing_of_the_log),
+        cmocka_unit_test(version_2_has_no_field_for_the_log),
         cmocka_unit_test(no_file_is_absent_and_no_error),
-        cmocka_unit_test(a_newer_version_is_told_from_damage),
+        cmocka_unit_test(a_newer_version_is_distinguished_from_damage),
         cmocka_unit_test(every_cut_and_every_flipped_bit_is_refused),
-        cmocka_unit_test(a_line_that_nobody_writes_is_refused),
+        cmocka_unit_test(an_unknown_line_is_refused),
         cmocka_unit_test(a_node_or_a_store_with_the_number_0_is_refused),
         cmocka_unit_test(version_1_with_a_line_of_members_is_refused),
         cmocka_unit_test(the_second_write_replaces_the_first_or_changes_nothing),

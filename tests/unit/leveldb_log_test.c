@@ -94,7 +94,7 @@ static void assert_end_is(const struct made_log *log, size_t end, size_t batches
     assert_int_equal(end, log->ends[batches]);
 }
 
-static void log_that_leveldb_wrote_is_whole_at_any_length(void **state)
+static void log_that_leveldb_wrote_is_complete_at_any_length(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -207,7 +207,7 @@ static void leveldb_opens_over_zeros_in_the_last_batch_and_refuses_them_before(v
 
 /* The power failed during a start, after LevelDB had created a new log and before it had written a
  * new CURRENT. */
-static void a_torn_log_is_cut_though_a_newer_empty_one_is_there(void **state)
+static void a_torn_log_is_cut_although_a_newer_empty_log_exists(void **state)
 {
     (void)state;
     struct buf error = {0};
@@ -293,7 +293,7 @@ static void a_batch_after_the_trailer_of_a_block_is_found(void **state)
     }
 }
 
-static void a_torn_log_that_cannot_be_opened_stays_as_it_is(void **state)
+static void a_torn_log_that_cannot_be_opened_is_not_changed(void **state)
 {
     (void)state;
     static const uint8_t TORN[] = {1, 2, 3, 4, 3, 0, 1, 'a', 'b', 'c'};
@@ -316,13 +316,13 @@ static void a_torn_log_that_cannot_be_opened_stays_as_it_is(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(log_that_leveldb_wrote_is_whole_at_any_length),
+        cmocka_unit_test(log_that_leveldb_wrote_is_complete_at_any_length),
         cmocka_unit_test(log_with_one_bad_byte_is_torn_in_the_last_batch_and_damaged_before),
         cmocka_unit_test(leveldb_opens_over_zeros_in_the_last_batch_and_refuses_them_before),
-        cmocka_unit_test(a_torn_log_is_cut_though_a_newer_empty_one_is_there),
+        cmocka_unit_test(a_torn_log_is_cut_although_a_newer_empty_log_exists),
         cmocka_unit_test(a_manifest_whose_last_change_is_torn_opens_without_it),
         cmocka_unit_test(a_batch_after_the_trailer_of_a_block_is_found),
-        cmocka_unit_test(a_torn_log_that_cannot_be_opened_stays_as_it_is),
+        cmocka_unit_test(a_torn_log_that_cannot_be_opened_is_not_changed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -176,7 +176,7 @@ static void port_0_without_a_unix_socket_listens_nowhere(void **state)
     listeners_close(&listeners);
 }
 
-static void nobody_waiting_is_no_connection(void **state)
+static void accept_returns_no_connection_if_none_waits(void **state)
 {
     (void)state;
     const char *const addresses[] = {"127.0.0.1"};
@@ -188,7 +188,7 @@ static void nobody_waiting_is_no_connection(void **state)
     listeners_close(&listeners);
 }
 
-static void out_of_descriptors_the_caller_is_turned_away_and_the_next_one_taken(void **state)
+static void without_descriptors_a_connection_is_refused_and_the_next_accepted(void **state)
 {
     (void)state;
     const char *const addresses[] = {"127.0.0.1"};
@@ -248,7 +248,7 @@ static int connect_unix(const char *path)
     return fd;
 }
 
-static void a_unix_socket_has_its_permissions_and_leaves_nothing_behind(void **state)
+static void a_unix_socket_has_its_permissions_and_is_deleted_at_the_end(void **state)
 {
     (void)state;
     struct dir dir;
@@ -332,7 +332,7 @@ static void a_socket_that_a_dead_process_left_is_replaced(void **state)
     dir_remove(&dir);
 }
 
-static void a_socket_that_somebody_answers_on_is_not_replaced(void **state)
+static void a_socket_in_use_is_not_replaced(void **state)
 {
     (void)state;
     struct dir dir;
@@ -431,7 +431,7 @@ static void a_connection_reads_waits_and_ends(void **state)
     tcp_close(&tcp);
 }
 
-static void a_full_socket_says_again_and_a_lost_one_broken(void **state)
+static void a_full_socket_returns_again_and_a_lost_socket_broken(void **state)
 {
     (void)state;
     static char data[1 << 20];
@@ -556,16 +556,16 @@ int main(void)
         cmocka_unit_test(names_are_not_addresses),
         cmocka_unit_test(more_addresses_than_there_is_room_for_are_refused),
         cmocka_unit_test(port_0_without_a_unix_socket_listens_nowhere),
-        cmocka_unit_test(nobody_waiting_is_no_connection),
-        cmocka_unit_test(out_of_descriptors_the_caller_is_turned_away_and_the_next_one_taken),
-        cmocka_unit_test(a_unix_socket_has_its_permissions_and_leaves_nothing_behind),
+        cmocka_unit_test(accept_returns_no_connection_if_none_waits),
+        cmocka_unit_test(without_descriptors_a_connection_is_refused_and_the_next_accepted),
+        cmocka_unit_test(a_unix_socket_has_its_permissions_and_is_deleted_at_the_end),
         cmocka_unit_test(a_unix_socket_has_its_permissions_before_it_listens),
         cmocka_unit_test(a_socket_that_a_dead_process_left_is_replaced),
-        cmocka_unit_test(a_socket_that_somebody_answers_on_is_not_replaced),
+        cmocka_unit_test(a_socket_in_use_is_not_replaced),
         cmocka_unit_test(a_file_in_the_place_of_the_socket_is_left_alone),
         cmocka_unit_test(a_unix_path_may_have_107_bytes_and_no_more),
         cmocka_unit_test(a_connection_reads_waits_and_ends),
-        cmocka_unit_test(a_full_socket_says_again_and_a_lost_one_broken),
+        cmocka_unit_test(a_full_socket_returns_again_and_a_lost_socket_broken),
         cmocka_unit_test(options_of_a_connection_are_set),
         cmocka_unit_test(both_ends_have_a_text),
         cmocka_unit_test(loopback_is_this_machine_and_nothing_else),

@@ -55,7 +55,7 @@ static uint64_t now_us(void)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-static void poll_tells_that_there_is_input_until_it_is_read(void **state)
+static void poll_reports_input_until_it_is_read(void **state)
 {
     (void)state;
     struct pair pair;
@@ -70,7 +70,7 @@ static void poll_tells_that_there_is_input_until_it_is_read(void **state)
     close_pair(&pair);
 }
 
-static void poll_tells_only_what_was_asked_for(void **state)
+static void poll_reports_only_requested_events(void **state)
 {
     (void)state;
     struct pair pair;
@@ -86,7 +86,7 @@ static void poll_tells_only_what_was_asked_for(void **state)
     close_pair(&pair);
 }
 
-static void a_peer_that_stops_sending_is_a_hangup_only_when_asked_for(void **state)
+static void a_hangup_is_reported_only_if_requested(void **state)
 {
     (void)state;
     struct pair pair;
@@ -98,7 +98,7 @@ static void a_peer_that_stops_sending_is_a_hangup_only_when_asked_for(void **sta
     close_pair(&pair);
 }
 
-static void a_broken_connection_is_told_without_asking(void **state)
+static void a_broken_connection_is_always_reported(void **state)
 {
     (void)state;
     struct pair pair;
@@ -122,7 +122,7 @@ static void a_wait_ends_with_the_first_event(void **state)
     close_pair(&pair);
 }
 
-static void a_wait_lasts_as_long_as_it_was_told_and_gives_nothing(void **state)
+static void a_poll_without_events_lasts_until_its_timeout(void **state)
 {
     (void)state;
     struct pair pair;
@@ -151,7 +151,7 @@ static void an_eventfd_wakes_like_any_other_source(void **state)
     loop_free(loop);
 }
 
-static void one_poll_gives_no_more_events_than_there_is_room_for(void **state)
+static void one_poll_returns_at_most_events_max_events(void **state)
 {
     (void)state;
     struct loop *loop = loop_new(2);
@@ -181,14 +181,14 @@ static void a_descriptor_that_cannot_be_watched_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(poll_tells_that_there_is_input_until_it_is_read),
-        cmocka_unit_test(poll_tells_only_what_was_asked_for),
-        cmocka_unit_test(a_peer_that_stops_sending_is_a_hangup_only_when_asked_for),
-        cmocka_unit_test(a_broken_connection_is_told_without_asking),
+        cmocka_unit_test(poll_reports_input_until_it_is_read),
+        cmocka_unit_test(poll_reports_only_requested_events),
+        cmocka_unit_test(a_hangup_is_reported_only_if_requested),
+        cmocka_unit_test(a_broken_connection_is_always_reported),
         cmocka_unit_test(a_wait_ends_with_the_first_event),
-        cmocka_unit_test(a_wait_lasts_as_long_as_it_was_told_and_gives_nothing),
+        cmocka_unit_test(a_poll_without_events_lasts_until_its_timeout),
         cmocka_unit_test(an_eventfd_wakes_like_any_other_source),
-        cmocka_unit_test(one_poll_gives_no_more_events_than_there_is_room_for),
+        cmocka_unit_test(one_poll_returns_at_most_events_max_events),
         cmocka_unit_test(a_descriptor_that_cannot_be_watched_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

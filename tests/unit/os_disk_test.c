@@ -92,7 +92,7 @@ static void assert_content(struct place *place, const char *name, const char *wa
     buf_free(&content);
 }
 
-static void what_is_absent_is_reported_as_absent(void **state)
+static void a_missing_file_is_reported_as_absent(void **state)
 {
     struct place *place = *state;
     struct disk_file *file = NULL;
@@ -126,7 +126,7 @@ static void a_made_directory_has_its_name_synced(void **state)
     assert_int_equal(disk_make_dir(place->disk, path_in(place, "d")), DISK_OK);
 }
 
-static void a_write_of_many_parts_and_empty_ones_arrives_whole(void **state)
+static void a_write_of_many_parts_and_empty_parts_is_complete(void **state)
 {
     enum { PARTS = 2500 }; /* more than two times IOV_MAX */
     struct place *place = *state;
@@ -254,7 +254,7 @@ static void replace_file_makes_and_overwrites_and_leaves_no_other_file(void **st
     buf_free(&path);
 }
 
-static void free_space_is_told(void **state)
+static void free_space_is_reported(void **state)
 {
     struct place *place = *state;
     uint64_t bytes = 0;
@@ -286,7 +286,7 @@ static void a_crash_loses_what_was_not_synced_and_keeps_what_was(void **state)
     unnamed->ops->close(unnamed);
 }
 
-static void a_directory_without_a_synced_name_takes_its_files_along(void **state)
+static void the_files_of_a_directory_without_a_synced_name_are_lost(void **state)
 {
     struct place *place = *state;
     struct disk *disk = place->disk;
@@ -298,7 +298,7 @@ static void a_directory_without_a_synced_name_takes_its_files_along(void **state
     assert_false(sim_disk_exists(disk, "/data/d/f"));
 }
 
-static void what_a_killed_process_left_is_read_and_can_still_be_lost(void **state)
+static void unsynced_data_of_a_killed_process_is_read_and_can_still_be_lost(void **state)
 {
     struct place *place = *state;
     struct disk *disk = place->disk;
@@ -376,7 +376,7 @@ static void faults_strike_once_or_always_and_leave_partial_writes(void **state)
     file->ops->close(file);
 }
 
-static void the_capacity_binds_at_its_very_byte(void **state)
+static void the_capacity_is_exact_to_the_byte(void **state)
 {
     struct place *place = *state;
     struct disk_file *file = open_at(place, "f");
@@ -459,22 +459,22 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_null_disk_keeps_only_names),
-        ON_BOTH(what_is_absent_is_reported_as_absent),
-        ON_BOTH(a_write_of_many_parts_and_empty_ones_arrives_whole),
+        ON_BOTH(a_missing_file_is_reported_as_absent),
+        ON_BOTH(a_write_of_many_parts_and_empty_parts_is_complete),
         ON_BOTH(a_read_is_short_only_at_the_end),
         ON_BOTH(a_read_without_waiting_returns_all_bytes_or_fails),
         ON_BOTH(allocate_grows_with_zeroes_and_cuts),
         ON_BOTH(names_are_listed_in_order_and_rename_replaces),
         ON_BOTH(replace_file_makes_and_overwrites_and_leaves_no_other_file),
-        ON_BOTH(free_space_is_told),
+        ON_BOTH(free_space_is_reported),
         ON_SIM(a_made_directory_has_its_name_synced),
         ON_SIM(a_crash_loses_what_was_not_synced_and_keeps_what_was),
-        ON_SIM(a_directory_without_a_synced_name_takes_its_files_along),
-        ON_SIM(what_a_killed_process_left_is_read_and_can_still_be_lost),
+        ON_SIM(the_files_of_a_directory_without_a_synced_name_are_lost),
+        ON_SIM(unsynced_data_of_a_killed_process_is_read_and_can_still_be_lost),
         ON_SIM(a_crash_may_keep_everything),
         ON_SIM(a_torn_crash_mixes_sectors_but_never_inside_one),
         ON_SIM(faults_strike_once_or_always_and_leave_partial_writes),
-        ON_SIM(the_capacity_binds_at_its_very_byte),
+        ON_SIM(the_capacity_is_exact_to_the_byte),
         ON_SIM(nothing_happens_after_the_power_is_cut),
         ON_SIM(replace_file_is_old_or_new_at_every_crash_point),
     };

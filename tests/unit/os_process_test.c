@@ -87,7 +87,7 @@ static void a_lock_ends_with_its_process(void **state)
     remove_all(dir, files, COUNT_OF(files));
 }
 
-static void a_lock_in_no_directory_says_why(void **state)
+static void a_lock_in_a_missing_directory_reports_the_reason(void **state)
 {
     (void)state;
     struct lock *lock = NULL;
@@ -124,7 +124,7 @@ static uint64_t limit_of(const char *dir, const char *list)
     return memory_cgroup_limit_in(path, dir);
 }
 
-static void the_smallest_cgroup_limit_on_the_way_up_binds(void **state)
+static void the_smallest_limit_of_all_parent_cgroups_applies(void **state)
 {
     (void)state;
     static const char *const made[] = {"a/b/memory.max",
@@ -170,7 +170,7 @@ static void memory_figures_are_plausible(void **state)
     assert_true(resident > 100000 && resident < physical);
 }
 
-static void the_allocator_tells_its_figures_or_that_it_has_none(void **state)
+static void the_allocator_reports_its_statistics_if_it_has_any(void **state)
 {
     (void)state;
     enum { SIZE = 8 << 20 };
@@ -194,10 +194,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_second_lock_is_refused_and_names_the_holder),
         cmocka_unit_test(a_lock_ends_with_its_process),
-        cmocka_unit_test(a_lock_in_no_directory_says_why),
-        cmocka_unit_test(the_smallest_cgroup_limit_on_the_way_up_binds),
+        cmocka_unit_test(a_lock_in_a_missing_directory_reports_the_reason),
+        cmocka_unit_test(the_smallest_limit_of_all_parent_cgroups_applies),
         cmocka_unit_test(memory_figures_are_plausible),
-        cmocka_unit_test(the_allocator_tells_its_figures_or_that_it_has_none),
+        cmocka_unit_test(the_allocator_reports_its_statistics_if_it_has_any),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -122,7 +122,7 @@ static void note_run_slowly(struct job *job)
 }
 
 /* Every eighth job is slow, so its thread returns the rest of the jobs that it has taken. */
-static void short_jobs_run_once_each_even_behind_slow_ones(void **state)
+static void short_jobs_run_once_each_even_after_slow_jobs(void **state)
 {
     (void)state;
     enum { JOBS = 500 };
@@ -167,7 +167,7 @@ static void the_queue_refuses_one_more_than_its_limit_until_a_job_is_taken(void 
     assert_int_equal(jobs[2].ran, 1); /* worker_free waits for submitted jobs. */
 }
 
-static void a_manual_worker_runs_nothing_by_itself_and_any_position_when_asked(void **state)
+static void a_manual_worker_runs_only_the_job_that_the_caller_chooses(void **state)
 {
     (void)state;
     struct worker *worker = worker_new_manual(4);
@@ -239,7 +239,7 @@ static void a_short_job_can_be_taken_back_before_it_was_started(void **state)
     }
 }
 
-static void the_clocks_tell_a_plausible_time_and_the_boot_clock_never_steps_back(void **state)
+static void the_clocks_are_plausible_and_the_boot_clock_is_monotonic(void **state)
 {
     (void)state;
     assert_true(clock_wall_us() > 1700000000000000ULL);
@@ -257,13 +257,13 @@ int main(void)
         cmocka_unit_test(complete_jobs_calls_done_for_each_job_that_has_run),
         cmocka_unit_test(one_thread_runs_jobs_in_order_and_wakes_the_loop),
         cmocka_unit_test(several_threads_run_each_job_once),
-        cmocka_unit_test(short_jobs_run_once_each_even_behind_slow_ones),
+        cmocka_unit_test(short_jobs_run_once_each_even_after_slow_jobs),
         cmocka_unit_test(the_queue_refuses_one_more_than_its_limit_until_a_job_is_taken),
-        cmocka_unit_test(a_manual_worker_runs_nothing_by_itself_and_any_position_when_asked),
+        cmocka_unit_test(a_manual_worker_runs_only_the_job_that_the_caller_chooses),
         cmocka_unit_test(freeing_waits_for_all_jobs),
         cmocka_unit_test(a_job_can_be_taken_back_before_older_ones),
         cmocka_unit_test(a_short_job_can_be_taken_back_before_it_was_started),
-        cmocka_unit_test(the_clocks_tell_a_plausible_time_and_the_boot_clock_never_steps_back),
+        cmocka_unit_test(the_clocks_are_plausible_and_the_boot_clock_is_monotonic),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

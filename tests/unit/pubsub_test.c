@@ -122,7 +122,7 @@ static uint32_t reported(const struct node *nodes, int at, uint64_t of, const ch
     return 0;
 }
 
-static void a_topic_lives_as_long_as_somebody_needs_it(void **state)
+static void a_topic_exists_as_long_as_it_has_subscribers(void **state)
 {
     struct node *node = *state;
     struct subscription *own = subscribe(node, "a");
@@ -263,7 +263,7 @@ static void malformed_batches_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        NODES_TEST(a_topic_lives_as_long_as_somebody_needs_it),
+        NODES_TEST(a_topic_exists_as_long_as_it_has_subscribers),
         NODES_TEST(nodes_learn_of_subscribers_before_and_after_the_link),
         NODES_TEST(a_change_is_known_when_every_linked_node_has_answered),
         NODES_TEST(messages_arrive_in_order_and_once),

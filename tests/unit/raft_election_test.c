@@ -31,7 +31,7 @@ static void wait_out_promises(struct raft_net *net)
 
 /* 3.4: a follower that receives nothing from a leader during the election timeout starts an
  * election. */
-static void raft_follower_without_a_leader_stands_for_election(void **state)
+static void raft_follower_without_a_leader_campaigns(void **state)
 {
     struct raft_net *net = form(state, 3, 3);
     raft_net_advance_time(net, net->options.config.election_min_us - 1);
@@ -92,7 +92,7 @@ static void raft_voter_remembers_its_vote_after_a_crash(void **state)
 }
 
 /* 3.8: the answer is sent only after the vote was stored on disk. */
-static void raft_vote_leaves_only_when_it_is_stored(void **state)
+static void raft_vote_is_sent_only_when_it_is_stored(void **state)
 {
     struct raft_net *net = form(state, 3, 3);
     net->options.stores_at_once = false;
@@ -105,7 +105,7 @@ static void raft_vote_leaves_only_when_it_is_stored(void **state)
 }
 
 /* 3.8: a candidate requests votes only after its own vote was stored. */
-static void raft_candidate_asks_only_when_its_own_vote_is_stored(void **state)
+static void raft_candidate_requests_votes_only_when_its_own_vote_is_stored(void **state)
 {
     struct raft_net *net = form(state, 3, 3);
     net->options.stores_at_once = false;
@@ -157,7 +157,7 @@ static void raft_leader_steps_down_for_a_higher_term(void **state)
 }
 
 /* 3.3: a request with an old term is refused. The answer contains the new term. */
-static void raft_stale_leader_is_told_the_new_term(void **state)
+static void raft_stale_leader_receives_the_new_term(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     wait_out_promises(net);
@@ -220,7 +220,7 @@ static void raft_isolated_server_keeps_its_term(void **state)
 
 /* 4.2.3: a follower that has recently received a message from a leader ignores vote requests, and
  * does not change its term. */
-static void raft_voter_that_hears_a_leader_ignores_candidates(void **state)
+static void raft_voter_with_contact_to_a_leader_ignores_candidates(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     (void)give(net, 2, (struct raft_message){.kind = RAFT_HEARTBEAT, .from = 1, .term = 1});
@@ -237,7 +237,7 @@ static void raft_voter_that_hears_a_leader_ignores_candidates(void **state)
 }
 
 /* Pre-vote requests are refused in the same situation, but with an answer. */
-static void raft_voter_that_hears_a_leader_refuses_pre_votes(void **state)
+static void raft_voter_with_contact_to_a_leader_refuses_pre_votes(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     struct raft_message pre_vote = vote_of(2, 2, 99, 1);
@@ -300,7 +300,7 @@ static void raft_leader_without_a_quorum_steps_down(void **state)
 }
 
 /* L6: a follower with a large backlog of entries votes, but does not become a candidate. */
-static void raft_unelectable_follower_votes_but_does_not_stand(void **state)
+static void raft_unelectable_follower_votes_but_does_not_campaign(void **state)
 {
     struct raft_net *net = form(state, 2, 2);
     raft_set_electable(raft_net_raft(net, 0), false);
@@ -444,25 +444,25 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_sick_node_is_elected_only_if_no_healthy_node_can_win),
-        TEST(raft_follower_without_a_leader_stands_for_election),
+        TEST(raft_follower_without_a_leader_campaigns),
         TEST(raft_heartbeats_keep_authority),
         TEST(raft_candidate_wins_with_a_majority_and_not_with_half),
         TEST(raft_voter_votes_once_in_a_term),
         TEST(raft_voter_remembers_its_vote_after_a_crash),
-        TEST(raft_vote_leaves_only_when_it_is_stored),
-        TEST(raft_candidate_asks_only_when_its_own_vote_is_stored),
+        TEST(raft_vote_is_sent_only_when_it_is_stored),
+        TEST(raft_candidate_requests_votes_only_when_its_own_vote_is_stored),
         TEST(raft_voter_compares_last_terms_before_lengths),
         TEST(raft_leader_steps_down_for_a_higher_term),
-        TEST(raft_stale_leader_is_told_the_new_term),
+        TEST(raft_stale_leader_receives_the_new_term),
         TEST(raft_candidate_yields_to_the_leader_of_its_term),
         TEST(raft_split_vote_ends_in_another_election),
         TEST(raft_isolated_server_keeps_its_term),
-        TEST(raft_voter_that_hears_a_leader_ignores_candidates),
-        TEST(raft_voter_that_hears_a_leader_refuses_pre_votes),
+        TEST(raft_voter_with_contact_to_a_leader_ignores_candidates),
+        TEST(raft_voter_with_contact_to_a_leader_refuses_pre_votes),
         TEST(raft_voter_is_quiet_for_an_election_timeout_after_its_start),
         TEST(raft_transfer_lifts_stickiness),
         TEST(raft_leader_without_a_quorum_steps_down),
-        TEST(raft_unelectable_follower_votes_but_does_not_stand),
+        TEST(raft_unelectable_follower_votes_but_does_not_campaign),
         TEST(raft_node_without_promises_neither_votes_nor_acknowledges),
         TEST(raft_node_without_rows_votes_and_stores_and_is_reinstalled),
         TEST(raft_leader_deposed_before_its_first_ready_leaves_no_entry),

@@ -260,7 +260,7 @@ static void raft_leader_that_resigns_is_replaced_by_election(void **state)
 }
 
 /* 3.10: a transfer to a node that cannot become the leader is refused with the reason. */
-static void raft_transfer_to_who_cannot_lead_is_refused(void **state)
+static void raft_transfer_to_a_node_that_cannot_lead_is_refused(void **state)
 {
     struct raft_net *net = form_led(state, 4, 3);
     assert_int_equal(raft_net_transfer(net, 0, 1), RAFT_UNKNOWN);
@@ -421,7 +421,7 @@ int main(void)
         TEST(raft_leader_takes_a_new_term_when_a_transfer_came_to_nothing),
         TEST(raft_leader_that_may_not_campaign_keeps_its_term),
         TEST(raft_leader_that_resigns_is_replaced_by_election),
-        TEST(raft_transfer_to_who_cannot_lead_is_refused),
+        TEST(raft_transfer_to_a_node_that_cannot_lead_is_refused),
         TEST(raft_transferring_leader_still_takes_proposals),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -88,7 +88,7 @@ static void raft_follower_that_differs_below_the_log_start_is_installed(void **s
     raft_advance(leader);
 }
 
-static void raft_leader_changes_no_members_while_it_hands_over(void **state)
+static void raft_leader_changes_no_members_during_a_transfer(void **state)
 {
     struct raft_net *net = form_led(state, 4, 3);
     assert_int_equal(raft_net_transfer(net, 0, 2), RAFT_OK);
@@ -202,7 +202,7 @@ int main(void)
         TEST(raft_followers_take_no_proposals_and_begin_no_installs),
         TEST(raft_install_below_the_log_start_is_not_announced),
         TEST(raft_follower_that_differs_below_the_log_start_is_installed),
-        TEST(raft_leader_changes_no_members_while_it_hands_over),
+        TEST(raft_leader_changes_no_members_during_a_transfer),
         cmocka_unit_test(raft_pre_candidate_votes_for_another_candidate_of_its_term),
         cmocka_unit_test(raft_answers_that_wait_are_bounded),
         cmocka_unit_test(raft_refusals_point_at_or_above_the_commit_index),

@@ -44,7 +44,7 @@ static void raft_single_node_grows_to_three(void **state)
 }
 
 /* 4.2.1: a learner counts for no quorum. */
-static void raft_learner_neither_commits_nor_stands_nor_delays(void **state)
+static void raft_learner_neither_commits_nor_campaigns_nor_delays(void **state)
 {
     struct raft_net *net = form_led(state, 3, 2);
     assert_int_equal(raft_net_change(net, 0, RAFT_ADD_LEARNER, 3), RAFT_OK);
@@ -112,7 +112,7 @@ static void raft_configuration_counts_as_soon_as_it_is_appended(void **state)
 
 /* 4.1: if the entry with a configuration is removed from the log, the previous configuration is
  * valid again. */
-static void raft_configuration_goes_with_its_entry(void **state)
+static void raft_configuration_is_undone_with_its_entry(void **state)
 {
     struct raft_net *net = form_led(state, 4, 4);
     assert_int_equal(raft_net_change(net, 0, RAFT_REMOVE, 4), RAFT_OK);
@@ -177,7 +177,7 @@ static void raft_leader_that_removes_itself_leads_until_that_is_committed(void *
 }
 
 /* 4.2.2, figure 4.6: a voter that an uncommitted change removes may still become a candidate. */
-static void raft_voter_left_out_by_an_uncommitted_change_still_stands(void **state)
+static void raft_voter_removed_by_an_uncommitted_change_still_campaigns(void **state)
 {
     struct raft_net *net = form_led(state, 2, 2);
     assert_int_equal(raft_net_change(net, 0, RAFT_REMOVE, 1), RAFT_OK);
@@ -256,15 +256,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(raft_single_node_grows_to_three),
-        TEST(raft_learner_neither_commits_nor_stands_nor_delays),
+        TEST(raft_learner_neither_commits_nor_campaigns_nor_delays),
         TEST(raft_learner_that_is_cut_off_has_no_leader),
         TEST(raft_learner_that_is_behind_is_not_promoted),
         TEST(raft_configuration_counts_as_soon_as_it_is_appended),
-        TEST(raft_configuration_goes_with_its_entry),
+        TEST(raft_configuration_is_undone_with_its_entry),
         TEST(raft_refuses_a_second_open_change),
         TEST(raft_refuses_a_change_before_its_noop_is_committed),
         TEST(raft_leader_that_removes_itself_leads_until_that_is_committed),
-        TEST(raft_voter_left_out_by_an_uncommitted_change_still_stands),
+        TEST(raft_voter_removed_by_an_uncommitted_change_still_campaigns),
         TEST(raft_removed_server_does_not_disturb),
         TEST(raft_changes_that_make_no_sense_are_refused),
         TEST(raft_takes_members_up_to_the_maximum),

@@ -136,7 +136,7 @@ static void raft_follower_commits_no_further_than_its_log_is_known_to_match(void
 }
 
 /* 3.5: if the previous entry is missing, an append message is refused and changes nothing. */
-static void raft_follower_refuses_entries_behind_a_gap(void **state)
+static void raft_follower_refuses_entries_after_a_gap(void **state)
 {
     (void)state;
     const raft_term terms[] = {1, 1};
@@ -156,7 +156,7 @@ static void raft_follower_refuses_entries_behind_a_gap(void **state)
 }
 
 /* 3.5: a conflicting entry is removed together with all entries after it. */
-static void raft_follower_drops_conflicting_entries_and_all_behind(void **state)
+static void raft_follower_drops_conflicting_entries_and_all_later_entries(void **state)
 {
     (void)state;
     const raft_term terms[] = {1, 2, 2, 2, 2};
@@ -241,7 +241,7 @@ static void raft_completion_of_a_replaced_entry_acknowledges_nothing(void **stat
 
 /* After a replacement, the log may contain an entry with the same index and term again. The
  * completion of the first write does not acknowledge this entry either. */
-static void raft_completion_from_before_a_cut_does_not_speak_for_what_came_back(void **state)
+static void raft_write_from_before_a_truncation_does_not_confirm_new_entries(void **state)
 {
     (void)state;
     struct raft *raft = new_core(1, NULL, 0, 8);
@@ -444,7 +444,7 @@ static void raft_cut_append_sends_the_rest_later(void **state)
 
 /* A follower that is far behind receives a limited amount per turn. The next part follows without a
  * delay. */
-static void raft_held_append_waits_for_its_way_and_for_no_timeout(void **state)
+static void raft_paused_append_waits_for_the_link_and_not_for_a_timeout(void **state)
 {
     struct raft_net *net = form_led(state, 2, 2);
     struct raft *raft = raft_net_raft(net, 0);
@@ -520,7 +520,7 @@ static int count_appends_after_heartbeat_answer(struct raft_net *net)
     return count;
 }
 
-static void raft_probe_on_its_way_is_not_repeated(void **state)
+static void raft_probe_in_flight_is_not_repeated(void **state)
 {
     struct raft_net *net = form_led(state, 2, 2);
     struct raft *raft = raft_net_raft(net, 0);
@@ -537,7 +537,7 @@ static void raft_probe_on_its_way_is_not_repeated(void **state)
 
 /* Chapter 5: a follower that needs entries before the leader's log start receives a snapshot
  * instead. */
-static void raft_peer_behind_the_log_is_installed_and_goes_on(void **state)
+static void raft_peer_below_the_log_start_gets_a_snapshot_and_continues(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
     raft_net_crash(net, 2, 0);
@@ -821,22 +821,22 @@ int main(void)
         TEST(raft_leaders_own_copy_counts_only_when_stored),
         TEST(raft_follower_acknowledges_only_what_is_stored),
         TEST(raft_follower_commits_no_further_than_its_log_is_known_to_match),
-        TEST(raft_follower_refuses_entries_behind_a_gap),
-        TEST(raft_follower_drops_conflicting_entries_and_all_behind),
+        TEST(raft_follower_refuses_entries_after_a_gap),
+        TEST(raft_follower_drops_conflicting_entries_and_all_later_entries),
         TEST(raft_follower_keeps_what_a_late_append_does_not_mention),
         TEST(raft_follower_refuses_to_cut_committed_entries),
         TEST(raft_completion_of_a_replaced_entry_acknowledges_nothing),
-        TEST(raft_completion_from_before_a_cut_does_not_speak_for_what_came_back),
+        TEST(raft_write_from_before_a_truncation_does_not_confirm_new_entries),
         TEST(raft_does_not_commit_older_terms_by_counting_replicas),
         TEST(raft_commits_older_terms_by_an_entry_of_its_own),
         TEST(raft_leader_finds_where_logs_meet_in_a_few_steps),
         TEST(raft_window_bounds_unanswered_appends),
         TEST(raft_cut_append_sends_the_rest_later),
-        TEST(raft_held_append_waits_for_its_way_and_for_no_timeout),
+        TEST(raft_paused_append_waits_for_the_link_and_not_for_a_timeout),
         TEST(raft_lost_appends_and_acknowledgements_are_made_good),
         TEST(raft_unreachable_peer_is_probed_again),
-        TEST(raft_probe_on_its_way_is_not_repeated),
-        TEST(raft_peer_behind_the_log_is_installed_and_goes_on),
+        TEST(raft_probe_in_flight_is_not_repeated),
+        TEST(raft_peer_below_the_log_start_gets_a_snapshot_and_continues),
         TEST(raft_install_is_acknowledged_after_the_reset_is_stored),
         TEST(raft_install_keeps_a_log_that_holds_the_mark),
         TEST(raft_install_at_or_below_commit_is_answered_and_not_taken),

@@ -217,7 +217,7 @@ static void row_keys_with_fields_out_of_range_are_refused(void **state)
     assert_false(decodes(sweep, sizeof(sweep)));
 }
 
-static void row_key_step_over_stands_behind_the_prefix_and_before_all_else(void **state)
+static void row_key_step_over_is_the_first_key_after_the_prefix(void **state)
 {
     (void)state;
     struct buf prefix = {0};
@@ -231,7 +231,7 @@ static void row_key_step_over_stands_behind_the_prefix_and_before_all_else(void 
     buf_free(&prefix);
 }
 
-static void row_value_tells_its_object_and_refuses_a_short_head(void **state)
+static void row_value_returns_its_object_id_and_refuses_a_short_head(void **state)
 {
     (void)state;
     uint64_t object = 99;
@@ -251,7 +251,7 @@ static void row_value_tells_its_object_and_refuses_a_short_head(void **state)
     assert_int_equal(object, 77);
 }
 
-static void row_key_of_the_format_document_is_what_it_says(void **state)
+static void row_key_matches_the_format_document(void **state)
 {
     (void)state;
     static const uint8_t expected[] = {0x4b, 0, 0, 0, 1, 0x2f, 0x96, 1,
@@ -269,9 +269,9 @@ int main(void)
         cmocka_unit_test(row_keys_decode_to_what_was_encoded),
         cmocka_unit_test(row_keys_of_wrong_size_or_kind_are_refused),
         cmocka_unit_test(row_keys_with_fields_out_of_range_are_refused),
-        cmocka_unit_test(row_key_step_over_stands_behind_the_prefix_and_before_all_else),
-        cmocka_unit_test(row_key_of_the_format_document_is_what_it_says),
-        cmocka_unit_test(row_value_tells_its_object_and_refuses_a_short_head),
+        cmocka_unit_test(row_key_step_over_is_the_first_key_after_the_prefix),
+        cmocka_unit_test(row_key_matches_the_format_document),
+        cmocka_unit_test(row_value_returns_its_object_id_and_refuses_a_short_head),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

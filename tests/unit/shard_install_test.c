@@ -27,7 +27,7 @@ static void assert_rows_from(const struct trio_side *side, uint64_t first, uint6
         assert_int_not_equal(trio_row(side, index), 0);
 }
 
-static void an_install_brings_a_follower_up_and_the_log_goes_on_behind_it(void **state)
+static void an_install_updates_a_follower_and_the_log_continues_after_it(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -82,7 +82,7 @@ static void members_are_those_of_the_install_and_not_of_the_log_that_it_replaced
 /* The snapshot is from a group that was created before members were part of snapshots. Its members
  * are then unknown, and the Raft core assumes a single voter. The members with which this node was
  * created must not be used. */
-static void an_install_that_says_no_members_is_of_one_voter(void **state)
+static void an_install_without_members_has_one_voter(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -130,7 +130,7 @@ static void a_follower_that_has_paused_can_lead_after_an_install(void **state)
     trio_fini(&trio);
 }
 
-static void a_frozen_follower_takes_nothing_and_stays_where_it_is(void **state)
+static void a_frozen_follower_accepts_nothing_and_keeps_its_state(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -295,7 +295,7 @@ static void an_install_of_lost_rows_is_under_way_until_they_are_acknowledged(voi
     trio_fini(&trio);
 }
 
-static void rows_that_were_lost_come_back_by_an_install(void **state)
+static void an_install_restores_lost_rows(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -322,7 +322,7 @@ static void rows_that_were_lost_come_back_by_an_install(void **state)
     trio_fini(&trio);
 }
 
-static void damaged_rows_are_given_up_only_when_somebody_else_leads(void **state)
+static void damaged_rows_are_discarded_only_when_another_node_leads(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -351,7 +351,7 @@ static void damaged_rows_are_given_up_only_when_somebody_else_leads(void **state
     trio_fini(&trio);
 }
 
-static void rows_given_up_come_back_as_of_what_was_applied_or_later(void **state)
+static void discarded_rows_are_restored_at_the_applied_index_or_later(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -391,7 +391,7 @@ static void rows_given_up_come_back_as_of_what_was_applied_or_later(void **state
 }
 
 /* For example, the row with the key counts of a database cannot be read. */
-static void a_start_that_meets_damage_goes_on_without_rows(void **state)
+static void a_start_that_finds_damage_continues_without_rows(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -417,7 +417,7 @@ static void a_start_that_meets_damage_goes_on_without_rows(void **state)
 
 /* The leader's LevelDB may contain less than this member's LevelDB had contained. If the received
  * rows end before the member's log starts, entries are missing between the two. */
-static void lost_rows_do_not_come_back_as_of_below_the_log(void **state)
+static void lost_rows_are_not_restored_below_the_log_start(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -447,7 +447,7 @@ static void lost_rows_do_not_come_back_as_of_below_the_log(void **state)
 
 /* Without rows, the member reads the members of the group from the snapshot mark in its log. The
  * list with which the group was created is too old. */
-static void a_member_without_rows_knows_the_members_that_its_mark_says(void **state)
+static void a_member_without_rows_has_the_members_of_its_mark(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -495,7 +495,7 @@ static void remove_files(struct disk *disk, const char *dir)
     buf_free(&names);
 }
 
-static void a_member_without_its_log_does_not_start_and_says_what_to_run(void **state)
+static void a_member_without_its_log_does_not_start_and_names_the_remedy(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -607,23 +607,23 @@ a_log_that_ends_below_the_rows_has_lost_promises_and_one_beyond_them_has_not(voi
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_install_brings_a_follower_up_and_the_log_goes_on_behind_it),
+        cmocka_unit_test(an_install_updates_a_follower_and_the_log_continues_after_it),
         cmocka_unit_test(members_are_those_of_the_install_and_not_of_the_log_that_it_replaced),
-        cmocka_unit_test(an_install_that_says_no_members_is_of_one_voter),
+        cmocka_unit_test(an_install_without_members_has_one_voter),
         cmocka_unit_test(a_follower_that_has_paused_can_lead_after_an_install),
-        cmocka_unit_test(a_frozen_follower_takes_nothing_and_stays_where_it_is),
+        cmocka_unit_test(a_frozen_follower_accepts_nothing_and_keeps_its_state),
         cmocka_unit_test(an_install_that_the_log_overtook_is_refused_and_changes_nothing),
         cmocka_unit_test(an_install_that_was_cut_before_the_logs_reset_is_found_at_the_start),
         cmocka_unit_test(a_member_without_rows_votes_and_stores_but_neither_applies_nor_leads),
         cmocka_unit_test(an_install_of_lost_rows_is_under_way_until_they_are_acknowledged),
-        cmocka_unit_test(rows_that_were_lost_come_back_by_an_install),
-        cmocka_unit_test(damaged_rows_are_given_up_only_when_somebody_else_leads),
-        cmocka_unit_test(rows_given_up_come_back_as_of_what_was_applied_or_later),
-        cmocka_unit_test(a_start_that_meets_damage_goes_on_without_rows),
-        cmocka_unit_test(lost_rows_do_not_come_back_as_of_below_the_log),
-        cmocka_unit_test(a_member_without_rows_knows_the_members_that_its_mark_says),
+        cmocka_unit_test(an_install_restores_lost_rows),
+        cmocka_unit_test(damaged_rows_are_discarded_only_when_another_node_leads),
+        cmocka_unit_test(discarded_rows_are_restored_at_the_applied_index_or_later),
+        cmocka_unit_test(a_start_that_finds_damage_continues_without_rows),
+        cmocka_unit_test(lost_rows_are_not_restored_below_the_log_start),
+        cmocka_unit_test(a_member_without_rows_has_the_members_of_its_mark),
         cmocka_unit_test(a_node_alone_without_rows_does_not_start),
-        cmocka_unit_test(a_member_without_its_log_does_not_start_and_says_what_to_run),
+        cmocka_unit_test(a_member_without_its_log_does_not_start_and_names_the_remedy),
         cmocka_unit_test(
             a_log_that_ends_below_the_rows_has_lost_promises_and_one_beyond_them_has_not),
     };

@@ -41,7 +41,7 @@ static void nothing_is_applied_before_two_of_three_hold_it_synced(void **state)
     trio_fini(&trio);
 }
 
-static void what_only_a_lost_leader_had_is_replaced_on_its_return(void **state)
+static void uncommitted_entries_of_a_lost_leader_are_replaced_on_its_return(void **state)
 {
     (void)state;
     struct trio trio = {0};
@@ -310,7 +310,7 @@ static void a_follower_that_is_behind_its_log_does_not_campaign(void **state)
 
 /* The full log contains entries that will never be committed. The follower must not wait until it
  * has applied them. The new leader's entries replace them, which makes room. */
-static void a_log_that_is_full_of_what_was_never_committed_takes_its_replacement(void **state)
+static void a_log_full_of_uncommitted_entries_accepts_their_replacement(void **state)
 {
     (void)state;
     struct trio trio = {.apply_backlog_max = 500};
@@ -341,7 +341,7 @@ static void a_log_that_is_full_of_what_was_never_committed_takes_its_replacement
 
 /* ---- entries that are kept for slow followers ---- */
 
-static void a_tail_stays_for_slow_followers_and_admission_does_not_see_it(void **state)
+static void a_tail_is_kept_for_slow_followers_and_does_not_count_for_admission(void **state)
 {
     (void)state;
     struct trio trio = {.tail_max = 1000};
@@ -502,7 +502,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_are_applied_by_every_member),
         cmocka_unit_test(nothing_is_applied_before_two_of_three_hold_it_synced),
-        cmocka_unit_test(what_only_a_lost_leader_had_is_replaced_on_its_return),
+        cmocka_unit_test(uncommitted_entries_of_a_lost_leader_are_replaced_on_its_return),
         cmocka_unit_test(a_batch_of_replaced_entries_makes_nothing_flushable),
         cmocka_unit_test(an_entry_that_was_synced_and_replaced_is_not_synced_any_more),
         cmocka_unit_test(members_follow_the_log_when_it_grows_and_when_it_is_cut_back),
@@ -512,8 +512,8 @@ int main(void)
         cmocka_unit_test(a_full_follower_that_starts_again_is_of_use_to_a_lone_leader),
         cmocka_unit_test(thousands_of_leaders_leave_room_for_the_next_term),
         cmocka_unit_test(a_follower_that_is_behind_its_log_does_not_campaign),
-        cmocka_unit_test(a_log_that_is_full_of_what_was_never_committed_takes_its_replacement),
-        cmocka_unit_test(a_tail_stays_for_slow_followers_and_admission_does_not_see_it),
+        cmocka_unit_test(a_log_full_of_uncommitted_entries_accepts_their_replacement),
+        cmocka_unit_test(a_tail_is_kept_for_slow_followers_and_does_not_count_for_admission),
         cmocka_unit_test(a_follower_behind_the_tail_needs_an_install),
         cmocka_unit_test(the_tail_outlives_a_restart),
         cmocka_unit_test(a_node_alone_keeps_no_tail),

@@ -229,7 +229,7 @@ static void a_new_leader_serves_only_after_its_own_entry_is_applied(void **state
 
 /* ---- log time (L10) ---- */
 
-static void time_ahead_of_the_wall_goes_on_at_nine_tenths_however_often_it_is_asked(void **state)
+static void time_ahead_of_the_wall_clock_advances_at_nine_tenths_at_any_call_rate(void **state)
 {
     (void)state;
     struct box box;
@@ -255,7 +255,7 @@ static void time_ahead_of_the_wall_goes_on_at_nine_tenths_however_often_it_is_as
 
 /* ---- flush, mark, compaction ---- */
 
-static void the_log_is_compacted_only_behind_a_durable_mark(void **state)
+static void the_log_is_compacted_only_up_to_a_durable_mark(void **state)
 {
     (void)state;
     struct box box;
@@ -560,8 +560,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_is_applied_before_the_log_holds_it_synced),
         cmocka_unit_test(a_new_leader_serves_only_after_its_own_entry_is_applied),
-        cmocka_unit_test(time_ahead_of_the_wall_goes_on_at_nine_tenths_however_often_it_is_asked),
-        cmocka_unit_test(the_log_is_compacted_only_behind_a_durable_mark),
+        cmocka_unit_test(time_ahead_of_the_wall_clock_advances_at_nine_tenths_at_any_call_rate),
+        cmocka_unit_test(the_log_is_compacted_only_up_to_a_durable_mark),
         cmocka_unit_test(one_turn_frees_only_some_megabytes_of_the_log),
         cmocka_unit_test(a_restart_replays_what_was_not_flushed_and_nothing_else),
         cmocka_unit_test(power_loss_at_any_step_loses_nothing_that_was_applied),

@@ -171,7 +171,7 @@ static void install_of_an_empty_shard_brings_its_index_and_members(void **state)
 }
 
 /* The sender has not deleted its garbage rows yet, so the receiver gets them and deletes them. */
-static void install_brings_garbage_along_and_the_receiver_sweeps_it(void **state)
+static void install_includes_garbage_and_the_receiver_sweeps_it(void **state)
 {
     struct install_box *box = *state;
     struct buf payload = rows_begin();
@@ -279,7 +279,7 @@ static void export_waits_for_a_flush_to_end_well(void **state)
     store_flush_fini(&flush);
 }
 
-static void export_that_is_idle_lets_a_dead_handle_go(void **state)
+static void export_that_is_idle_releases_a_dead_handle(void **state)
 {
     struct install_box *box = *state;
     fill_sender(box, 50);
@@ -624,7 +624,7 @@ static void adopt_waits_for_every_job_that_uses_the_old_handle(void **state)
     store_flush_fini(&flush);
 }
 
-static void adopt_lets_idle_exports_of_the_old_rows_go(void **state)
+static void adopt_aborts_idle_exports_of_the_old_rows(void **state)
 {
     struct install_box *box = *state;
     struct store_export old = {0};
@@ -796,11 +796,11 @@ int main(void)
         TEST_REAL(install_gives_the_content_of_one_moment_under_traffic_with_leveldb),
         TEST_REAL(install_of_megabytes_arrives_with_leveldb),
         TEST(install_of_an_empty_shard_brings_its_index_and_members),
-        TEST(install_brings_garbage_along_and_the_receiver_sweeps_it),
+        TEST(install_includes_garbage_and_the_receiver_sweeps_it),
         TEST(export_chunks_hold_bytes_max_and_not_one_more),
         TEST(export_gives_a_row_above_bytes_max_alone),
         TEST(export_waits_for_a_flush_to_end_well),
-        TEST(export_that_is_idle_lets_a_dead_handle_go),
+        TEST(export_that_is_idle_releases_a_dead_handle),
         TEST(export_that_reads_holds_a_dead_handle_until_its_chunk_is_read),
         TEST(export_whose_read_fails_kills_the_handle_and_every_other_export),
         TEST(export_that_meets_damage_ends_and_no_other_does),
@@ -812,7 +812,7 @@ int main(void)
         TEST(import_whose_publishing_failed_holds_flushes_until_it_is_abandoned),
         TEST(import_of_an_index_that_is_applied_already_is_not_finished),
         TEST(adopt_waits_for_every_job_that_uses_the_old_handle),
-        TEST(adopt_lets_idle_exports_of_the_old_rows_go),
+        TEST(adopt_aborts_idle_exports_of_the_old_rows),
         TEST(adopt_takes_over_from_a_handle_that_died_meanwhile),
         TEST(lost_rows_are_brought_back_by_an_import_whatever_was_lost),
         TEST(lost_rows_at_run_time_take_an_import_at_any_index),

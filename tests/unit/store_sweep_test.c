@@ -216,7 +216,7 @@ static void sweep_of_many_small_objects_needs_few_slices(void **state)
     assert_int_equal(rows_left(fixture), 0);
 }
 
-static void sweep_of_a_keyspace_takes_its_big_objects_along(void **state)
+static void sweep_of_a_keyspace_deletes_its_big_objects(void **state)
 {
     struct fixture *fixture = *state;
     begin_entry(fixture);
@@ -237,7 +237,7 @@ static void sweep_of_a_keyspace_takes_its_big_objects_along(void **state)
     assert_false(store_sweep_is_pending(fixture->store));
 }
 
-static void sweep_goes_on_after_a_crash_at_any_slice(void **state)
+static void sweep_continues_after_a_crash_at_any_slice(void **state)
 {
     struct fixture *fixture = *state;
     struct prng prng = prng_init(3);
@@ -304,7 +304,7 @@ static void sweep_survives_a_failed_flush_of_its_slice(void **state)
     assert_int_equal(rows_left(fixture), 0);
 }
 
-static void sweep_sees_names_that_become_durable_behind_its_back(void **state)
+static void sweep_finds_g_rows_that_become_durable_during_its_pass(void **state)
 {
     struct fixture *fixture = *state;
     begin_entry(fixture);
@@ -322,7 +322,7 @@ static void sweep_sees_names_that_become_durable_behind_its_back(void **state)
     assert_int_equal(rows_left(fixture), 0);
 }
 
-static void sweep_leaves_alone_what_it_does_not_understand(void **state)
+static void sweep_keeps_rows_that_it_cannot_decode(void **state)
 {
     struct fixture *fixture = *state;
     begin_entry(fixture);
@@ -420,12 +420,12 @@ int main(void)
         TEST(sweep_of_a_big_object_takes_slices_and_spares_its_neighbours),
         TEST(sweep_at_exactly_one_slice_more_or_less),
         TEST(sweep_of_many_small_objects_needs_few_slices),
-        TEST(sweep_of_a_keyspace_takes_its_big_objects_along),
-        TEST(sweep_goes_on_after_a_crash_at_any_slice),
+        TEST(sweep_of_a_keyspace_deletes_its_big_objects),
+        TEST(sweep_continues_after_a_crash_at_any_slice),
         TEST(a_store_that_is_about_to_close_leaves_the_sweep_to_the_next_process),
         TEST(sweep_survives_a_failed_flush_of_its_slice),
-        TEST(sweep_sees_names_that_become_durable_behind_its_back),
-        TEST(sweep_leaves_alone_what_it_does_not_understand),
+        TEST(sweep_finds_g_rows_that_become_durable_during_its_pass),
+        TEST(sweep_keeps_rows_that_it_cannot_decode),
         TEST(sweep_of_an_entry_that_puts_the_name_again_keeps_the_name),
         TEST(swept_ranges_are_limited_in_size),
     };

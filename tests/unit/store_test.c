@@ -353,7 +353,7 @@ static void an_older_format_is_opened_and_gets_its_new_number_with_the_first_flu
     assert_int_equal(written_version(fixture), 6);
 }
 
-static void store_meta_is_written_as_the_format_document_says(void **state)
+static void store_meta_matches_the_format_document(void **state)
 {
     struct fixture *fixture = *state;
     static const uint8_t expected[24] = {5, [8] = 3, [16] = 0xe8, [17] = 3};
@@ -651,7 +651,7 @@ static void store_writes_nothing_while_the_disk_lacks_room(void **state)
     assert_int_equal(flush(fixture->store), STORE_OK);
 }
 
-static void store_asks_leveldb_how_it_is_when_there_is_room_again(void **state)
+static void store_probes_leveldb_when_the_disk_has_room_again(void **state)
 {
     struct fixture *fixture = *state;
     must_open(fixture);
@@ -689,7 +689,7 @@ static void store_gives_up_when_leveldb_lost_what_it_had_confirmed(void **state)
                      STORE_PUT);
 }
 
-static void store_read_that_fails_says_so_and_kills_the_handle(void **state)
+static void store_read_that_fails_reports_it_and_kills_the_handle(void **state)
 {
     struct fixture *fixture = *state;
     must_open(fixture);
@@ -810,7 +810,7 @@ static void store_read_overlays_both_buffers_and_deletes_hide(void **state)
     assert_range(fixture->store, "K", "L", 10, 1000, "Kc=2 Kd=3 Ke=2 Kf=3 ", NULL);
 }
 
-static void store_read_stops_at_its_limits_and_says_where_to_go_on(void **state)
+static void store_read_stops_at_its_limits_and_returns_the_next_key(void **state)
 {
     struct fixture *fixture = *state;
     struct store_flush job = {0};
@@ -831,7 +831,7 @@ static void store_read_stops_at_its_limits_and_says_where_to_go_on(void **state)
     end_flush(fixture, &job);
 }
 
-static void store_read_of_keys_answers_each_in_the_order_asked(void **state)
+static void store_read_of_keys_returns_them_in_the_requested_order(void **state)
 {
     struct fixture *fixture = *state;
     struct store_flush job = {0};
@@ -895,7 +895,7 @@ int main(void)
         TEST(store_creation_may_be_cut_short_anywhere),
         TEST(store_refuses_unknown_formats_and_missing_meta),
         TEST(an_older_format_is_opened_and_gets_its_new_number_with_the_first_flush),
-        TEST(store_meta_is_written_as_the_format_document_says),
+        TEST(store_meta_matches_the_format_document),
         TEST(store_ignores_rows_of_its_own_names_in_entries),
         TEST(store_flush_is_due_at_its_bytes_and_not_one_below),
         TEST(store_flush_covers_what_was_applied_when_it_began),
@@ -907,15 +907,15 @@ int main(void)
         TEST(store_keeps_its_rows_while_the_disk_is_full_and_recovers_by_itself),
         TEST(store_is_read_while_the_disk_has_no_room_to_open_it_again),
         TEST(store_writes_nothing_while_the_disk_lacks_room),
-        TEST(store_asks_leveldb_how_it_is_when_there_is_room_again),
+        TEST(store_probes_leveldb_when_the_disk_has_room_again),
         TEST(store_gives_up_when_leveldb_lost_what_it_had_confirmed),
-        TEST(store_read_that_fails_says_so_and_kills_the_handle),
+        TEST(store_read_that_fails_reports_it_and_kills_the_handle),
         TEST(store_read_that_meets_damage_leaves_others_alone),
         TEST(store_flushes_that_fail_again_pause_and_readers_do_not),
         TEST(store_sweep_that_meets_damage_waits_for_new_garbage),
         TEST(store_read_overlays_both_buffers_and_deletes_hide),
-        TEST(store_read_stops_at_its_limits_and_says_where_to_go_on),
-        TEST(store_read_of_keys_answers_each_in_the_order_asked),
+        TEST(store_read_stops_at_its_limits_and_returns_the_next_key),
+        TEST(store_read_of_keys_returns_them_in_the_requested_order),
         TEST(store_read_sees_the_moment_it_began_whatever_comes_later),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

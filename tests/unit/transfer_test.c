@@ -317,7 +317,7 @@ static void a_stream_without_progress_is_aborted(void **state)
     world_free(world);
 }
 
-static void too_much_log_behind_a_snapshot_aborts_it(void **state)
+static void too_much_log_after_a_snapshot_aborts_it(void **state)
 {
     (void)state;
     struct world *world = world_new();
@@ -422,7 +422,7 @@ int main(void)
         cmocka_unit_test(a_row_above_the_limit_aborts_the_snapshot_at_the_receiver),
         cmocka_unit_test(a_broken_link_aborts_both_sides_and_the_next_attempt_succeeds),
         cmocka_unit_test(a_stream_without_progress_is_aborted),
-        cmocka_unit_test(too_much_log_behind_a_snapshot_aborts_it),
+        cmocka_unit_test(too_much_log_after_a_snapshot_aborts_it),
         cmocka_unit_test(an_offer_that_is_damaged_useless_or_not_from_the_leader_is_refused),
         cmocka_unit_test(the_log_waits_for_a_member_that_pauses_up_to_a_limit_and_for_some_seconds),
     };

@@ -104,7 +104,7 @@ static void wait_for_promise(struct place *place, uint64_t number)
         turn(place);
 }
 
-static void a_log_on_a_real_disk_rolls_compacts_and_comes_back(void **state)
+static void a_log_on_a_real_disk_rolls_compacts_and_is_recovered(void **state)
 {
     enum { ROUNDS = 60 };
     struct place *place = *state;
@@ -136,7 +136,7 @@ static void a_log_on_a_real_disk_rolls_compacts_and_comes_back(void **state)
     assert_int_equal(place->recovery->groups[1].entry_count, 1);
 }
 
-static void a_large_entry_is_written_from_where_it_lies(void **state)
+static void a_large_entry_is_written_without_a_copy(void **state)
 {
     enum { SIZE = 32 << 20 };
     struct place *place = *state;
@@ -224,8 +224,8 @@ static void a_file_larger_than_any_segment_is_refused_unread(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_log_on_a_real_disk_rolls_compacts_and_comes_back),
-        TEST(a_large_entry_is_written_from_where_it_lies),
+        TEST(a_log_on_a_real_disk_rolls_compacts_and_is_recovered),
+        TEST(a_large_entry_is_written_without_a_copy),
         TEST(a_directory_without_a_parent_is_a_disk_error),
         TEST(a_batch_waits_until_a_file_can_be_opened_again),
         TEST(a_file_larger_than_any_segment_is_refused_unread),

@@ -74,7 +74,7 @@ static void every_rotten_byte_of_a_synced_batch_is_refused_with_file_and_offset(
     box_assert_entries(box, 0, 1, 3, 1, 60);
 }
 
-static void a_scan_cuts_the_torn_tail_of_the_last_segment_only_and_says_so(void **state)
+static void a_scan_cuts_the_torn_tail_of_the_last_segment_only_and_reports_it(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 0, 1, 3, 60);
@@ -95,7 +95,7 @@ static void a_scan_cuts_the_torn_tail_of_the_last_segment_only_and_says_so(void 
     box_assert_entries(box, 0, 1, 2, 1, 60);
 }
 
-static void an_unsynced_hole_is_a_torn_tail_and_what_stands_behind_it_goes_too(void **state)
+static void an_unsynced_hole_is_a_torn_tail_and_later_batches_are_cut_too(void **state)
 {
     struct box *box = *state;
     wal_set_sync_mode(box->wal, WAL_SYNC_NO);
@@ -137,7 +137,7 @@ static void a_rotten_end_of_an_earlier_segment_is_damage(void **state)
     assert_non_null(strstr(box_error(box), want));
 }
 
-static void a_rotten_opening_is_damage_while_anything_follows_it(void **state)
+static void a_corrupt_opening_is_damage_if_anything_follows_it(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 0, 1, 30, 500);
@@ -176,7 +176,7 @@ static void a_missing_segment_is_damage(void **state)
     assert_non_null(strstr(box_error(box), "the entry at index 1 is missing (group 0)"));
 }
 
-static void a_newer_format_is_told_from_damage(void **state)
+static void a_newer_format_is_distinguished_from_damage(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 0, 1, 2, 60);
@@ -339,7 +339,7 @@ static enum wal_err scan_forged(const struct wal_record *records, size_t count, 
     return err;
 }
 
-static void records_that_no_writer_makes_are_refused_and_say_why(void **state)
+static void invalid_records_are_refused_with_a_reason(void **state)
 {
     (void)state;
     static const uint8_t garbage[] = {1, 2, 3};
@@ -481,19 +481,19 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(every_rotten_byte_of_a_synced_batch_is_refused_with_file_and_offset),
-        TEST(a_scan_cuts_the_torn_tail_of_the_last_segment_only_and_says_so),
-        TEST(an_unsynced_hole_is_a_torn_tail_and_what_stands_behind_it_goes_too),
+        TEST(a_scan_cuts_the_torn_tail_of_the_last_segment_only_and_reports_it),
+        TEST(an_unsynced_hole_is_a_torn_tail_and_later_batches_are_cut_too),
         TEST(a_hole_that_was_synced_is_damage_in_every_mode),
         TEST(a_rotten_end_of_an_earlier_segment_is_damage),
-        TEST(a_rotten_opening_is_damage_while_anything_follows_it),
+        TEST(a_corrupt_opening_is_damage_if_anything_follows_it),
         TEST(the_only_opening_of_a_log_that_has_moved_on_is_not_taken_for_a_new_log),
         TEST(a_missing_segment_is_damage),
-        TEST(a_newer_format_is_told_from_damage),
+        TEST(a_newer_format_is_distinguished_from_damage),
         TEST(other_files_in_the_directory_are_left_alone),
         TEST(a_batch_without_the_secret_of_the_log_is_ignored),
         TEST(a_log_keeps_its_secret_so_that_a_damaged_opening_is_still_noticed),
         TEST(a_log_of_format_1_is_read_and_continued_in_the_new_format),
-        cmocka_unit_test(records_that_no_writer_makes_are_refused_and_say_why),
+        cmocka_unit_test(invalid_records_are_refused_with_a_reason),
         cmocka_unit_test(a_segment_without_its_store_record_is_refused),
         cmocka_unit_test(a_record_cut_anywhere_cannot_be_read),
         cmocka_unit_test(forged_records_that_a_writer_could_make_are_taken),

@@ -43,7 +43,7 @@ static void a_new_log_is_fresh_and_empty_and_an_old_one_is_not(void **state)
     assert_string_equal(box_note(box), "");
 }
 
-static void everything_promised_is_there_after_opening_again(void **state)
+static void everything_promised_is_recovered(void **state)
 {
     struct box *box = *state;
     for (uint64_t i = 1; i <= 5; i++)
@@ -68,7 +68,7 @@ static void everything_promised_is_there_after_opening_again(void **state)
     }
 }
 
-static void entries_of_every_kind_and_size_come_back(void **state)
+static void entries_of_every_kind_and_size_are_recovered(void **state)
 {
     struct box *box = *state;
     static const size_t sizes[] = {25, WAL_COPY_SIZE_MAX - 1, WAL_COPY_SIZE_MAX,
@@ -206,7 +206,7 @@ static void sixteen_small_entries_cost_one_write_and_one_sync(void **state)
     assert_int_equal(after.dir_syncs, before.dir_syncs);
 }
 
-static void what_arrives_while_a_batch_is_under_way_shares_the_next_sync(void **state)
+static void records_that_arrive_during_a_write_share_the_next_sync(void **state)
 {
     struct box *box = *state;
     box_append(box, 0, 1, 1, 60);
@@ -395,7 +395,7 @@ static size_t count_files(const struct box *box, const char *suffix)
     return count;
 }
 
-static void a_batch_fills_a_segment_to_the_last_byte_and_goes_on_in_the_next(void **state)
+static void a_batch_fills_a_segment_to_the_last_byte_and_the_next_begins_a_new_one(void **state)
 {
     struct box *box = *state;
     /* The first batch of 3 groups has a header, the store id and 9 records, and is padded. An entry
@@ -437,7 +437,7 @@ static void a_batch_larger_than_a_segment_gets_one_of_its_own_size(void **state)
 
 /* The segment is deleted without any later write. Otherwise an idle server would have to read half
  * a gigabyte at its next start. */
-static void a_large_segment_goes_as_soon_as_nothing_in_it_is_needed(void **state)
+static void a_large_segment_is_deleted_as_soon_as_nothing_in_it_is_needed(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 0, 1, 1, 300000);
@@ -650,7 +650,7 @@ static void truncated_entries_pin_nothing(void **state)
     assert_int_equal(box_group(box, 1)->entries[0]->term, 2);
 }
 
-static void old_bytes_of_a_reused_segment_never_come_back(void **state)
+static void old_bytes_of_a_reused_segment_are_never_replayed(void **state)
 {
     struct box *box = *state;
     struct prng prng = prng_init(5);
@@ -669,7 +669,7 @@ static void old_bytes_of_a_reused_segment_never_come_back(void **state)
     assert_true(wal_counters(box->wal).batches > 0);
 }
 
-static void spare_files_of_a_log_that_is_gone_are_not_believed(void **state)
+static void spare_files_of_a_deleted_log_are_not_replayed(void **state)
 {
     struct box *box = *state;
     char path[64];
@@ -704,7 +704,7 @@ static void opening_again_and_again_does_not_grow_the_log(void **state)
 
 /* ---- failed writes and a full disk ---- */
 
-static void a_full_disk_keeps_the_batch_and_a_retry_writes_it_whole(void **state)
+static void a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it(void **state)
 {
     static const enum sim_fault faults[] = {SIM_FAULT_WRITE_FULL, SIM_FAULT_ALLOCATE_FULL};
     struct box *box = *state;
@@ -755,7 +755,7 @@ static void partial_bytes_of_a_full_disk_are_overwritten_by_the_retry(void **sta
     assert_int_equal(box_group(box, 0)->entry_count, 3);
 }
 
-static void a_sync_that_was_asked_for_is_still_owed_after_a_full_disk(void **state)
+static void a_requested_sync_is_still_due_after_a_full_disk(void **state)
 {
     struct box *box = *state;
     wal_set_sync_mode(box->wal, WAL_SYNC_NO);
@@ -833,7 +833,7 @@ static void a_failed_sync_stops_the_log_for_ever(void **state)
     assert_stopped(box, "fdatasync at offset");
 }
 
-static void a_log_that_was_begun_is_missed_and_none_is_made_in_its_place(void **state)
+static void a_missing_log_is_reported_and_not_created_again(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 0, 1, 1, 60);
@@ -871,15 +871,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_new_log_is_fresh_and_empty_and_an_old_one_is_not),
-        TEST(everything_promised_is_there_after_opening_again),
-        TEST(entries_of_every_kind_and_size_come_back),
+        TEST(everything_promised_is_recovered),
+        TEST(entries_of_every_kind_and_size_are_recovered),
         TEST(another_term_truncates_and_the_same_term_is_a_copy),
         TEST(a_lower_term_truncates_too),
         TEST(a_reset_replaces_the_log_and_drops_entries_above_it),
         TEST(more_groups_may_be_opened_but_not_fewer),
         TEST(the_log_of_another_store_is_refused_untouched),
         TEST(sixteen_small_entries_cost_one_write_and_one_sync),
-        TEST(what_arrives_while_a_batch_is_under_way_shares_the_next_sync),
+        TEST(records_that_arrive_during_a_write_share_the_next_sync),
         TEST(in_mode_always_a_promise_waits_for_the_sync),
         TEST(in_mode_no_a_promise_waits_for_the_write_only),
         TEST(what_must_be_synced_is_synced_in_every_mode),
@@ -888,9 +888,9 @@ int main(void)
         TEST(a_stricter_mode_syncs_the_past_and_takes_no_promise_back),
         TEST(a_batch_under_way_when_the_mode_becomes_stricter_waits_for_its_sync),
         TEST(a_batch_waits_when_the_worker_has_no_room),
-        TEST(a_batch_fills_a_segment_to_the_last_byte_and_goes_on_in_the_next),
+        TEST(a_batch_fills_a_segment_to_the_last_byte_and_the_next_begins_a_new_one),
         TEST(a_batch_larger_than_a_segment_gets_one_of_its_own_size),
-        TEST(a_large_segment_goes_as_soon_as_nothing_in_it_is_needed),
+        TEST(a_large_segment_is_deleted_as_soon_as_nothing_in_it_is_needed),
         TEST(a_log_that_is_not_needed_becomes_one_short_segment),
         TEST(compacted_segments_are_reused_and_the_log_stays_small),
         TEST(the_log_keeps_the_files_that_it_needs_between_two_flushes),
@@ -899,17 +899,17 @@ int main(void)
         TEST(a_tail_costs_no_segment_but_the_newest),
         TEST(a_lagging_group_pins_and_frees_when_its_records_are_copied_forward),
         TEST(truncated_entries_pin_nothing),
-        TEST(old_bytes_of_a_reused_segment_never_come_back),
-        TEST(spare_files_of_a_log_that_is_gone_are_not_believed),
+        TEST(old_bytes_of_a_reused_segment_are_never_replayed),
+        TEST(spare_files_of_a_deleted_log_are_not_replayed),
         TEST(opening_again_and_again_does_not_grow_the_log),
-        TEST(a_full_disk_keeps_the_batch_and_a_retry_writes_it_whole),
+        TEST(a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it),
         TEST(partial_bytes_of_a_full_disk_are_overwritten_by_the_retry),
-        TEST(a_sync_that_was_asked_for_is_still_owed_after_a_full_disk),
+        TEST(a_requested_sync_is_still_due_after_a_full_disk),
         TEST(a_crash_while_the_disk_is_full_loses_only_what_was_not_promised),
         TEST(a_full_disk_opens_with_a_small_segment),
         TEST(a_failed_write_stops_the_log_for_ever),
         TEST(a_failed_sync_stops_the_log_for_ever),
-        TEST(a_log_that_was_begun_is_missed_and_none_is_made_in_its_place),
+        TEST(a_missing_log_is_reported_and_not_created_again),
         TEST(the_directory_that_cannot_be_made_or_read_is_a_disk_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
