@@ -4,6 +4,7 @@
 
 #include "acl/selector.h"
 
+/* Plain data: the caller describes a denied request. */
 struct acl_event {
     enum acl_denial denial;
     const char *context; /* "toplevel", "multi" or "lua"; not copied */

@@ -83,6 +83,7 @@ void acl_selector_append_channels(const struct acl_selector *selector, struct bu
  * all keys. With is_exact, the two are written differently. */
 void acl_selector_append_rules(const struct acl_selector *selector, bool is_exact, struct buf *out);
 
+/* Plain data: the caller describes the request to check. */
 struct acl_request {
     const struct command *command;
     const struct command *container; /* the container command, or NULL */

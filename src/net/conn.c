@@ -102,6 +102,17 @@ size_t conn_undelivered_bytes(const struct conn *conn)
     return conn->source.fd < 0 || ioctl(conn->source.fd, SIOCOUTQ, &size) != 0 ? 0 : (size_t)size;
 }
 
+void conn_init_closed(struct conn *conn)
+{
+    conn->source.fd = -1;
+}
+
+bool conn_watch(struct conn *conn, struct loop *loop, uint32_t what)
+{
+    conn->source.what = what;
+    return loop_add(loop, &conn->source);
+}
+
 void conn_close(struct conn *conn)
 {
     if (conn->source.fd >= 0 && conn->io->close != NULL)

@@ -47,6 +47,12 @@ struct conn {
  * that time. Options that the kernel refuses keep their values. */
 void conn_init(struct conn *conn, int fd, int kind, uint32_t keepalive_s);
 
+/* Makes a connection without a descriptor. A descriptor that it had before is not closed. */
+void conn_init_closed(struct conn *conn);
+
+/* Begins to watch the connection for the events `what`. Fails like loop_add. */
+MUST_USE bool conn_watch(struct conn *conn, struct loop *loop, uint32_t what);
+
 /* Closes the descriptor. REQUIRES: the loop no longer watches the source. Harmless if already
  * closed. */
 void conn_close(struct conn *conn);

@@ -154,9 +154,14 @@ static bool open_unix_listener(struct listeners *listeners, const struct listen_
     return true;
 }
 
-bool listeners_open(struct listeners *listeners, const struct listen_options *options)
+void listeners_init_empty(struct listeners *listeners)
 {
     *listeners = (struct listeners){.spare_fd = -1};
+}
+
+bool listeners_open(struct listeners *listeners, const struct listen_options *options)
+{
+    listeners_init_empty(listeners);
     bool has_unix = options->unix_path != NULL && options->unix_path[0] != '\0';
     size_t tcp_count = options->port == 0 ? 0 : options->address_count;
     bool is_open = tcp_count + has_unix <= LISTENERS_MAX;

@@ -48,6 +48,9 @@ struct listen_options {
     int kind;           /* net_source.kind of all listeners */
 };
 
+/* Makes an empty set, for which listeners_close is harmless. */
+void listeners_init_empty(struct listeners *listeners);
+
 /* Opens all listeners. If one of them cannot be opened, opens none, writes its address and the
  * reason to `error`, and returns false. Port 0 without a unix path opens no listeners. IPv6 sockets
  * accept only IPv6, so both families can be listed. */

@@ -351,7 +351,7 @@ static bool watch_stop_signals(struct node *node)
 static bool open_loop(struct node *node, struct buf *error)
 {
     ASSERT(node->loop == NULL);
-    node->wake.fd = -1;
+    node->wake = (struct net_source){.fd = -1};
     if (!node->options.has_threads && !node->options.has_sockets)
         return true;
     node->wake = (struct net_source){.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),

@@ -66,12 +66,11 @@ struct link *link_new(struct loop *loop, int fd, int kind, enum link_state state
     struct link *link = mem_zero(sizeof(*link));
     link->state = state;
     link->loop = fd >= 0 ? loop : NULL;
-    link->conn.source.fd = -1;
+    conn_init_closed(&link->conn);
     if (fd < 0)
         return link;
     conn_init(&link->conn, fd, kind, KEEPALIVE_S);
-    link->conn.source.what = state == LINK_CONNECTING ? NET_WRITABLE : NET_READABLE;
-    if (loop_add(loop, &link->conn.source))
+    if (conn_watch(&link->conn, loop, state == LINK_CONNECTING ? NET_WRITABLE : NET_READABLE))
         return link;
     int reason = errno;
     link->loop = NULL;

@@ -172,7 +172,8 @@ enum raft_message_kind {
     RAFT_TIMEOUT_NOW,
 };
 
-struct raft_vote { /* content of PRE_VOTE and VOTE */
+/* Plain data: the content of PRE_VOTE and VOTE. */
+struct raft_vote {
     raft_index last_index;
     raft_term last_term;
     /* The old leader requested this election (raft_transfer_leadership), so the voters do not wait
@@ -180,10 +181,12 @@ struct raft_vote { /* content of PRE_VOTE and VOTE */
     bool is_transfer;
 };
 
-struct raft_vote_answer { /* content of PRE_VOTE_ANSWER and VOTE_ANSWER */
+/* Plain data: the content of PRE_VOTE_ANSWER and VOTE_ANSWER. */
+struct raft_vote_answer {
     bool is_granted;
 };
 
+/* Plain data: the content of APPEND. */
 struct raft_append {
     raft_index prev_index; /* the entries begin at prev_index + 1 */
     raft_term prev_term;
@@ -196,7 +199,8 @@ struct raft_append {
     uint32_t change_count;
 };
 
-/* Accepted: the follower has stored all entries up to `index`, and they equal the leader's log.
+/* Plain data: the content of APPEND_ANSWER.
+ * Accepted: the follower has stored all entries up to `index`, and they equal the leader's log.
  * Refused: `index` is the prev_index that did not match, and (hint_index, hint_term) is the last
  * position at which the two logs can still match. */
 struct raft_append_answer {
@@ -211,6 +215,7 @@ struct raft_append_answer {
     uint64_t round;
 };
 
+/* Plain data: the content of HEARTBEAT. */
 struct raft_heartbeat {
     uint64_t round;
     raft_index commit;
@@ -218,6 +223,7 @@ struct raft_heartbeat {
     bool entries_lost;
 };
 
+/* Plain data: the content of HEARTBEAT_ANSWER. */
 struct raft_heartbeat_answer {
     uint64_t round; /* 0: the answer only reports a sickness, and promises nothing */
     /* Up to this index, the log of the follower equals the log of the leader. The end of this part
@@ -227,7 +233,8 @@ struct raft_heartbeat_answer {
     uint8_t sickness; /* see raft_set_sickness */
 };
 
-/* Announces a snapshot of the rows as of `index`. The follower responds with RAFT_APPEND_ANSWER
+/* Plain data: the content of INSTALL.
+ * Announces a snapshot of the rows as of `index`. The follower responds with RAFT_APPEND_ANSWER
  * once it has installed the snapshot. */
 struct raft_install {
     raft_index index;

@@ -41,7 +41,8 @@ struct server *server_new(const struct server_options *options)
     server->owner = options->owner;
     server->loop = options->loop;
     server->stopwatch.measure_us = options->measure_us;
-    server->listeners.spare_fd = server->tls_listeners.spare_fd = -1;
+    listeners_init_empty(&server->listeners);
+    listeners_init_empty(&server->tls_listeners);
     init_lists(server);
     waits_init(&server->waits);
     connections_init(&server->connections, server, options->loop);

@@ -224,7 +224,7 @@ static void close_socket(struct connection *connection)
     if (connection->link != NULL) {
         io_link_close(connection->link);
         connection->link = NULL;
-        connection->conn.source.fd = -1;
+        conn_init_closed(&connection->conn);
         return;
     }
     loop_remove(connection->connections->loop, &connection->conn.source);
@@ -514,7 +514,7 @@ struct connection *connection_new(struct connections *connections, struct conn *
                                 .has_unix_socket = conn != NULL && conn->is_unix,
                                 .has_tls = conn != NULL && conn->session != NULL};
     connection->connections = connections;
-    connection->conn.source.fd = -1;
+    conn_init_closed(&connection->conn);
     connection->is_owned = conn == NULL;
     list_init(&connection->age_link);
     list_init(&connection->soft_link);

@@ -83,8 +83,7 @@ void handshakes_begin(struct server *server, int fd)
     struct conn *conn = &handshake->conn;
     conn_init(conn, fd, SOURCE_HANDSHAKE, (uint32_t)server->config->tcp_keepalive);
     tls_begin(server->tls, conn, false);
-    conn->source.what = NET_READABLE;
-    if (!loop_add(server->loop, &conn->source)) {
+    if (!conn_watch(conn, server->loop, NET_READABLE)) {
         conn_close(conn);
         mem_free(handshake);
         admission_report_refused_connection(server,

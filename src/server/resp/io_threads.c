@@ -508,7 +508,7 @@ static bool open_event_source(struct net_source *source, struct loop *loop)
 static bool open_thread(struct io_threads *io, struct io_thread *thread)
 {
     thread->io = io;
-    thread->wake.fd = -1;
+    thread->wake = (struct net_source){.fd = -1};
     int result = pthread_mutex_init(&thread->mutex, NULL);
     ASSERT(result == 0);
     thread->loop = loop_new(EVENTS_MAX);
