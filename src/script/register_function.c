@@ -7,7 +7,6 @@ enum {
     DESCRIPTIONS_SIZE_MAX = 1 << 20, /* names and descriptions of all functions */
 };
 
-/* library.h describes this format. */
 static void append_sized_text(struct buf *out, struct bytes text)
 {
     put_u32(out, (uint32_t)text.size);
