@@ -14,7 +14,7 @@
  *     E 0x03 group:be32 ms:be64 seq:be64      -> consumer:le32 delivered:le64 times:le64   pending
  *     head := last:id added:le64 max_deleted:id first_unused:le32 groups:le32 consumers:le32
  *             pending:le64 [message_history]                id := ms:le64 seq:le64
- * stream_production.h describes the message history and its rows. */
+ * stream_history.h describes the message history and its rows. */
 #pragma once
 
 #include "types/containers/id_map.h"
@@ -209,7 +209,7 @@ bool stream_entry_is_acked(const struct value *value, struct stream_id id);
  * it was pending. */
 uint32_t stream_remove_references(struct edit *edit, struct stream_id id);
 
-/* ---- the message history: see stream_production.h ---- */
+/* ---- the message history: see stream_history.h ---- */
 
 enum {
     STREAM_IDMP_DURATION_DEFAULT = 100, /* seconds */

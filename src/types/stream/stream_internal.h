@@ -3,7 +3,7 @@
 #pragma once
 
 #include "types/stream/stream.h"
-#include "types/stream/stream_production.h"
+#include "types/stream/stream_history.h"
 
 enum { STREAM_FORM_WHOLE = 1 };
 

@@ -1,5 +1,5 @@
-/* The message history of a stream (XADD IDMP), and its rows. See stream_production.h. */
-#include "types/stream/stream_production.h"
+/* The message history of a stream (XADD IDMP), and its rows. See stream_history.h. */
+#include "types/stream/stream_history.h"
 
 #include "base/endian.h"
 #include "base/hash.h"
