@@ -1,4 +1,4 @@
-/* Frames divide the byte stream between two nodes. src/cluster defines the kinds; the grammar and a
+/* Frames divide the byte stream between two nodes. src/peers defines the kinds; the grammar and a
  * worked example are in src/net/PEER.md.
  *
  *   frame := sum:le64 size:le32 version:u8 kind:u8 0:le16 payload{size}

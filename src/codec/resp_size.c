@@ -51,7 +51,7 @@ static uint64_t count_elements(const struct head *head)
     }
 }
 
-/* Returns the size of the content behind the head, for a bulk string or verbatim string. */
+/* Returns the size of the content after the head, for a bulk string or verbatim string. */
 static uint64_t content_size(const struct head *head)
 {
     bool has_content = head->kind == '$' || head->kind == '=' || head->kind == '!';

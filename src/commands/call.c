@@ -194,7 +194,6 @@ static bool check_key_is_in_shard(struct call *c, uint64_t order)
 static struct object *find_object(struct call *c, struct bytes key, bool needs_value,
                                   uint64_t *order)
 {
-    ASSERT(c->shard.hot != NULL && c->shard.keyspace != NULL);
     struct object *object;
     int failures = 0;
     if (c->is_aborted)
@@ -397,7 +396,6 @@ void call_set_string(struct call *c, struct bytes key, struct bytes value, int64
 
 void call_write_string(struct call *c, struct bytes key, size_t offset, struct bytes bytes)
 {
-    ASSERT(offset <= STRING_SIZE_MAX && bytes.size <= STRING_SIZE_MAX - offset);
     uint64_t order;
     struct object *object = find_object(c, key, true, &order);
     if (c->is_aborted)
@@ -430,8 +428,7 @@ bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, st
     }
     if (!call_check_edit_size(c))
         return false;
-    hot_edit_begin(c->shard.hot, object, type, edit);
-    edit->order = order;
+    hot_edit_begin(c->shard.hot, order, object, type, edit);
     return true;
 }
 

@@ -96,7 +96,8 @@ enum call_thread {
     CALL_NEEDS_FIBER,   /* the command must return, and starts again on a fiber */
 };
 
-/* Functions and settings that exec/ provides to commands. */
+/* Functions and settings that exec/ provides to commands. Plain data: exec/ fills it in, and the
+ * lookups of call.c return their counts in the last four fields. */
 struct call_env {
     /* Suspends the run and reads the rows of a cold key. Returns false if the read failed; a later
      * call may succeed. */
@@ -125,7 +126,7 @@ struct call {
     const struct command_table *table; /* used by the command COMMAND; may be NULL for others */
     struct reply reply;
     int database;
-    int64_t now_ms; /* Unix time from the log; never goes backwards (L10) */
+    int64_t now_ms; /* Unix time from the log; never decreases (L10) */
     int64_t now_us;
     uint64_t random;     /* a new random number for each run */
     bool in_transaction; /* in a transaction or script, where a command must not block */
@@ -215,12 +216,12 @@ bool call_parse_timeout_ms(struct call *c, int position, int64_t *timeout_ms);
  * ends at a time that does not fit into 64 bits. */
 bool call_check_timeout(struct call *c, int64_t timeout_ms);
 
-/* A command that may take long calls this when it knows how much work is left. The unit is about a
- * microsecond: the work of changing or copying one element. Short work returns true at once. Before
- * long work, the command moves to a helper thread, so that it does not block other clients. This
- * may need another start of the command: then the result is false, and the command must return at
- * once. The command must not have replied or changed anything before. Objects that it has found
- * remain valid. */
+/* A command that may take long calls this when it has computed how much work is left. The unit is
+ * about a microsecond: the work of changing or copying one element. Short work returns true at
+ * once. Before long work, the command moves to a helper thread, so that it does not block other
+ * clients. This may need another start of the command: then the result is false, and the command
+ * must return at once. The command must not have replied or changed anything before. Objects that
+ * it has found remain valid. */
 enum { CALL_LONG_WORK = 4000 };
 enum { CALL_READS_PER_WORK = 8, CALL_BYTES_PER_WORK = 1024 };
 

@@ -3,7 +3,7 @@
 
 #include "keyspace/slot.h"
 
-/* Tells the processor to fetch the first keys of a command that uses several, so that the waits for
+/* Prefetches the first keys of a command that uses several, so that the waits for
  * memory overlap. */
 static void fetch_keys(const struct call *c)
 {
@@ -28,7 +28,7 @@ static void fetch_keys(const struct call *c)
 
 void call_run(struct call *c)
 {
-    ASSERT(c->command->function != NULL && !c->is_aborted);
+    ASSERT(!c->is_aborted);
     /* The offset at which the reply begins. It stays valid while the command is suspended; see
      * server/session/output.h. */
     size_t begin = c->reply.out->size;

@@ -12,7 +12,8 @@
  * cursor is invalid or exceeds 64 bits. */
 MUST_USE bool collection_parse_cursor(struct bytes text, uint64_t *cursor);
 
-/* The state of HSCAN, SSCAN or ZSCAN: cursor [MATCH pattern] [COUNT count] [NOVALUES|NOSCORES]. */
+/* The arguments of HSCAN, SSCAN or ZSCAN: cursor [MATCH pattern] [COUNT count] [NOVALUES|NOSCORES].
+ * Plain data: collection_scan fills it in, and the step of the type returns reply_count. */
 struct collection_scan {
     struct call *c;
     uint64_t cursor;
@@ -72,7 +73,8 @@ void collection_store_result(struct call *c, struct bytes key, struct value *val
 /* ---- random members: HRANDFIELD, SRANDMEMBER, ZRANDMEMBER ---- */
 
 /* A member of a set, a hash or a sorted set. The struct must not be copied, because `name` may
- * point into its own field `item`. */
+ * point into its own field `item`. Plain data: the functions of struct collection_type fill it in.
+ */
 struct collection_member {
     struct bytes name;
     union {
@@ -82,7 +84,8 @@ struct collection_member {
     } item;
 };
 
-/* An iterator over all members. At the beginning, all fields except value are zero. */
+/* An iterator over all members. At the beginning, all fields except value are zero. Plain data:
+ * the function `next` of struct collection_type stores its position here. */
 struct collection_walk {
     const struct value *value;
     uint64_t cursor;

@@ -161,7 +161,6 @@ const struct command_table *command_table_before_renames(const struct command_ta
 static struct command_table *copy_table(const struct command_table *table)
 {
     struct command_table *copy = command_table_new();
-    ASSERT(table->declared == NULL);
     for (size_t i = 0; i < table->count; i++)
         add_command(copy, table->rows[i].command, table->rows[i].context);
     return copy;

@@ -304,7 +304,7 @@ void hot_delete_expired_key(struct hot *hot, struct keyspace *keyspace, struct o
 /* Begins a change of a value that is not a string. object: the loaded object, or NULL for a new
  * key, which gets an empty value of this type. Until hot_edit_end, no other change or lookup is
  * allowed. */
-void hot_edit_begin(struct hot *hot, struct object *object, enum object_type type,
+void hot_edit_begin(struct hot *hot, uint64_t order, struct object *object, enum object_type type,
                     struct edit *edit);
 
 /* Ends the change: edit->value becomes the value of the object. If value_must_be_deleted returns

@@ -15,7 +15,7 @@ int64_t hot_earliest_expiry_ms(const struct object *object)
 }
 
 /* Records the state before the change in `edit`, because hot_edit_end needs the difference. */
-void hot_edit_begin(struct hot *hot, struct object *object, enum object_type type,
+void hot_edit_begin(struct hot *hot, uint64_t order, struct object *object, enum object_type type,
                     struct edit *edit)
 {
     ASSERT(hot->is_open);
@@ -35,6 +35,7 @@ void hot_edit_begin(struct hot *hot, struct object *object, enum object_type typ
         .memory_before = value_memory(value),
         .rows_size_before = value_rows_size(value),
         .due_before_ms = is_new ? 0 : hot_earliest_expiry_ms(object),
+        .order = order,
     };
 }
 
@@ -128,7 +129,7 @@ uint32_t hot_expire_elements(struct hot *hot, struct keyspace *keyspace, struct 
     const struct type *type = type_of(object->type);
     struct edit edit;
     ASSERT(type != NULL && type->expire != NULL);
-    hot_edit_begin(hot, object, (enum object_type)object->type, &edit);
+    hot_edit_begin(hot, object->order, object, (enum object_type)object->type, &edit);
     /* The value stores its earliest expiry time, which may be too early. type->expire corrects this
      * time. Such a correction counts as a change, too, because the T row contains the time. */
     int64_t due_ms = value_earliest_expiry_ms(edit.value);

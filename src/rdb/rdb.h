@@ -1,5 +1,5 @@
-/* The serialized form of values that DUMP and RESTORE exchange with Redis: those parts of the RDB
- * format that describe a value. Reading checks everything (L11). */
+/* The basic items of the RDB format of Redis: sizes, strings, numbers, listpacks and the footer of
+ * a payload. value.h combines them to values. Reading checks everything (L11). */
 #pragma once
 
 #include "base/assert.h"

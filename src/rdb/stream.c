@@ -391,7 +391,7 @@ static bool read_consumer(struct bytes *rest, uint8_t format, struct edit *edit,
         struct stream_consumer *consumer = NULL;
         if (!is_nobody) {
             consumer = stream_consumer_add(edit, group, buf_bytes(&name), (int64_t)seen_ms);
-            consumer->active_ms = (int64_t)active_ms;
+            stream_consumer_set_active(consumer, (int64_t)active_ms);
         }
         for (; is_valid && count > 0; count--) {
             struct stream_id id;

@@ -26,7 +26,7 @@ void rdb_result_free(struct rdb_result *result);
 struct value *rdb_result_take_value(struct rdb_result *result);
 
 /* Appends a value and returns its format, which the caller stores before the value. In an RDB file,
- * the key stands between the two. */
+ * the key is between the two. */
 uint8_t rdb_write_value(const struct rdb_source *source, struct buf *out);
 
 /* Reads one value of this format, and removes it from *rest. `version` is that of the payload or

@@ -75,7 +75,7 @@ struct edit {
     /* Who is notified when the edit ends. The creation of a key always notifies everybody. */
     enum edit_signals signals;
 
-    /* The fields below are private to keyspace/. */
+    /* Only keyspace/ sets the fields below. */
     struct object *object; /* NULL if the key is new */
     size_t rows_before;
     size_t memory_before;

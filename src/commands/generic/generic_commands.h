@@ -1,8 +1,10 @@
-/* The functions of generic_commands[] (generic_table.c):
+/* The functions of generic_table.c and generic_value_table.c:
  *   generic.c       existence, deletion and renaming of keys
  *   expire.c        expiry of keys
  *   copy.c          COPY and MOVE, which may use two databases
- *   object_info.c   OBJECT and its subcommands */
+ *   object_info.c   OBJECT and its subcommands
+ *   dump.c          DUMP and RESTORE
+ *   sort.c          SORT */
 #pragma once
 
 struct call;

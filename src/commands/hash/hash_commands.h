@@ -1,6 +1,7 @@
 /* The functions of hash_commands[] (hash_table.c):
  *   hash.c          fields and values
- *   hash_more.c     counters, HRANDFIELD, HSCAN
+ *   hash_number.c   HINCRBY, HINCRBYFLOAT
+ *   hash_random.c   HRANDFIELD, HSCAN
  *   hash_expire.c   fields with an expiry */
 #pragma once
 

@@ -260,7 +260,7 @@ struct stream_consumer *stream_consumer_find_or_add(struct call *c, struct bytes
 {
     struct stream_consumer *consumer = stream_consumer_find(group, name);
     if (consumer != NULL) {
-        consumer->seen_ms = c->now_ms;
+        stream_consumer_set_seen(consumer, c->now_ms);
         return consumer;
     }
     consumer = stream_consumer_add(edit, group, name, c->now_ms);

@@ -115,7 +115,7 @@ static bool claim_entry(struct call *c, struct edit *edit, struct stream_group *
     struct stream_consumer *consumer =
         stream_consumer_find_or_add(c, c->argv[1], edit, group, c->argv[3]);
     stream_pending_put(edit, group, consumer, id, xclaim->delivered_ms, times);
-    consumer->active_ms = c->now_ms;
+    stream_consumer_set_active(consumer, c->now_ms);
     return true;
 }
 
@@ -130,7 +130,7 @@ void stream_xclaim(struct call *c)
     struct stream_group *group = stream_group_find(edit.value, c->argv[2]);
     size_t mark = reply_defer(&c->reply), count = 0;
     if (xclaim.has_last && stream_id_compare(xclaim.last, group->last_id) > 0) {
-        group->last_id = xclaim.last;
+        stream_group_set_position(group, xclaim.last, group->entries_read);
         stream_group_write_row(&edit, group);
     }
     struct stream_consumer *consumer =
@@ -230,7 +230,7 @@ static void claim_found_entries(struct call *c, struct edit *edit, struct stream
         reply_claimed_entry(c, edit->value, id, id_only);
     }
     if (count > 0)
-        consumer->active_ms = c->now_ms;
+        stream_consumer_set_active(consumer, c->now_ms);
 }
 
 void stream_xautoclaim(struct call *c)

@@ -116,8 +116,7 @@ void stream_xgroup_setid(struct call *c)
         !call_edit_begin(c, c->argv[2], TYPE_STREAM, &edit))
         return;
     struct stream_group *group = stream_group_find(edit.value, c->argv[3]);
-    group->last_id = last;
-    group->entries_read = xgroup.entries_read;
+    stream_group_set_position(group, last, xgroup.entries_read);
     stream_group_write_row(&edit, group);
     edit.signals = EDIT_SIGNALS_NOBODY;
     call_edit_end(c, c->argv[2], &edit, true);

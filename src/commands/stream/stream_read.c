@@ -314,9 +314,9 @@ static void reply_stream_entries(struct call *c, const struct read *read, int in
 static void advance_group(const struct value *stream, struct stream_group *group,
                           struct stream_id id)
 {
-    group->entries_read =
+    int64_t entries_read =
         stream_entries_read_after(stream, group->last_id, group->entries_read, id);
-    group->last_id = id;
+    stream_group_set_position(group, id, entries_read);
 }
 
 /* Adds the id of a delivered entry to the buffer, with its new number of deliveries. */
@@ -391,7 +391,7 @@ static void reply_new_entries(struct call *c, struct edit *edit, struct stream_g
             stream_pending_put(edit, group, consumer, delivery.id, c->now_ms, delivery.times);
     }
     if (claimed > 0 || (unread > 0 && !read->no_ack))
-        consumer->active_ms = c->now_ms;
+        stream_consumer_set_active(consumer, c->now_ms);
     if (unread > 0)
         stream_group_write_row(edit, group);
     buf_free(&deliveries);

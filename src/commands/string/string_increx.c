@@ -106,7 +106,7 @@ static bool parse_increment(struct call *c, struct increx *increx)
 }
 
 /* Parses the options. As in Redis, an invalid increment is reported before errors in the options
- * behind it, but all other values are checked later. */
+ * after it, but all other values are checked later. */
 static bool parse_options(struct call *c, struct increx *increx)
 {
     for (int at = 2; at < c->argc; at++) {

@@ -73,7 +73,7 @@ bool value_must_be_deleted(const struct value *value)
 
 void value_encode(const struct value *value, struct buf *out)
 {
-    ASSERT(value->count > 0 || type_of_value(value)->may_be_empty);
+    ASSERT(!value_must_be_deleted(value));
     const struct type *type = type_of_value(value);
     if (value->object_id == 0) {
         type->encode_inline(value, out);

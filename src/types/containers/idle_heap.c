@@ -19,6 +19,11 @@ static int compare_items(const struct idle_item *a, const struct idle_item *b)
     return stream_id_compare(a->id, b->id);
 }
 
+void idle_heap_clear(struct idle_heap *heap)
+{
+    heap->count = 0;
+}
+
 void idle_heap_push(struct idle_heap *heap, struct idle_item item)
 {
     if (heap->count == heap->capacity) {
@@ -33,7 +38,6 @@ void idle_heap_push(struct idle_heap *heap, struct idle_item item)
 
 static void remove_first(struct idle_heap *heap)
 {
-    ASSERT(heap->count > 0);
     struct idle_item item = heap->items[--heap->count];
     size_t at = 0;
     for (size_t child; (child = 2 * at + 1) < heap->count; at = child) {

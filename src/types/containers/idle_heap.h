@@ -17,7 +17,8 @@ struct idle_heap {
     size_t count, capacity;
 };
 
-void idle_heap_free(struct idle_heap *heap); /* the heap is empty afterwards */
+void idle_heap_free(struct idle_heap *heap);  /* the heap is empty afterwards */
+void idle_heap_clear(struct idle_heap *heap); /* removes all items and keeps the memory */
 void idle_heap_push(struct idle_heap *heap, struct idle_item item);
 
 /* Removes the first item and all items that are equal to it. The heap must not be empty. */

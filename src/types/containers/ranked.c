@@ -577,13 +577,12 @@ struct ranked_cursor ranked_at(const struct ranked *ranked, uint64_t rank)
 
 struct ranked_entry ranked_get(const struct ranked_cursor *cursor)
 {
-    ASSERT(cursor->leaf != NULL && cursor->at < cursor->leaf->node.count);
+    ASSERT(cursor->at < cursor->leaf->node.count);
     return cursor->leaf->entries[cursor->at];
 }
 
 void ranked_next(struct ranked_cursor *cursor)
 {
-    ASSERT(cursor->leaf != NULL);
     if (++cursor->at < cursor->leaf->node.count)
         return;
     cursor->leaf = cursor->leaf->next;

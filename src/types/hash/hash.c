@@ -42,27 +42,24 @@ static struct hash *as_hash(const struct value *value)
     return (struct hash *)(uintptr_t)value; // NOLINT: removes const, as in strchr
 }
 
-static struct hash *hash_new(uint8_t form)
+static struct hash *hash_new(uint8_t form, uint32_t count)
 {
     struct hash *hash = mem_zero(sizeof(*hash));
-    hash->value.type = TYPE_HASH;
-    hash->value.form = form;
+    hash->value = (struct value){.count = count, .type = TYPE_HASH, .form = form};
     return hash;
 }
 
 static struct value *create(const struct type_env *env)
 {
     (void)env;
-    struct hash *hash = hash_new(FORM_PACK);
+    struct hash *hash = hash_new(FORM_PACK, 0);
     hash->pack = pack_new();
     return &hash->value;
 }
 
 static struct value *create_head(uint32_t count)
 {
-    struct hash *hash = hash_new(VALUE_FORM_HEAD);
-    hash->value.count = count;
-    return &hash->value;
+    return &hash_new(VALUE_FORM_HEAD, count)->value;
 }
 
 static bool is_packed(const struct hash *hash)
@@ -566,9 +563,8 @@ static struct value *decode_inline(struct bytes bytes, const struct type_env *en
     struct pack *pack = count == 0 ? NULL : pack_from_bytes(rest, count * stride);
     if (pack == NULL)
         return NULL;
-    struct hash *hash = hash_new(stride == 3 ? FORM_PACK_DUE : FORM_PACK);
+    struct hash *hash = hash_new(stride == 3 ? FORM_PACK_DUE : FORM_PACK, count);
     hash->pack = pack;
-    hash->value.count = count;
     if (is_valid_pack(hash)) {
         recompute_due_ms(hash);
         return &hash->value;
@@ -739,8 +735,7 @@ static bool finish_load(struct value **value, const struct type_env *env)
 static struct value *copy(const struct value *value)
 {
     const struct hash *hash = as_hash(value);
-    struct hash *twin = hash_new(hash->value.form);
-    twin->value.count = value->count;
+    struct hash *twin = hash_new(value->form, value->count);
     twin->due_ms = hash->due_ms;
     if (is_packed(hash)) {
         twin->pack = pack_copy(hash->pack);

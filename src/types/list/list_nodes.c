@@ -276,7 +276,6 @@ static int64_t order_number_before(struct list_place place)
     if (place.at > 0)
         return list_node_order_number(place.node, place.at - 1);
     const struct list_node *prev = place.node->prev;
-    ASSERT(prev != NULL);
     return list_node_order_number(prev, prev->count - 1);
 }
 

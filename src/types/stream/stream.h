@@ -167,7 +167,12 @@ struct stream_group *stream_group_add(struct edit *edit, struct bytes name, stru
                                       int64_t entries_read);
 void stream_group_remove(struct edit *edit, struct stream_group *group);
 
-/* Writes the row of the group. Call this after a change of last_id or entries_read. */
+/* Sets the id of the entry that was delivered last, and the number of entries read up to this id.
+ * It writes no row, because one command may deliver many entries. */
+void stream_group_set_position(struct stream_group *group, struct stream_id last_id,
+                               int64_t entries_read);
+
+/* Writes the row of the group. Call this after stream_group_set_position. */
 void stream_group_write_row(struct edit *edit, struct stream_group *group);
 
 struct stream_consumer *stream_consumer_find(const struct stream_group *group, struct bytes name);
@@ -177,6 +182,11 @@ struct stream_consumer *stream_consumer_add(struct edit *edit, struct stream_gro
                                             struct bytes name, int64_t now_ms);
 void stream_consumer_remove(struct edit *edit, struct stream_group *group,
                             struct stream_consumer *consumer);
+
+/* These functions set when a consumer last sent a command, and when it last got an entry.
+ * stream_consumer_write_row must follow before the edit ends. */
+void stream_consumer_set_seen(struct stream_consumer *consumer, int64_t seen_ms);
+void stream_consumer_set_active(struct stream_consumer *consumer, int64_t active_ms);
 void stream_consumer_write_row(struct edit *edit, struct stream_group *group,
                                struct stream_consumer *consumer);
 
@@ -192,7 +202,7 @@ bool stream_pending_remove(struct edit *edit, struct stream_group *group, struct
 /* Returns the pending entry with the earliest time of delivery, or NULL if there is none. Entries
  * that were deleted from the stream are left out. The first call for a group is O(n log n), and all
  * others are O(log n) on average. stream_skip_longest_idle makes the next call return the entry
- * behind this one. The entry is left out until it is delivered again, so the caller must deliver
+ * after this one. The entry is left out until it is delivered again, so the caller must deliver
  * it. */
 const struct stream_pending *stream_find_longest_idle(struct edit *edit,
                                                       struct stream_group *group);

@@ -180,6 +180,13 @@ void stream_group_remove(struct edit *edit, struct stream_group *group)
     group_free(group);
 }
 
+void stream_group_set_position(struct stream_group *group, struct stream_id last_id,
+                               int64_t entries_read)
+{
+    group->last_id = last_id;
+    group->entries_read = entries_read;
+}
+
 void stream_group_write_row(struct edit *edit, struct stream_group *group)
 {
     stream_put_group(edit, group);
@@ -240,6 +247,16 @@ void stream_consumer_remove(struct edit *edit, struct stream_group *group,
     consumer_free(consumer);
 }
 
+void stream_consumer_set_seen(struct stream_consumer *consumer, int64_t seen_ms)
+{
+    consumer->seen_ms = seen_ms;
+}
+
+void stream_consumer_set_active(struct stream_consumer *consumer, int64_t active_ms)
+{
+    consumer->active_ms = active_ms;
+}
+
 void stream_consumer_write_row(struct edit *edit, struct stream_group *group,
                                struct stream_consumer *consumer)
 {
@@ -282,7 +299,7 @@ bool stream_pending_insert(struct stream *stream, struct stream_group *group,
                            struct stream_consumer *consumer, struct stream_id id,
                            int64_t delivered_ms, uint64_t times)
 {
-    ASSERT(group != NULL && (consumer == NULL || consumer->number != 0));
+    ASSERT(consumer == NULL || consumer->number != 0);
     uint32_t number = consumer == NULL ? 0 : consumer->number;
     bool is_new;
     stream->maps_memory -= group->pending.memory;

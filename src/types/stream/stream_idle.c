@@ -18,7 +18,7 @@ static void push(struct stream *stream, struct idle_heap *heap,
 static void build_heap(struct stream *stream, const struct stream_group *group)
 {
     struct id_cursor cursor = id_map_first(&group->pending);
-    group->idle->count = 0;
+    idle_heap_clear(group->idle);
     for (const struct stream_pending *pending;
          (pending = id_map_at(&group->pending, cursor)) != NULL;
          id_map_next(&group->pending, &cursor))
@@ -82,6 +82,5 @@ const struct stream_pending *stream_find_longest_idle(struct edit *edit, struct 
 
 void stream_skip_longest_idle(struct stream_group *group)
 {
-    ASSERT(group->idle != NULL);
     idle_heap_pop(group->idle);
 }

@@ -294,7 +294,7 @@ static void begin_load(struct value **value, const struct type_env *env)
 {
     ASSERT((*value)->form == VALUE_FORM_HEAD && (*value)->object_id != 0);
     (void)env;
-    (*value)->form = STREAM_FORM_WHOLE;
+    as_stream(*value)->value.form = STREAM_FORM_WHOLE;
 }
 
 enum { PAIRS_ON_STACK = 16 };

@@ -86,7 +86,6 @@ static void move_to_fresh_pages(struct string_raw *raw)
  * caller writes the bytes after `offset`. */
 static void enlarge_value(struct string_raw *raw, size_t offset, size_t size)
 {
-    ASSERT(size <= UINT32_MAX);
     size_t gap = offset > raw->size ? offset - raw->size : 0;
     bool is_fresh = false;
     if (size > raw->capacity) {

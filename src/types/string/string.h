@@ -35,8 +35,8 @@ struct string_raw {
     /* A bitmap of the chunks that were changed in the open entry; NULL if there are none. */
     uint64_t *dirty;
     /* The last write that began beyond the end of the value filled the bytes from gap_from to
-     * gap_to - 1 with zeros. string_raw_append_changed_chunks therefore knows that they are zeros
-     * without reading them. Both fields are 0 if there was no such write in the open entry. */
+     * gap_to - 1 with zeros. string_raw_append_changed_chunks therefore need not read
+     * them. Both fields are 0 if there was no such write in the open entry. */
     uint32_t gap_from, gap_to;
 };
 
