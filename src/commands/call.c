@@ -6,6 +6,7 @@
 #include "keyspace/hot.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
+#include "types/all/types.h"
 
 enum {
     /* Maximum number of attempts to read a cold key, because a disk error may be temporary. */

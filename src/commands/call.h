@@ -17,7 +17,7 @@
 #include "codec/resp_reply.h"
 #include "commands/command.h"
 #include "keyspace/object.h"
-#include "types/all/types.h"
+#include "types/value.h"
 
 struct hot;
 struct keyspace;

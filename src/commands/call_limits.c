@@ -1,6 +1,7 @@
 /* Checks of limits: the sizes of keys, strings and log entries, and the work on the loop. See
  * call.h. */
 #include "commands/call_run.h"
+#include "types/all/types.h"
 
 bool call_check_string_size(struct call *c, uint64_t size)
 {

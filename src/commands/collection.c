@@ -5,6 +5,7 @@
 
 #include "base/glob.h"
 #include "base/number.h"
+#include "types/all/types.h"
 
 enum { SCAN_COUNT = 10, CURSOR_BITS = 48 };
 

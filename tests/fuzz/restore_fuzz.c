@@ -6,6 +6,7 @@
 #include "rdb/rdb.h"
 #include "rdb_body.h"
 #include "rdb_samples.h"
+#include "types/all/types.h"
 #include "types/value.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -42,7 +42,7 @@ static void offload_command(struct call *c)
     offload_dump_free(&dump->work);
 }
 
-static void box_add_offload_command(struct exec_box *box)
+static inline void box_add_offload_command(struct exec_box *box)
 {
     static const struct command rows[] = {
         {.name = "offload",

@@ -3,7 +3,6 @@
 
 #include "rdb/rdb.h"
 #include "rdb/value.h"
-#include "types/all/types.h"
 
 /* Reads the body as part of a payload, like RESTORE. Returns NULL if the body is invalid or a
  * string. */

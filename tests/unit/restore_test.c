@@ -12,6 +12,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "rdb/reader.h"
+#include "types/all/types.h"
 #include "rdb_body.h"
 #include "rdb_samples.h"
 

@@ -2,6 +2,7 @@
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
 #include "keyspace/hot.h"
+#include "types/all/types.h"
 
 struct copy_options {
     bool replaces;

@@ -3,6 +3,7 @@
 
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
+#include "types/all/types.h"
 
 /* ---- DUMP ---- */
 

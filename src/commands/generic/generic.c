@@ -1,6 +1,7 @@
 /* Commands on keys of any type: existence, deletion, type, renaming. */
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
+#include "types/all/types.h"
 
 /* Implements DEL and UNLINK. Both do the same, because a helper thread always frees large values
  * (keyspace/hot.h). */

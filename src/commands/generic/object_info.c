@@ -5,6 +5,7 @@
 #include "commands/generic/generic_commands.h"
 #include "commands/help.h"
 #include "keyspace/hot.h"
+#include "types/all/types.h"
 
 enum { EMBSTR_SIZE_MAX = 44 };
 

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "commands/collection.h"
 #include "commands/generic/generic_commands.h"
+#include "types/all/types.h"
 #include "types/hash/hash.h"
 #include "types/list/list.h"
 #include "types/set/set.h"

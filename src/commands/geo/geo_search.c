@@ -7,6 +7,7 @@
 #include "commands/collection.h"
 #include "commands/geo/geo.h"
 #include "commands/geo/geo_commands.h"
+#include "types/all/types.h"
 
 enum { VERTICES_PER_WORK = 200 }; /* see call_expect_work */
 

@@ -2,6 +2,7 @@
  * redis.io/docs/latest/commands/lmovem (Redis 8.10). */
 #include "commands/collection.h"
 #include "commands/list/list_commands.h"
+#include "types/all/types.h"
 #include "types/list/list.h"
 
 struct move {

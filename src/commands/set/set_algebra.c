@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "commands/collection.h"
 #include "commands/set/set_commands.h"
+#include "types/all/types.h"
 #include "types/string/hyperloglog.h"
 #include "types/set/set.h"
 

@@ -8,6 +8,7 @@
 #include "commands/collection.h"
 #include "commands/zset/zset_commands.h"
 #include "commands/zset/zset_range.h"
+#include "types/all/types.h"
 #include "types/set/set.h"
 
 enum algebra { UNION, INTERSECTION, DIFFERENCE };

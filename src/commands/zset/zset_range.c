@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "commands/collection.h"
 #include "commands/zset/zset_commands.h"
+#include "types/all/types.h"
 
 /* ---- arguments ---- */
 
