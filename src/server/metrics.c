@@ -14,7 +14,7 @@
 /* ---- clients ---- */
 
 struct client_sums {
-    uint64_t connected, blocked, tracking;
+    uint64_t connected, blocked, blocked_requests, tracking;
     int64_t clients_max;
     uint64_t input_max, output_max;
     uint64_t watching, subscribed;
@@ -66,6 +66,22 @@ static uint64_t count_distinct_hashes(struct buf *hashes)
     return different;
 }
 
+/* Returns whether a blocking command that waits at another node has a timeout. The timeout follows
+ * the option BLOCK, precedes the number of keys, or is the last argument. */
+static bool has_timeout_argument(const struct request *request)
+{
+    const struct key_spec *keys = &request->command->key_specs[0];
+    int at = keys->find == KEY_FIND_KEYNUM ? 1 : request->argc - 1;
+    for (int i = 1; keys->begin == KEY_BEGIN_KEYWORD && i + 1 < request->argc; i++) {
+        if (bytes_is_word(request->argv[i], "block")) {
+            at = i + 1;
+            break;
+        }
+    }
+    double timeout;
+    return number_parse_double(request->argv[at], &timeout) && timeout > 0;
+}
+
 static void add_client_to_sums(struct client_sums *sums, const struct session *session)
 {
     uint64_t unsent = session_unsent_size(session);
@@ -74,15 +90,21 @@ static void add_client_to_sums(struct client_sums *sums, const struct session *s
         sums->input_max = input;
     if (unsent > sums->output_max)
         sums->output_max = unsent;
-    sums->watching += !list_is_empty(&session->watches.watches);
+    sums->watching += !list_is_empty(&session->watches.watches) || session->watch != 0;
     sums->subscribed += pubsub_is_subscribed(session);
-    if (session->request_state != REQUEST_WAITING)
+    if (!session_is_blocked(session))
         return;
-    bool is_blocked = exec_is_blocked(&session->request);
-    sums->with_timeout += is_blocked ? exec_has_deadline(&session->request)
-                                     : session_is_blocked(session) && session_has_deadline(session);
-    if (is_blocked)
-        add_awaited_keys(sums, &session->request);
+    const struct request *request = &session->request;
+    bool is_forwarded = session->awaited_number != 0;
+    bool is_in_exec = session->request_state == REQUEST_WAITING && exec_is_blocked(request);
+    sums->blocked++;
+    if (is_forwarded)
+        sums->with_timeout += has_timeout_argument(request);
+    else if (session->request_state == REQUEST_WAITING)
+        sums->with_timeout +=
+            is_in_exec ? exec_has_deadline(request) : session_has_deadline(session);
+    if (is_forwarded || is_in_exec)
+        add_awaited_keys(sums, request);
 }
 
 #define AT(member) METRIC_AT(struct client_sums, member)
@@ -95,6 +117,8 @@ static const struct metric client_rows[] = {
      "Largest unsent output of a client."},
     {"blocked_clients", METRIC_GAUGE, UNIT_COUNT, AT(blocked),
      "Clients that wait in a blocking command, in WAIT, or for CLIENT PAUSE."},
+    {"blocked_requests", METRIC_GAUGE, UNIT_COUNT, AT(blocked_requests),
+     "Blocked requests that this node executes, also for clients of other nodes."},
     {"tracking_clients", METRIC_GAUGE, UNIT_COUNT, AT(tracking), "Clients with CLIENT TRACKING."},
     {"pubsub_clients", METRIC_GAUGE, UNIT_COUNT, AT(subscribed), "Clients with subscriptions."},
     {"watching_clients", METRIC_GAUGE, UNIT_COUNT, AT(watching), "Clients with watched keys."},
@@ -119,7 +143,7 @@ static void collect_clients(void *context, struct metric_output *out)
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &server->clients)
     add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
-    sums.blocked = exec_blocked_count(server->exec) + waits_count_blocked(&server->waits);
+    sums.blocked_requests = exec_blocked_count(server->exec) + waits_count_blocked(&server->waits);
     sums.key_count = count_distinct_hashes(&sums.keys);
     sums.key_on_none_count = count_distinct_hashes(&sums.keys_on_none);
     metrics_put(out, &sums);

@@ -34,7 +34,7 @@ def add(client, *entry_ids):
 def block(cluster, node, leader, client, request):
     """Sends the request through this node, and returns when it is blocked at the leader."""
     client.send(*request)
-    wait_for(lambda: cluster.info(leader)["blocked_clients"] == "1", what="the blocked client")
+    wait_for(lambda: cluster.info(leader)["blocked_requests"] == "1", what="the blocked client")
     with cluster.client(node) as other:
         other("GET", "any")  # what the leader has sent before this reply has arrived, too
 
@@ -55,7 +55,7 @@ def a_blocked_xread_misses_no_entry_while_its_node_is_isolated(_):
             with cluster.client(node, timeout=PATIENCE) as reader:
                 block(cluster, node, leader, reader, request)
                 cluster.links.isolate(node)
-                wait_for(lambda: cluster.info(leader)["blocked_clients"] == "0", what="the end")
+                wait_for(lambda: cluster.info(leader)["blocked_requests"] == "0", what="the end")
                 with cluster.client(leader) as writer:
                     add(writer, "2-0", "3-0")
                 cluster.links.heal()
@@ -95,7 +95,7 @@ def an_xread_whose_entry_was_lost_misses_no_entry_of_the_next_leader(_):
             with cluster.client(leader) as writer, cluster.client(leader) as killer:
                 number = writer("CLIENT", "ID")
                 writer.send("XADD", "stream", "9-0", "f", "v")
-                wait_for(lambda: cluster.info(leader)["blocked_clients"] == "0", what="the entry")
+                wait_for(lambda: cluster.info(leader)["blocked_requests"] == "0", what="the entry")
                 same(killer("CLIENT", "KILL", "ID", number), 1)  # XADD is not sent again
             expect_entry_of_next_leader(cluster, leader, reader)
 

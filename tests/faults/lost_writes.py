@@ -51,10 +51,10 @@ def a_blocking_request_whose_element_was_lost_can_be_unblocked(_):
                 cluster.client(leader) as pusher, cluster.client(leader) as admin:
             numbers = blocked("CLIENT", "ID"), pusher("CLIENT", "ID")
             blocked.send("BLPOP", "list", 0)
-            wait_for(lambda: cluster.info(leader)["blocked_clients"] == "1", what="the client")
+            wait_for(lambda: cluster.info(leader)["blocked_requests"] == "1", what="the client")
             cluster.links.isolate(leader)
             pusher.send("RPUSH", "list", "lost")
-            wait_for(lambda: cluster.info(leader)["blocked_clients"] == "0", what="the element")
+            wait_for(lambda: cluster.info(leader)["blocked_requests"] == "0", what="the element")
             same(admin("CLIENT", "KILL", "ID", numbers[1]), 1)  # RPUSH is not sent again
             lose_leadership(cluster, leader)
             wait_for(lambda: admin("CLIENT", "UNBLOCK", numbers[0]) == 1, PATIENCE, "the repeat")
@@ -68,13 +68,14 @@ def a_blocked_request_keeps_its_deadline_if_its_element_was_lost(_):
         leader = cluster.wait_for_leader()
         with cluster.client(leader, timeout=PATIENCE) as blocked:
             blocked.send("BLPOP", "list", timeout)
-            wait_for(lambda: cluster.info(leader)["blocked_clients"] == "1", what="the client")
+            wait_for(lambda: cluster.info(leader)["blocked_requests"] == "1", what="the client")
             time.sleep(timeout - 1)  # most of the timeout
             cluster.links.isolate(leader)
             with cluster.client(leader) as pusher, cluster.client(leader) as killer:
                 number = pusher("CLIENT", "ID")
                 pusher.send("RPUSH", "list", "lost")
-                wait_for(lambda: cluster.info(leader)["blocked_clients"] == "0", what="the element")
+                wait_for(lambda: cluster.info(leader)["blocked_requests"] == "0",
+                         what="the element")
                 same(killer("CLIENT", "KILL", "ID", number), 1)  # RPUSH is not sent again
             lose_leadership(cluster, leader)
             begin = time.monotonic()

@@ -129,7 +129,7 @@ def nothing_overtakes_a_lost_write_even_if_nobody_waits_for_its_reply(_):
         number = blocked("CLIENT", "ID")
         same(publisher("SET", "k", "old"), b"OK")
         blocked.send("WAIT", 5, 0)
-        wait_for(lambda: cluster.info(leader)["blocked_clients"] == "1", what="the client")
+        wait_for(lambda: cluster.info(leader)["blocked_requests"] == "1", what="the client")
         cluster.links.isolate(leader)
         off = ("CLIENT", "REPLY", "OFF")
         send(publisher, ("SET", "k", "new"), ("PUBLISH", "changed", "k"))

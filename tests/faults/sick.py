@@ -309,7 +309,7 @@ def the_connections_of_a_leader_with_slow_commands_do_not_count_as_silent(_):
         with cluster.client(leader, timeout=PATIENCE) as near, \
                 cluster.client(follower, timeout=PATIENCE) as far:
             far.send("BLPOP", "jobs", 0)
-            wait_for(lambda: cluster.info(leader)["blocked_clients"] == "1", PATIENCE, "BLPOP")
+            wait_for(lambda: cluster.info(leader)["blocked_requests"] == "1", PATIENCE, "BLPOP")
             for seconds in [0.3] * 6 + [1.5]:
                 assert near("INCR", "n") > 0
                 same(near("DEBUG", "SLEEP", seconds), b"OK")

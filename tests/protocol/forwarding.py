@@ -146,9 +146,9 @@ def a_blocked_client_receives_an_element_that_is_pushed_through_another_node(_):
     with nodes()[one].client() as first, nodes()[two].client() as second, \
             nodes()[leader].client() as pusher:
         first.send("BLPOP", "queue", 0)
-        wait_for(lambda: blocked_clients(leader) == 1, what="the first client to block")
+        wait_for(lambda: blocked_requests(leader) == 1, what="the first client to block")
         second.send("BLPOP", "queue", 0)
-        wait_for(lambda: blocked_clients(leader) == 2, what="the second client to block")
+        wait_for(lambda: blocked_requests(leader) == 2, what="the second client to block")
         same(pusher("RPUSH", "queue", "a", "b", "c"), 3)
         same(first.read(), [b"queue", b"a"])
         same(second.read(), [b"queue", b"b"])
@@ -197,8 +197,8 @@ def a_client_that_follows_redirects_gets_crossslot_for_keys_of_two_shards(_):
                      [b"CROSSSLOT"] * len(requests) + [b"OK", b"CROSSSLOT", b"EXECABORT"])
 
 
-def blocked_clients(number):
-    return int(nodes()[number].info("clients")["blocked_clients"])
+def blocked_requests(number):
+    return int(nodes()[number].info("clients")["blocked_requests"])
 
 
 @test(only="quoin")
@@ -214,9 +214,9 @@ def a_blocked_client_can_be_unblocked_and_killed(_):
                  what="the client to block")
         same(client.read(), b"UNBLOCKED client unblocked via CLIENT UNBLOCK")
         client.send("BLPOP", "queue", 0)
-        wait_for(lambda: blocked_clients(nodes().leader()) == 1, what="the client to block")
+        wait_for(lambda: blocked_requests(nodes().leader()) == 1, what="the client to block")
         same(admin("CLIENT", "KILL", "ID", identity), 1)
-        wait_for(lambda: blocked_clients(nodes().leader()) == 0,
+        wait_for(lambda: blocked_requests(nodes().leader()) == 0,
                  what="the leader to forget the client")
         same(admin("RPUSH", "queue", "a"), 1)
         same(admin("LPOP", "queue"), b"a")
@@ -255,8 +255,8 @@ def a_blocked_client_that_disconnects_takes_no_element(_):
     leader = nodes().leader()
     with nodes()[follower()].client() as client:
         client.send("BLPOP", "queue", 0)
-        wait_for(lambda: blocked_clients(leader) == 1, what="the client to block")
-    wait_for(lambda: blocked_clients(leader) == 0, what="the leader to forget the client")
+        wait_for(lambda: blocked_requests(leader) == 1, what="the client to block")
+    wait_for(lambda: blocked_requests(leader) == 0, what="the leader to forget the client")
 
 
 @test(only="quoin")

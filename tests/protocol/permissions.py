@@ -48,7 +48,7 @@ def block(leader, client, request):
 
 
 def blocked_count(leader):
-    return int(parse_info(leader("INFO", "clients"))["blocked_clients"])
+    return int(parse_info(leader("INFO", "clients"))["blocked_requests"])
 
 
 def expect_end(client):

@@ -6,6 +6,7 @@ Most tests run one scenario on a single node and on a follower, and compare what
 """
 
 import atexit
+import contextlib
 import os
 import re
 import sys
@@ -175,6 +176,23 @@ def slow_commands_have_the_duration_of_their_execution(_):
             slow = [entry[3][0] for entry in client("SLOWLOG", "GET") if entry[2] >= 20000]
             return b"EVAL" in slow, b"command" in [row[0] for row in client("LATENCY", "LATEST")]
     same(compare(scenario, latency_monitor_threshold=20), (True, True))
+
+
+@test(only="quoin")
+def blocked_clients_are_counted_at_their_home(_):
+    requests = [("BLPOP", "a", "b", 0), ("BLMPOP", 100, 1, "c", "LEFT"), ("WAIT", 5, 100000),
+                ("XREAD", "BLOCK", 0, "STREAMS", "d", 7), ("BLMOVE", "a", "e", "LEFT", "LEFT", 100)]
+    names = "blocked_clients clients_in_timeout_table total_blocking_keys".split()
+
+    def scenario(port):
+        with contextlib.ExitStack() as stack, Client(port) as admin:
+            for request in requests:
+                stack.enter_context(Client(port)).send(*request)
+            with Client(leader_port() if port == follower_port() else port) as executor:
+                wait_for(lambda: info_of(executor, "clients")["blocked_requests"] == "5")
+            same(nodes()[nodes().leader()].info("clients")["blocked_clients"], "0")
+            return [info_of(admin, "clients")[name] for name in names]
+    same(compare(scenario), ["5", "3", "4"])
 
 
 @test(only="quoin")

@@ -279,7 +279,6 @@ void command_stats_record(struct session *session, const struct request_record *
 {
     struct server *server = session->server;
     const struct command *command = record->stats->command;
-    server->stats.commands_us += record->busy_us;
     if (!record->is_shown && record->argc > 0 && is_shown_to_monitors(server, command))
         show_to_monitors(&(struct exec_inner){.session = session,
                                               .command = command,

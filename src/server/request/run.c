@@ -96,6 +96,7 @@ static void execute_without_shard(struct session *session, const struct command 
 static void finish_exec_request(struct session *session)
 {
     struct request *request = &session->request;
+    session->server->stats.commands_us += request->result.busy_us;
     if (request->result.redirect.reason != EXEC_REDIRECT_NONE && !request->result.is_culprit &&
         forwarding_applies(session, &request->result.redirect)) {
         forwarding_send_returned(session);
@@ -242,6 +243,7 @@ static void execute_local_command(struct session *session, const struct command 
     }
     execute_without_shard(session, command);
     request_add_busy_time(&session->request, stopwatch_lap_us(&session->server->stopwatch));
+    session->server->stats.commands_us += session->request.result.busy_us;
     if (session->wait.kind == NULL) {
         command_stats_record_request(session);
         finish_request(session, NULL, 0);

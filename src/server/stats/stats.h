@@ -42,7 +42,7 @@ struct stats {
     uint64_t connections;
     uint64_t rejected_connections;
     uint64_t commands;
-    uint64_t commands_us;   /* time that requests have taken, on any node, in microseconds */
+    uint64_t commands_us;   /* time that requests have taken in the loop thread, in microseconds */
     uint64_t reads, writes; /* successful system calls that read or write sockets */
     uint64_t threaded_reads, threaded_writes; /* the part of them that I/O threads made */
     uint64_t bytes_in;
