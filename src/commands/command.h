@@ -61,6 +61,7 @@ enum command_run {
     RUN_IN_CLUSTER = 1 << 11, /* refused if the directive cluster-enabled is no */
     RUN_CHANGES_RECORDS = 1 << 12, /* changes records of the cluster, like ACL SETUSER */
     RUN_WRAPS = 1 << 13,           /* ONCE: another command begins after ONCE_ARGUMENTS arguments */
+    RUN_FUNCTION = 1 << 14,        /* with RUN_SCRIPT: argv[1] is the name of a function (FCALL) */
     /* With RUN_LOCAL: affects only its own connection, and need not wait for its earlier writes. */
     RUN_UNORDERED = 1 << 20,
     RUN_EXTERNAL = 1 << 21, /* changes other servers, like MIGRATE */

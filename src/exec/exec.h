@@ -311,7 +311,7 @@ const char *exec_get_busy_error(const struct exec *exec);
 #define EXEC_DISCARDED "EXECABORT Transaction discarded because of: "
 
 /* exec_get_running_function describes the function of FCALL that has run for the longest time. It
- * returns false if no function runs. */
+ * returns false if no function runs. Plain data: this function fills it in. */
 struct exec_running_function {
     const struct bytes *argv; /* the arguments of FCALL */
     int argc;

@@ -183,6 +183,7 @@ bool exec_wants_flush(const struct exec *exec);
 /* DEBUG SET-ACTIVE-EXPIRE: starts or stops the background deletion of expired keys. */
 void exec_set_active_expiry(struct exec *exec, bool is_on);
 
+/* Plain data: each part of exec increments its counters. */
 struct exec_counters {
     uint64_t keyspace_hits, keyspace_misses, expired_keys;
     uint64_t expired_subkeys;    /* fields of hashes */
@@ -200,7 +201,8 @@ struct exec_counters {
 };
 struct exec_counters exec_counters(const struct exec *exec);
 
-/* How long work of exec has delayed requests, in microseconds, for the latency monitor. */
+/* How long work of exec has delayed requests, in microseconds, for the latency monitor. Plain
+ * data: the parts of exec that cause the delays add to it. */
 struct exec_delays {
     uint64_t expiry_us;   /* the loop has deleted expired keys */
     uint64_t page_out_us; /* the loop has removed values from memory */

@@ -4,15 +4,22 @@
  * Runs that still use objects are aborted first. None of their changes was proposed, so their
  * requests are redirected as if they had never run. */
 #include "base/mutants.h"
-#include "exec/request/dispatch.h"
-#include "exec/state/events.h"
-#include "exec/state/large_entry.h"
-#include "exec/run/lend.h"
-#include "exec/state/load.h"
-#include "exec/state/queue.h"
-#include "exec/request/replica.h"
 #include "exec/records/stored_scripts.h"
+#include "exec/request/dispatch.h"
+#include "exec/request/replica.h"
+#include "exec/run/culprits.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
+#include "exec/state/block.h"
+#include "exec/state/effects.h"
+#include "exec/state/events.h"
+#include "exec/state/gate.h"
+#include "exec/state/large_entry.h"
+#include "exec/state/leader.h"
+#include "exec/state/load.h"
+#include "exec/state/loan.h"
+#include "exec/state/queue.h"
+#include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 
 /* Aborts the runs that use the shard, except for a transaction of another shard that only reads
@@ -21,9 +28,9 @@
  * (key_slice_read). */
 static void abort_runs(struct exec_shard *es)
 {
-    ASSERT(es->lead_term != 0);
+    ASSERT(es->leadership.term != 0);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->runs)
+    LIST_FOR_EACH(at, after, &es->exec->parts.runs->all)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (shard_set_has(&run->shards, es->id) && !run->is_aborted && !run->is_replica)
@@ -36,48 +43,32 @@ static void abort_runs(struct exec_shard *es)
 static void readmit_waiting_requests(struct exec_shard *es)
 {
     ASSERT(!exec_has_objects_in_use(es));
-    struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->blocked)
-    {
-        struct request *request = CONTAINER_OF(at, struct request, wait.link);
-        ASSERT(request->wait.stage == STAGE_BLOCKED && request->wait.block.is_waiting);
-        if (request->wait.block.shard == es->id)
-            exec_make_request_ready(es->exec, request);
-    }
+    exec_wake_blocked_requests(es);
     exec_wake_queued_requests(es);
-}
-
-/* Records the loss, so that new requests for the shard are sent to the next leader. */
-static void note_lost_leadership(struct exec_shard *es)
-{
-    ASSERT(es->lead_term != 0 && !exec_leads(es));
-    es->lost_at_us = es->exec->now.boot_us;
-    es->exec->lost_leaderships++;
-    exec_report_all_keys_changed(es);
 }
 
 static void handle_lost_leadership(struct exec_shard *es)
 {
-    note_lost_leadership(es);
+    exec_note_lost_leadership(es);
     abort_runs(es);
     exec_abandon_loads(es, NULL);
     exec_end_aborted_run(es);
     ASSERT(!exec_has_objects_in_use(es));
     if (!NODE_MUTANT(step_down_keeps_ahead))
         hot_drop_unapplied_changes(es->hot);
-    buf_free(&es->effects);
+    exec_drop_effects(es);
     watch_drop_held_notifications(es->watches);
     ASSERT(!es->hot->is_open || NODE_MUTANT(step_down_keeps_ahead));
     if (es->id == 0)
-        stored_scripts_reload(es->exec->stored_scripts);
+        stored_scripts_reload(es->exec->parts.stored_scripts);
     readmit_waiting_requests(es);
 }
 
 /* Processes a new term in which this node leads the shard, or in which it does not (term 0). */
 static void change_leadership(struct exec_shard *es, uint64_t term)
 {
-    ASSERT(term != es->lead_term && !exec_is_lent(es));
-    if (es->lead_term != 0)
+    ASSERT(term != es->leadership.term && !exec_is_lent(es));
+    if (es->leadership.term != 0)
         handle_lost_leadership(es);
     else
         exec_restart_replica_reads(es);
@@ -85,9 +76,7 @@ static void change_leadership(struct exec_shard *es, uint64_t term)
      * watched keys therefore count as changed. */
     for (int database = 0; database < HOT_DATABASES; database++)
         watch_notify_database(es->watches, database, NULL, NULL);
-    es->lead_term = term;
-    es->is_loss_noted = false;
-    es->is_lease_checked = false;
+    exec_set_lead_term(es, term);
     if (term != 0)
         hot_set_term(es->hot, term);
     ASSERT(es->hot->is_replica == (term == 0) || NODE_MUTANT(step_down_keeps_ahead));
@@ -98,19 +87,18 @@ static void change_leadership(struct exec_shard *es, uint64_t term)
  * It also applies no entries, so a new leadership cannot begin to execute commands. */
 void exec_update_leadership(struct exec *exec, struct turn_time now)
 {
-    ASSERT(exec->env.context == NULL && now.boot_us >= exec->now.boot_us);
-    exec->now = now;
+    ASSERT(exec->env.context == NULL);
+    exec_set_time(exec, now);
     exec_count_time_of_runs(exec); /* before a lost leadership aborts them */
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
         uint64_t term = shard_lead_term(es->shard);
-        if (term == es->lead_term)
+        if (term == es->leadership.term)
             continue;
         if (!exec_is_lent(es)) {
             change_leadership(es, term);
-        } else if (es->lead_term != 0 && !es->is_loss_noted) {
-            es->is_loss_noted = true;
-            note_lost_leadership(es);
+        } else if (es->leadership.term != 0 && !es->leadership.is_loss_noted) {
+            exec_note_lost_leadership(es);
         }
     }
 }
@@ -121,7 +109,7 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
     exec_take_shard_back(es);
-    if (es->lead_term != 0)
+    if (es->leadership.term != 0)
         change_leadership(es, 0);
     ASSERT(!es->hot->is_open);
     ASSERT(index >= es->hot->released); /* The applied index never decreases (L3). */
@@ -130,7 +118,7 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
     exec_forget_large_entry(es);
     if (exec->home != NULL)
         home_handle_snapshot(exec->home, shard, index);
-    es->term_count = 0;
+    exec_forget_applied_terms(es);
     hot_replace_by_snapshot(es->hot, index, rows);
     if (!NODE_MUTANT(snapshots_invalidate_nothing))
         exec_report_all_keys_changed(es);

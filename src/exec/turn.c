@@ -1,61 +1,38 @@
 /* The phases of a turn in their order, and the functions that report whether the loop may sleep. */
 #include "base/mutants.h"
+#include "exec/background/background.h"
+#include "exec/background/defragment.h"
+#include "exec/background/memory.h"
 #include "exec/commands/record_writes.h"
 #include "exec/records/owner.h"
 #include "exec/request/admit.h"
-#include "exec/background/background.h"
+#include "exec/request/replica.h"
+#include "exec/run/run.h"
 #include "exec/state/block.h"
-#include "exec/background/defragment.h"
 #include "exec/state/events.h"
-#include "exec/background/evict.h"
+#include "exec/state/freshness.h"
 #include "exec/state/gate.h"
 #include "exec/state/large_entry.h"
-#include "exec/run/lend.h"
+#include "exec/state/leader.h"
 #include "exec/state/load.h"
-#include "exec/background/memory.h"
-#include "exec/run/offload.h"
 #include "exec/state/queue.h"
-#include "exec/request/replica.h"
-#include "exec/background/victim_search.h"
-#include "exec/run/walk.h"
+#include "exec/state/state.h"
 
 /* ---- first phase of a turn ---- */
 
-/* Updates the log time and the time for replica reads. Log time advances only on a leader whose
- * clock a quorum has confirmed (L10). */
-static void update_shard_time(struct exec_shard *es)
-{
-    struct turn_time now = es->exec->now;
-    bool may_move =
-        (exec_leads(es) && !es->exec->clock_unknown) || NODE_MUTANT(time_moves_anywhere);
-    es->now_us = may_move ? shard_advance_log_time_us(es->shard, now.boot_us, now.wall_us)
-                          : shard_log_time_us(es->shard, now.boot_us);
-    /* On a follower, log time advances only with new entries. Replica reads also need the current
-     * time, because they must hide keys that have expired since the last entry. */
-    uint64_t read_us =
-        es->exec->clock_unknown || now.wall_us < es->now_us ? es->now_us : now.wall_us;
-    es->read_us = read_us > es->read_us ? read_us : es->read_us;
-    ASSERT(es->read_us >= es->now_us);
-}
-
 void exec_begin_turn(struct exec *exec, struct turn_time now)
 {
-    ASSERT(exec->env.context == NULL && now.boot_us >= exec->now.boot_us);
-    exec->now = now;
-    exec->wake_now = false;
+    ASSERT(exec->env.context == NULL);
+    exec_set_time(exec, now);
     exec_allow_reads_now(exec);
     exec_wake_timed_out_requests(exec);
-    while (!list_is_empty(&exec->next_turn)) {
-        struct request *request = CONTAINER_OF(exec->next_turn.next, struct request, wait.link);
-        ASSERT(request->wait.run != NULL);
-        exec_make_request_ready(exec, request);
-    }
+    exec_wake_requests_of_next_turn(exec);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        update_shard_time(es);
+        exec_update_shard_time(es);
         if (!exec_is_lent(es))
             hot_set_clock(es->hot, now.boot_us);
-        es->is_lease_checked = false;
+        exec_forget_lease(es);
         if (!list_is_empty(&es->queue) && exec_should_wake_queue(es))
             exec_wake_queued_requests(es);
     }
@@ -69,16 +46,8 @@ void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     exec_execute_own_record_writes(exec);
-    record_owner_send_status(exec->record_owner);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
-        if (!exec_is_lent(es))
-            exec_start_reading_keys_for_filter(es);
-        if (es->holder != NULL || !shard_may_execute(es->shard) || exec->clock_unknown)
-            continue;
-        exec_start_reading_expired_keys(es);
-    }
-    exec_evict_in_background(exec);
+    record_owner_send_status(exec->parts.record_owner);
+    exec_continue_background_work(exec);
     worker_start_short_jobs(exec->readers);
 }
 
@@ -95,7 +64,7 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
     hot_apply_entry(es->hot, entry->index, rows);
     if (entry->key_count > 0)
         hot_drop_changed_objects(es->hot, exec_separate_key_rows(entry), entry->key_count);
-    for (int i = 0; i < HOT_KEYSPACES && !list_is_empty(&es->loads); i++) {
+    for (int i = 0; i < HOT_KEYSPACES && !list_is_empty(&es->loads.all); i++) {
         if (es->hot->databases[before[i]->database] != before[i])
             exec_abandon_loads(es, before[i]);
     }
@@ -121,7 +90,7 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     if (es->exec->tracks_changes && has_rows &&
         (is_own || !NODE_MUTANT(followers_invalidate_nothing)))
         exec_report_changes(es, entry->index, rows);
-    if (es->events.size > 0)
+    if (es->events.queue.size > 0)
         exec_publish_events(es, entry);
     buf_free(&copy);
 }
@@ -144,11 +113,11 @@ static void apply_entries(struct exec_shard *es)
         is_done = exec_remove_deleted_keys(es);
     }
     if (!is_done || hot_has_applied_changes(es->hot))
-        es->exec->wake_now = true;
+        exec_wake_now(es->exec);
     /* Entries of other leaders may contain a later time than the clock of this node. This node may
      * start to serve the shard in this turn, so it needs that time. */
     if (has_foreign && !NODE_MUTANT(time_is_old))
-        update_shard_time(es);
+        exec_update_shard_time(es);
 }
 
 void exec_apply_entries(struct exec *exec)
@@ -162,11 +131,11 @@ void exec_apply_entries(struct exec *exec)
         apply_entries(es);
         ASSERT(es->hot->released == shard_applied_index(es->shard));
         bool has_applied = es->hot->released > before;
-        if (has_applied && before < es->announced_index)
+        if (has_applied && before < es->effects.announced_index)
             exec_announce_commit(exec, id);
-        if (es->has_deferred || (has_applied && !exec_leads(es)))
+        if (es->freshness.has_deferred || (has_applied && !exec_leads(es)))
             exec_wake_queued_requests(es); /* Replica reads wait until these entries are applied. */
-        es->has_deferred = false;
+        freshness_set_deferred(&es->freshness, false);
     }
 }
 
@@ -188,18 +157,18 @@ bool exec_has_work(const struct exec *exec)
         if (exec->shards[id].holder == NULL && waiters_has_woken(exec->shards[id].waiters))
             return true;
     }
-    return !list_is_empty(&exec->ready) || !list_is_empty(&exec->finished) || exec->wake_now ||
-           record_owner_has_work(exec->record_owner);
+    return !list_is_empty(&exec->queues.ready) || !list_is_empty(&exec->queues.finished) ||
+           exec->queues.wake_now || record_owner_has_work(exec->parts.record_owner);
 }
 
 bool exec_resumes_run_next_turn(const struct exec *exec)
 {
-    return !list_is_empty(&exec->next_turn);
+    return !list_is_empty(&exec->queues.next_turn);
 }
 
 bool exec_wants_flush(const struct exec *exec)
 {
-    return exec->wants_flush;
+    return exec->parts.runs->wants_flush;
 }
 
 /* Called before the process ends. If it returns true, all accepted changes are in the row
@@ -213,8 +182,8 @@ bool exec_is_idle(const struct exec *exec)
             !exec_leads(es) || shard_applied_index(es->shard) == shard_last_index(es->shard);
         if (es->holder != NULL && es->holder->request->result.is_culprit)
             continue; /* This request may never end. */
-        if (es->holder != NULL || !list_is_empty(&es->loads) || es->hot->is_open || !is_applied)
+        if (es->holder != NULL || !list_is_empty(&es->loads.all) || es->hot->is_open || !is_applied)
             return false;
     }
-    return list_is_empty(&exec->ready) && list_is_empty(&exec->finished);
+    return list_is_empty(&exec->queues.ready) && list_is_empty(&exec->queues.finished);
 }

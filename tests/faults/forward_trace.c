@@ -40,6 +40,7 @@
 #include "base/mutants.h"
 #include "base/number.h"
 #include "base/steps.h"
+#include "exec/run/outcome.h"
 #include "exec/state/effects.h"
 #include "exec/request/route.h"
 #include "forward/effect.h"
@@ -342,12 +343,12 @@ static bool has_effect(const struct exec_shard *es, const struct request *reques
 static void tell_effect(const struct exec_shard *es, const struct request *request, size_t before)
 {
     const struct exec_origin *origin = request->origin;
-    struct bytes rows = bytes_of(es->effects.data + before, es->effects.size - before);
+    struct bytes rows = bytes_of(es->effects.rows.data + before, es->effects.rows.size - before);
     struct effect effect;
     const char *comma = "";
     tell("{'e':'effect','l':%llu,'h':%llu,'r':'%llu','s':%u,'n':%llu,'t':%llu,'i':%llu,'with':[",
          U(es->exec->home->options.node), U(origin->home), U(origin->run), es->id,
-         U(origin->number), U(es->lead_term), U(es->hot->open_index));
+         U(origin->number), U(es->leadership.term), U(es->hot->open_index));
     while (rows.size > 0 && effect_next_row(&rows, &effect)) {
         if ((effect.flags & EFFECT_IS_NONE) == 0)
             continue;
@@ -357,12 +358,13 @@ static void tell_effect(const struct exec_shard *es, const struct request *reque
     tell("]}\n");
 }
 
-REPLACED(void, exec_record_effect, struct exec_shard *es, struct request *request, uint64_t index)
+REPLACED(void, exec_record_effect, struct exec_shard *es, struct request *request, uint64_t index,
+         struct effect_facts facts)
 {
     bool has_changed = has_effect(es, request, index);
-    size_t before = es->effects.size;
-    __real_exec_record_effect(es, request, index);
-    if (has_changed || es->effects.size > before) /* Published messages are an effect, too. */
+    size_t before = es->effects.rows.size;
+    __real_exec_record_effect(es, request, index, facts);
+    if (has_changed || es->effects.rows.size > before) /* Published messages are an effect, too. */
         tell_effect(es, request, before);
 }
 
@@ -370,9 +372,9 @@ REPLACED(void, exec_record_effect_of_run, struct run *run)
 {
     struct exec_shard *es = run->shard;
     bool has_changed = has_effect(es, run->request, es->hot->open_index);
-    size_t before = es->effects.size;
+    size_t before = es->effects.rows.size;
     __real_exec_record_effect_of_run(run);
-    if (has_changed || es->effects.size > before)
+    if (has_changed || es->effects.rows.size > before)
         tell_effect(es, run->request, before);
 }
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "steps/box.h"
 
 enum {

@@ -17,7 +17,7 @@
 #include "commands/generic/generic_commands.h"
 #include "commands/string/string_commands.h"
 #include "exec/executor.h"
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "collect.h"
 #include "keyspace/head_row.h"
 #include "kv_memory.h"

@@ -3,6 +3,7 @@
 #include "exec_pair.h"
 #include "exec_rival.h"
 
+#include "exec/run/run.h"
 #include "keyspace/records.h"
 
 #define MOVED "-MOVED 0 leader:1\r\n"
@@ -162,7 +163,7 @@ static void transactions_over_all_shards_run_one_after_the_other(void **state)
     f->box.holds_readers = true;
     begin_transaction(f, &f->a, "GET {a}k\nKEYS *");
     begin_transaction(f, &f->b, "GET {c}k\nKEYS *");
-    assert_ptr_equal(f->box.exec->spanning, f->a.request.wait.run);
+    assert_ptr_equal(f->box.exec->parts.runs->spanning, f->a.request.wait.run);
     assert_null(f->b.request.wait.run);
     assert_memory_equal(end_transaction(f, &f->a), "*2\r\n$1\r\nv\r\n*", 12);
     assert_memory_equal(end_transaction(f, &f->b), "*2\r\n$1\r\nv\r\n*", 12);

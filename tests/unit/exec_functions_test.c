@@ -3,6 +3,7 @@
 #include "exec_rival.h"
 
 #include "codec/fields.h"
+#include "exec/run/run.h"
 #include "keyspace/records.h"
 
 /* LIBRARY name code: adds or replaces a library. The code contains no blanks. */

@@ -160,9 +160,9 @@ static enum exec_gate_state after_leaders(uint32_t changes)
 static void gates_look_back_over_so_many_changes_of_leadership_and_no_more(void **state)
 {
     (void)state;
-    assert_int_equal(after_leaders(EXEC_TERM_RUNS - 2), EXEC_GATE_OPEN);
-    assert_int_equal(after_leaders(EXEC_TERM_RUNS - 1), EXEC_GATE_OPEN);
-    assert_int_equal(after_leaders(EXEC_TERM_RUNS), EXEC_GATE_UNKNOWN);
+    assert_int_equal(after_leaders(EXEC_TERM_RANGES - 2), EXEC_GATE_OPEN);
+    assert_int_equal(after_leaders(EXEC_TERM_RANGES - 1), EXEC_GATE_OPEN);
+    assert_int_equal(after_leaders(EXEC_TERM_RANGES), EXEC_GATE_UNKNOWN);
 }
 
 static void a_gate_below_an_install_is_unknown(void **state)

@@ -3,7 +3,7 @@
 #include "exec_box.h"
 
 #include "base/mem.h"
-#include "exec/run/lend.h"
+#include "exec/state/loan.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 
@@ -78,7 +78,7 @@ static void finish(struct fixture *f)
 /* Simulates the end of a leadership. */
 static void lose_the_lead(struct fixture *f)
 {
-    f->es->lead_term = UINT64_MAX;
+    f->es->leadership.term = UINT64_MAX;
     f->hot->object_prefix = 0; /* the same term begins again */
     box_turn(&f->box);
 }
@@ -124,17 +124,17 @@ static void waiting_results_do_not_delay_the_reads_of_other_shards(void **state)
     box_turns(&f->box, 10);
     f->box.holds_readers = true;
     send(f, &f->b, "GET {1}cold");
-    assert_int_equal(f->box.exec->reads_in_progress, 1);
+    assert_int_equal(f->box.exec->loader.reads_in_progress, 1);
     start(f, "COPY {1}big {1}copy");
     assert_true(worker_run_oldest_job(f->box.readers));
     box_turn(&f->box);
     assert_true(exec_is_lent(f->es));
     assert_false(f->b.is_done);
-    assert_int_equal(f->box.exec->reads_in_progress, 0);
+    assert_int_equal(f->box.exec->loader.reads_in_progress, 0);
     finish(f);
     box_wait(&f->box, &f->b);
     assert_string_equal(box_reply(&f->b), "$1\r\nv\r\n");
-    assert_int_equal(f->box.exec->reads_in_progress, 0);
+    assert_int_equal(f->box.exec->loader.reads_in_progress, 0);
     fixture_free(f);
 }
 
@@ -168,7 +168,7 @@ static void a_lost_leadership_discards_a_long_command_when_it_ends(void **state)
     assert_true(exec_is_lent(f->es));
     assert_false(f->a.is_done);
     finish(f);
-    assert_int_not_equal(f->es->lead_term, UINT64_MAX);
+    assert_int_not_equal(f->es->leadership.term, UINT64_MAX);
     assert_int_equal(f->a.out.data[0], '-');
     f->box.holds_readers = false;
     box_serve(&f->box);
@@ -340,7 +340,7 @@ static void an_aborted_transaction_does_not_read_a_lent_shard(void **state)
     assert_true(worker_run_oldest_job(f->box.readers)); /* KEYS has read the first shard. */
     box_turns(&f->box, 3);
     assert_false(f->b.is_done);
-    first->lead_term = UINT64_MAX;
+    first->leadership.term = UINT64_MAX;
     first->hot->object_prefix = 0;
     box_turns(&f->box, 3);
     assert_true(f->b.is_done);

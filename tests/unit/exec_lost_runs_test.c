@@ -5,6 +5,9 @@
 
 #include "codec/row_key.h"
 
+#include "exec/run/run.h"
+#include "exec/state/entry.h"
+
 /* ---- runs that are suspended in the middle ---- */
 
 static const char *const MOVED_0 = "-MOVED 0 host:7003\r\n";
@@ -309,7 +312,7 @@ static void walks_of_a_lost_shard_are_sent_away(void **state)
         box_turns(&f->box, 10);
         assert_string_equal(box_reply(&f->a), MOVED_0);
         assert_int_equal(shard_last_index(shard_of(f, 0)), last + 1);
-        assert_true(list_is_empty(&f->box.exec->runs));
+        assert_true(list_is_empty(&f->box.exec->parts.runs->all));
         fixture_free(f);
     }
 }

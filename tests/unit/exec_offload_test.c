@@ -3,7 +3,8 @@
 #include "offload_command.h"
 
 #include "base/mem.h"
-#include "exec/internal.h"
+#include "exec/run/offload.h"
+#include "exec/state/state.h"
 
 enum { BIG = 3 << 20 };
 
@@ -45,17 +46,17 @@ static void start_offload(struct fixture *f)
     send(f, &f->a, "OFFLOAD big");
     box_turns(&f->box, 5);
     assert_false(f->a.is_done);
-    assert_int_equal(f->box.exec->shards[0].offload_count, 1);
+    assert_int_equal(exec_count_offloads(&f->box.exec->shards[0]), 1);
 }
 
 /* Simulates the end of a leadership: changes that are not applied are dropped, and runs are
  * aborted. */
 static void lose_leadership(struct fixture *f)
 {
-    f->box.exec->shards[0].lead_term = UINT64_MAX;
+    f->box.exec->shards[0].leadership.term = UINT64_MAX;
     f->box.exec->shards[0].hot->object_prefix = 0; /* the same term begins again */
     box_turn(&f->box);
-    assert_int_not_equal(f->box.exec->shards[0].lead_term, UINT64_MAX);
+    assert_int_not_equal(f->box.exec->shards[0].leadership.term, UINT64_MAX);
 }
 
 static void a_small_dump_needs_no_helper_thread(void **state)
@@ -134,11 +135,11 @@ static void an_offloaded_value_is_not_freed_when_leadership_is_lost(void **state
     assert_null(es->holder);
     assert_string_equal(box_call(&f->box, &f->b, "SET big other"), "+OK\r\n");
     box_turns(&f->box, 5);
-    assert_int_equal(es->offload_count, 1);
+    assert_int_equal(exec_count_offloads(es), 1);
     assert_true(es->hot->garbage.raws.size > 0);
     f->box.holds_readers = false; /* The helper thread now reads the value. */
     box_turns(&f->box, 5);
-    assert_int_equal(es->offload_count, 0);
+    assert_int_equal(exec_count_offloads(es), 0);
     assert_int_equal(es->hot->garbage.raws.size, 0);
     fixture_free(f);
 }
@@ -154,7 +155,7 @@ static void an_offloaded_key_leaves_memory_when_its_run_is_aborted(void **state)
     start_offload(f);
     assert_int_equal(hot->databases[0]->table.count, 1);
     lose_leadership(f);
-    assert_int_equal(f->box.exec->shards[0].offload_count, 1);
+    assert_int_equal(exec_count_offloads(&f->box.exec->shards[0]), 1);
     assert_int_equal(hot->databases[0]->table.count, 0);
     hot_check_invariants(hot);
     f->box.holds_readers = false;
@@ -194,8 +195,8 @@ static void finished_offloads_are_freed_when_the_process_ends(void **state)
     start_offload(f);
     worker_free(f->box.readers);
     exec_abandon_runs(f->box.exec);
-    assert_true(list_is_empty(&f->box.exec->runs));
-    assert_false(list_is_empty(&f->box.exec->offloads)); /* exec_free frees it */
+    assert_true(list_is_empty(&f->box.exec->parts.runs->all));
+    assert_false(list_is_empty(&f->box.exec->parts.runs->offloads)); /* exec_free frees it */
     f->box.exec->readers = f->box.readers = worker_new_manual(64);
     fixture_free(f);
 }

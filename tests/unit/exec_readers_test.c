@@ -3,7 +3,8 @@
 #include "exec_rival.h"
 #include "offload_command.h"
 
-#include "exec/internal.h"
+#include "exec/run/offload.h"
+#include "exec/state/state.h"
 
 enum { KEYS = 200, BIG = 3 << 20 };
 
@@ -60,7 +61,7 @@ static void an_offload_waits_for_a_place(void **state)
     send(f, &f->b, "OFFLOAD big");
     box_turns(&f->box, 5);
     assert_false(f->b.is_done);
-    assert_int_equal(f->box.exec->shards[0].offload_count, 0);
+    assert_int_equal(exec_count_offloads(&f->box.exec->shards[0]), 0);
     let_go(f);
     box_wait(&f->box, &f->b);
     assert_int_equal(f->b.out.data[0], '$');
@@ -76,7 +77,7 @@ static void an_offload_that_waits_for_a_place_ends_with_the_leadership(void **st
     lose(f, 0);
     assert_non_null(strstr(box_reply(&f->a), "MOVED"));
     assert_non_null(strstr(box_reply(&f->b), "MOVED"));
-    assert_true(list_is_empty(&f->box.exec->offloads));
+    assert_true(list_is_empty(&f->box.exec->parts.runs->offloads));
     exec_set_leader(f->box.exec, 0, "");
     win(f);
     f->box.holds_readers = false;

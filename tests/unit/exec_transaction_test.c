@@ -2,7 +2,8 @@
  * and routing. */
 #include "exec_box.h"
 
-#include "exec/internal.h"
+#include "exec/state/entry.h"
+#include "exec/state/state.h"
 
 #include "base/mem.h"
 

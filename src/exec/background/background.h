@@ -1,12 +1,42 @@
-/* Background reads of a shard: keys that are due to expire (expiry.c), and the keys for a new key
- * filter (filter_scan.c). At most one read of each kind runs per shard. */
+/* The state of the work that no request waits for: expiry, eviction, key filters, paging out and
+ * defragmentation. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
-/* These functions start the next background read of the shard if one is due. */
-void exec_start_reading_expired_keys(struct exec_shard *es);
-void exec_start_reading_keys_for_filter(struct exec_shard *es);
+/* A pass over all objects that moves some of them (defragment.c). */
+struct defragmentation {
+    bool is_active;
+    uint32_t shard;
+    int database;
+    uint64_t cursor;
+    uint64_t continued_us; /* time of the last step, in microseconds since boot */
+    uint64_t objects_per_ms;
+};
 
-void exec_free_expiry_scan(struct exec_shard *es);
-void exec_free_filter_scan(struct exec_shard *es);
+/* The part of one shard. Each pointer is NULL until its component is first used. */
+struct shard_background {
+    struct expiry_scan *expiry;
+    struct filter_scan *filter;
+    struct victim_search *victim_search;
+    struct eviction *eviction;
+    bool is_full; /* The data have reached their limit, and the policy permits no eviction. */
+};
+
+struct background {
+    struct shard_background *shards;
+    struct defragmentation defragmentation;
+    uint64_t reserved_memory; /* see exec_reserve_memory */
+    bool expires_actively;
+};
+
+static inline struct shard_background *background_of(const struct exec_shard *es)
+{
+    return &es->exec->parts.background->shards[es->id];
+}
+
+struct background *background_new(uint32_t shard_count);
+void exec_free_background(struct exec *exec); /* No read may be active. */
+
+/* Starts the reads that are due, and evicts keys. To be called after the requests of a turn. */
+void exec_continue_background_work(struct exec *exec);

@@ -1,5 +1,9 @@
 #include "exec/background/defragment.h"
 
+#include "exec/background/background.h"
+#include "exec/run/offload.h"
+#include "exec/state/state.h"
+
 enum {
     /* Examining an object takes about half a microsecond, so a pass uses a tenth of the processor
      * time. */
@@ -10,9 +14,9 @@ enum {
 
 void exec_begin_defragmentation(struct exec *exec, bool is_urgent)
 {
-    if (exec->defragmentation.is_active)
+    if (exec->parts.background->defragmentation.is_active)
         return;
-    exec->defragmentation =
+    exec->parts.background->defragmentation =
         (struct defragmentation){.is_active = true,
                                  .continued_us = exec->now.boot_us,
                                  .objects_per_ms = is_urgent ? URGENT_PER_MS : OBJECTS_PER_MS};
@@ -20,13 +24,13 @@ void exec_begin_defragmentation(struct exec *exec, bool is_urgent)
 
 bool exec_is_defragmenting(const struct exec *exec)
 {
-    return exec->defragmentation.is_active;
+    return exec->parts.background->defragmentation.is_active;
 }
 
 /* Moves on to the next database, and after the last one to the next shard. */
 static void end_database(struct exec *exec)
 {
-    struct defragmentation *pass = &exec->defragmentation;
+    struct defragmentation *pass = &exec->parts.background->defragmentation;
     pass->cursor = 0;
     pass->database = (pass->database + 1) % HOT_KEYSPACES;
     pass->shard += pass->database == 0;
@@ -35,7 +39,7 @@ static void end_database(struct exec *exec)
 
 void exec_continue_defragmentation(struct exec *exec)
 {
-    struct defragmentation *pass = &exec->defragmentation;
+    struct defragmentation *pass = &exec->parts.background->defragmentation;
     uint64_t left = (exec->now.boot_us - pass->continued_us) / 1000 * pass->objects_per_ms;
     if (!pass->is_active || left == 0)
         return;
@@ -44,7 +48,7 @@ void exec_continue_defragmentation(struct exec *exec)
     while (pass->is_active && left > 0) {
         struct exec_shard *es = &exec->shards[pass->shard];
         /* A suspended run or a helper thread may have pointers to objects or values. */
-        if (es->holder != NULL || es->offload_count > 0)
+        if (es->holder != NULL || exec_count_offloads(es) > 0)
             return;
         struct keyspace *keyspace = es->hot->databases[pass->database];
         uint64_t count = left < keyspace->table.count ? left : keyspace->table.count;

@@ -2,11 +2,15 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
-#include "exec/request/admit.h"
+#include "exec/background/background.h"
+#include "exec/background/victim_search.h"
+#include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
-#include "exec/run/lend.h"
-#include "exec/background/victim_search.h"
+#include "exec/state/leader.h"
+#include "exec/state/loan.h"
+#include "exec/state/queue.h"
+#include "exec/state/state.h"
 
 enum {
     EVICTIONS_PER_TURN = 4000, /* of all shards together; about 10 ms */
@@ -48,15 +52,15 @@ struct eviction {
 
 static struct eviction *get_eviction(struct exec_shard *es)
 {
-    if (es->eviction == NULL)
-        es->eviction = mem_zero(sizeof(*es->eviction));
-    if (es->eviction->lead_term != es->lead_term)
-        *es->eviction = (struct eviction){.lead_term = es->lead_term};
-    if (es->eviction->turn_us != es->exec->now.boot_us) {
-        es->eviction->turn_us = es->exec->now.boot_us;
-        es->eviction->left = EVICTIONS_PER_TURN / es->exec->shard_count + 1;
+    if (background_of(es)->eviction == NULL)
+        background_of(es)->eviction = mem_zero(sizeof(*background_of(es)->eviction));
+    if (background_of(es)->eviction->lead_term != es->leadership.term)
+        *background_of(es)->eviction = (struct eviction){.lead_term = es->leadership.term};
+    if (background_of(es)->eviction->turn_us != es->exec->now.boot_us) {
+        background_of(es)->eviction->turn_us = es->exec->now.boot_us;
+        background_of(es)->eviction->left = EVICTIONS_PER_TURN / es->exec->shard_count + 1;
     }
-    return es->eviction;
+    return background_of(es)->eviction;
 }
 
 /* ---- measuring ---- */
@@ -64,9 +68,9 @@ static struct eviction *get_eviction(struct exec_shard *es)
 /* Returns the memory of the tombstones that evictions have left. */
 static uint64_t tombstone_memory(const struct exec_shard *es)
 {
-    const struct eviction *eviction = es->eviction;
-    uint64_t applied = es->hot->released;
-    if (eviction == NULL || eviction->lead_term != es->lead_term)
+    const struct eviction *eviction = background_of(es)->eviction;
+    uint64_t applied = shard_applied_index(es->shard);
+    if (eviction == NULL || eviction->lead_term != es->leadership.term)
         return 0;
     return (eviction->older.index > applied ? eviction->older.bytes : 0) +
            (eviction->newer.index > applied ? eviction->newer.bytes : 0);
@@ -81,31 +85,28 @@ uint64_t exec_token_memory_max(const struct exec_shard *es)
 {
     if (NODE_MUTANT(tokens_take_all_memory))
         return UINT64_MAX;
-    uint64_t share = es->hot->is_only_copy ? TOKEN_SHARE_WITHOUT_ROWS : TOKEN_SHARE;
+    uint64_t share = es->exec->is_memory_only ? TOKEN_SHARE_WITHOUT_ROWS : TOKEN_SHARE;
     return es->exec->limits.memory_max / share / es->exec->shard_count;
 }
 
-uint64_t exec_memory_of_shard_after_evictions(const struct exec_shard *es)
+static uint64_t memory_after_evictions(const struct exec_shard *es)
 {
-    if (exec_is_lent(es))
-        return exec_lent_figures(es)->memory_after_evictions;
-    uint64_t surplus = difference(hot_token_memory(es->hot), exec_token_memory_max(es));
-    return difference(hot_memory(es->hot) - surplus, tombstone_memory(es));
+    struct shard_memory memory = exec_memory_of_shard(es);
+    uint64_t surplus = difference(memory.tokens, exec_token_memory_max(es));
+    return difference(memory.all - surplus, tombstone_memory(es));
 }
 
 static uint64_t data_of_shard(const struct exec_shard *es)
 {
-    if (exec_is_lent(es))
-        return exec_lent_figures(es)->data;
-    const struct eviction *eviction = es->eviction;
-    bool has_open = eviction != NULL && eviction->lead_term == es->lead_term && es->hot->is_open &&
-                    eviction->open.index == es->hot->open_index;
-    return difference(hot_data_size(es->hot), has_open ? eviction->open.bytes : 0);
+    const struct eviction *eviction = background_of(es)->eviction;
+    bool has_open = eviction != NULL && eviction->lead_term == es->leadership.term &&
+                    exec_is_entry_open(es, eviction->open.index);
+    return difference(exec_data_size_of_shard(es), has_open ? eviction->open.bytes : 0);
 }
 
 uint64_t exec_memory_after_evictions(const struct exec *exec)
 {
-    return exec_sum_of_shards(exec, exec_memory_of_shard_after_evictions);
+    return exec_sum_of_shards(exec, memory_after_evictions);
 }
 
 /* The bytes of all shards together. They are measured once for several shards: otherwise the time
@@ -162,7 +163,7 @@ static struct excess find_excess(const struct exec_shard *es, const struct usage
         return excess;
     excess.data = find_share(data_of_shard(es), usage->data, difference(limits->data_max, reserve));
     if (limits->evicts_from_memory)
-        excess.memory = find_share(exec_memory_of_shard_after_evictions(es), usage->memory,
+        excess.memory = find_share(memory_after_evictions(es), usage->memory,
                                    difference(limits->memory_max, reserve));
     return excess;
 }
@@ -192,7 +193,7 @@ void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct 
 {
     ASSERT(exec_leads(es) && object_is_present(object));
     ASSERT(keyspace->database != HOT_TOKENS || NODE_MUTANT(tokens_are_evicted)); /* L8 */
-    es->exec->counters.evicted_keys++;
+    counters_of(es->exec)->evicted_keys++;
     exec_open_entry(es);
     struct eviction *eviction = get_eviction(es);
     if (eviction->open.index != es->hot->open_index)
@@ -291,7 +292,7 @@ static bool has_checked_room(const struct exec_shard *es, const struct eviction 
 static bool may_evict_now(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
-    return exec_may_change_shard(es) && exec->refusal == NULL && !exec->env.keeps_expired &&
+    return exec_may_change_shard(es) && exec->refusal.error == NULL && !exec->env.keeps_expired &&
            shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
 }
 
@@ -322,14 +323,15 @@ enum exec_room exec_make_room(struct exec_shard *es)
     uint64_t reserve = part_of_limit(es->exec, RESERVE_SHARE, RESERVE_MAX);
     struct usage usage = measure_usage(es->exec);
     struct excess excess = find_excess(es, &usage, 0);
-    es->is_full = is_over(excess) && !evict_some(es, excess, reserve) &&
-                  !evict_from_other_shards(es, &usage, reserve);
-    if (es->is_full)
+    background_of(es)->is_full = is_over(excess) && !evict_some(es, excess, reserve) &&
+                                 !evict_from_other_shards(es, &usage, reserve);
+    if (background_of(es)->is_full)
         return ROOM_NONE;
     if (is_over(excess)) {
         usage = measure_usage(es->exec);
         if (is_over(find_excess(es, &usage, 0))) {
-            es->exec->wake_now |= eviction->left == 0;
+            if (eviction->left == 0)
+                exec_wake_now(es->exec);
             return ROOM_AWAITED;
         }
     }
@@ -348,8 +350,9 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
     uint64_t reserve = searches ? part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX) : 0;
     struct excess excess = find_excess(es, usage, reserve);
     bool has_reached_limit = is_over(find_excess(es, usage, 0));
-    es->is_full = is_over(excess) && !evict_some(es, excess, 0) && has_reached_limit;
-    exec->wake_now |= is_over(excess) && get_eviction(es)->left == 0;
+    background_of(es)->is_full = is_over(excess) && !evict_some(es, excess, 0) && has_reached_limit;
+    if (is_over(excess) && get_eviction(es)->left == 0)
+        exec_wake_now(exec);
 }
 
 void exec_evict_in_background(struct exec *exec)
@@ -357,7 +360,7 @@ void exec_evict_in_background(struct exec *exec)
     bool has_limit = exec->limits.data_max > 0;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        es->is_full &= has_limit;
+        background_of(es)->is_full &= has_limit;
         if (has_limit && may_evict_now(es))
             exec_evict_found_victims(es);
     }
@@ -368,16 +371,21 @@ void exec_evict_in_background(struct exec *exec)
     bool is_near_limit = exceeds_limits(exec, &usage, reserve_max);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        es->is_full &= is_near_limit;
+        background_of(es)->is_full &= is_near_limit;
         if (is_near_limit && may_evict_now(es))
             keep_room(es, &usage);
     }
 }
 
+bool exec_shard_is_full(const struct exec_shard *es)
+{
+    return background_of(es)->is_full;
+}
+
 bool exec_is_full(const struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        if (exec->shards[id].is_full && exec_leads(&exec->shards[id]))
+        if (background_of(&exec->shards[id])->is_full && exec_leads(&exec->shards[id]))
             return true;
     }
     return false;
@@ -386,6 +394,6 @@ bool exec_is_full(const struct exec *exec)
 void exec_free_eviction(struct exec_shard *es)
 {
     exec_free_victim_search(es);
-    mem_free(es->eviction);
-    es->eviction = NULL;
+    mem_free(background_of(es)->eviction);
+    background_of(es)->eviction = NULL;
 }

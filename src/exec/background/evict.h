@@ -13,7 +13,7 @@
  * memory must first be found and loaded (victim_search.c), so requests may have to wait. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
 enum exec_room {
     ROOM_FREE,
@@ -29,6 +29,9 @@ enum exec_room exec_make_room(struct exec_shard *es);
  * found in LevelDB. */
 void exec_evict_in_background(struct exec *exec);
 
+/* Returns whether the data have reached their limit, and the policy permits no eviction. */
+bool exec_shard_is_full(const struct exec_shard *es);
+
 /* Deletes a key in memory. */
 void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object);
 
@@ -39,8 +42,5 @@ uint64_t exec_token_memory_max(const struct exec_shard *es);
 /* Returns the memory of all objects without the keys whose eviction is not applied yet, and without
  * the tokens above exec_token_memory_max. */
 uint64_t exec_memory_after_evictions(const struct exec *exec);
-
-/* The same for one shard. */
-uint64_t exec_memory_of_shard_after_evictions(const struct exec_shard *es);
 
 void exec_free_eviction(struct exec_shard *es);

@@ -4,15 +4,19 @@
  * expires, or that has an expiring element. The leader reads the T rows whose time has passed, in
  * the order of their time, and proposes the deletes. If the key has another TTL now, the leader
  * deletes only the T row. Followers never delete a key because of its TTL (L10). */
-#include "exec/background/background.h"
+#include "exec/background/expiry.h"
 
 #include "base/mem.h"
-#include "exec/state/events.h"
-#include "exec/request/admit.h"
-#include "exec/state/entry.h"
-#include "exec/state/load.h"
-#include "exec/state/read.h"
 #include "codec/row_key.h"
+#include "exec/background/background.h"
+#include "exec/state/counters.h"
+#include "exec/state/entry.h"
+#include "exec/state/events.h"
+#include "exec/state/leader.h"
+#include "exec/state/load.h"
+#include "exec/state/queue.h"
+#include "exec/state/read.h"
+#include "exec/state/state.h"
 
 enum {
     EXPIRY_PERIOD_US = 100000,
@@ -47,11 +51,11 @@ struct expiry_scan {
 static struct expiry_scan *get_expiry_scan(struct exec_shard *es)
 {
     ASSERT(exec_leads(es));
-    if (es->expiry == NULL) {
-        es->expiry = mem_zero(sizeof(*es->expiry));
-        es->expiry->es = es;
+    if (background_of(es)->expiry == NULL) {
+        background_of(es)->expiry = mem_zero(sizeof(*background_of(es)->expiry));
+        background_of(es)->expiry->es = es;
     }
-    return es->expiry;
+    return background_of(es)->expiry;
 }
 
 /* Starts a new pass: sets the range of T rows that it reads. T rows are sorted by time, so all rows
@@ -95,14 +99,15 @@ static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspa
     ASSERT(object_is_present(object) && hot_earliest_expiry_ms(object) <= now_ms);
     exec_open_entry(es);
     if (object_expire_ms(object) == hot_earliest_expiry_ms(object)) {
-        es->exec->env.expired_keys += keyspace->database != HOT_TOKENS;
+        counters_of(es->exec)->expired_keys += keyspace->database != HOT_TOKENS;
         exec_record_event(es, keyspace->database, 'x', "expired", name);
         hot_delete_expired_key(es->hot, keyspace, object);
         return;
     }
     uint64_t order = object->order;
     exec_record_event(es, keyspace->database, 'h', "hexpired", name);
-    es->exec->env.expired_subkeys += hot_expire_elements(es->hot, keyspace, object, now_ms);
+    counters_of(es->exec)->expired_subkeys +=
+        hot_expire_elements(es->hot, keyspace, object, now_ms);
     if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
         exec_record_event(es, keyspace->database, 'g', "del", name);
 }
@@ -158,7 +163,8 @@ static void expire_objects(struct expiry_scan *scan)
             expired += examine_slice(es, keyspace, &examined);
     }
     scan->is_dense = expired > examined / 4;
-    exec->wake_now |= scan->is_dense;
+    if (scan->is_dense)
+        exec_wake_now(exec);
 }
 
 /* ---- reading T rows ---- */
@@ -172,8 +178,8 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
     ASSERT(es->holder == NULL);
     struct exec *exec = es->exec;
     struct expiry_scan *scan = get_expiry_scan(es);
-    if (scan->is_running || !exec->expires_actively || exec->env.keeps_expired ||
-        exec->refusal != NULL || exec->now.boot_us < scan->due_us)
+    if (scan->is_running || !exec->parts.background->expires_actively || exec->env.keeps_expired ||
+        exec->refusal.error != NULL || exec->now.boot_us < scan->due_us)
         return;
     if (es->hot->is_only_copy) {
         expire_objects(scan);
@@ -249,7 +255,7 @@ static void process_due_rows(struct expiry_scan *scan)
     struct exec_shard *es = scan->es;
     delete_due_keys(es, buf_bytes(&scan->read.rows));
     if (!scan->read.complete) {
-        es->exec->counters.expiry_cuts++;
+        counters_of(es->exec)->expiry_cuts++;
         buf_clear(&scan->from);
         buf_append(&scan->from, buf_bytes(&scan->read.next));
         scan->due_us = es->exec->now.boot_us;
@@ -268,17 +274,17 @@ static void end_expiry_read(struct job *job)
     struct exec *exec = scan->es->exec;
     struct exec_shard *es = scan->es;
     ASSERT(scan->is_running);
-    ASSERT(es->expiry == scan);
+    ASSERT(background_of(es)->expiry == scan);
     scan->is_running = false;
     enum store_err err = shard_read_end(es->shard, &scan->read);
     /* The result is only used if this node can still change the shard. Otherwise the same range is
      * read again later. */
-    uint64_t begin_us = exec->measure_us == NULL ? 0 : exec->measure_us();
+    uint64_t begin_us = exec_measure_us(exec);
     if (err == STORE_OK && exec_may_change_shard(es) && !exec->env.keeps_expired)
         process_due_rows(scan);
-    uint64_t took_us = exec->measure_us == NULL ? 0 : exec->measure_us() - begin_us;
-    exec->counters.expiry_us += took_us;
-    exec->delays.expiry_us += took_us;
+    uint64_t took_us = exec_measure_us(exec) - begin_us;
+    counters_of(exec)->expiry_us += took_us;
+    delays_of(exec)->expiry_us += took_us;
     if (err == STORE_DAMAGED)
         scan->due_us = exec->now.boot_us + EXPIRY_DAMAGED_US;
     store_read_fini(&scan->read);
@@ -286,11 +292,11 @@ static void end_expiry_read(struct job *job)
 
 void exec_free_expiry_scan(struct exec_shard *es)
 {
-    if (es->expiry == NULL)
+    if (background_of(es)->expiry == NULL)
         return;
-    ASSERT(!es->expiry->is_running);
-    buf_free(&es->expiry->from);
-    buf_free(&es->expiry->to);
-    mem_free(es->expiry);
-    es->expiry = NULL;
+    ASSERT(!background_of(es)->expiry->is_running);
+    buf_free(&background_of(es)->expiry->from);
+    buf_free(&background_of(es)->expiry->to);
+    mem_free(background_of(es)->expiry);
+    background_of(es)->expiry = NULL;
 }

@@ -7,12 +7,14 @@
  * is damaged, the scan approaches the damage with smaller slices, and then leaves a gap that
  * doubles until rows can be read again. So only the keys near the damage are searched in LevelDB
  * later. */
-#include "exec/background/background.h"
+#include "exec/background/filter_scan.h"
 
 #include "base/mem.h"
-#include "exec/state/read.h"
-#include "exec/run/lend.h"
 #include "codec/row_key.h"
+#include "exec/background/background.h"
+#include "exec/state/loan.h"
+#include "exec/state/read.h"
+#include "exec/state/state.h"
 
 enum {
     FILTER_ROWS = 4096,
@@ -45,12 +47,12 @@ static struct keyspace *find_keyspace_to_scan(const struct hot *hot)
 
 static struct filter_scan *get_filter_scan(struct exec_shard *es)
 {
-    if (es->filter == NULL) {
-        es->filter = mem_zero(sizeof(*es->filter));
-        es->filter->es = es;
+    if (background_of(es)->filter == NULL) {
+        background_of(es)->filter = mem_zero(sizeof(*background_of(es)->filter));
+        background_of(es)->filter->es = es;
     }
-    ASSERT(es->filter->es == es);
-    return es->filter;
+    ASSERT(background_of(es)->filter->es == es);
+    return background_of(es)->filter;
 }
 
 static void set_read_range(struct filter_scan *scan, struct keyspace *keyspace)
@@ -126,7 +128,7 @@ static void end_filter_read(struct job *job)
     if (exec_hold_job_if_lent(scan->es, job, end_filter_read))
         return;
     ASSERT(scan->is_running);
-    ASSERT(scan->es->filter == scan);
+    ASSERT(background_of(scan->es)->filter == scan);
     scan->is_running = false;
     enum store_err err = shard_read_end(scan->es->shard, &scan->read);
     struct keyspace *keyspace = find_scanned_keyspace(scan);
@@ -141,11 +143,11 @@ static void end_filter_read(struct job *job)
 
 void exec_free_filter_scan(struct exec_shard *es)
 {
-    if (es->filter == NULL)
+    if (background_of(es)->filter == NULL)
         return;
-    ASSERT(!es->filter->is_running);
-    buf_free(&es->filter->from);
-    buf_free(&es->filter->to);
-    mem_free(es->filter);
-    es->filter = NULL;
+    ASSERT(!background_of(es)->filter->is_running);
+    buf_free(&background_of(es)->filter->from);
+    buf_free(&background_of(es)->filter->to);
+    mem_free(background_of(es)->filter);
+    background_of(es)->filter = NULL;
 }

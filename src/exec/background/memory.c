@@ -1,8 +1,14 @@
 #include "exec/background/memory.h"
 
 #include "base/mem.h"
+#include "exec/background/background.h"
 #include "exec/background/evict.h"
-#include "exec/run/lend.h"
+#include "exec/run/offload.h"
+#include "exec/run/run.h"
+#include "exec/state/counters.h"
+#include "exec/state/load.h"
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
 
 enum {
     PAGE_OUT_TRIES_MAX = 4096, /* maximum number of objects examined per turn and shard */
@@ -20,26 +26,6 @@ struct free_job {
 
 /* ---- paging out ---- */
 
-static uint64_t memory_of_shard(const struct exec_shard *es)
-{
-    return exec_is_lent(es) ? exec_lent_figures(es)->memory : hot_memory(es->hot);
-}
-
-uint64_t exec_hot_memory(const struct exec *exec)
-{
-    return exec_sum_of_shards(exec, memory_of_shard);
-}
-
-static uint64_t data_size_of_shard(const struct exec_shard *es)
-{
-    return exec_is_lent(es) ? exec_lent_figures(es)->data : hot_data_size(es->hot);
-}
-
-uint64_t exec_data_size(const struct exec *exec)
-{
-    return exec_sum_of_shards(exec, data_size_of_shard);
-}
-
 bool exec_expects_cold_keys(const struct exec *exec)
 {
     return !exec->limits.evicts_from_memory && exec_data_size(exec) > exec->limits.memory_max / 2;
@@ -47,13 +33,15 @@ bool exec_expects_cold_keys(const struct exec *exec)
 
 void exec_reserve_memory(struct exec *exec, uint64_t size)
 {
-    exec->reserved_memory = size;
+    exec->parts.background->reserved_memory = size;
 }
 
 static uint64_t object_memory_max(const struct exec *exec)
 {
     uint64_t max = exec->limits.memory_max;
-    return exec->reserved_memory < max / 2 ? max - exec->reserved_memory : max - max / 2;
+    return exec->parts.background->reserved_memory < max / 2
+               ? max - exec->parts.background->reserved_memory
+               : max - max / 2;
 }
 
 static void page_out_tokens(struct exec_shard *es)
@@ -63,7 +51,7 @@ static void page_out_tokens(struct exec_shard *es)
         return;
     uint64_t memory = hot_token_memory(es->hot), memory_max = exec_token_memory_max(es);
     if (memory > memory_max)
-        es->exec->counters.paged_out += hot_page_out_tokens(
+        counters_of(es->exec)->paged_out += hot_page_out_tokens(
             es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX, prng_next(&es->exec->prng));
 }
 
@@ -75,10 +63,10 @@ static void page_out_objects(struct exec *exec)
     uint64_t memory = exec_memory_after_evictions(exec);
     if (exec->limits.evicts_from_memory)
         memory_max += memory_max / PAGE_OUT_SLACK_SHARE;
-    exec->is_memory_full = memory > memory_max - memory_max / FULL_SHARE;
+    loader_set_memory_full(&exec->loader, memory > memory_max - memory_max / FULL_SHARE);
     if (memory <= memory_max)
         return;
-    uint64_t begin_us = exec->measure_us == NULL ? 0 : exec->measure_us();
+    uint64_t begin_us = exec_measure_us(exec);
     double share = (double)(memory - memory_max) / (double)memory;
     ASSERT(share > 0 && share <= 1);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
@@ -87,11 +75,11 @@ static void page_out_objects(struct exec *exec)
             continue;
         ASSERT(!exec_is_lent(&exec->shards[id]));
         uint64_t bytes = (uint64_t)((double)hot_memory(hot) * share) + 1;
-        exec->counters.paged_out +=
+        counters_of(exec)->paged_out +=
             hot_page_out_objects(hot, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
     }
     if (exec->measure_us != NULL)
-        exec->delays.page_out_us += exec->measure_us() - begin_us;
+        delays_of(exec)->page_out_us += exec->measure_us() - begin_us;
 }
 
 /* ---- freeing garbage ---- */
@@ -103,25 +91,13 @@ static void free_garbage_of_job(struct job *job)
     garbage_free(&CONTAINER_OF(job, struct free_job, job)->garbage);
 }
 
-uint64_t exec_garbage_count_of_shard(const struct exec_shard *es)
-{
-    if (exec_is_lent(es))
-        return exec_lent_figures(es)->garbage_count;
-    return garbage_count(&es->hot->garbage);
-}
-
-uint64_t exec_garbage_count(const struct exec *exec)
-{
-    return exec_sum_of_shards(exec, exec_garbage_count_of_shard);
-}
-
 static void count_freed_garbage(struct job *job)
 {
     struct free_job *work = CONTAINER_OF(job, struct free_job, job);
     struct exec *exec = job->owner;
     ASSERT(exec->counters.freeing >= work->count);
-    exec->counters.freeing -= work->count;
-    exec->counters.freed += work->count;
+    counters_of(exec)->freeing -= work->count;
+    counters_of(exec)->freed += work->count;
     mem_free(work);
 }
 
@@ -134,7 +110,7 @@ static void start_garbage_job(struct exec_shard *es)
         return;
     if (garbage_is_empty(&hot->garbage) || worker_is_full(exec->freer))
         return;
-    if (es->offload_count > 0)
+    if (exec_count_offloads(es) > 0)
         return; /* Do not free yet: an offload may still be reading one of these values. */
     struct free_job *work = mem_zero(sizeof(*work));
     work->count = exec_garbage_count_of_shard(es);
@@ -143,7 +119,7 @@ static void start_garbage_job(struct exec_shard *es)
     work->garbage = garbage_take(&hot->garbage);
     bool is_submitted = worker_submit(exec->freer, &work->job);
     ASSERT(is_submitted);
-    exec->counters.freeing += work->count;
+    counters_of(exec)->freeing += work->count;
 }
 
 void exec_reduce_memory(struct exec *exec)

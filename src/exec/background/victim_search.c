@@ -22,14 +22,16 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/mutants.h"
-#include "exec/request/admit.h"
+#include "codec/row_key.h"
+#include "exec/background/background.h"
 #include "exec/background/evict.h"
+#include "exec/state/leader.h"
 #include "exec/state/load.h"
+#include "exec/state/loan.h"
 #include "exec/state/read.h"
-#include "exec/run/lend.h"
+#include "exec/state/state.h"
 #include "keyspace/head_row.h"
 #include "store/kv/kv.h"
-#include "codec/row_key.h"
 
 enum {
     SLICE_ROWS_MIN = 512, /* Starting a read costs as much as reading about a hundred rows. */
@@ -88,12 +90,12 @@ struct candidate {
 
 static struct victim_search *get_search(struct exec_shard *es)
 {
-    if (es->victim_search == NULL) {
-        es->victim_search = mem_zero(sizeof(*es->victim_search));
-        es->victim_search->es = es;
-        es->victim_search->widening = 1;
+    if (background_of(es)->victim_search == NULL) {
+        background_of(es)->victim_search = mem_zero(sizeof(*background_of(es)->victim_search));
+        background_of(es)->victim_search->es = es;
+        background_of(es)->victim_search->widening = 1;
     }
-    return es->victim_search;
+    return background_of(es)->victim_search;
 }
 
 /* ---- reading slices ---- */
@@ -371,7 +373,7 @@ static void end_victim_read(struct job *job)
     if (exec_hold_job_if_lent(search->es, job, end_victim_read))
         return;
     struct exec_shard *es = search->es;
-    ASSERT(search->is_running && es->victim_search == search);
+    ASSERT(search->is_running && background_of(es)->victim_search == search);
     search->is_running = false;
     enum store_err err = shard_read_end(es->shard, &search->read);
     bool is_valid = exec_may_change_shard(es) && es->hot->policy.is_evicting &&
@@ -415,7 +417,7 @@ static bool evict_loaded_key(struct victim_search *search, struct keyspace *keys
 
 void exec_evict_found_victims(struct exec_shard *es)
 {
-    struct victim_search *search = es->victim_search;
+    struct victim_search *search = background_of(es)->victim_search;
     if (search == NULL || search->loading.size == 0)
         return;
     struct buf left = {0};
@@ -557,7 +559,7 @@ bool exec_search_victims(struct exec_shard *es, uint64_t wanted)
 
 void exec_free_victim_search(struct exec_shard *es)
 {
-    struct victim_search *search = es->victim_search;
+    struct victim_search *search = background_of(es)->victim_search;
     if (search == NULL)
         return;
     ASSERT(!search->is_running);
@@ -566,5 +568,5 @@ void exec_free_victim_search(struct exec_shard *es)
     buf_free(&search->loading);
     forget_chosen_keys(search);
     mem_free(search);
-    es->victim_search = NULL;
+    background_of(es)->victim_search = NULL;
 }

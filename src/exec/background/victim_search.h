@@ -1,7 +1,7 @@
 /* Finds keys for eviction that are not in memory. Only evict.c uses this header. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
 struct victim_search;
 

@@ -8,8 +8,9 @@
 
 #include "base/number.h"
 #include "exec/commands/debug.h"
-#include "exec/internal.h"
 #include "exec/commands/tables.h"
+#include "exec/run/run.h"
+#include "exec/state/state.h"
 
 /* Stops the whole loop, as in Redis. Tests use the command to simulate a node that hangs. */
 static void debug_sleep(struct call *c)
@@ -39,7 +40,7 @@ static void debug_long_work(struct call *c)
     int64_t work;
     if (!call_parse_int_range(c, 2, 1, INT_MAX, &work, NULL))
         return;
-    run_of(c)->exec->env.long_work_min = (uint64_t)work;
+    exec_set_long_work(run_of(c)->exec, (uint64_t)work);
     reply_ok(&c->reply);
 }
 

@@ -5,14 +5,16 @@
 #include "commands/call_run.h"
 #include "exec/commands/debug.h"
 #include "exec/commands/debug_digest.h"
-#include "exec/internal.h"
 #include "exec/request/prepare.h"
 #include "exec/run/key_walk.h"
-#include "exec/run/lend.h"
+#include "exec/run/outcome.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
+#include "exec/state/counters.h"
 #include "exec/state/entry.h"
-#include "exec/state/gate.h"
 #include "exec/state/load.h"
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 
@@ -111,22 +113,6 @@ void debug_object(struct call *c)
 
 /* ---- RELOAD ---- */
 
-/* Returns whether all entries of the run's shards are applied, have left the ahead ring, and all
- * their rows are flushed to LevelDB. */
-static bool is_everything_flushed(const struct run *run)
-{
-    ASSERT(run->is_exclusive); /* Otherwise other requests could add changes all the time. */
-    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
-        struct exec_shard *es = &run->exec->shards[id];
-        if (es->holder != run)
-            continue;
-        if ((exec_leads(es) && shard_applied_index(es->shard) != shard_last_index(es->shard)) ||
-            es->hot->head != es->hot->tail || !shard_is_flushed(es->shard))
-            return false;
-    }
-    return true;
-}
-
 /* Loads all keys of the slice. Returns false if the run was aborted. Keys that could not be read
  * are counted in exec->counters.load_errors. */
 static bool load_keys_of_slice(struct run *run, struct exec_shard *es, int database,
@@ -191,20 +177,15 @@ void debug_reload(struct call *c)
     struct run *run = run_of(c);
     struct exec *exec = run->exec;
     close_entries(run);
-    exec->wants_flush = true;
-    while (!is_everything_flushed(run) &&
-           exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
-        continue;
-    exec->wants_flush = false;
+    bool is_ok = exec_wait_until_flushed(run) == RUN_WOKEN;
     uint64_t errors = exec->counters.load_errors;
-    bool is_ok = true;
     for (uint32_t id = 0; id < exec->shard_count && is_ok && !run->is_aborted; id++) {
         /* If this node has won a shard during the run, other runs may use objects of that shard. */
         if (exec->shards[id].holder != run)
             continue;
         /* Objects with changes that are not applied would stay in memory. */
         ASSERT(exec->shards[id].hot->head == exec->shards[id].hot->tail);
-        exec->counters.paged_out += hot_page_out_all(exec->shards[id].hot);
+        counters_of(exec)->paged_out += hot_page_out_all(exec->shards[id].hot);
         for (int database = 0; database < HOT_DATABASES && is_ok && !run->is_aborted; database++)
             is_ok = exec->shards[id].hot->databases[database]->keys == 0 ||
                     load_database(run, &exec->shards[id], database);
@@ -324,7 +305,7 @@ static void propose_created_keys(struct run *run)
     enum run_wake wake = RUN_WOKEN;
     do {
         wake = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
-    } while (wake == RUN_WOKEN && exec->refusal == NULL && must_pause(exec));
+    } while (wake == RUN_WOKEN && exec->refusal.error == NULL && must_pause(exec));
 }
 
 /* Creates a key, unless it exists. */
@@ -334,7 +315,7 @@ static void create_key(struct run *run, struct bytes key, struct bytes value)
     if (!run->is_aborted && es->hot->is_open &&
         es->hot->open_size + value.size >= EXEC_ENTRY_CLOSE_SIZE)
         propose_created_keys(run);
-    if (run->is_aborted || run->exec->refusal != NULL)
+    if (run->is_aborted || run->exec->refusal.error != NULL)
         return;
     ASSERT(es->holder == run);
     if (find_or_load_object(run, es, run->call.database, key) != NULL || run->call.is_aborted)
@@ -359,7 +340,7 @@ static const char *find_populate_error(const struct run *run)
         if (es->holder != run || !exec_leads(es)) /* A READONLY client holds the replicas. */
             return "ERR DEBUG POPULATE needs a node that leads all shards";
     }
-    return run->exec->refusal;
+    return run->exec->refusal.error;
 }
 
 /* DEBUG POPULATE count [prefix] [size] creates the strings prefix:0, prefix:1 and so on. If the
@@ -389,7 +370,7 @@ void debug_populate(struct call *c)
         return;
     }
     struct buf key = {0}, value = {0};
-    for (int64_t i = 0; i < count && !c->is_aborted && run->exec->refusal == NULL; i++) {
+    for (int64_t i = 0; i < count && !c->is_aborted && run->exec->refusal.error == NULL; i++) {
         if (i % POPULATE_SLICE == POPULATE_SLICE - 1) /* also if all keys exist already */
             propose_created_keys(run);
         buf_clear(&key);
@@ -404,8 +385,8 @@ void debug_populate(struct call *c)
     }
     buf_free(&key);
     buf_free(&value);
-    if (run->exec->refusal != NULL) /* The disk has become full meanwhile. */
-        call_error(c, "%s", run->exec->refusal);
+    if (run->exec->refusal.error != NULL) /* The disk has become full meanwhile. */
+        call_error(c, "%s", run->exec->refusal.error);
     else
         reply_ok(&c->reply);
 }

@@ -5,18 +5,19 @@
 #include "base/mutants.h"
 #include "base/number.h"
 #include "commands/call_run.h"
+#include "exec/background/evict.h"
 #include "exec/commands/tables.h"
 #include "exec/records/functions.h"
 #include "exec/records/stored_scripts.h"
-#include "exec/request/admit.h"
-#include "exec/request/route.h"
 #include "exec/request/transaction.h"
+#include "exec/run/outcome.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
 #include "exec/state/entry.h"
-#include "exec/state/gate.h"
 #include "exec/state/leader.h"
 #include "exec/state/queue.h"
+#include "exec/state/state.h"
 #include "keyspace/records.h"
 #include "placement/router.h"
 
@@ -29,7 +30,6 @@ enum {
 
 /* A running script. The struct is on the stack of its fiber. */
 struct evaluation {
-    struct list link; /* list exec->evaluations, the oldest first */
     struct script_run script;
     struct call *call;
     struct run *run;
@@ -163,19 +163,17 @@ static bool suspend_long_script(struct script_run *script)
     struct run *run = evaluation->run;
     struct exec *exec = run->exec;
     ASSERT(run_of(evaluation->call) == run);
-    uint64_t now_us = exec->measure_us == NULL ? 0 : exec->measure_us();
+    uint64_t now_us = exec_measure_us(exec);
     if (now_us - evaluation->slice_us < SLICE_US)
         return script_may_continue(evaluation);
     ASSERT(exec->measure_us != NULL && run->shard != NULL);
     ASSERT(run->shard->holder == run || NODE_MUTANT(holder_is_ignored));
     uint64_t threshold_us = exec->limits.busy_threshold_us;
     bool is_late = threshold_us != 0 && now_us - evaluation->began_us >= threshold_us;
-    if (is_late && !run->is_late && !evaluation->is_killed) {
-        run->is_late = true;
-        /* The waiting requests are admitted again and get the error BUSY. */
-        exec_wake_queued_requests(run->shard);
-    }
-    exec->wake_now = true;
+    if (is_late && run->busy_error == NULL && !evaluation->is_killed)
+        exec_refuse_waiting_requests(run, evaluation->is_function ? EXEC_BUSY_FUNCTION
+                                                                  : EXEC_BUSY_SCRIPT);
+    exec_wake_now(exec);
     if (NODE_MUTANT(scripts_propose_halves))
         exec_close_entry(run->shard);
     if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
@@ -268,7 +266,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     struct run *run = run_of(c);
     struct exec *exec = run->exec;
     ASSERT(run->shard != NULL && run->is_exclusive);
-    uint64_t now_us = exec->measure_us == NULL ? 0 : exec->measure_us();
+    uint64_t now_us = exec_measure_us(exec);
     struct evaluation evaluation = {
         .script = {.host = &host,
                    .context = &evaluation,
@@ -287,18 +285,17 @@ static void execute_callable(struct call *c, const struct callable *callable, in
         .is_function = callable->library != NULL,
         .is_readonly =
             (callable->flags & SCRIPT_NO_WRITES) != 0 || (c->command->flags & CMD_READONLY) != 0,
-        .lacks_room = run->shard->is_full && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
+        .lacks_room = exec_shard_is_full(run->shard) && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
     };
     int database = c->database;
     size_t reply_begin = c->reply.out->size;
-    list_init(&evaluation.link);
-    list_push_back(&exec->evaluations, &evaluation.link);
+    exec_set_evaluation(run, &evaluation);
     if (callable->script != NULL)
         script_run(callable->script, &evaluation.script);
     else
         script_run_function(callable->library, callable->function, &evaluation.script);
     ASSERT(run_of(c) == run && !c->in_script && c->argv == evaluation.argv);
-    list_remove(&evaluation.link);
+    exec_set_evaluation(run, NULL);
     if (evaluation.is_killed)
         exec_fail_run_with_reply(run, reply_begin);
     call_set_error_counted(c, evaluation.script.is_error_counted);
@@ -313,7 +310,8 @@ static void execute_if_allowed(struct call *c, const struct callable *callable, 
         call_error(c, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
     else if (may_write && (c->command->flags & CMD_READONLY) != 0)
         call_error(c, "ERR Can not execute a script with write flag using *_ro command.");
-    else if (may_write && run_of(c)->shard->is_full && (callable->flags & SCRIPT_ALLOW_OOM) == 0)
+    else if (may_write && exec_shard_is_full(run_of(c)->shard) &&
+             (callable->flags & SCRIPT_ALLOW_OOM) == 0)
         call_error(c, EXEC_NO_ROOM);
     else if (may_write && !c->in_transaction && exec_lacks_replicas(run_of(c)->shard))
         call_error(c, EXEC_NO_REPLICAS);
@@ -324,8 +322,8 @@ static void execute_if_allowed(struct call *c, const struct callable *callable, 
 static void run_script(struct call *c, const struct script *script, int key_count)
 {
     ASSERT(!run_of(c)->is_aborted);
-    if (run_of(c)->exec->refusal == NULL)
-        stored_scripts_submit_evaluated(run_of(c)->exec->stored_scripts, script);
+    if (run_of(c)->exec->refusal.error == NULL)
+        stored_scripts_submit_evaluated(run_of(c)->exec->parts.stored_scripts, script);
     struct callable callable = {
         .script = script, .flags = script_flags(script), .has_flags = script_has_shebang(script)};
     execute_if_allowed(c, &callable, key_count);
@@ -358,7 +356,7 @@ static void eval_command(struct call *c)
         return;
     struct buf error = {0};
     const struct script *script =
-        script_find_or_compile(run_of(c)->exec->scripts, c->argv[1], &error);
+        script_find_or_compile(run_of(c)->exec->parts.scripts, c->argv[1], &error);
     if (script == NULL)
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else
@@ -369,7 +367,8 @@ static void eval_command(struct call *c)
 static void evalsha_command(struct call *c)
 {
     int key_count;
-    const struct script *script = stored_scripts_find(run_of(c)->exec->stored_scripts, c->argv[1]);
+    const struct script *script =
+        stored_scripts_find(run_of(c)->exec->parts.stored_scripts, c->argv[1]);
     if (script == NULL)
         call_error(c, "NOSCRIPT No matching script. Please use EVAL.");
     else if (parse_key_count(c, &key_count))
@@ -411,23 +410,19 @@ static void fcall_command(struct call *c)
         run_function(c, function, (int)key_count);
 }
 
-bool exec_is_function_call(const struct command *command)
-{
-    return command->function == fcall_command;
-}
-
 /* ---- for server/ ---- */
 
 struct script_engine *exec_script_engine(struct exec *exec)
 {
-    return exec->scripts;
+    return exec->parts.scripts;
 }
 
 static struct evaluation *find_oldest_evaluation(const struct exec *exec, bool is_function)
 {
-    for (struct list *at = exec->evaluations.next; at != &exec->evaluations; at = at->next) {
-        struct evaluation *evaluation = CONTAINER_OF(at, struct evaluation, link);
-        if (evaluation->is_function == is_function)
+    for (struct list *at = exec->parts.runs->all.next; at != &exec->parts.runs->all;
+         at = at->next) {
+        struct evaluation *evaluation = CONTAINER_OF(at, struct run, link)->evaluation;
+        if (evaluation != NULL && evaluation->is_function == is_function)
             return evaluation;
     }
     return NULL;
@@ -441,20 +436,20 @@ static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_fun
         return EXEC_KILL_OTHER;
     if (evaluation->has_written && !run->undo.has_savepoint)
         return EXEC_KILL_REFUSED;
-    evaluation->is_killed = run->undo.is_killed = true;
-    run->is_late = false; /* New requests wait for the end of the run. */
-    /* If the run is aborted before it ends, its request must not be executed again. */
-    run->lost_text = run->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED : "ERR " KILLED;
-    run->is_redirected = true;
+    evaluation->is_killed = true;
+    exec_note_killed_script(run, run->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED
+                                                             : "ERR " KILLED);
     return EXEC_KILL_DONE;
 }
 
 enum exec_kill exec_kill_script(struct exec *exec, bool is_function)
 {
     enum exec_kill result = EXEC_KILL_NONE;
-    for (struct list *at = exec->evaluations.next; at != &exec->evaluations; at = at->next) {
+    for (struct list *at = exec->parts.runs->all.next; at != &exec->parts.runs->all;
+         at = at->next) {
+        struct evaluation *evaluation = CONTAINER_OF(at, struct run, link)->evaluation;
         enum exec_kill one =
-            kill_evaluation(CONTAINER_OF(at, struct evaluation, link), is_function);
+            evaluation == NULL ? EXEC_KILL_NONE : kill_evaluation(evaluation, is_function);
         result = one > result ? one : result;
     }
     return result;
@@ -468,7 +463,7 @@ bool exec_get_running_function(const struct exec *exec, struct exec_running_func
     ASSERT(oldest->argc >= 3); /* FUNCTION STATS shows the name of the function. */
     running->argv = oldest->argv;
     running->argc = oldest->argc;
-    running->busy_us = exec->measure_us == NULL ? 0 : exec->measure_us() - oldest->began_us;
+    running->busy_us = exec_measure_us(exec) - oldest->began_us;
     return true;
 }
 
@@ -500,11 +495,11 @@ static const struct argument function_arguments[] = {
     {0},
 };
 
-#define SCRIPT_ROW(name_, since_, flags_, access, notes_, function_, arguments_, summary_)         \
+#define SCRIPT_ROW(name_, since_, flags_, runs_, access, notes_, function_, arguments_, summary_)  \
     {                                                                                              \
         .name = name_, .summary = summary_, .since = since_, .group = GROUP_SCRIPTING,             \
         .complexity = "Depends on the script that is executed.", .arity = -3,                      \
-        .flags = SCRIPT_FLAGS | (flags_), .runs = RUN_SCRIPT | RUN_SUSPENDS,                       \
+        .flags = SCRIPT_FLAGS | (flags_), .runs = RUN_SCRIPT | RUN_SUSPENDS | (runs_),             \
         .function = function_, .arguments = arguments_,                                            \
         .key_specs = {{.begin = KEY_BEGIN_INDEX,                                                   \
                        .begin_index = 2,                                                           \
@@ -519,18 +514,19 @@ static const struct argument function_arguments[] = {
 #define WRITES (KEY_RW | KEY_ACCESS | KEY_UPDATE)
 
 const struct command exec_script_commands[] = {
-    SCRIPT_ROW("eval", "2.6.0", CMD_MAY_REPLICATE, WRITES, "a script may do anything to its keys",
-               eval_command, text_arguments, "Runs a Lua script on the server."),
-    SCRIPT_ROW("evalsha", "2.6.0", CMD_MAY_REPLICATE, WRITES, NULL, evalsha_command, sha_arguments,
-               "Runs a Lua script that the server knows by its SHA-1."),
-    SCRIPT_ROW("eval_ro", "7.0.0", CMD_READONLY, READS, "a script may read anything of its keys",
+    SCRIPT_ROW("eval", "2.6.0", CMD_MAY_REPLICATE, 0, WRITES,
+               "a script may do anything to its keys", eval_command, text_arguments,
+               "Runs a Lua script on the server."),
+    SCRIPT_ROW("evalsha", "2.6.0", CMD_MAY_REPLICATE, 0, WRITES, NULL, evalsha_command,
+               sha_arguments, "Runs a Lua script that the server knows by its SHA-1."),
+    SCRIPT_ROW("eval_ro", "7.0.0", CMD_READONLY, 0, READS, "a script may read anything of its keys",
                eval_command, text_arguments, "Runs a Lua script that only reads."),
-    SCRIPT_ROW("evalsha_ro", "7.0.0", CMD_READONLY, READS, NULL, evalsha_command, sha_arguments,
+    SCRIPT_ROW("evalsha_ro", "7.0.0", CMD_READONLY, 0, READS, NULL, evalsha_command, sha_arguments,
                "Runs a Lua script that only reads and that the server knows by its SHA-1."),
-    SCRIPT_ROW("fcall", "7.0.0", CMD_MAY_REPLICATE, WRITES,
+    SCRIPT_ROW("fcall", "7.0.0", CMD_MAY_REPLICATE, RUN_FUNCTION, WRITES,
                "a function may do anything to its keys", fcall_command, function_arguments,
                "Runs a function of a library."),
-    SCRIPT_ROW("fcall_ro", "7.0.0", CMD_READONLY, READS, NULL, fcall_command, function_arguments,
-               "Runs a function of a library that only reads."),
+    SCRIPT_ROW("fcall_ro", "7.0.0", CMD_READONLY, RUN_FUNCTION, READS, NULL, fcall_command,
+               function_arguments, "Runs a function of a library that only reads."),
     {0},
 };

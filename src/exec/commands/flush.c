@@ -3,12 +3,14 @@
  * background. */
 #include "commands/call_run.h"
 #include "exec/commands/tables.h"
+#include "exec/run/outcome.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/entry.h"
-#include "exec/state/gate.h"
 #include "exec/state/load.h"
-#include "keyspace/slot.h"
+#include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
+#include "keyspace/slot.h"
 
 static bool check_flush_arguments(struct call *c)
 {

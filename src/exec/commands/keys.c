@@ -4,15 +4,17 @@
 
 #include "base/glob.h"
 #include "base/number.h"
+#include "codec/row_key.h"
 #include "commands/collection.h"
-#include "exec/request/admit.h"
-#include "exec/state/gate.h"
-#include "exec/run/key_walk.h"
-#include "exec/run/lend.h"
 #include "exec/commands/tables.h"
+#include "exec/run/key_walk.h"
+#include "exec/run/outcome.h"
+#include "exec/run/run.h"
+#include "exec/run/shards.h"
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
-#include "codec/row_key.h"
 
 enum {
     KEYS_SLICE = 4096,

@@ -10,9 +10,11 @@
 #include "base/number.h"
 #include "commands/command_rows.h"
 #include "commands/generic/dump.h"
-#include "exec/run/offload.h"
-#include "exec/run/suspend.h"
 #include "exec/commands/tables.h"
+#include "exec/run/offload.h"
+#include "exec/run/run.h"
+#include "exec/run/suspend.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "net/exchange.h"
 
@@ -358,10 +360,12 @@ static bool migrate_keys(struct call *c, struct migration *migration)
         return true;
     }
     struct run *run = run_of(c);
-    run->lost_text =
+    /* A redirect would mean that the command had no effect. */
+    exec_set_abort_error(
+        run,
         "IOERR this node lost the leadership during MIGRATE. It deleted no key, but the target "
-        "server may have stored some"; /* A redirect would mean that the command had no effect. */
-    ASSERT(run->call.changes == 0);    /* lost_text says that this node deleted no key. */
+        "server may have stored some");
+    ASSERT(run->call.changes == 0); /* The error says that this node deleted no key. */
     if (!exec_offload_work(run, run->exec->migrate_workers, &migration->work))
         return false;
     finish_migration(c, migration);

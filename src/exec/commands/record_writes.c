@@ -4,8 +4,11 @@
 
 #include "commands/call.h"
 #include "exec/records/changes.h"
-#include "exec/request/admit.h"
+#include "exec/records/owner.h"
+#include "exec/records/writer.h"
 #include "exec/state/entry.h"
+#include "exec/state/leader.h"
+#include "exec/state/state.h"
 
 /* Returns NULL or the error. *size becomes the bytes that were added to the open entry. */
 static const char *execute_change(struct exec_shard *es, enum record_change change,
@@ -16,7 +19,8 @@ static const char *execute_change(struct exec_shard *es, enum record_change chan
                                  .index = es->hot->open_index,
                                  .now_us = exec_read_time_us(es),
                                  .size_max = es->exec->limits.entry_size_max};
-    const char *error = record_change_execute(&entry, es->exec->stored_scripts, change, argument);
+    const char *error =
+        record_change_execute(&entry, es->exec->parts.stored_scripts, change, argument);
     *size = entry.size;
     return error;
 }
@@ -69,7 +73,7 @@ const struct command *exec_find_record_write_command(struct bytes name)
 static void execute_own_write(struct exec_shard *es, struct record_writer *writer,
                               struct record_write *write)
 {
-    const char *error = es->exec->refusal;
+    const char *error = es->exec->refusal.error;
     size_t size = 0;
     exec_open_entry(es);
     if (error == NULL)
@@ -83,10 +87,11 @@ static void execute_own_write(struct exec_shard *es, struct record_writer *write
 /* Such a node is the only voter, so no other entry can get the index of the write. */
 void exec_execute_own_record_writes(struct exec *exec)
 {
-    struct record_writer *writer = record_owner_writer(exec->record_owner);
+    struct record_writer *writer = record_owner_writer(exec->parts.record_owner);
     struct exec_shard *es = &exec->shards[0];
     struct record_write *write;
-    while ((write = record_writer_next_unsent(writer)) != NULL && exec_may_change_shard(es) &&
-           (exec->refusal != NULL || shard_backlog_bytes(es->shard) < exec->limits.backlog_max))
+    while (
+        (write = record_writer_next_unsent(writer)) != NULL && exec_may_change_shard(es) &&
+        (exec->refusal.error != NULL || shard_backlog_bytes(es->shard) < exec->limits.backlog_max))
         execute_own_write(es, writer, write);
 }

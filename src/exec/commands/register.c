@@ -1,4 +1,3 @@
-#include "exec/exec.h"
 #include "exec/commands/tables.h"
 
 void exec_register_commands(struct command_table *table)

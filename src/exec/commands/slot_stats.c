@@ -4,8 +4,10 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "exec/request/admit.h"
 #include "exec/run/key_walk.h"
+#include "exec/run/run.h"
+#include "exec/run/shards.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 

@@ -1,8 +1,10 @@
 /* CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. K rows are sorted by slot first, so the rows of a slot
  * form one range. */
-#include "exec/request/admit.h"
 #include "exec/run/key_walk.h"
+#include "exec/run/run.h"
+#include "exec/run/shards.h"
 #include "exec/state/leader.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 

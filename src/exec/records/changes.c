@@ -2,6 +2,9 @@
 #include "exec/records/changes.h"
 
 #include "codec/fields.h"
+#include "exec/records/record_entry.h"
+#include "exec/records/stored_scripts.h"
+#include "exec/records/writer.h"
 
 #define MALFORMED "ERR the leader of shard 0 has received a malformed change of a record"
 

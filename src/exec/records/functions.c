@@ -4,15 +4,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "exec/run/suspend.h"
+#include "exec/state/state.h"
 #include "keyspace/records.h"
-
-enum {
-    LOAD_US_MAX = 500000,          /* for the code of one library in FUNCTION LOAD and RESTORE */
-    LOAD_REQUEST_US_MAX = 5000000, /* for all libraries of a request */
-    LOAD_TICKS_MAX = 5000,         /* replaces both if there is no clock */
-    LOAD_SLICE_US = 5000,          /* After this time the request is suspended for one turn. */
-};
 
 struct library {
     struct hash_node by_name;
@@ -69,15 +62,15 @@ static void remove_library(struct functions *functions, struct library *library)
 
 static void add_library(struct exec *exec, struct bytes name, struct bytes data)
 {
-    struct functions *functions = exec->functions;
+    struct functions *functions = exec->parts.functions;
     struct library *library = mem_zero(sizeof(*library));
     struct script_function described;
     list_init(&library->link);
     list_init(&library->functions);
     buf_append(&library->name, name);
     buf_append(&library->data, data);
-    library->code =
-        script_library_new(exec->scripts, script_read_library_code(buf_bytes(&library->data)));
+    library->code = script_library_new(exec->parts.scripts,
+                                       script_read_library_code(buf_bytes(&library->data)));
     list_push_back(&functions->libraries, &library->link);
     hash_index_add(&functions->libraries_by_name, &library->by_name, hash_name(name));
     struct script_library_reader reader = script_read_library(buf_bytes(&library->data));
@@ -120,7 +113,7 @@ static void remove_old_libraries(struct functions *functions)
  * adds the new ones. */
 void exec_update_libraries(struct exec *exec)
 {
-    struct functions *functions = exec->functions;
+    struct functions *functions = exec->parts.functions;
     const struct records *records = exec_records(exec);
     const struct record *record = NULL;
     if (functions->version == records_library_version(records))
@@ -165,7 +158,7 @@ static const struct function *find_function(const struct functions *functions, s
 const struct function *exec_find_function(struct exec *exec, struct bytes name)
 {
     exec_update_libraries(exec);
-    return find_function(exec->functions, name);
+    return find_function(exec->parts.functions, name);
 }
 
 bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library)
@@ -187,63 +180,4 @@ void exec_log_for_script(const struct exec *exec, int level, struct bytes text)
 struct script_library *exec_library_of(const struct function *function)
 {
     return function->library->code;
-}
-
-/* ---- checking a new library ---- */
-
-#define TIMEOUT "FUNCTION LOAD timeout"
-
-struct check {
-    struct run *run;
-    uint64_t began_us; /* request.result.busy_us, which excludes the time in which the run is
-                          suspended */
-    uint32_t ticks;
-};
-
-static void log_for_library(struct script_run *script, int level, struct bytes text)
-{
-    const struct check *check = script->context;
-    exec_log_for_script(check->run->exec, level, text);
-}
-
-/* Suspends the run for one turn after each LOAD_SLICE_US. Returns the error if the request must
- * end, or NULL. */
-static const char *pause_loading(struct run *run)
-{
-    uint64_t slice = run->request->result.busy_us / LOAD_SLICE_US;
-    exec_add_busy_time(run->exec, run->request);
-    if (run->request->result.busy_us / LOAD_SLICE_US == slice)
-        return NULL;
-    if (run->request->result.busy_us >= LOAD_REQUEST_US_MAX)
-        return TIMEOUT;
-    run->exec->wake_now = true;
-    bool is_aborted = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED;
-    return is_aborted ? "this node does not lead the shard any more" : NULL;
-}
-
-static bool tick_for_library(struct script_run *script)
-{
-    struct check *check = script->context;
-    uint64_t used_us = check->run->request->result.busy_us - check->began_us;
-    bool is_late = used_us == 0 ? ++check->ticks > LOAD_TICKS_MAX : used_us >= LOAD_US_MAX;
-    script->end_error = is_late ? TIMEOUT : pause_loading(check->run);
-    return script->end_error == NULL;
-}
-
-bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)
-{
-    static const struct script_host host = {.tick = tick_for_library, .log = log_for_library};
-    struct run *run = exec->env.context;
-    /* Lua needs the larger stack of a fiber. No other request may change the libraries meanwhile.
-     */
-    ASSERT(run != NULL && run->is_exclusive);
-    exec_add_busy_time(exec, run->request);
-    struct check check = {.run = run, .began_us = run->request->result.busy_us};
-    if (!script_check_library(exec->scripts, code, &host, &check, data, error))
-        return false;
-    /* FUNCTION RESTORE may check many libraries, each of which ends before its first tick. */
-    const char *end_error = pause_loading(run);
-    if (end_error != NULL)
-        buf_printf(error, "Error registering functions: ERR %s", end_error);
-    return end_error == NULL;
 }

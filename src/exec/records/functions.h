@@ -7,7 +7,7 @@
  * waits for the entry with the library (L1). */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "script/library.h"
 
 struct functions;
@@ -33,5 +33,3 @@ struct script_library *exec_library_of(const struct function *function);
 
 /* Writes a message of redis.log to the log of the server. level: 0 to 3. */
 void exec_log_for_script(const struct exec *exec, int level, struct bytes text);
-
-bool exec_is_function_call(const struct command *command); /* FCALL or FCALL_RO */

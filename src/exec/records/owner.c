@@ -2,6 +2,8 @@
 #include "exec/records/owner.h"
 
 #include "base/mem.h"
+#include "exec/records/confirmation.h"
+#include "exec/records/writer.h"
 
 struct kind_handler {
     enum record_kind kind;

@@ -5,6 +5,9 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "codec/fields.h"
+#include "exec/records/owner.h"
+#include "exec/records/record_entry.h"
+#include "exec/records/writer.h"
 
 /* Describes a script in the newest records. Only the record has its text. */
 struct stored_script {

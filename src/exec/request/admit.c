@@ -4,16 +4,13 @@
 
 #include "base/mutants.h"
 #include "exec/background/evict.h"
+#include "exec/request/route.h"
+#include "exec/run/run.h"
+#include "exec/state/freshness.h"
 #include "exec/state/leader.h"
-#include "exec/run/lend.h"
+#include "exec/state/load.h"
+#include "exec/state/state.h"
 #include "placement/router.h"
-
-/* Returns the error for requests that a long script or function blocks. */
-static const char *choose_busy_error(const struct exec *exec)
-{
-    struct exec_running_function ignored;
-    return exec_get_running_function(exec, &ignored) ? EXEC_BUSY_FUNCTION : EXEC_BUSY_SCRIPT;
-}
 
 /* ---- creating a struct admission ---- */
 
@@ -52,7 +49,7 @@ static struct admission refuse_write(struct exec_shard *es, const struct request
 static struct admission redirect_request(struct request *request, struct exec_redirect to)
 {
     ASSERT(to.reason != EXEC_REDIRECT_NONE);
-    request->result.redirect = to;
+    request_redirect(request, to);
     return (struct admission){.verdict = ADMIT_REDIRECT};
 }
 
@@ -73,55 +70,7 @@ static struct admission redirect_to_leader(struct exec_shard *es, struct request
     return redirect_request(request, exec_get_leader_redirect(es, exec_slot_of_request(request)));
 }
 
-/* ---- leadership, leases and quorum rounds ---- */
-
-/* Returns whether commands may change the shard now. A leader that is transferring its leadership
- * must not propose entries, because the next leader would not have them. */
-bool exec_may_change_shard(const struct exec_shard *es)
-{
-    ASSERT(exec_is_lent(es) || !exec_leads(es) || !es->hot->is_replica);
-    return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && exec_leads(es) &&
-           !es->exec->clock_unknown && shard_may_execute(es->shard) &&
-           !shard_is_transferring(es->shard);
-}
-
-/* Returns whether the lease of this leader allows reads now (L9). The result is computed once per
- * turn, because the clock is read only once per turn. */
-static bool has_lease(struct exec_shard *es)
-{
-    ASSERT(exec_leads(es));
-    if (!es->is_lease_checked) {
-        struct raft_read read = shard_confirm_read(es->shard, es->exec->now.boot_us, true);
-        es->has_lease = read.verdict == RAFT_READ_NOW;
-        es->is_lease_checked = true;
-    }
-    return es->has_lease;
-}
-
-/* Returns whether a quorum has confirmed the leadership of this node since the request arrived.
- * Starts a quorum round for the request if it has none. After a failed transfer of leadership, only
- * such rounds can confirm reads, because the leader has no lease until its term ends. */
-static bool has_quorum_confirmed_leadership(const struct exec_shard *es, struct request_wait *wait)
-{
-    ASSERT(exec_leads(es));
-    bool has_round = wait->read_round != 0 && wait->read_term == es->lead_term;
-    if (has_round)
-        return shard_confirmed_read_round(es->shard) >= wait->read_round;
-    struct raft_read read = shard_confirm_read(es->shard, es->exec->now.boot_us, false);
-    wait->read_term = es->lead_term;
-    wait->read_round = read.verdict == RAFT_READ_WAIT ? read.round : 0;
-    return read.verdict == RAFT_READ_NOW;
-}
-
-/* L9: returns whether this node has confirmed that it still leads the shard. Replies that wait for
- * no log entry need this confirmation. If the node is the only voter, its lease is always valid
- * once the first entry of its term is applied. */
-static bool is_read_confirmed(struct exec_shard *es, struct request *request)
-{
-    ASSERT(shard_may_execute(es->shard));
-    bool uses_lease = !es->exec->limits.reads_need_quorum;
-    return (uses_lease && has_lease(es)) || has_quorum_confirmed_leadership(es, &request->wait);
-}
+/* ---- shards that are not ready ---- */
 
 bool exec_should_wake_queue(struct exec_shard *es)
 {
@@ -134,23 +83,20 @@ bool exec_should_wake_queue(struct exec_shard *es)
         return true;
     if (!exec_may_change_shard(es))
         return false;
-    uint64_t confirmed = shard_confirmed_read_round(es->shard);
-    bool is_round_over = confirmed != es->round_seen;
-    es->round_seen = confirmed;
-    return is_round_over || has_lease(es);
+    return exec_may_confirm_reads(es);
 }
 
 /* Returns whether a script has held the shard for longer than busy-reply-threshold. */
 static bool is_locked_by_slow_script(const struct exec_shard *es)
 {
     ASSERT(es->holder == NULL || !es->holder->has_ended);
-    return es->holder != NULL && es->holder->is_late;
+    return es->holder != NULL && es->holder->busy_error != NULL;
 }
 
 /* Decides what happens to a request for several shards, if this one is not ready. */
 static struct admission wait_unless_busy(struct exec_shard *es, const struct request *request)
 {
-    return is_locked_by_slow_script(es) ? refuse_request(request, choose_busy_error(es->exec))
+    return is_locked_by_slow_script(es) ? refuse_request(request, es->holder->busy_error)
                                         : admit_to_queue(es);
 }
 
@@ -158,33 +104,19 @@ const char *exec_get_busy_error(const struct exec *exec)
 {
     const struct exec_shard *es = &exec->shards[0];
     bool is_busy = exec->shard_count == 1 && is_locked_by_slow_script(es) && exec_leads(es);
-    return is_busy ? choose_busy_error(exec) : NULL;
-}
-
-/* Returns whether a command for all shards uses this one. */
-static bool includes_shard(const struct request *request, uint32_t id)
-{
-    return request_only_shard(request) == SHARD_ALL || request_only_shard(request) == id;
+    return is_busy ? es->holder->busy_error : NULL;
 }
 
 /* Returns the first shard for which a request for all shards must still wait, or NULL. Such a
- * request uses only the shards that this node leads, as on a node of a Redis Cluster. If an earlier
- * attempt has confirmed reads of a shard, no second quorum round is needed. */
+ * request uses only the shards that this node leads, as on a node of a Redis Cluster.  */
 static struct exec_shard *find_first_unready_shard(struct exec *exec, struct request *request)
 {
-    ASSERT(request->wait.confirmed_shards <= exec->shard_count);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (!exec_leads(es) || !includes_shard(request, id))
+        if (!exec_leads(es) || !request_includes_shard(request, id))
             continue;
-        if (!exec_may_change_shard(es))
+        if (!exec_may_change_shard(es) || !exec_confirm_read_of_next_shard(es, request))
             return es;
-        if (id < request->wait.confirmed_shards)
-            continue;
-        if (!is_read_confirmed(es, request))
-            return es;
-        request->wait.confirmed_shards = id + 1;
-        request->wait.read_round = 0;
     }
     return NULL;
 }
@@ -196,7 +128,7 @@ static struct exec_shard *find_unready_shard(struct exec_shard *es, struct reque
     ASSERT(exec_leads(es));
     if (request->queue != NULL && exec_request_spans_shards(es->exec, request))
         return find_first_unready_shard(es->exec, request);
-    return exec_may_change_shard(es) && is_read_confirmed(es, request) ? NULL : es;
+    return exec_may_change_shard(es) && exec_confirm_read(es, request) ? NULL : es;
 }
 
 /* ---- refusing and delaying writes ---- */
@@ -218,17 +150,12 @@ static size_t log_size_of_deletes(const struct request *request)
  * Commands that only delete are still admitted, up to a limit of log bytes. */
 static bool is_write_refused(struct exec *exec, const struct request *request)
 {
-    ASSERT(exec->refusal != NULL);
+    ASSERT(exec->refusal.error != NULL);
     if (!exec_has_write_command(request))
         return false;
     bool makes_room = request->queue == NULL && request->token == NULL &&
                       (request->command->runs & RUN_MAKES_ROOM) != 0;
-    size_t size = makes_room ? log_size_of_deletes(request) : 0;
-    if (!makes_room || size > exec->deletes_left)
-        return true;
-    exec->deletes_left -= size;
-    exec->took_deletes = true;
-    return false;
+    return !makes_room || !exec_take_room_for_deletes(exec, log_size_of_deletes(request));
 }
 
 /* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to
@@ -240,25 +167,10 @@ static bool lacks_replicas(const struct exec *exec, const struct request *reques
         !exec_has_flagged_write(request))
         return false;
     for (uint32_t id = first; id <= last; id++) {
-        if (includes_shard(request, id) && exec_lacks_replicas(&exec->shards[id]))
+        if (request_includes_shard(request, id) && exec_lacks_replicas(&exec->shards[id]))
             return true;
     }
     return false;
-}
-
-/* Returns the error for a write of a script, or NULL if the script may write. The result is the
- * same for all writes of a run. Disk space may run out, or become free, while the run is suspended,
- * but a log entry must not contain only half of a script's writes. */
-const char *exec_get_script_write_error(struct run *run)
-{
-    ASSERT(run->has_scripts && !run->is_aborted);
-    const char *refusal = run->exec->refusal;
-    if (!run->write_check_done && refusal == NULL && exec_lacks_replicas(run->shard))
-        refusal = EXEC_NO_REPLICAS;
-    if (!run->write_check_done && refusal != NULL)
-        (void)snprintf(run->refusal, sizeof(run->refusal), "%s", refusal);
-    run->write_check_done = true;
-    return run->refusal[0] != 0 ? run->refusal : NULL;
 }
 
 /* Returns whether the request must wait because the shard has too many unflushed rows. Without this
@@ -285,8 +197,8 @@ static struct admission refuse_during_stall(struct exec_shard *es, const struct 
 {
     if (request->wait.block.is_waiting)
         return admit_to_queue(es);
-    if (es->exec->refusal != NULL && exec_has_write_command(request))
-        return refuse_request(request, es->exec->refusal); /* A full disk is the cause. */
+    if (es->exec->refusal.error != NULL && exec_has_write_command(request))
+        return refuse_request(request, es->exec->refusal.error); /* A full disk is the cause. */
     return (struct admission){
         .verdict = ADMIT_REFUSE, .error = es->stall.reason, .error_prefix = "CLUSTERDOWN "};
 }
@@ -297,7 +209,7 @@ static struct admission refuse_during_stall(struct exec_shard *es, const struct 
 static struct admission admit_if_there_is_room(struct exec_shard *es, const struct request *request)
 {
     bool adds_data = exec_request_adds_data(request);
-    if (es->exec->refusal != NULL ||
+    if (es->exec->refusal.error != NULL ||
         (!adds_data && !(exec_request_runs_scripts(request) && exec_request_may_write(request))))
         return admit_to_run(es);
     enum exec_room room = exec_make_room(es);
@@ -314,8 +226,8 @@ static struct admission admit_if_there_is_room(struct exec_shard *es, const stru
  * each other for ever. */
 static bool would_deadlock(const struct exec *exec, const struct request *request)
 {
-    ASSERT(exec->spanning == NULL || exec->spanning->shard != NULL);
-    return exec->spanning != NULL && exec_request_spans_shards(exec, request);
+    ASSERT(exec->parts.runs->spanning == NULL || exec->parts.runs->spanning->shard != NULL);
+    return exec->parts.runs->spanning != NULL && exec_request_spans_shards(exec, request);
 }
 
 /* Returns whether this node may answer the request from its replica of the shard. Checks last
@@ -331,7 +243,8 @@ static bool may_read_replica(struct exec_shard *es, const struct request *reques
 static bool lacks_entries(struct exec_shard *es, struct request *request, bool *is_late)
 {
     enum freshness_verdict verdict = exec_check_freshness(es, request);
-    *is_late |= verdict == FRESHNESS_LATE || (verdict != FRESHNESS_ENOUGH && es->leader[0] == 0);
+    *is_late |=
+        verdict == FRESHNESS_LATE || (verdict != FRESHNESS_ENOUGH && es->leadership.leader[0] == 0);
     return verdict != FRESHNESS_ENOUGH;
 }
 
@@ -356,9 +269,9 @@ static struct exec_shard *find_old_replica(struct exec *exec, struct request *re
 static struct admission admit_replica_read(struct exec_shard *es, struct request *request)
 {
     ASSERT(!exec_leads(es) && request->accepts_stale && !request->wait.needs_leader);
-    request->wait.reads_replica = true;
+    request_set_replica_read(request, true);
     if (is_locked_by_slow_script(es))
-        return refuse_request(request, choose_busy_error(es->exec));
+        return refuse_request(request, es->holder->busy_error);
     bool is_late = false;
     bool reads_all = exec_request_spans_shards(es->exec, request) && exec_leads_no_shard(es->exec);
     if (reads_all ? find_old_replica(es->exec, request, &is_late) != NULL
@@ -373,7 +286,8 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
         return wait_unless_busy(unready, request);
     /* Entries that had to wait for an earlier run must be applied before another run on a fiber
      * starts. */
-    if (exec_needs_fiber(request) && (es->has_deferred || would_deadlock(es->exec, request)))
+    if (exec_needs_fiber(request) &&
+        (es->freshness.has_deferred || would_deadlock(es->exec, request)))
         return admit_to_queue(es);
     return admit_to_run(es);
 }
@@ -388,17 +302,17 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
     if (!exec_leads(es))
         return may_read_replica(es, request) ? admit_replica_read(es, request)
                                              : redirect_to_leader(es, request);
-    request->wait.reads_replica = false;
+    request_set_replica_read(request, false);
     /* A client that waits for a key (BLPOP) receives the key or nil, never the error BUSY. */
     if (is_locked_by_slow_script(es) && !request->wait.block.is_waiting)
-        return refuse_request(request, choose_busy_error(exec));
+        return refuse_request(request, es->holder->busy_error);
     if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
         return refuse_during_stall(es, request);
     struct exec_shard *unready = find_unready_shard(es, request);
     if (unready != NULL)
         return unready == es ? admit_to_queue(es) : wait_unless_busy(unready, request);
-    if (exec->refusal != NULL && is_write_refused(exec, request))
-        return refuse_write(es, request, exec->refusal);
+    if (exec->refusal.error != NULL && is_write_refused(exec, request))
+        return refuse_write(es, request, exec->refusal.error);
     if (lacks_replicas(exec, request, es->id, es->id))
         return refuse_write(es, request, EXEC_NO_REPLICAS);
     if (is_backlog_full(es, request) || would_deadlock(exec, request))
@@ -431,15 +345,15 @@ static struct admission admit_replica_reads(struct exec *exec, struct request *r
         if (!may_read_replica(es, request))
             return redirect_replica_reads(es, request);
         if (is_locked_by_slow_script(es))
-            return refuse_request(request, choose_busy_error(exec));
-        if (es->holder != NULL || es->has_deferred)
+            return refuse_request(request, es->holder->busy_error);
+        if (es->holder != NULL || es->freshness.has_deferred)
             return admit_to_queue(es);
     }
     bool is_late = false;
     struct exec_shard *old = find_old_replica(exec, request, &is_late);
     if (old != NULL)
         return is_late ? redirect_replica_reads(old, request) : admit_to_queue(old);
-    request->wait.reads_replica = true;
+    request_set_replica_read(request, true);
     return admit_to_run(exec->shard_count == 1 ? &exec->shards[0] : NULL);
 }
 
@@ -447,7 +361,7 @@ static struct admission admit_replica_reads(struct exec *exec, struct request *r
 static struct exec_shard *find_foreign_shard(struct exec *exec, const struct request *request)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        if (includes_shard(request, id) && !exec_leads(&exec->shards[id]))
+        if (request_includes_shard(request, id) && !exec_leads(&exec->shards[id]))
             return &exec->shards[id];
     }
     return NULL;
@@ -469,58 +383,32 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
         return redirect_to_all_leaders(&exec->shards[0], request);
     if (exec_leads_no_shard(exec))
         return admit_replica_reads(exec, request);
-    request->wait.reads_replica = false;
+    request_set_replica_read(request, false);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (es->stall.is_commit && exec_leads(es) && includes_shard(request, id) &&
+        if (es->stall.is_commit && exec_leads(es) && request_includes_shard(request, id) &&
             is_stopped_by_stall(es, request))
             return refuse_during_stall(es, request);
     }
     struct exec_shard *unready = find_first_unready_shard(exec, request);
     if (unready != NULL)
         return wait_unless_busy(unready, request);
-    if (exec->refusal != NULL && is_write_refused(exec, request))
-        return refuse_request(request, exec->refusal);
+    if (exec->refusal.error != NULL && is_write_refused(exec, request))
+        return refuse_request(request, exec->refusal.error);
     if (lacks_replicas(exec, request, 0, exec->shard_count - 1))
         return refuse_request(request, EXEC_NO_REPLICAS);
     return admit_to_run(exec->shard_count == 1 ? &exec->shards[0] : NULL);
-}
-
-/* Returns whether KEYS and similar commands include the shard in their result. A node that leads at
- * least one shard includes only the shards that it leads, even for READONLY connections. Clients
- * add up the replies of all masters, and CLUSTER SLOTS lists such a node only as a master.
- *
- * Admission has confirmed reads on all shards that this node led at that time (L9). If this node
- * wins another shard during the run, it may not have applied all committed entries of that shard.
- * The shard is included only after an entry of the new term is committed. That commit also proves
- * that this node led the shard after the request arrived. */
-bool exec_run_includes_shard(const struct run *run, const struct exec_shard *es)
-{
-    ASSERT(!run->covers_replicas || run->is_replica);
-    if (run->covers_replicas)
-        return !exec_leads(es) && shard_is_readable(es->shard);
-    return exec_leads(es) && shard_may_execute(es->shard) && includes_shard(run->request, es->id);
-}
-
-/* Returns whether the run may read the shard. A request for one shard may read its replica, even if
- * this node leads other shards. */
-bool exec_run_may_read_shard(const struct run *run, const struct exec_shard *es)
-{
-    if (run->is_replica && run->shard == es)
-        return !exec_leads(es) && shard_is_readable(es->shard);
-    return exec_run_includes_shard(run, es);
 }
 
 /* ---- functions for other files ---- */
 
 /* Called after a load has failed. Returns true if the request should go to the leader, which may
  * have the value. Returns false if this node leads the shard, so the request fails. */
-static bool must_retry_at_leader(struct request_wait *wait)
+static bool must_retry_at_leader(struct request *request)
 {
-    ASSERT(wait->has_load_failed);
-    wait->has_load_failed = false;
-    wait->needs_leader = wait->reads_replica;
-    return wait->needs_leader;
+    if (request->wait.reads_replica)
+        request_require_leader(request);
+    return request->wait.reads_replica;
 }
 
 /* Returns the error for a request whose user has lost a permission while the request waited, or
@@ -542,7 +430,7 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
     const char *denial = find_lost_permission(exec, request);
     if (denial != NULL)
         return refuse_request(request, denial);
-    if (request->wait.has_load_failed && !must_retry_at_leader(&request->wait))
+    if (exec_take_load_failure(request) && !must_retry_at_leader(request))
         return (struct admission){.verdict = ADMIT_REFUSE,
                                   .error = "IOERR a value could not be read from disk; see the log",
                                   .error_prefix = ""};
@@ -552,7 +440,7 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
     case ROUTE_ALL:
         return admit_for_all_shards(exec, request);
     case ROUTE_NONE:
-        request->wait.reads_replica = false;
+        request_set_replica_read(request, false);
         return admit_to_run(NULL);
     case ROUTE_CROSS_SLOT:
         return redirect_request(request,
@@ -579,7 +467,7 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
         return none;
     struct exec_shard *es = &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)slot)];
     const struct exec_redirect here = {.reason = EXEC_REDIRECT_NONE, .shard = es->id};
-    if (exec_leads(es) || (es->leader[0] == 0 && !exec->has_forwarding))
+    if (exec_leads(es) || (es->leadership.leader[0] == 0 && !exec->has_forwarding))
         return here;
     if (accepts_stale && shard_is_readable(es->shard) &&
         exec_command_only_reads(exec, command, argv))

@@ -24,25 +24,8 @@ struct admission {
     const char *error_prefix; /* "", or the start of Redis' error for a discarded transaction */
 };
 
-/* Decides what happens to the request. A request that waits for a quorum round is admitted again
- * later. Its request->wait keeps the number of the round, so no second round is started for it. */
+/* Decides what happens to the request. A request that waits in a queue is admitted again later. */
 struct admission exec_admit(struct exec *exec, struct request *request, struct route route);
-
-/* Returns the error for a write command of a script, or NULL if the script may write. The first
- * write of the run decides for all later ones. */
-const char *exec_get_script_write_error(struct run *run);
-
-/* Returns whether commands for the whole database (KEYS, SCAN, DBSIZE, …) include this shard in
- * their result. */
-bool exec_run_includes_shard(const struct run *run, const struct exec_shard *es);
-
-/* Returns whether the run may read keys of this shard: the shard that its request belongs to, or
- * one that exec_run_includes_shard allows. */
-bool exec_run_may_read_shard(const struct run *run, const struct exec_shard *es);
-
-/* Returns whether commands and background jobs may change the shard now. This node must lead the
- * shard and serve requests, and no run may have locked the shard. */
-bool exec_may_change_shard(const struct exec_shard *es);
 
 /* Returns whether a request in the shard's queue may now be admitted. Called once per turn. */
 bool exec_should_wake_queue(struct exec_shard *es);

@@ -1,36 +1,63 @@
 #include "exec/request/dispatch.h"
 
 #include "base/mutants.h"
-
 #include "commands/call_run.h"
 #include "exec/request/admit.h"
-#include "exec/state/block.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
+#include "exec/request/route.h"
+#include "exec/request/transaction.h"
+#include "exec/run/culprits.h"
 #include "exec/run/run.h"
+#include "exec/run/suspend.h"
+#include "exec/run/undo.h"
+#include "exec/state/block.h"
+#include "exec/state/counters.h"
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"
 #include "exec/state/gate.h"
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
+#include "exec/state/state.h"
 #include "os/crash.h"
 
-/* ---- commands that run without a fiber ---- */
+/* ---- requests on fibers ---- */
 
-static enum exec_result wait_for_loads(struct request *request)
+static void execute_on_fiber(struct run *run)
 {
-    ASSERT(request->wait.loads_left > 0);
-    ASSERT(request->wait.run == NULL); /* A run waits in exec_wait_for_loads. */
-    request->wait.stage = STAGE_LOADING;
-    request->wait.load_rounds++;
-    return EXEC_WAITING;
+    struct once_reply once;
+    exec_begin_once(&once, run->request, &run->call);
+    size_t reply_begin = run->call.reply.out->size;
+    exec_report_script(run);
+    if (run->request->queue != NULL)
+        exec_run_transaction(run);
+    else
+        call_run(&run->call);
+    exec_keep_or_undo_changes(run, reply_begin);
+    exec_end_once(&once, run->shard, run->request, &run->call);
 }
+
+/* `shard` has the keys of the request. NULL: the run uses all shards of its route. */
+static enum exec_result begin_run(struct exec *exec, struct request *request, enum route_kind kind,
+                                  struct exec_shard *shard)
+{
+    ASSERT(shard == NULL || kind != ROUTE_NONE);
+    struct run *run = exec_create_run(exec, request, shard, kind == ROUTE_ALL, execute_on_fiber);
+    if (shard != NULL)
+        exec_prepare_call(shard, &run->call, request);
+    else
+        exec_prepare_call_without_shard(exec, &run->call, request,
+                                        exec_read_time_us(&exec->shards[0]));
+    return exec_resume_run(run);
+}
+
+/* ---- commands that run without a fiber ---- */
 
 /* If a key has already turned out to be unreadable, admission refuses the request. */
 static enum exec_result wait_for_keys(struct exec *exec, struct request *request)
 {
     if (request->wait.loads_left > 0)
-        return wait_for_loads(request);
+        return exec_wait_for_joined_loads(request);
     ASSERT(request->wait.has_load_failed);
     exec_make_request_ready(exec, request);
     return EXEC_WAITING;
@@ -46,7 +73,7 @@ static enum exec_result wait_for_key_change(struct exec_shard *es, struct reques
      * leader may have newer entries, which a new state does not consider. */
     if (c->block.has_new_state)
         buf_free(&request->block_state);
-    request->wait.needs_leader = true;
+    request_require_leader(request);
     exec_make_request_ready(es->exec, request);
     return EXEC_WAITING;
 }
@@ -56,9 +83,9 @@ static enum exec_result wait_for_key_change(struct exec_shard *es, struct reques
 static enum exec_result run_on_fiber(struct exec_shard *es, struct request *request)
 {
     ASSERT(es->holder == NULL);
-    if (request->wait.reads_replica && es->has_deferred)
+    if (request->wait.reads_replica && es->freshness.has_deferred)
         return exec_wait_in_queue(es, request);
-    return exec_begin_run(es->exec, request, ROUTE_ONE, es);
+    return begin_run(es->exec, request, ROUTE_ONE, es);
 }
 
 static enum exec_result run_without_fiber(struct exec_shard *es, struct request *request)
@@ -70,41 +97,33 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     if (request->wait.block.is_waiting)
         exec_check_block_state(es, request);
     exec_prepare_call(es, &c, request);
-    exec->has_read_now = false;
+    loader_begin_command(&exec->loader);
     if (!c.shard.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
         return wait_for_keys(exec, request);
     exec_open_entry(es);
-    exec->env.context = NULL;
     struct once_reply once;
     exec_begin_once(&once, request, &c);
     call_run(&c);
     exec_end_once(&once, es, request, &c);
     if (c.needs_fiber) {
-        /* The command will count its lookups again. */
-        exec->env.keyspace_hits = exec->env.keyspace_misses = 0;
+        exec_discard_lookups(exec);
         return run_on_fiber(es, request);
     }
     exec_collect_lookups(exec, request);
-    exec->counters.changes += c.changes;
+    counters_of(exec)->changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
     if (c.missing_part.string != NULL) {
         exec_load_string_part(es, request, &c);
-        return wait_for_loads(request);
+        return exec_wait_for_joined_loads(request);
     }
-    if (exec->has_read_now)
+    if (exec->loader.has_read_now)
         exec_drop_key_read_now(es, &c);
-    request->result.database = c.database;
-    request->result.has_failed = c.has_failed;
-    request->result.changes = c.changes;
-    exec_record_effect(es, request, c.shard.gate);
+    request_note_call(request, &c);
+    exec_record_effect(es, request, c.shard.gate, (struct effect_facts){0});
     exec_close_full_entry(es);
-    if (c.shard.gate == 0)
-        return exec_complete_request(exec, request, 0);
-    ASSERT(exec_leads(es) && c.shard.gate <= es->hot->open_index);
-    exec->gates[0] =
-        (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c.shard.gate};
-    return exec_complete_request(exec, request, 1);
+    ASSERT(c.shard.gate == 0 || (exec_leads(es) && c.shard.gate <= es->hot->open_index));
+    return exec_complete_with_gate(es, request, c.shard.gate);
 }
 
 /* ---- starting and continuing requests ---- */
@@ -116,23 +135,15 @@ static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *
     if (!exec_needs_fiber(request))
         return run_without_fiber(es, request);
     if (!exec_read_needs_fiber(request) && !exec_load_request_keys(es, request))
-        return wait_for_loads(request);
-    return exec_begin_run(es->exec, request, ROUTE_ONE, es);
-}
-
-/* Completes a request whose only effect is its reply, which waits for the entry at `index`. */
-static enum exec_result complete_with_gate(struct exec_shard *es, struct request *request,
-                                           uint64_t index)
-{
-    es->exec->gates[0] = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = index};
-    return exec_complete_request(es->exec, request, index == 0 ? 0 : 1);
+        return exec_wait_for_joined_loads(request);
+    return begin_run(es->exec, request, ROUTE_ONE, es);
 }
 
 static enum exec_result complete_with_error(struct exec *exec, struct request *request,
                                             const struct admission *refusal)
 {
     reply_error(&request->reply, "%s%s", refusal->error_prefix, refusal->error);
-    request->result.has_failed = true;
+    request_set_failed(request, true);
     return exec_complete_request(exec, request, 0);
 }
 
@@ -148,9 +159,9 @@ static enum exec_result run_request_with_token(struct request *request,
         return admission->verdict == ADMIT_RUN ? run_on_one_shard(es, request)
                                                : complete_with_error(es->exec, request, admission);
     case ONCE_REPEATED:
-        return complete_with_gate(es, request, index);
+        return exec_complete_with_gate(es, request, index);
     case ONCE_LOADING:
-        return wait_for_loads(request);
+        return exec_wait_for_joined_loads(request);
     case ONCE_ACTIVE:
         return exec_wait_in_queue(es, request);
     }
@@ -164,7 +175,7 @@ static enum exec_result run_admitted_request(struct exec *exec, struct request *
     struct exec_shard *es = admission->shard;
     ASSERT(kind != ROUTE_CROSS_SLOT && (kind != ROUTE_ONE || es != NULL));
     if (kind != ROUTE_ONE)
-        return exec_begin_run(exec, request, kind, es);
+        return begin_run(exec, request, kind, es);
     return request->token != NULL ? run_request_with_token(request, admission)
                                   : run_on_one_shard(es, request);
 }
@@ -176,16 +187,15 @@ static void run_woken_requests(struct exec_shard *es)
     ASSERT(es->exec->env.context == NULL);
     struct exec *exec = es->exec;
     struct request *request;
-    if (es->serves_woken)
+    if (!exec_begin_serving_woken(es))
         return;
-    es->serves_woken = true;
     while (es->holder == NULL && (request = exec_next_woken_request(es)) != NULL) {
         enum exec_result result = exec_start_or_resume(exec, request);
         exec_add_busy_time(exec, request);
         if (result == EXEC_DONE)
             exec_add_finished_request(exec, request);
     }
-    es->serves_woken = false;
+    exec_end_serving_woken(es);
 }
 
 static enum exec_result start_request(struct exec *exec, struct request *request)
@@ -208,7 +218,6 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     case ADMIT_REDIRECT:
         break;
     }
-    request->result.has_failed = true;
     return exec_complete_request(exec, request, 0);
 }
 
@@ -217,9 +226,9 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
     ASSERT(list_is_empty(&request->wait.link));
     struct run *run = request->wait.run;
     const void *subject = crash_swap_subject(request);
-    struct request *outer = exec_begin_step(&exec->culprits, request);
+    struct request *outer = exec_begin_step(&exec->parts.runs->culprits, request);
     enum exec_result result = run != NULL ? exec_resume_run(run) : start_request(exec, request);
-    exec_end_step(&exec->culprits, outer);
+    exec_end_step(&exec->parts.runs->culprits, outer);
     (void)crash_swap_subject(subject);
     ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
     if (result == EXEC_DONE)
@@ -238,32 +247,23 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
 enum exec_result exec_run(struct exec *exec, struct request *request)
 {
     ASSERT(request->argc > 0 && request->reply.out != NULL);
-    request->wait = (struct request_wait){0};
-    list_init(&request->wait.link);
-    list_init(&request->wait.loads);
-    request->result.redirect.reason = EXEC_REDIRECT_NONE;
-    request->result.has_failed = request->result.is_error_counted = request->result.has_published =
-        false;
-    request->result.is_undone = request->result.is_recorded = false;
-    request->result.database = request->database;
-    request->result.changes = request->result.busy_us = 0;
-    request->wait.reply_from = request->reply.out->size;
+    request_begin(request);
     if (NODE_MUTANT(blocked_reads_begin_again))
         buf_free(&request->block_state);
     return exec_start_or_resume(exec, request);
 }
 
-/* Returns the next request of exec->finished, or NULL. First runs requests that waited for a key
- * which has changed, because there may be no other request for their shard in this turn. */
+/* Returns the next request of exec->queues.finished, or NULL. First runs requests that waited for a
+ * key which has changed, because there may be no other request for their shard in this turn. */
 static struct request *next_finished_request(struct exec *exec)
 {
-    for (uint32_t id = 0; id < exec->shard_count && list_is_empty(&exec->finished); id++) {
+    for (uint32_t id = 0; id < exec->shard_count && list_is_empty(&exec->queues.finished); id++) {
         if (waiters_has_woken(exec->shards[id].waiters))
             run_woken_requests(&exec->shards[id]);
     }
-    if (list_is_empty(&exec->finished))
+    if (list_is_empty(&exec->queues.finished))
         return NULL;
-    struct request *request = CONTAINER_OF(exec->finished.next, struct request, wait.link);
+    struct request *request = CONTAINER_OF(exec->queues.finished.next, struct request, wait.link);
     ASSERT(request->wait.run == NULL && request->wait.stage == STAGE_NEW);
     list_remove(&request->wait.link);
     return request;
@@ -277,8 +277,8 @@ struct request *exec_next_finished_request(struct exec *exec)
     struct request *finished = next_finished_request(exec);
     if (finished != NULL)
         return finished;
-    while (!list_is_empty(&exec->ready)) {
-        struct request *request = CONTAINER_OF(exec->ready.next, struct request, wait.link);
+    while (!list_is_empty(&exec->queues.ready)) {
+        struct request *request = CONTAINER_OF(exec->queues.ready.next, struct request, wait.link);
         ASSERT(request->wait.stage == STAGE_READY);
         list_remove(&request->wait.link);
         enum exec_result result = exec_start_or_resume(exec, request);
@@ -295,7 +295,7 @@ bool exec_cancel_request(struct exec *exec, struct request *request)
     if (request->wait.run != NULL) {
         /* The client has disconnected. If the run is aborted, its request must not start again,
          * because it might never end. */
-        request->wait.run->is_redirected = true;
+        exec_forbid_restart(request->wait.run);
         return false;
     }
     exec_leave_key_queues(exec, request);

@@ -2,7 +2,7 @@
  * exec_next_finished_request and exec_cancel_request of exec/exec.h. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
 /* Starts the request, or resumes its suspended run. The request must not be on any list. */
 enum exec_result exec_start_or_resume(struct exec *exec, struct request *request);

@@ -10,15 +10,15 @@
 
 #include "base/endian.h"
 #include "base/hash.h"
-#include "base/mem.h"
 #include "base/mutants.h"
 #include "codec/resp_stored.h"
 #include "commands/call_run.h"
 #include "exec/background/evict.h"
-#include "exec/request/route.h"
+#include "exec/run/run.h"
+#include "exec/state/block.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
-#include "exec/state/queue.h"
+#include "exec/state/state.h"
 
 enum { DIGEST_SIZE = 16, HEAD_SIZE = DIGEST_SIZE + 1, ENTRY_SHARE = 8 };
 enum outcome { ONCE_STORED = 0, ONCE_TOO_LARGE = 1 };
@@ -67,46 +67,6 @@ static void digest_request(const struct exec *exec, const struct request *reques
     put_le64(digest + 8, halves[1] ^ digest_permissions(exec, request));
 }
 
-/* ---- blocked requests ---- */
-
-/* Only requests with a token pay for this memory, so it is not a part of struct request. */
-struct blocked_token {
-    struct hash_node by_token;
-    const struct request *request;
-};
-
-/* Returns a blocked request with the same token. If `self` is true, returns only the request
- * itself; otherwise, only another one. */
-static struct blocked_token *find_blocked_token(const struct exec_shard *es,
-                                                const struct request *request, bool self)
-{
-    struct hash_node *node = hash_index_find(&es->blocked_tokens, hash_bytes(*request->token, 0));
-    for (; node != NULL; node = hash_index_find_next(&es->blocked_tokens, node)) {
-        struct blocked_token *blocked = CONTAINER_OF(node, struct blocked_token, by_token);
-        if ((blocked->request == request) == self &&
-            bytes_equal(*blocked->request->token, *request->token))
-            return blocked;
-    }
-    return NULL;
-}
-
-void exec_add_blocked_token(struct exec_shard *es, const struct request *request)
-{
-    ASSERT(has_token(request) && find_blocked_token(es, request, true) == NULL);
-    struct blocked_token *blocked = mem_zero(sizeof(*blocked));
-    blocked->request = request;
-    hash_index_add(&es->blocked_tokens, &blocked->by_token, hash_bytes(*request->token, 0));
-}
-
-void exec_remove_blocked_token(struct exec_shard *es, const struct request *request)
-{
-    struct blocked_token *blocked = find_blocked_token(es, request, true);
-    ASSERT(blocked != NULL);
-    hash_index_remove(&es->blocked_tokens, &blocked->by_token);
-    mem_free(blocked);
-    exec_wake_queued_requests(es);
-}
-
 /* ---- finding a token ---- */
 
 /* All tokens of a shard have the same slot, because a repeated request finds its token even if it
@@ -123,7 +83,7 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
     uint8_t digest[DIGEST_SIZE];
     struct bytes token = *request->token;
     digest_request(exec, request, digest);
-    request->result.has_failed = true;
+    request_set_failed(request, true);
     if (value.size < HEAD_SIZE || memcmp(value.data, digest, DIGEST_SIZE / 2) != 0) {
         reply_error(&request->reply, "ONCEUSED The token '%.*s' was used with another command",
                     (int)token.size, (const char *)token.data);
@@ -139,7 +99,7 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
                     (int)token.size, (const char *)token.data);
     } else {
         struct bytes stored = bytes_of(value.data + HEAD_SIZE, value.size - HEAD_SIZE);
-        request->result.has_failed = stored.size > 0 && stored.data[0] == '-';
+        request_set_failed(request, stored.size > 0 && stored.data[0] == '-');
         if (!resp_convert(&request->reply, stored))
             reply_error(&request->reply, "IOERR the stored reply is damaged");
     }
@@ -181,7 +141,7 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
     }
     if (found != HOT_MISSING) {
         reply_error(&request->reply, "IOERR the reply of the token could not be read from disk");
-    } else if (find_blocked_token(es, request, false) != NULL) {
+    } else if (exec_is_token_blocked(es, request)) {
         return ONCE_ACTIVE;
     } else if (has_too_many_tokens(es)) {
         reply_error(&request->reply,
@@ -192,7 +152,7 @@ enum once_state exec_check_token(struct exec_shard *es, struct request *request,
     } else {
         return ONCE_NEW;
     }
-    request->result.has_failed = true;
+    request_set_failed(request, true);
     return ONCE_REPEATED;
 }
 

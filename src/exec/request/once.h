@@ -10,7 +10,7 @@
  * has changed nothing, because the client must receive the same reply again. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
 enum {
     ONCE_TOKEN_MAX = 256, /* maximum size of a token */
@@ -30,11 +30,6 @@ enum once_state {
  * index of the log entry that the reply must wait for; 0: none. Must be called in the same turn in
  * which the command starts to run. */
 enum once_state exec_check_token(struct exec_shard *es, struct request *request, uint64_t *gate);
-
-/* To be called when a request with a token is blocked, and when it leaves the queues of its keys.
- * Repeated requests wait in the meantime. */
-void exec_add_blocked_token(struct exec_shard *es, const struct request *request);
-void exec_remove_blocked_token(struct exec_shard *es, const struct request *request);
 
 /* The reply of a command that runs with a token. */
 struct once_reply {

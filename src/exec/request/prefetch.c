@@ -1,5 +1,5 @@
 /* Fetches keys from memory before their requests are executed (server/resp/parse.h). */
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 

@@ -3,6 +3,7 @@
 #include "commands/call_run.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
+#include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 
 /* Of each queued command, this many keys are loaded before the run. Further keys are loaded when
@@ -19,7 +20,7 @@ void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *re
 void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct request *request,
                                      uint64_t now_us)
 {
-    struct request_block *block = &request->wait.block;
+    const struct request_block *block = &request->wait.block;
     ASSERT(request->database >= 0 && request->database < HOT_DATABASES);
     const struct call_setup setup = {
         .argv = request->argv,
@@ -68,8 +69,8 @@ static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request
             exec_join_load(load, request);
             is_loaded = false;
         }
-        call_clear_lookups(
-            c); /* The load may have moved objects that an earlier look-up has found. */
+        /* The load may have moved objects that an earlier look-up has found. */
+        call_clear_lookups(c);
     }
     return is_loaded;
 }
@@ -85,7 +86,8 @@ bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *
     command_key_list_fini(&list);
     ASSERT(is_loaded == (request->wait.loads_left == 0));
     /* A row in memory may be damaged, too. The command would stop after some of its keys. */
-    request->wait.has_load_failed |= es->exec->counters.load_errors != errors;
+    if (es->exec->counters.load_errors != errors)
+        exec_note_load_failure(request);
     return is_loaded && !request->wait.has_load_failed;
 }
 

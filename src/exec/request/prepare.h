@@ -1,7 +1,7 @@
 /* Prepares a request for execution: fills in its struct call, and loads its cold keys. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
 void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *request);
 /* For a run that uses several shards, or none. Its commands find no hot memory in the call. */

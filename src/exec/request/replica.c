@@ -16,8 +16,10 @@
 #include "exec/request/replica.h"
 
 #include "exec/request/dispatch.h"
-#include "exec/run/lend.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
+#include "exec/state/freshness.h"
+#include "exec/state/state.h"
 
 enum { DEFERRED_SIZE_MAX = 32 << 20 };
 
@@ -29,7 +31,8 @@ bool exec_must_defer_entries(struct exec_shard *es)
     ASSERT(exec_is_lent(es) || !es->hot->is_open); /* Replica reads change nothing. */
     uint64_t waiting = shard_log_bytes_above(es->shard, shard_applied_index(es->shard));
     if (waiting < DEFERRED_SIZE_MAX || exec_is_lent(es)) {
-        es->has_deferred |= waiting > 0;
+        if (waiting > 0)
+            freshness_set_deferred(&es->freshness, true);
         return true;
     }
     exec_redirect_run(es->holder);
@@ -39,9 +42,9 @@ bool exec_must_defer_entries(struct exec_shard *es)
 
 void exec_restart_replica_reads(struct exec_shard *es)
 {
-    ASSERT(es->lead_term == 0);
+    ASSERT(es->leadership.term == 0);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->exec->runs)
+    LIST_FOR_EACH(at, after, &es->exec->parts.runs->all)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (run->is_replica && !run->is_aborted && shard_set_has(&run->shards, es->id))

@@ -1,7 +1,7 @@
 /* Suspended runs of READONLY connections, which read a shard that another node leads. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
 /* Returns whether committed entries must wait because a suspended run reads the replica. When the
  * waiting entries exceed DEFERRED_SIZE_MAX, redirects the run to the leader and returns false. */

@@ -2,131 +2,30 @@
 
 #include "exec/records/functions.h"
 #include "exec/records/stored_scripts.h"
-#include "keyspace/slot.h"
+#include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
+#include "keyspace/slot.h"
 #include "placement/router.h"
 #include "script/engine.h"
-
-/* ---- kinds of requests ---- */
-
-static inline bool has_matching_command(const struct request *request,
-                                        bool (*matches)(const struct command *command))
-{
-    ASSERT(request->queue != NULL || request->command != NULL);
-    if (request->queue == NULL)
-        return matches(request->command);
-    for (int i = 0; i < request->queue_count; i++) {
-        if (matches(request->queue[i].command))
-            return true;
-    }
-    return false;
-}
-
-static bool is_write_command(const struct command *command)
-{
-    return (command->flags & CMD_WRITE) != 0 || (command->runs & RUN_CHANGES_RECORDS) != 0;
-}
-
-static bool is_script(const struct command *command)
-{
-    return (command->runs & RUN_SCRIPT) != 0;
-}
-
-static bool may_command_write(const struct command *command)
-{
-    return is_write_command(command) ||
-           (is_script(command) && (command->flags & CMD_READONLY) == 0);
-}
-
-static bool spans_shards(const struct command *command)
-{
-    return (command->runs & RUN_ALL_SHARDS) != 0;
-}
-
-static bool uses_shards(const struct command *command)
-{
-    return (command->runs & RUN_LOCAL) == 0;
-}
-
-/* A request with a token always writes its reply. */
-bool exec_has_write_command(const struct request *request)
-{
-    return request->token != NULL || has_matching_command(request, is_write_command);
-}
-
-static bool has_write_flag(const struct command *command)
-{
-    return (command->flags & CMD_WRITE) != 0;
-}
-
-bool exec_has_flagged_write(const struct request *request)
-{
-    return has_matching_command(request, has_write_flag);
-}
-
-static bool adds_data(const struct command *command)
-{
-    return (command->flags & CMD_DENYOOM) != 0;
-}
-
-bool exec_request_adds_data(const struct request *request)
-{
-    return has_matching_command(request, adds_data);
-}
-
-bool exec_request_may_write(const struct request *request)
-{
-    return request->token != NULL || has_matching_command(request, may_command_write);
-}
-
-static bool changes_records(const struct command *command)
-{
-    return (command->runs & RUN_CHANGES_RECORDS) != 0;
-}
-
-bool exec_request_changes_records(const struct request *request)
-{
-    return has_matching_command(request, changes_records);
-}
-
-/* FUNCTION LOAD runs the code of the library. */
-static bool runs_lua(const struct command *command)
-{
-    return is_script(command) ||
-           ((command->runs & RUN_CHANGES_RECORDS) != 0 && (command->runs & RUN_SUSPENDS) != 0);
-}
-
-bool exec_request_runs_scripts(const struct request *request)
-{
-    return has_matching_command(request, runs_lua);
-}
-
-/* Returns false if there is only one shard, because KEYS and similar commands then read nothing
- * outside of the transaction's shard. */
-bool exec_request_spans_shards(const struct exec *exec, const struct request *request)
-{
-    return request->queue != NULL && exec->shard_count > 1 &&
-           has_matching_command(request, spans_shards);
-}
 
 /* ---- requests that only read ---- */
 
 bool exec_script_is_readonly(struct exec *exec, const struct command *command,
                              const struct bytes *argv)
 {
-    ASSERT(is_script(command));
+    ASSERT((command->runs & RUN_SCRIPT) != 0);
     if ((command->flags & CMD_READONLY) != 0)
         return true;
-    if (exec_is_function_call(command)) {
+    if ((command->runs & RUN_FUNCTION) != 0) {
         const struct function *function = exec_find_function(exec, argv[1]);
         return function != NULL && (function->flags & SCRIPT_NO_WRITES) != 0;
     }
     /* argv[1] is a SHA-1 for EVALSHA, and a text for EVAL. The text of a valid script is never the
      * SHA-1 of another one. */
-    const struct script *script = stored_scripts_find(exec->stored_scripts, argv[1]);
+    const struct script *script = stored_scripts_find(exec->parts.stored_scripts, argv[1]);
     struct buf error = {0};
     if (script == NULL && argv[1].size > 2 && memcmp(argv[1].data, "#!", 2) == 0)
-        script = script_find_or_compile(exec->scripts, argv[1], &error);
+        script = script_find_or_compile(exec->parts.scripts, argv[1], &error);
     buf_free(&error);
     return script != NULL && (script_flags(script) & SCRIPT_NO_WRITES) != 0;
 }
@@ -134,14 +33,13 @@ bool exec_script_is_readonly(struct exec *exec, const struct command *command,
 bool exec_command_only_reads(struct exec *exec, const struct command *command,
                              const struct bytes *argv)
 {
-    if (is_write_command(command))
+    if (exec_command_writes(command))
         return false;
-    return !is_script(command) || exec_script_is_readonly(exec, command, argv);
+    return (command->runs & RUN_SCRIPT) == 0 || exec_script_is_readonly(exec, command, argv);
 }
 
 bool exec_request_only_reads(struct exec *exec, const struct request *request)
 {
-    ASSERT(request->queue != NULL || request->command != NULL);
     if (request->token != NULL)
         return false;
     if (request->queue == NULL)
@@ -168,7 +66,6 @@ int exec_slot_of_command(const struct command *command, const struct bytes *argv
 /* For a transaction, returns the slot of the first key in any of its commands. */
 int exec_slot_of_request(const struct request *request)
 {
-    ASSERT(request->queue != NULL || request->command != NULL);
     if (request->queue == NULL)
         return exec_slot_of_command(request->command, request->argv, request->argc);
     int slot = -1;
@@ -209,7 +106,7 @@ static bool route_transaction(const struct exec *exec, const struct request *req
     ASSERT(exec->shard_count > 1 && request->queue != NULL);
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
-        if (spans_shards(queued->command) && is_write_command(queued->command))
+        if ((queued->command->runs & RUN_ALL_SHARDS) != 0 && exec_command_writes(queued->command))
             /* Such a transaction would need an entry in each shard, which would not be atomic. */
             return false;
         if ((queued->command->runs & RUN_CHANGES_RECORDS) != 0 && !route_to_first_shard(shard))
@@ -232,15 +129,15 @@ static bool needs_no_shard(const struct request *request)
     ASSERT(request->queue != NULL);
     const struct watch_set *watches = request->watches;
     bool is_watching = watches != NULL && (watches->is_dirty || !list_is_empty(&watches->watches));
-    return !is_watching && request->token == NULL && !has_matching_command(request, uses_shards);
+    return !is_watching && request->token == NULL && !exec_request_uses_shards(request);
 }
 
 struct route exec_route(const struct exec *exec, const struct request *request)
 {
-    ASSERT(request->queue != NULL || uses_shards(request->command));
+    ASSERT(request->queue != NULL || (request->command->runs & RUN_LOCAL) == 0);
     if (request->queue != NULL && needs_no_shard(request))
         return (struct route){.kind = ROUTE_NONE};
-    if (request->queue == NULL && spans_shards(request->command))
+    if (request->queue == NULL && (request->command->runs & RUN_ALL_SHARDS) != 0)
         return (struct route){.kind = ROUTE_ALL};
     if (exec->shard_count == 1)
         return (struct route){.kind = ROUTE_ONE};

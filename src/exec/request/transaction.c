@@ -2,13 +2,14 @@
 
 #include "base/mutants.h"
 #include "commands/call_run.h"
-#include "exec/request/route.h"
-#include "exec/run/lend.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
 #include "exec/state/entry.h"
-#include "keyspace/slot.h"
+#include "exec/state/queue.h"
+#include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
+#include "keyspace/slot.h"
 #include "placement/router.h"
 
 /* Returns the object of a watched key. exec_load_request_keys has loaded the key before the run, so
@@ -52,10 +53,10 @@ static void report_inner_command(const struct run *run, const struct command *co
         .in_script = c->in_script,
         .has_failed = has_failed,
     };
-    if (run->shard != NULL && run->shard->lead_term != 0) {
+    if (run->shard != NULL && run->shard->leadership.term != 0) {
         const struct hot *hot = run->shard->hot;
         inner.gate = inner.seen =
-            (struct exec_gate){.shard = run->shard->id, .term = run->shard->lead_term};
+            (struct exec_gate){.shard = run->shard->id, .term = run->shard->leadership.term};
         /* An entry without content is never proposed, so nothing may wait for it. */
         inner.gate.index =
             hot->is_open && exec_entry_has_content(run->shard, hot) ? hot->open_index : 0;
@@ -89,13 +90,13 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     /* This offset remains valid while the command is suspended; see server/session/output.h. */
     size_t reply_begin = c->reply.out->size;
     ASSERT(!run->is_aborted && !c->is_aborted);
-    c->env->context = run;
     exec_report_script(run);
     bool may_continue = call_run_inner(c, prng_next(&run->exec->prng));
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
     if (!may_continue && exec_request_may_write(run->request))
         exec_fail_run_with_reply(run, reply_begin);
-    run->has_published |= command_publishes(c->command);
+    if (command_publishes(c->command))
+        exec_note_message_of_run(run);
     exec_add_busy_time(run->exec, run->request);
     if (!run->is_aborted) /* Otherwise the command is counted where it runs again. */
         report_inner_command(run, container, reply_begin, run->request->result.busy_us - before_us);
@@ -140,7 +141,7 @@ static bool may_run_next_command(struct run *run, int done)
         return false;
     if (done == 0 || done % slice != 0)
         return true;
-    run->exec->wake_now = true;
+    exec_wake_now(run->exec);
     return exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN;
 }
 
@@ -213,11 +214,4 @@ void exec_watch_key(struct exec *exec, struct watch_set *set, int database, stru
      * fail, and the client tries again. */
     bool was_expired = !exec_is_lent(es) && is_watched_key_expired(es, database, key, now_ms);
     watch_add(es->watches, &set->watches, &set->is_dirty, database, key, was_expired);
-}
-
-void exec_unwatch_all(struct exec *exec, struct watch_set *set)
-{
-    (void)exec;
-    watch_remove_all(&set->watches);
-    set->is_dirty = false;
 }

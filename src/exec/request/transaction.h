@@ -1,7 +1,7 @@
 /* Executes EXEC, and each command inside a transaction or a script. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/run/run.h"
 
 /* The main function of a run whose command is EXEC. */
 void exec_run_transaction(struct run *run);

@@ -1,6 +1,7 @@
 #include "exec/run/culprits.h"
 
-#include "exec/run/lend.h"
+#include "exec/run/run.h"
+#include "exec/state/state.h"
 
 /* A longer time between two turns counts only this much, because the process may have been frozen.
  */
@@ -11,8 +12,8 @@ void exec_set_notice_sender(struct exec *exec,
                                            enum forward_notice notice),
                             void *ctx)
 {
-    exec->culprits.notify = notify;
-    exec->culprits.notify_ctx = ctx;
+    exec->parts.runs->culprits.notify = notify;
+    exec->parts.runs->culprits.notify_ctx = ctx;
 }
 
 static void send_notice(const struct culprits *culprits, const struct request *request,
@@ -24,7 +25,7 @@ static void send_notice(const struct culprits *culprits, const struct request *r
 
 static void blame_request(const struct culprits *culprits, struct request *request)
 {
-    request->result.is_culprit = true;
+    request_set_culprit(request);
     send_notice(culprits, request, FORWARD_NOTICE_CULPRIT);
 }
 
@@ -50,10 +51,8 @@ static inline void publish_step(struct culprits *culprits, struct request *reque
 static void report_suspect(const struct culprits *culprits, struct request *request,
                            bool is_running)
 {
-    if (request->wait.is_reported_running == is_running)
-        return;
-    request->wait.is_reported_running = is_running;
-    send_notice(culprits, request, is_running ? FORWARD_NOTICE_BEGUN : FORWARD_NOTICE_ENDED);
+    if (request_update_reported_state(request, is_running))
+        send_notice(culprits, request, is_running ? FORWARD_NOTICE_BEGUN : FORWARD_NOTICE_ENDED);
 }
 
 struct request *exec_begin_step(struct culprits *culprits, struct request *request)
@@ -89,7 +88,7 @@ void exec_end_step(struct culprits *culprits, struct request *outer)
 
 struct exec_step exec_inspect_step(const struct exec *exec)
 {
-    const struct culprits *culprits = &exec->culprits;
+    const struct culprits *culprits = &exec->parts.runs->culprits;
     struct exec_step step = {.id = atomic_load(&culprits->step)};
     step.home = atomic_load(&culprits->home);
     step.run = atomic_load(&culprits->run);
@@ -101,7 +100,7 @@ struct exec_step exec_inspect_step(const struct exec *exec)
 void exec_blame_step(struct exec *exec, uint64_t id)
 {
     ASSERT(id != 0);
-    atomic_store(&exec->culprits.overdue_step, id);
+    atomic_store(&exec->parts.runs->culprits.overdue_step, id);
 }
 
 /* ---- scripts and lent shards ---- */
@@ -111,18 +110,18 @@ static uint64_t time_limit_us(const struct run *run)
     const struct exec *exec = run->exec;
     uint64_t threshold_us = exec->limits.busy_threshold_us;
     if (!run->has_scripts || threshold_us == 0 ||
-        (exec->culprits.is_stopping && threshold_us > EXEC_CULPRIT_US))
+        (exec->parts.runs->culprits.is_stopping && threshold_us > EXEC_CULPRIT_US))
         return EXEC_CULPRIT_US;
     return threshold_us;
 }
 
 void exec_count_time_of_runs(struct exec *exec)
 {
-    struct culprits *culprits = &exec->culprits;
+    struct culprits *culprits = &exec->parts.runs->culprits;
     uint64_t passed_us = exec->now.boot_us - culprits->counted_us;
     culprits->counted_us = exec->now.boot_us;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->runs)
+    LIST_FOR_EACH(at, after, &exec->parts.runs->all)
     {
         struct run *run = CONTAINER_OF(at, struct run, link);
         if (run->request->result.is_culprit || !is_computing(run))
@@ -140,9 +139,9 @@ void exec_count_time_of_runs(struct exec *exec)
 
 void exec_begin_stopping(struct exec *exec)
 {
-    exec->culprits.is_stopping = true;
+    exec->parts.runs->culprits.is_stopping = true;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->runs)
+    LIST_FOR_EACH(at, after, &exec->parts.runs->all)
     {
         CONTAINER_OF(at, struct run, link)->suspicion.delays_stop = true;
     }

@@ -1,12 +1,15 @@
 #include "exec/run/key_walk.h"
 
 #include "base/mem.h"
-#include "exec/request/admit.h"
-#include "exec/run/suspend.h"
-#include "keyspace/ahead_order.h"
-#include "exec/state/gate.h"
-#include "keyspace/head_row.h"
 #include "codec/row_key.h"
+#include "exec/run/outcome.h"
+#include "exec/run/run.h"
+#include "exec/run/shards.h"
+#include "exec/run/suspend.h"
+#include "exec/run/walk.h"
+#include "exec/state/state.h"
+#include "keyspace/ahead_order.h"
+#include "keyspace/head_row.h"
 
 enum { LARGE_SLICE = 1000 }; /* number of objects that take about a tenth of a millisecond */
 
@@ -279,13 +282,13 @@ bool key_slice_read(struct run *run, struct exec_shard *es, int database, uint64
         return false;
     }
     const struct hot *hot = es->hot;
-    uint64_t term = es->lead_term;
+    uint64_t term = es->leadership.term;
     struct ahead_keys ahead =
         copy_changed_keys(es, hot->databases[database]->id, from, keys_max, &slice->names);
     exec_add_gate(run, es, hot_last_change_index(hot));
     bool is_ok = exec_finish_row_read(&walk, &slice->rows);
     /* If the leadership was lost during the read, the rows may be old (L9). */
-    is_ok = is_ok && es->lead_term == term && exec_run_may_read_shard(run, es);
+    is_ok = is_ok && es->leadership.term == term && exec_run_may_read_shard(run, es);
     buf_free(&low);
     buf_free(&high);
     if (is_ok) {

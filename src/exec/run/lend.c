@@ -3,13 +3,16 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "commands/call_run.h"
-#include "exec/background/evict.h"
-#include "exec/background/memory.h"
+#include "exec/run/fiber.h"
+#include "exec/run/outcome.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
+#include "exec/state/counters.h"
 #include "exec/state/effects.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
-#include "exec/state/queue.h"
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
 #include "os/crash.h"
 
 /* A keyspace event that the command has reported on the helper thread. In lend->events, the key
@@ -35,24 +38,9 @@ struct lend {
     struct reply loop_reply;
     struct buf events;
     bool has_events; /* keyspace events are enabled */
-    struct lent_figures figures;
 };
 
-const struct lent_figures *exec_lent_figures(const struct exec_shard *es)
-{
-    ASSERT(exec_is_lent(es));
-    return &es->lent->figures;
-}
-
-uint64_t exec_last_change_index(const struct exec_shard *es)
-{
-    if (exec_is_lent(es))
-        return es->lent->figures.last_change_index;
-    return exec_entry_has_content(es, es->hot) ? es->hot->open_index
-                                               : hot_last_change_index(es->hot);
-}
-
-/* ---- on the event loop: lending a shard and taking it back ---- */
+/* ---- on the event loop: the job of the helper thread ---- */
 
 /* Resumes the fiber of the run on the helper thread, until the fiber needs the event loop. */
 static void run_lend_job(struct job *job)
@@ -64,7 +52,10 @@ static void run_lend_job(struct job *job)
     ASSERT(is_suspended); /* The fiber ends on the event loop, to which its pool belongs. */
 }
 
-static void end_lend_job(struct job *job);
+static void end_lend_job(struct job *job)
+{
+    exec_end_loan(CONTAINER_OF(job, struct lend, job)->es);
+}
 
 static struct lend *lend_new(struct run *run)
 {
@@ -86,112 +77,29 @@ static void lend_free(struct lend *lend)
     mem_free(lend);
 }
 
-static void note_figures(struct lend *lend)
+void exec_continue_on_helper(struct run *run)
 {
-    const struct exec_shard *es = lend->es;
-    struct lent_figures *figures = &lend->figures;
-    ASSERT(!exec_is_lent(es));
-    figures->memory = hot_memory(es->hot);
-    figures->memory_after_evictions = exec_memory_of_shard_after_evictions(es);
-    figures->data = hot_data_size(es->hot);
-    figures->last_change_index = exec_last_change_index(es);
-    figures->garbage_count = exec_garbage_count_of_shard(es);
-    figures->filters = hot_filter_statistics(es->hot);
-    for (int i = 0; i < HOT_DATABASES; i++)
-        figures->databases[i] = exec_database_counts_of_shard(es, i);
-}
-
-void exec_lend_shard(struct run *run)
-{
-    struct exec_shard *es = run->shard;
-    struct lend *lend = run->lend;
-    ASSERT(run->wants_helper && es->holder == run && !exec_is_lent(es));
+    ASSERT(run->wants_helper && run->shard->holder == run);
     run->wants_helper = false;
-    note_figures(lend);
-    signals_hold(&es->hot->signals);
-    es->lent = lend;
-    es->hot = NULL;
-    run->keeps_objects = true;
-    run->exec->counters.suspensions++;
-    bool is_submitted = worker_submit(run->exec->readers, &lend->job);
-    ASSERT(is_submitted); /* move_to_helper has waited for room in the job queue. */
-}
-
-/* Handles the jobs that have waited for the shard. */
-static void handle_held_jobs(struct exec_shard *es)
-{
-    ASSERT(!exec_is_lent(es));
-    struct job *job = es->held_jobs;
-    es->held_jobs = NULL;
-    while (job != NULL) {
-        struct job *next = job->next;
-        job->next = NULL;
-        job->done(job);
-        job = next;
-    }
-}
-
-static void end_lend(struct lend *lend)
-{
-    struct exec_shard *es = lend->es;
-    ASSERT(es->lent == lend && es->holder == lend->run);
-    es->lent = NULL;
-    es->hot = lend->hot;
-    lend->run->keeps_objects = true; /* until the fiber runs again */
-    signals_release(&es->hot->signals);
-    handle_held_jobs(es);
-    es->exec->wake_now = true; /* Deferred loads may have waited for the shard. */
-    if (!exec_has_unprocessed_loss(es)) {
-        exec_make_request_ready(es->exec, lend->run->request);
-        return;
-    }
-    /* The next exec_update_leadership aborts the run before it can continue. */
-    list_push_back(&es->exec->next_turn, &lend->run->request->wait.link);
-}
-
-void exec_take_shard_back(struct exec_shard *es)
-{
-    if (!exec_is_lent(es))
-        return;
-    struct lend *lend = es->lent;
-    worker_take_job(es->exec->readers, &lend->job);
-    end_lend(lend);
+    run->keeps_objects = true; /* until the fiber runs on the loop again */
+    counters_of(run->exec)->suspensions++;
+    exec_lend_shard(run->shard, &run->lend->job, run->request);
 }
 
 void exec_abandon_lend(struct exec_shard *es)
 {
-    struct lend *lend = es->lent;
-    if (lend == NULL)
-        return;
-    es->lent = NULL;
-    es->hot = lend->hot;
-    signals_release(&es->hot->signals);
-    buf_free(&lend->reply);
-    lend_free(lend);
-}
-
-static void end_lend_job(struct job *job)
-{
-    end_lend(CONTAINER_OF(job, struct lend, job));
-}
-
-bool exec_hold_job_if_lent(struct exec_shard *es, struct job *job, job_fn *done)
-{
     if (!exec_is_lent(es))
-        return false;
-    struct job **last = &es->held_jobs;
-    while (*last != NULL)
-        last = &(*last)->next;
-    *last = job;
-    job->done = done;
-    return true;
+        return;
+    exec_abandon_loan(es);
+    buf_free(&es->holder->lend->reply);
+    lend_free(es->holder->lend);
 }
 
 /* ---- on the fiber: moving to the helper thread and back ---- */
 
-/* Suspends the fiber; exec_resume_run then calls exec_lend_shard. Returns true on the helper
- * thread, or false on the event loop if the job queue is full. In both cases, the objects that the
- * command has found are valid: no entry of the shard is applied in between. */
+/* Suspends the fiber; exec_resume_run then calls exec_continue_on_helper. Returns true on the
+ * helper thread, or false on the event loop if the job queue is full. In both cases, the objects
+ * that the command has found are valid: no entry of the shard is applied in between. */
 static bool move_to_helper(struct run *run)
 {
     ASSERT(run->exec->env.context == run && !exec_is_lent(run->shard));
@@ -355,5 +263,14 @@ void exec_close_entry_of_run(struct run *run)
         return;
     }
     buf_free(&payload); /* hot_drop_unapplied_changes drops the changes. */
-    run->request->result.is_recorded = false;
+    exec_forget_effect(run->request);
+}
+
+bool exec_has_open_entry(const struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[shard];
+    /* After a helper thread has encoded the entry of a run, the run still has to propose it. */
+    bool is_encoding = es->holder != NULL && es->holder->lend != NULL;
+    return is_encoding || es->hot->is_open;
 }

@@ -2,14 +2,17 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
+#include "exec/state/counters.h"
 #include "exec/state/queue.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "os/crash.h"
 
 struct offload {
     struct job job;
-    struct list link; /* list exec->offloads */
+    struct list link; /* list exec->parts.runs->offloads */
     struct offload_work *work;
     struct exec_shard *es;
     struct run *run; /* NULL: the run was aborted, and the result will be discarded */
@@ -63,8 +66,7 @@ static enum run_wake submit_offload(struct run *run, struct worker *worker, stru
         if (exec_wait_for_next_turn(run, RUN_KEEPS_OBJECTS) == RUN_ABORTED)
             return RUN_ABORTED;
     }
-    list_push_back(&run->exec->offloads, &offload->link);
-    offload->es->offload_count++;
+    list_push_back(&run->exec->parts.runs->offloads, &offload->link);
     return RUN_WOKEN;
 }
 
@@ -78,7 +80,7 @@ static void remove_keys_from_memory(const struct call *c)
     command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = c->argv[list.keys[i].position];
-        run_of(c)->exec->counters.paged_out +=
+        counters_of(run_of(c)->exec)->paged_out +=
             hot_drop_key(c->shard.hot, c->shard.keyspace,
                          hot_key_order(c->shard.hot, slot_of_key(key), key), key);
     }
@@ -121,10 +123,9 @@ bool exec_offload_work(struct run *run, struct worker *worker, struct offload_wo
 static void end_offload_job(struct job *job)
 {
     struct offload *offload = CONTAINER_OF(job, struct offload, job);
-    ASSERT(!offload->is_done && offload->es->offload_count > 0);
+    ASSERT(!offload->is_done);
     ASSERT(offload->run == NULL || offload->run->request->wait.run == offload->run);
     offload->is_done = true;
-    offload->es->offload_count--;
     if (offload->run == NULL)
         offload_discard(offload);
     else
@@ -136,7 +137,7 @@ static void end_offload_job(struct job *job)
 void exec_cancel_offloads(struct exec *exec)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &exec->offloads)
+    LIST_FOR_EACH(at, after, &exec->parts.runs->offloads)
     {
         struct offload *offload = CONTAINER_OF(at, struct offload, link);
         ASSERT(offload->work != NULL);
@@ -146,7 +147,18 @@ void exec_cancel_offloads(struct exec *exec)
 
 void exec_free_offloads(struct exec *exec)
 {
-    ASSERT(list_is_empty(&exec->runs));
-    while (!list_is_empty(&exec->offloads))
-        offload_discard(CONTAINER_OF(exec->offloads.next, struct offload, link));
+    ASSERT(list_is_empty(&exec->parts.runs->all));
+    while (!list_is_empty(&exec->parts.runs->offloads))
+        offload_discard(CONTAINER_OF(exec->parts.runs->offloads.next, struct offload, link));
+}
+
+size_t exec_count_offloads(const struct exec_shard *es)
+{
+    const struct list *offloads = &es->exec->parts.runs->offloads;
+    size_t count = 0;
+    for (const struct list *at = offloads->next; at != offloads; at = at->next) {
+        const struct offload *offload = CONTAINER_OF(at, struct offload, link);
+        count += offload->es == es && !offload->is_done;
+    }
+    return count;
 }

@@ -10,7 +10,7 @@
 
 #include <stdatomic.h>
 
-#include "exec/internal.h"
+#include "exec/run/run.h"
 
 /* The work of an offload. It is embedded in a struct that contains its data. */
 struct offload_work {
@@ -25,3 +25,6 @@ struct offload_work {
 MUST_USE bool exec_offload_work(struct run *run, struct worker *worker, struct offload_work *work);
 
 void exec_free_offloads(struct exec *exec); /* To be called after the workers were freed. */
+
+/* Returns the number of helper threads that may be reading values of the shard. */
+size_t exec_count_offloads(const struct exec_shard *es);

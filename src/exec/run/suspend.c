@@ -2,8 +2,13 @@
 
 #include "base/mutants.h"
 #include "commands/call_run.h"
+#include "exec/run/fiber.h"
+#include "exec/run/run.h"
+#include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
+#include "exec/state/queue.h"
+#include "exec/state/state.h"
 
 bool exec_run_has_changes(const struct run *run)
 {
@@ -56,10 +61,10 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
     /* The objects that the command has found may be freed when the entry is applied. */
     call_clear_lookups(&run->call);
     run->keeps_objects = keeps == RUN_KEEPS_OBJECTS;
-    exec->counters.suspensions++;
-    exec->env.context = NULL;
+    counters_of(exec)->suspensions++;
+    exec_set_current_run(exec, NULL);
     fiber_yield(run->fiber);
-    exec->env.context = run;
+    exec_set_current_run(exec, run);
     run->keeps_objects = false;
     ASSERT(held == NULL || held->holder == run || NODE_MUTANT(holder_is_ignored));
     exec_leave_loads(run->request);
@@ -75,8 +80,7 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
 enum run_wake exec_wait_for_next_turn(struct run *run, enum run_keeps keeps)
 {
     ASSERT(run->exec->env.context == run);
-    ASSERT(list_is_empty(&run->request->wait.link));
-    list_push_back(&run->exec->next_turn, &run->request->wait.link);
+    exec_continue_in_next_turn(run->exec, run->request);
     return exec_suspend(run, keeps);
 }
 
@@ -84,14 +88,10 @@ enum run_wake exec_wait_for_loads(struct run *run, enum run_keeps keeps)
 {
     ASSERT(run->exec->env.context == run);
     ASSERT(run->request->wait.run == run);
-    struct request_wait *wait = &run->request->wait;
-    if (list_is_empty(&wait->loads))
+    if (list_is_empty(&run->request->wait.loads))
         return RUN_WOKEN;
     enum run_wake wake = exec_suspend(run, keeps);
-    if (wake == RUN_WOKEN && wait->has_load_failed)
-        wake = RUN_FAILED;
-    wait->has_load_failed = false;
-    return wake;
+    return exec_take_load_failure(run->request) && wake == RUN_WOKEN ? RUN_FAILED : wake;
 }
 
 enum run_wake exec_load_key_and_wait(struct run *run, struct exec_shard *es,
@@ -124,6 +124,32 @@ enum run_wake exec_wait_until_committed(struct run *run)
     }
     exec_open_entry(es);
     return RUN_WOKEN;
+}
+
+/* Returns whether all entries of the run's shards are applied, have left the ahead ring, and all
+ * their rows are flushed to LevelDB. */
+static bool is_everything_flushed(const struct run *run)
+{
+    ASSERT(run->is_exclusive); /* Otherwise other requests could add changes all the time. */
+    for (uint32_t id = 0; id < run->exec->shard_count; id++) {
+        struct exec_shard *es = &run->exec->shards[id];
+        if (es->holder != run)
+            continue;
+        if ((exec_leads(es) && shard_applied_index(es->shard) != shard_last_index(es->shard)) ||
+            es->hot->head != es->hot->tail || !shard_is_flushed(es->shard))
+            return false;
+    }
+    return true;
+}
+
+enum run_wake exec_wait_until_flushed(struct run *run)
+{
+    enum run_wake wake = RUN_WOKEN;
+    run->exec->parts.runs->wants_flush = true;
+    while (wake == RUN_WOKEN && !is_everything_flushed(run))
+        wake = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+    run->exec->parts.runs->wants_flush = false;
+    return wake;
 }
 
 bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value)
@@ -161,4 +187,14 @@ void exec_redirect_run(struct run *run)
     ASSERT(run->is_replica);
     run->is_redirected = true;
     exec_abort_run(run, run->shard != NULL ? run->shard : &run->exec->shards[0]);
+}
+
+void exec_set_abort_error(struct run *run, const char *error)
+{
+    run->lost_text = error;
+}
+
+void exec_forbid_restart(struct run *run)
+{
+    run->is_redirected = true;
 }

@@ -6,7 +6,7 @@
  * below cannot omit one of these steps. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/run/run.h"
 
 /* How a suspension ended. */
 enum run_wake {
@@ -53,6 +53,10 @@ bool exec_run_has_changes(const struct run *run);
  * changed anything except for deleting expired keys. */
 MUST_USE enum run_wake exec_wait_until_committed(struct run *run);
 
+/* Waits until all entries of the shards that the run holds are applied, and their rows are in
+ * LevelDB. Their entries must be closed. */
+MUST_USE enum run_wake exec_wait_until_flushed(struct run *run);
+
 /* Implements call_env.load_cold_key. */
 bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value);
 
@@ -63,3 +67,10 @@ void exec_abort_run(struct run *run, struct exec_shard *lost);
 /* Aborts a run that reads a replica, and redirects its request to the leader. exec_abort_run would
  * restart the request on this node instead. */
 void exec_redirect_run(struct run *run);
+
+/* If the run is aborted from now on, its client gets this error instead of a redirect. Borrows the
+ * text. */
+void exec_set_abort_error(struct run *run, const char *error);
+
+/* If this replica read is aborted, its request does not start again on this node. */
+void exec_forbid_restart(struct run *run);

@@ -1,9 +1,12 @@
 #include "exec/run/undo.h"
 
 #include "commands/call_run.h"
+#include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/entry.h"
+#include "exec/state/events.h"
 #include "exec/state/load.h"
+#include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 
 void exec_set_savepoint(struct run *run)
@@ -91,7 +94,7 @@ void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)
     if (exec_run_has_failed(run)) {
         if (run->undo.has_savepoint)
             undo_changes(run);
-        buf_free(&run->request->result.unpublished);
+        exec_drop_held_events(run->request);
         run->has_published = false;
         replace_reply_by_error(run, reply_begin);
     } else if (run->undo.has_savepoint) {

@@ -13,7 +13,7 @@
  * The memory-only mode has no rows. There a run can fail only until it has changed data. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/run/run.h"
 
 /* To be called before a transaction or script runs on a shard that this node leads. */
 void exec_set_savepoint(struct run *run);

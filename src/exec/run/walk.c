@@ -1,8 +1,10 @@
 #include "exec/run/walk.h"
 
+#include "exec/run/run.h"
+#include "exec/run/suspend.h"
 #include "exec/state/queue.h"
 #include "exec/state/read.h"
-#include "exec/run/suspend.h"
+#include "exec/state/state.h"
 
 enum { WALK_SLICE_SIZE = 4 << 20 };
 

@@ -1,7 +1,7 @@
 /* Reads a range of rows for a run. The run is suspended while a reader thread works. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/run/run.h"
 
 struct walk_rows {
     struct buf rows; /* the rows, in the format of codec/rows.h */

@@ -1,9 +1,10 @@
 #include "exec/state/block.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutants.h"
-#include "exec/request/once.h"
 #include "exec/state/queue.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 
 enum { DEADLINES_START = 64 };
@@ -24,32 +25,33 @@ static bool has_earlier_deadline(const struct request *a, const struct request *
 
 static void set_deadline_position(struct exec *exec, size_t at, struct request *request)
 {
-    ASSERT(at < exec->deadline_capacity);
-    exec->deadlines[at] = request;
+    ASSERT(at < exec->blocked.deadline_capacity);
+    exec->blocked.deadlines[at] = request;
     request->wait.block.deadline_at = at;
 }
 
 static void move_deadline_up(struct exec *exec, size_t at)
 {
-    ASSERT(at < exec->deadline_count);
-    struct request *request = exec->deadlines[at];
-    for (; at > 0 && has_earlier_deadline(request, exec->deadlines[(at - 1) / 2]);
+    ASSERT(at < exec->blocked.deadline_count);
+    struct request *request = exec->blocked.deadlines[at];
+    for (; at > 0 && has_earlier_deadline(request, exec->blocked.deadlines[(at - 1) / 2]);
          at = (at - 1) / 2)
-        set_deadline_position(exec, at, exec->deadlines[(at - 1) / 2]);
+        set_deadline_position(exec, at, exec->blocked.deadlines[(at - 1) / 2]);
     set_deadline_position(exec, at, request);
 }
 
 static void move_deadline_down(struct exec *exec, size_t at)
 {
-    ASSERT(at < exec->deadline_count);
-    struct request *request = exec->deadlines[at];
-    for (size_t child; (child = 2 * at + 1) < exec->deadline_count; at = child) {
-        if (child + 1 < exec->deadline_count &&
-            has_earlier_deadline(exec->deadlines[child + 1], exec->deadlines[child]))
+    ASSERT(at < exec->blocked.deadline_count);
+    struct request *request = exec->blocked.deadlines[at];
+    for (size_t child; (child = 2 * at + 1) < exec->blocked.deadline_count; at = child) {
+        if (child + 1 < exec->blocked.deadline_count &&
+            has_earlier_deadline(exec->blocked.deadlines[child + 1],
+                                 exec->blocked.deadlines[child]))
             child++;
-        if (!has_earlier_deadline(exec->deadlines[child], request))
+        if (!has_earlier_deadline(exec->blocked.deadlines[child], request))
             break;
-        set_deadline_position(exec, at, exec->deadlines[child]);
+        set_deadline_position(exec, at, exec->blocked.deadlines[child]);
     }
     set_deadline_position(exec, at, request);
 }
@@ -57,14 +59,16 @@ static void move_deadline_down(struct exec *exec, size_t at)
 static void add_deadline(struct exec *exec, struct request *request)
 {
     ASSERT(request->wait.block.deadline_us != UINT64_MAX);
-    if (exec->deadline_count == exec->deadline_capacity) {
-        size_t capacity =
-            exec->deadline_capacity == 0 ? DEADLINES_START : exec->deadline_capacity * 2;
-        exec->deadlines = mem_realloc(exec->deadlines, capacity * sizeof(*exec->deadlines));
-        exec->deadline_capacity = capacity;
+    if (exec->blocked.deadline_count == exec->blocked.deadline_capacity) {
+        size_t capacity = exec->blocked.deadline_capacity == 0
+                              ? DEADLINES_START
+                              : exec->blocked.deadline_capacity * 2;
+        exec->blocked.deadlines =
+            mem_realloc(exec->blocked.deadlines, capacity * sizeof(*exec->blocked.deadlines));
+        exec->blocked.deadline_capacity = capacity;
     }
-    set_deadline_position(exec, exec->deadline_count++, request);
-    move_deadline_up(exec, exec->deadline_count - 1);
+    set_deadline_position(exec, exec->blocked.deadline_count++, request);
+    move_deadline_up(exec, exec->blocked.deadline_count - 1);
 }
 
 /* Removes a request from the heap. The last request of the heap takes the free position, and may
@@ -72,8 +76,8 @@ static void add_deadline(struct exec *exec, struct request *request)
 static void remove_deadline(struct exec *exec, struct request *request)
 {
     size_t at = request->wait.block.deadline_at;
-    ASSERT(at < exec->deadline_count && exec->deadlines[at] == request);
-    struct request *last = exec->deadlines[--exec->deadline_count];
+    ASSERT(at < exec->blocked.deadline_count && exec->blocked.deadlines[at] == request);
+    struct request *last = exec->blocked.deadlines[--exec->blocked.deadline_count];
     if (last == request)
         return;
     set_deadline_position(exec, at, last);
@@ -83,8 +87,9 @@ static void remove_deadline(struct exec *exec, struct request *request)
 
 uint64_t exec_next_deadline_us(const struct exec *exec)
 {
-    ASSERT(exec->deadline_count <= exec->blocked_count);
-    return exec->deadline_count == 0 ? UINT64_MAX : exec->deadlines[0]->wait.block.deadline_us;
+    ASSERT(exec->blocked.deadline_count <= exec->blocked.count);
+    return exec->blocked.deadline_count == 0 ? UINT64_MAX
+                                             : exec->blocked.deadlines[0]->wait.block.deadline_us;
 }
 
 /* Sets when the command of a blocked request runs again at the latest: at its timeout, or earlier
@@ -113,7 +118,7 @@ static void set_deadline(struct exec *exec, struct request *request, int64_t ret
 void exec_wake_timed_out_requests(struct exec *exec)
 {
     while (exec_next_deadline_us(exec) <= exec->now.boot_us) {
-        struct request *request = exec->deadlines[0];
+        struct request *request = exec->blocked.deadlines[0];
         struct request_block *block = &request->wait.block;
         ASSERT(block->is_waiting);
         remove_deadline(exec, request);
@@ -122,6 +127,51 @@ void exec_wake_timed_out_requests(struct exec *exec)
         if (request->wait.stage == STAGE_BLOCKED)
             exec_make_request_ready(exec, request);
     }
+}
+
+/* ---- requests with a token ---- */
+
+/* Only requests with a token pay for this memory, so it is not a part of struct request. */
+struct blocked_token {
+    struct hash_node by_token;
+    const struct request *request;
+};
+
+/* Returns a blocked request with the same token. If `self` is true, returns only the request
+ * itself; otherwise, only another one. */
+static struct blocked_token *find_blocked_token(const struct exec_shard *es,
+                                                const struct request *request, bool self)
+{
+    struct hash_node *node = hash_index_find(&es->blocking.tokens, hash_bytes(*request->token, 0));
+    for (; node != NULL; node = hash_index_find_next(&es->blocking.tokens, node)) {
+        struct blocked_token *blocked = CONTAINER_OF(node, struct blocked_token, by_token);
+        if ((blocked->request == request) == self &&
+            bytes_equal(*blocked->request->token, *request->token))
+            return blocked;
+    }
+    return NULL;
+}
+
+static void add_blocked_token(struct exec_shard *es, const struct request *request)
+{
+    ASSERT(find_blocked_token(es, request, true) == NULL);
+    struct blocked_token *blocked = mem_zero(sizeof(*blocked));
+    blocked->request = request;
+    hash_index_add(&es->blocking.tokens, &blocked->by_token, hash_bytes(*request->token, 0));
+}
+
+static void remove_blocked_token(struct exec_shard *es, const struct request *request)
+{
+    struct blocked_token *blocked = find_blocked_token(es, request, true);
+    ASSERT(blocked != NULL);
+    hash_index_remove(&es->blocking.tokens, &blocked->by_token);
+    mem_free(blocked);
+    exec_wake_queued_requests(es);
+}
+
+bool exec_is_token_blocked(const struct exec_shard *es, const struct request *request)
+{
+    return find_blocked_token(es, request, false) != NULL;
 }
 
 /* ---- waiting for keys ---- */
@@ -153,7 +203,8 @@ static void note_block_state(struct exec_shard *es, struct request *request, con
 {
     const struct exec_callbacks *callbacks = &es->exec->callbacks;
     struct exec_gate *gate = &request->wait.block.state_gate;
-    *gate = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = c->shard.gate};
+    *gate =
+        (struct exec_gate){.shard = es->id, .term = es->leadership.term, .index = c->shard.gate};
     if (request->origin != NULL && callbacks->blocked != NULL)
         callbacks->blocked(callbacks->context, request->session, gate);
 }
@@ -171,7 +222,7 @@ static void drop_uncommitted_block_state(const struct exec *exec, struct request
 
 void exec_check_block_state(const struct exec_shard *es, struct request *request)
 {
-    if (request->wait.block.state_gate.term != es->lead_term)
+    if (request->wait.block.state_gate.term != es->leadership.term)
         drop_uncommitted_block_state(es->exec, request);
 }
 
@@ -194,9 +245,9 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
             uint64_t wait_us = wait_ms * 1000;
             block->timeout_us = now_us + (waited_us < wait_us ? wait_us - waited_us : 0);
         }
-        es->exec->blocked_count++;
+        es->exec->blocked.count++;
         if (request->token != NULL)
-            exec_add_blocked_token(es, request);
+            add_blocked_token(es, request);
     } else if (c->block.leaves_data) {
         waiters_pass_on(es->waiters, &block->waiter);
     }
@@ -206,7 +257,7 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
     set_deadline(es->exec, request, c->block.retry_ms);
     ASSERT(block->deadline_us <= block->timeout_us);
     request->wait.stage = STAGE_BLOCKED;
-    list_push_back(&es->exec->blocked, &request->wait.link);
+    list_push_back(&es->exec->blocked.all, &request->wait.link);
     return EXEC_WAITING;
 }
 
@@ -220,12 +271,12 @@ void exec_leave_key_queues(struct exec *exec, struct request *request)
     block->is_waiting = false;
     waiters_remove(shard_of_request(exec, request)->waiters, &block->waiter);
     if (request->token != NULL)
-        exec_remove_blocked_token(shard_of_request(exec, request), request);
+        remove_blocked_token(shard_of_request(exec, request), request);
     if (block->deadline_us != UINT64_MAX)
         remove_deadline(exec, request);
-    ASSERT(exec->blocked_count > 0);
-    exec->blocked_count--;
-    ASSERT(exec->deadline_count <= exec->blocked_count);
+    ASSERT(exec->blocked.count > 0);
+    exec->blocked.count--;
+    ASSERT(exec->blocked.deadline_count <= exec->blocked.count);
 }
 
 /* ---- waking requests whose key has changed ---- */
@@ -246,6 +297,30 @@ static bool may_have_data(struct exec_shard *es, const struct awaited *awaited)
     return found == HOT_COLD || (found == HOT_PRESENT && object->type == awaited->type);
 }
 
+void exec_wake_blocked_requests(struct exec_shard *es)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &es->exec->blocked.all)
+    {
+        struct request *request = CONTAINER_OF(at, struct request, wait.link);
+        ASSERT(request->wait.stage == STAGE_BLOCKED && request->wait.block.is_waiting);
+        if (request->wait.block.shard == es->id)
+            exec_make_request_ready(es->exec, request);
+    }
+}
+
+bool exec_begin_serving_woken(struct exec_shard *es)
+{
+    bool is_first = !es->blocking.serves_woken;
+    es->blocking.serves_woken = true;
+    return is_first;
+}
+
+void exec_end_serving_woken(struct exec_shard *es)
+{
+    es->blocking.serves_woken = false;
+}
+
 struct request *exec_next_woken_request(struct exec_shard *es)
 {
     struct waiter *waiter;
@@ -255,7 +330,7 @@ struct request *exec_next_woken_request(struct exec_shard *es)
         ASSERT(request->wait.block.is_waiting && request->wait.block.shard == es->id);
         if (request->wait.stage != STAGE_BLOCKED || !may_have_data(es, &awaited))
             continue; /* The request is running already, or would find no data. */
-        ASSERT(!list_is_empty(&request->wait.link)); /* on exec->blocked */
+        ASSERT(!list_is_empty(&request->wait.link)); /* on exec->blocked.all */
         list_remove(&request->wait.link);
         return request;
     }
@@ -276,7 +351,7 @@ bool exec_has_deadline(const struct request *request)
 
 uint64_t exec_blocked_count(const struct exec *exec)
 {
-    return exec->blocked_count;
+    return exec->blocked.count;
 }
 
 /* With an error, the request is complete at once. Without an error, its command runs again and

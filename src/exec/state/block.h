@@ -5,7 +5,27 @@
  * its timeout ends, or when another client sends CLIENT UNBLOCK. */
 #pragma once
 
-#include "exec/internal.h"
+#include "base/hash_index.h"
+#include "exec/exec.h"
+
+struct exec_shard;
+
+/* The blocked requests of all shards. */
+struct blocked_requests {
+    struct list all;
+    /* Length of `all`, plus the requests that a change has woken and that are running again. */
+    uint64_t count;
+    struct request **deadlines; /* binary heap of the requests with a timeout */
+    size_t deadline_count, deadline_capacity;
+};
+
+/* The part of one shard. The queues of its keys are in hot memory. */
+struct shard_blocking {
+    /* The blocked requests with a token (ONCE). Repeated requests wait in the queue of the shard
+     * until the first one is complete. */
+    struct hash_index tokens;
+    bool serves_woken; /* between exec_begin_serving_woken and exec_end_serving_woken */
+};
 
 /* Blocks a request whose command has called call_block. If the request was blocked before, it keeps
  * its old positions in the queues and its old deadline. */
@@ -20,6 +40,17 @@ void exec_check_block_state(const struct exec_shard *es, struct request *request
 /* Removes the request from the queues of its keys. To be called when the request is complete or
  * cancelled. */
 void exec_leave_key_queues(struct exec *exec, struct request *request);
+
+/* Returns whether another request with the token of this one is blocked. */
+bool exec_is_token_blocked(const struct exec_shard *es, const struct request *request);
+
+/* Makes all blocked requests of the shard ready, because its leadership is lost. */
+void exec_wake_blocked_requests(struct exec_shard *es);
+
+/* The woken requests of a shard run between these two calls. exec_begin_serving_woken returns false
+ * if they are running already, so the caller must not run any. */
+MUST_USE bool exec_begin_serving_woken(struct exec_shard *es);
+void exec_end_serving_woken(struct exec_shard *es);
 
 /* Removes and returns the next blocked request whose key has changed, or NULL if there is none.
  * Skips requests for which the change brought no data. */

@@ -1,6 +1,8 @@
 /* Counters of exec/, which INFO shows. */
-#include "exec/run/lend.h"
-#include "exec/background/memory.h"
+#include "exec/state/counters.h"
+
+#include "exec/state/loan.h"
+#include "exec/state/state.h"
 
 enum {
     /* INFO shows the average TTL of at most this many keys per database and shard. */
@@ -16,9 +18,9 @@ struct exec_counters exec_counters(const struct exec *exec)
     struct exec_counters counters = exec->counters;
     counters.keyspace_hits += exec->env.keyspace_hits;
     counters.keyspace_misses += exec->env.keyspace_misses;
-    counters.expired_keys = exec->env.expired_keys;
-    counters.expired_subkeys = exec->env.expired_subkeys;
-    counters.freeing += exec_garbage_count(exec);
+    counters.expired_keys += exec->env.expired_keys;
+    counters.expired_subkeys += exec->env.expired_subkeys;
+    counters.freeing += exec_sum_of_shards(exec, exec_garbage_count_of_shard);
     return counters;
 }
 
@@ -44,13 +46,26 @@ void exec_reset_counters(struct exec *exec)
     exec->env.expired_keys = exec->env.expired_subkeys = 0;
 }
 
+static uint64_t memory_of_shard(const struct exec_shard *es)
+{
+    return exec_memory_of_shard(es).all;
+}
+
+uint64_t exec_hot_memory(const struct exec *exec)
+{
+    return exec_sum_of_shards(exec, memory_of_shard);
+}
+
+uint64_t exec_data_size(const struct exec *exec)
+{
+    return exec_sum_of_shards(exec, exec_data_size_of_shard);
+}
+
 struct hot_filters exec_key_filter_state(const struct exec *exec)
 {
     struct hot_filters sum = {0};
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        const struct exec_shard *es = &exec->shards[id];
-        struct hot_filters filters =
-            exec_is_lent(es) ? exec_lent_figures(es)->filters : hot_filter_statistics(es->hot);
+        struct hot_filters filters = exec_filters_of_shard(&exec->shards[id]);
         sum.memory += filters.memory;
         sum.keys += filters.keys;
         sum.incomplete += filters.incomplete;
@@ -87,21 +102,6 @@ static void add_sampled_ttls(const struct exec_shard *es, const struct keyspace 
             ++*count;
         }
     }
-}
-
-struct exec_database_counts exec_database_counts_of_shard(const struct exec_shard *es, int database)
-{
-    ASSERT(database >= 0 && database < HOT_DATABASES);
-    if (exec_is_lent(es))
-        return exec_lent_figures(es)->databases[database];
-    const struct keyspace *keyspace = es->hot->databases[database];
-    ASSERT(keyspace->database == database);
-    return (struct exec_database_counts){
-        .keys = keyspace->keys,
-        .expiring = keyspace->expiring,
-        .in_memory = (int64_t)keyspace->table.count,
-        .table_memory = keyspace->table.memory,
-    };
 }
 
 struct exec_database_counts exec_database_counts(const struct exec *exec, int database)

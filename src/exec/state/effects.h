@@ -1,37 +1,40 @@
 /* Records the effects of forwarded requests in the log (forward/home.h explains why). */
 #pragma once
 
-#include "exec/internal.h"
-#include "forward/report.h"
+#include "exec/state/request.h"
+
+struct exec_shard;
+
+struct effects {
+    struct buf rows; /* the effects that the open entry will contain */
+    /* A home waits for the commit of an entry up to this index (REPORT_WISH_COMMIT). */
+    uint64_t announced_index;
+};
+
+/* What the effect of a run depends on, besides its request. All false for other requests. */
+struct effect_facts {
+    bool has_published;
+    bool sends_messages;     /* The messages are an effect, even if no key has changed. */
+    bool shows_other_shards; /* The reply shows changes of other shards that are not applied. */
+};
 
 /* To be called before a forwarded request is executed on the shard, which no run holds. Prepares
  * what its home wishes (forward/report.h). */
 void exec_begin_forwarded(struct exec_shard *es, const struct request *request);
 
-/* To be called when a request has run or is suspended. The call_env counts the lookups only until
- * then: those of a forwarded request are counted by its home, all others by this node. */
-static inline void exec_collect_lookups(struct exec *exec, const struct request *request)
-{
-    struct call_env *env = &exec->env;
-    if (request->origin != NULL) {
-        report_add_lookups(request->origin->report, env->keyspace_hits, env->keyspace_misses);
-    } else {
-        exec->counters.keyspace_hits += env->keyspace_hits;
-        exec->counters.keyspace_misses += env->keyspace_misses;
-    }
-    env->keyspace_hits = env->keyspace_misses = 0;
-}
-
 /* To be called when a request is complete, before the open entry can close. If another node has
  * forwarded the request, and the entry at `index` is open and may contain its changes, the entry
  * also gets the result of the request, and closes if the home wishes this. No effect for all other
  * requests. */
-void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t index);
+void exec_record_effect(struct exec_shard *es, struct request *request, uint64_t index,
+                        struct effect_facts facts);
 
-/* If the run has published messages, but changed nothing, its effect needs an entry of its own. The
- * messages and the reply then wait for this entry. To be called when the run has ended, before its
- * gates are collected. No effect unless another node has forwarded the request. */
-void exec_add_entry_for_messages(struct run *run);
+/* Like exec_record_effect, but never closes the entry. */
+void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t index,
+                     struct effect_facts facts);
 
-/* The same for a run whose reply is complete and whose entry closes before the run ends. */
-void exec_record_effect_of_run(struct run *run);
+/* To be called if the entry with the effect of the request is not proposed. */
+void exec_forget_effect(struct request *request);
+
+/* To be called when the open entry is dropped. */
+void exec_drop_effects(struct exec_shard *es);

@@ -2,7 +2,7 @@
 
 #include "base/endian.h"
 #include "base/mutants.h"
-#include "exec/run/lend.h"
+#include "exec/state/state.h"
 
 enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
 
@@ -16,7 +16,7 @@ void exec_open_entry(struct exec_shard *es)
 
 static bool has_changes_or_effects(const struct exec_shard *es, const struct hot *hot)
 {
-    return hot_has_changes(hot) || es->effects.size > 0;
+    return hot_has_changes(hot) || es->effects.rows.size > 0;
 }
 
 /* An event may belong to no change: SET with a time in the past creates no key. The entry is
@@ -24,8 +24,8 @@ static bool has_changes_or_effects(const struct exec_shard *es, const struct hot
 bool exec_entry_has_content(const struct exec_shard *es, const struct hot *hot)
 {
     return has_changes_or_effects(es, hot) ||
-           (hot->is_open && es->newest_event_index == hot->open_index &&
-            es->newest_event_term == es->lead_term);
+           (hot->is_open && es->events.newest_index == hot->open_index &&
+            es->events.newest_term == es->leadership.term);
 }
 
 /* Appends what an entry contains before the rows of its changes, which have about this size. */
@@ -33,10 +33,10 @@ static void begin_payload(struct exec_shard *es, size_t rows_size, struct buf *p
 {
     (void)buf_reserve(payload, ENTRY_STAMP_SIZE + rows_size);
     put_le64(buf_extend(payload, ENTRY_STAMP_SIZE), 0);
-    buf_append(payload, buf_bytes(&es->effects));
-    if (es->effects.capacity > EFFECTS_KEPT_MAX)
-        buf_free(&es->effects);
-    buf_clear(&es->effects);
+    buf_append(payload, buf_bytes(&es->effects.rows));
+    if (es->effects.rows.capacity > EFFECTS_KEPT_MAX)
+        buf_free(&es->effects.rows);
+    buf_clear(&es->effects.rows);
 }
 
 static uint64_t propose_payload(struct exec_shard *es, struct buf *payload)
@@ -75,7 +75,7 @@ void exec_propose_earlier_changes(struct exec_shard *es)
 {
     struct hot *hot = es->hot;
     ASSERT(hot->is_open && hot_has_savepoint(hot));
-    if (!hot_has_earlier_changes(hot) && es->effects.size == 0) {
+    if (!hot_has_earlier_changes(hot) && es->effects.rows.size == 0) {
         hot_clear_savepoint(hot);
         return;
     }
@@ -88,7 +88,7 @@ void exec_propose_earlier_changes(struct exec_shard *es)
 
 void exec_propose_empty_entry(struct exec_shard *es)
 {
-    ASSERT(!es->hot->is_open && es->effects.size == 0);
+    ASSERT(!es->hot->is_open && es->effects.rows.size == 0);
     struct buf payload = {0};
     begin_payload(es, 0, &payload);
     (void)propose_payload(es, &payload);
@@ -119,28 +119,4 @@ void exec_propose_entries(struct exec *exec)
             exec_close_entry(es);
         ASSERT(es->holder != NULL || !es->hot->is_open);
     }
-}
-
-bool exec_has_open_entry(const struct exec *exec, uint32_t shard)
-{
-    ASSERT(shard < exec->shard_count);
-    const struct exec_shard *es = &exec->shards[shard];
-    /* After a helper thread has encoded the entry of a run, the run still has to propose it. */
-    bool is_encoding = es->holder != NULL && es->holder->lend != NULL;
-    return is_encoding || es->hot->is_open;
-}
-
-bool exec_newest_executed_index(const struct exec *exec, uint32_t shard, uint64_t since_us,
-                                uint64_t *index)
-{
-    ASSERT(shard < exec->shard_count);
-    const struct exec_shard *es = &exec->shards[shard];
-    *index = 0;
-    if (!exec_leads(es))
-        return es->lost_at_us > since_us;
-    /* The newest entry may be open. Or a helper thread encodes it, or has encoded it, and its run
-     * still has to propose it. It may also contain changes of earlier requests. */
-    uint64_t changed = exec_last_change_index(es), last = shard_last_index(es->shard);
-    *index = changed > last ? changed : last;
-    return true;
 }

@@ -1,11 +1,20 @@
 /* The open log entry of a shard: it collects the changes of a turn, or of one suspended run. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
+
+/* An open entry that reaches this size is closed before the end of the turn. */
+enum { EXEC_ENTRY_CLOSE_SIZE = 1 << 20 };
 
 /* Opens a log entry for the next changes of the shard. Does nothing if an entry is open, or if this
  * node does not lead the shard. */
 void exec_open_entry(struct exec_shard *es);
+
+/* Returns whether the entry at `index` is open, and the loop can add to it. */
+static inline bool exec_is_entry_open(const struct exec_shard *es, uint64_t index)
+{
+    return !exec_is_lent(es) && es->hot->is_open && es->hot->open_index == index;
+}
 
 /* Returns whether the open entry must be proposed, because it has changes, or results of forwarded
  * requests (effects.h). `hot` is the hot memory of the shard. */

@@ -1,8 +1,8 @@
 #include "exec/state/events.h"
 
 #include "base/mutants.h"
-#include "commands/call_run.h"
 #include "codec/row_key.h"
+#include "exec/state/state.h"
 
 /* A keyspace event or a message that waits until its log entry is applied. In a buffer, the key or
  * channel and then the text of the message follow the struct. */
@@ -50,28 +50,28 @@ static void publish_event(const struct exec *exec, const struct waiting_event *w
 
 static bool has_queued_events(const struct exec_shard *es)
 {
-    ASSERT(es->events_published <= es->events.size);
-    return es->events_published < es->events.size && es->newest_event_term == es->lead_term;
+    ASSERT(es->events.published <= es->events.queue.size);
+    return es->events.published < es->events.queue.size &&
+           es->events.newest_term == es->leadership.term;
 }
 
-/* Returns the log index for an event or message that belongs to no change; 0: it need not wait. A
- * missing key may have been deleted by an entry that is not applied yet, and a message must follow
- * the earlier writes of its client. To keep the queue in log order, both also wait for all events
- * before them. */
-static uint64_t find_newest_gate(const struct exec_shard *es)
+/* A missing key may have been deleted by an entry that is not applied yet, and a message must
+ * follow the earlier writes of its client. To keep the queue in log order, both also wait for all
+ * events before them. */
+uint64_t exec_gate_of_next_event(const struct exec_shard *es)
 {
     uint64_t newest = hot_last_change_index(es->hot);
-    return has_queued_events(es) && es->newest_event_index > newest ? es->newest_event_index
-                                                                    : newest;
+    return has_queued_events(es) && es->events.newest_index > newest ? es->events.newest_index
+                                                                     : newest;
 }
 
 /* Appends an event to the queue of the shard. The caller appends its name and its text. */
 static void enqueue_event(struct exec_shard *es, struct waiting_event waiting, uint64_t index)
 {
-    ASSERT(!has_queued_events(es) || index >= es->newest_event_index);
-    waiting.term = es->newest_event_term = es->lead_term;
-    waiting.index = es->newest_event_index = index;
-    buf_append(&es->events, bytes_of(&waiting, sizeof(waiting)));
+    ASSERT(!has_queued_events(es) || index >= es->events.newest_index);
+    waiting.term = es->events.newest_term = es->leadership.term;
+    waiting.index = es->events.newest_index = index;
+    buf_append(&es->events.queue, bytes_of(&waiting, sizeof(waiting)));
 }
 
 void exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
@@ -83,18 +83,18 @@ void exec_record_event(struct exec_shard *es, int database, char event_class, co
         return;
     ASSERT(database >= 0 && database < HOT_DATABASES && (event_class == 'm' || es->hot->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
-    if (es->holder != NULL && es->holder->shard == es && !NODE_MUTANT(events_overtake_messages)) {
-        buf_append(&es->holder->request->result.unpublished, bytes_of(&waiting, sizeof(waiting)));
-        buf_append(&es->holder->request->result.unpublished, key);
+    if (es->events.held != NULL && !NODE_MUTANT(events_overtake_messages)) {
+        buf_append(es->events.held, bytes_of(&waiting, sizeof(waiting)));
+        buf_append(es->events.held, key);
         return;
     }
-    uint64_t index = event_class == 'm' ? find_newest_gate(es) : es->hot->open_index;
+    uint64_t index = event_class == 'm' ? exec_gate_of_next_event(es) : es->hot->open_index;
     if (index == 0) { /* The event depends on no uncommitted change. */
         publish_event(es->exec, &waiting, key.data);
         return;
     }
     enqueue_event(es, waiting, index);
-    buf_append(&es->events, key);
+    buf_append(&es->events.queue, key);
 }
 
 static struct waiting_event describe_message(const struct exec_message *message)
@@ -116,9 +116,9 @@ void exec_store_message(struct request *request, const struct exec_message *mess
 bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)
 {
     const struct exec_shard *es = &exec->shards[gate.shard];
-    return es->holder == NULL && gate.term == es->lead_term &&
+    return es->holder == NULL && gate.term == es->leadership.term &&
            gate.index > shard_applied_index(es->shard) &&
-           (!has_queued_events(es) || gate.index >= es->newest_event_index);
+           (!has_queued_events(es) || gate.index >= es->events.newest_index);
 }
 
 void exec_queue_message(struct exec *exec, struct exec_gate gate,
@@ -127,8 +127,8 @@ void exec_queue_message(struct exec *exec, struct exec_gate gate,
     struct exec_shard *es = &exec->shards[gate.shard];
     ASSERT(exec_can_queue_message(exec, gate));
     enqueue_event(es, describe_message(message), gate.index);
-    buf_append(&es->events, message->channel);
-    buf_append(&es->events, message->text);
+    buf_append(&es->events.queue, message->channel);
+    buf_append(&es->events.queue, message->text);
 }
 
 void exec_publish_messages(struct exec *exec, struct request *request)
@@ -142,41 +142,38 @@ void exec_publish_messages(struct exec *exec, struct request *request)
     buf_free(&request->result.unpublished);
 }
 
-void exec_queue_events_of_run(struct run *run)
+void exec_hold_events(struct exec_shard *es, struct request *request)
 {
-    struct exec_shard *es = run->shard;
-    struct buf *events = &run->request->result.unpublished;
-    ASSERT(!run->is_aborted);
-    if (events->size == 0)
-        return;
-    uint64_t index = es == NULL || run->is_replica ? 0 : find_newest_gate(es);
-    if (run->call.shard.gate > index || NODE_MUTANT(script_messages_overtake_writes))
-        index = run->call.shard.gate;
-    if (index == 0) {
-        if (!run->has_published) /* Otherwise the reply comes first. */
-            exec_publish_messages(run->exec, run->request);
-        return;
-    }
-    call_set_gate(&run->call, index);
+    es->events.held = request == NULL ? NULL : &request->result.unpublished;
+}
+
+void exec_queue_held_events(struct exec_shard *es, struct request *request, uint64_t index)
+{
+    struct buf *events = &request->result.unpublished;
     for (size_t at = 0; at < events->size;) {
         struct waiting_event waiting = read_event(events, at);
         enqueue_event(es, waiting, index);
-        buf_append(&es->events, bytes_of(events->data + at + sizeof(waiting),
-                                         waiting.name_size + waiting.text_size));
+        buf_append(&es->events.queue, bytes_of(events->data + at + sizeof(waiting),
+                                               waiting.name_size + waiting.text_size));
         at += size_of_event(&waiting);
     }
     buf_free(events);
+}
+
+void exec_drop_held_events(struct request *request)
+{
+    buf_free(&request->result.unpublished);
 }
 
 /* The published part at the start of the queue is removed only when it is at least half of the
  * queue, so that each event is moved at most once on average. */
 static void remove_published_events(struct exec_shard *es)
 {
-    ASSERT(es->events_published <= es->events.size);
-    if (es->events_published < es->events.size / 2)
+    ASSERT(es->events.published <= es->events.queue.size);
+    if (es->events.published < es->events.queue.size / 2)
         return;
-    buf_consume(&es->events, es->events_published);
-    es->events_published = 0;
+    buf_consume(&es->events.queue, es->events.published);
+    es->events.published = 0;
 }
 
 /* Publishes the events of the applied entry, and drops the events of replaced entries. Terms never
@@ -184,16 +181,16 @@ static void remove_published_events(struct exec_shard *es)
  * and an event with a later term or index belongs to a later entry. */
 void exec_publish_events(struct exec_shard *es, const struct entry *entry)
 {
-    while (es->events_published < es->events.size) {
-        size_t at = es->events_published;
-        struct waiting_event waiting = read_event(&es->events, at);
+    while (es->events.published < es->events.queue.size) {
+        size_t at = es->events.published;
+        struct waiting_event waiting = read_event(&es->events.queue, at);
         if (waiting.term > entry->term ||
             (waiting.term == entry->term && waiting.index > entry->index))
             break;
-        es->events_published += size_of_event(&waiting);
-        ASSERT(es->events_published <= es->events.size);
+        es->events.published += size_of_event(&waiting);
+        ASSERT(es->events.published <= es->events.queue.size);
         if (waiting.index == entry->index && waiting.term == entry->term)
-            publish_event(es->exec, &waiting, es->events.data + at + sizeof(waiting));
+            publish_event(es->exec, &waiting, es->events.queue.data + at + sizeof(waiting));
     }
     remove_published_events(es);
 }
@@ -240,5 +237,5 @@ void exec_report_changes(const struct exec_shard *es, uint64_t index, struct byt
 
 void exec_free_events(struct exec_shard *es)
 {
-    buf_free(&es->events);
+    buf_free(&es->events.queue);
 }

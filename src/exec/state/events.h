@@ -6,7 +6,16 @@
  * it is not known before its end for which entry they must wait, and whether the run is aborted. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/executor.h"
+
+struct exec_shard;
+
+struct event_queue {
+    struct buf queue; /* events and messages in log order; each waits until its entry is applied */
+    size_t published; /* The events in this many bytes at the start are published already. */
+    uint64_t newest_term, newest_index; /* log position of the last event */
+    struct buf *held; /* collects new events while a run holds the shard; NULL: none does */
+};
 
 /* Stores an event until its log entry is applied. The event belongs to a change in the open entry
  * of the shard, or to a key that was not found (class 'm'). `event` must be a static text. Events
@@ -14,16 +23,19 @@
 void exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
                        struct bytes key);
 
-/* To be called at the end of a run that was not aborted, before its gates are collected. Moves its
- * events and messages to the queue of its shard, and makes its reply wait for the same entry. So
- * the client receives the reply only after they are published. */
-void exec_queue_events_of_run(struct run *run);
+/* Until the next call with NULL, new events of the shard are collected in the result of the
+ * request.
+ */
+void exec_hold_events(struct exec_shard *es, struct request *request);
 
-/* Returns whether any class of events is configured. */
-static inline bool exec_publishes_events(const struct exec *exec)
-{
-    return exec->limits.events[0] != 0;
-}
+/* Returns the log index for an event or message that belongs to no change; 0: it need not wait. */
+uint64_t exec_gate_of_next_event(const struct exec_shard *es);
+
+/* Moves the events and messages that the request has collected to the queue of the shard, where
+ * they wait for the entry at `index`. */
+void exec_queue_held_events(struct exec_shard *es, struct request *request, uint64_t index);
+
+void exec_drop_held_events(struct request *request);
 
 /* Publishes the events of an applied entry if this node proposed the entry. This may happen after
  * this node has lost the leadership. If another entry has replaced the proposed one in the log, its

@@ -1,7 +1,7 @@
 #include "exec/state/freshness.h"
 
 #include "base/mutants.h"
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
 enum {
     /* A round without an answer begins again after a time between these two. */
@@ -56,7 +56,7 @@ static uint64_t needed_us(const struct exec_shard *es, const struct request *req
     uint64_t oldest_us = arrived_us > age_us ? arrived_us - age_us : 1;
     /* The next leader may commit writes that this node has executed for the client. */
     if (!NODE_MUTANT(deposed_leaders_trust_old_rounds))
-        oldest_us = later_of(oldest_us, es->lost_at_us);
+        oldest_us = later_of(oldest_us, es->leadership.lost_at_us);
     return later_of(oldest_us, request->leader_reply_us);
 }
 
@@ -103,7 +103,8 @@ uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard, uint64_t lea
     struct exec_shard *es = &exec->shards[shard];
     struct freshness *freshness = &es->freshness;
     uint64_t now_us = exec->now.boot_us;
-    bool is_new_leader = leader != freshness->leader || es->lost_at_us > freshness->begun_us;
+    bool is_new_leader =
+        leader != freshness->leader || es->leadership.lost_at_us > freshness->begun_us;
     if (exec_leads(es) || !(is_new_leader || is_round_due(freshness, now_us)))
         return 0;
     if (is_new_leader || fresh_as_of_us(es) >= freshness->pending_us)

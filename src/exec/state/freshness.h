@@ -39,7 +39,14 @@ struct freshness {
     uint64_t begun_us;   /* the last round */
     uint64_t wanted_us;  /* Reads need a round that begins at this time or later. */
     uint64_t pending_us; /* an early round that was not complete when the last one began */
+    /* Committed entries are not applied yet, because a suspended run reads the replica. */
+    bool has_deferred;
 };
+
+static inline void freshness_set_deferred(struct freshness *freshness, bool has_deferred)
+{
+    freshness->has_deferred = has_deferred;
+}
 
 enum freshness_verdict {
     FRESHNESS_ENOUGH,

@@ -1,9 +1,8 @@
 #include "exec/state/gate.h"
 
 #include "base/mutants.h"
-#include "exec/request/route.h"
-#include "exec/run/lend.h"
 #include "exec/state/entry.h"
+#include "exec/state/state.h"
 
 enum { OUTCOME_WAIT_US = 5000000 }; /* the default of exec_limits.outcome_wait_us */
 
@@ -13,10 +12,8 @@ static void assert_entry_has_content(const struct exec *exec, const struct exec_
 {
     ASSERT(gate->shard < exec->shard_count && gate->index > 0 && gate->term > 0);
     const struct exec_shard *es = &exec->shards[gate->shard];
-    if (exec_is_lent(es))
-        return;
-    bool is_open = es->hot->is_open && gate->index == es->hot->open_index;
-    ASSERT(!is_open || gate->term != es->lead_term || exec_entry_has_content(es, es->hot));
+    bool is_open = exec_is_entry_open(es, gate->index);
+    ASSERT(!is_open || gate->term != es->leadership.term || exec_entry_has_content(es, es->hot));
 }
 
 enum exec_result exec_complete_request(struct exec *exec, struct request *request, int gate_count)
@@ -37,34 +34,22 @@ enum exec_result exec_complete_request(struct exec *exec, struct request *reques
     return EXEC_DONE;
 }
 
-/* If the run already waits for an entry of an earlier term that is not applied, keeps that gate.
- * The shard serves no requests until it is known whether that entry was committed, so the run
- * cannot have read a newer entry. */
-void exec_add_gate(struct run *run, const struct exec_shard *es, uint64_t index)
+enum exec_result exec_complete_with_gate(struct exec_shard *es, struct request *request,
+                                         uint64_t index)
 {
-    ASSERT(index == 0 || es->lead_term != 0); /* Replicas show only applied entries. */
-    /* No reply waits for an entry that does not exist. */
-    ASSERT(exec_is_lent(es) || index <= es->hot->open_index);
-    struct exec_gate *gate = &run->gates[es->id];
-    bool is_earlier = gate->index != 0 && gate->term != es->lead_term;
-    if (index == 0 || (is_earlier && !exec_gate_is_open(run->exec, *gate)))
-        return;
-    if (is_earlier || index > gate->index)
-        *gate = (struct exec_gate){.shard = es->id, .term = es->lead_term, .index = index};
+    es->exec->gates[0] =
+        (struct exec_gate){.shard = es->id, .term = es->leadership.term, .index = index};
+    return exec_complete_request(es->exec, request, index == 0 ? 0 : 1);
 }
 
-int exec_collect_gates(struct run *run)
+int exec_store_gates(struct exec *exec, const struct exec_gate *by_shard)
 {
-    ASSERT(!run->is_aborted);
-    struct exec *exec = run->exec;
     int count = 0;
-    if (run->shard != NULL)
-        exec_add_gate(run, run->shard, run->call.shard.gate);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        if (run->gates[id].index == 0)
+        if (by_shard[id].index == 0)
             continue;
-        ASSERT(run->gates[id].shard == id);
-        exec->gates[count++] = run->gates[id];
+        ASSERT(by_shard[id].shard == id);
+        exec->gates[count++] = by_shard[id];
     }
     return count;
 }
@@ -73,24 +58,32 @@ int exec_collect_gates(struct run *run)
 
 void exec_record_applied_term(struct exec_shard *es, const struct entry *entry)
 {
-    struct term_run *last = &es->terms[es->term_count == 0 ? 0 : es->term_count - 1];
-    if (es->term_count > 0 && last->term == entry->term)
+    struct term_range *last =
+        &es->history.terms[es->history.count == 0 ? 0 : es->history.count - 1];
+    if (es->history.count > 0 && last->term == entry->term)
         return;
-    ASSERT(es->term_count == 0 || (last->term < entry->term && last->first < entry->index));
-    if (es->term_count == EXEC_TERM_RUNS) {
-        memmove(es->terms, es->terms + 1, sizeof(es->terms) - sizeof(es->terms[0]));
-        es->term_count--;
+    ASSERT(es->history.count == 0 || (last->term < entry->term && last->first < entry->index));
+    if (es->history.count == EXEC_TERM_RANGES) {
+        memmove(es->history.terms, es->history.terms + 1,
+                sizeof(es->history.terms) - sizeof(es->history.terms[0]));
+        es->history.count--;
     }
-    es->terms[es->term_count++] = (struct term_run){.term = entry->term, .first = entry->index};
+    es->history.terms[es->history.count++] =
+        (struct term_range){.term = entry->term, .first = entry->index};
+}
+
+void exec_forget_applied_terms(struct exec_shard *es)
+{
+    es->history.count = 0;
 }
 
 /* Returns the term of an applied entry; 0 if it was applied too long ago. */
 static uint64_t term_of_applied_entry(const struct exec_shard *es, uint64_t index)
 {
-    ASSERT(es->term_count <= EXEC_TERM_RUNS);
-    for (int i = es->term_count; i > 0; i--) {
-        if (es->terms[i - 1].first <= index)
-            return es->terms[i - 1].term;
+    ASSERT(es->history.count <= EXEC_TERM_RANGES);
+    for (int i = es->history.count; i > 0; i--) {
+        if (es->history.terms[i - 1].first <= index)
+            return es->history.terms[i - 1].term;
     }
     return 0;
 }
@@ -98,7 +91,7 @@ static uint64_t term_of_applied_entry(const struct exec_shard *es, uint64_t inde
 static enum exec_gate_state state_of_applied_gate(const struct exec_shard *es,
                                                   struct exec_gate gate)
 {
-    ASSERT(gate.term != es->lead_term);
+    ASSERT(gate.term != es->leadership.term);
     if (NODE_MUTANT(replaced_gates_open))
         return EXEC_GATE_OPEN;
     uint64_t term = term_of_applied_entry(es, gate.index);
@@ -118,18 +111,18 @@ enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate g
     ASSERT(gate.shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[gate.shard];
     bool is_applied = gate.index <= shard_applied_index(es->shard) || NODE_MUTANT(gates_are_open);
-    if (gate.term == es->lead_term && is_applied)
+    if (gate.term == es->leadership.term && is_applied)
         return EXEC_GATE_OPEN;
-    if (gate.term == es->lead_term)
+    if (gate.term == es->leadership.term)
         return is_stalled(es, gate) ? EXEC_GATE_UNKNOWN : EXEC_GATE_CLOSED;
     if (is_applied)
         return state_of_applied_gate(es, gate);
     /* Terms never decrease along the log, so an entry of the gate's term cannot follow any more. */
-    if (es->term_count > 0 && es->terms[es->term_count - 1].term > gate.term)
+    if (es->history.count > 0 && es->history.terms[es->history.count - 1].term > gate.term)
         return EXEC_GATE_REPLACED;
     uint64_t wait_us = exec->limits.outcome_wait_us;
-    bool is_late = is_stalled(es, gate) ||
-                   exec->now.boot_us - es->lost_at_us >= (wait_us != 0 ? wait_us : OUTCOME_WAIT_US);
+    bool is_late = is_stalled(es, gate) || exec->now.boot_us - es->leadership.lost_at_us >=
+                                               (wait_us != 0 ? wait_us : OUTCOME_WAIT_US);
     if (is_late && NODE_MUTANT(lost_gates_say_nothing_happened))
         return EXEC_GATE_REPLACED;
     return is_late ? EXEC_GATE_UNKNOWN : EXEC_GATE_CLOSED;
@@ -145,7 +138,7 @@ bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, str
 {
     ASSERT(gate.shard < exec->shard_count);
     const struct exec_shard *es = &exec->shards[gate.shard];
-    if (gate.term != es->lead_term || !is_stalled(es, gate))
+    if (gate.term != es->leadership.term || !is_stalled(es, gate))
         return false;
     buf_printf(out,
                gate.is_read ? "-CLUSTERDOWN %s\r\n"

@@ -2,6 +2,7 @@
 
 #include "base/mutants.h"
 #include "exec/state/events.h"
+#include "exec/state/state.h"
 
 struct bytes exec_rows_for_memory(const struct entry *entry, struct buf *copy)
 {

@@ -9,7 +9,16 @@
  * other entry is applied. The reply to the command is sent when the rows are applied. */
 #pragma once
 
-#include "exec/internal.h"
+#include "base/buf.h"
+
+struct entry;
+struct exec_shard;
+
+/* The K rows of a large log entry, which are processed in several turns. */
+struct large_entry {
+    struct entry *entry; /* NULL: none */
+    size_t at;           /* position of the next K row in the payload */
+};
 
 /* To be called before the entry is applied. Returns false if the entry must wait for the next turn.
  * Returns true at once for all other entries. */

@@ -2,6 +2,9 @@
 
 #include <stdio.h>
 
+#include "base/mutants.h"
+#include "exec/state/events.h"
+#include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 
@@ -38,13 +41,13 @@ void exec_set_leader(struct exec *exec, uint32_t shard, const char *address)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
-    int size = snprintf(es->leader, sizeof(es->leader), "%s", address);
-    ASSERT(size >= 0 && (size_t)size < sizeof(es->leader));
+    int size = snprintf(es->leadership.leader, sizeof(es->leadership.leader), "%s", address);
+    ASSERT(size >= 0 && (size_t)size < sizeof(es->leadership.leader));
     bool is_known = size > 0 || exec_leads(es);
     if (is_known)
-        es->leaderless_since_us = 0;
-    else if (es->leaderless_since_us == 0)
-        es->leaderless_since_us = exec->now.boot_us;
+        es->leadership.leaderless_since_us = 0;
+    else if (es->leadership.leaderless_since_us == 0)
+        es->leadership.leaderless_since_us = exec->now.boot_us;
 }
 
 void exec_enable_forwarding(struct exec *exec)
@@ -104,14 +107,14 @@ int exec_count_good_replicas(const struct exec *exec)
 
 bool exec_waits_for_leader(const struct exec_shard *es)
 {
-    if (exec_leads(es) || es->leader[0] != 0)
+    if (exec_leads(es) || es->leadership.leader[0] != 0)
         return false;
-    ASSERT(es->leaderless_since_us <= es->exec->now.boot_us);
+    ASSERT(es->leadership.leaderless_since_us <= es->exec->now.boot_us);
     uint64_t wait_us = es->exec->limits.outcome_wait_us;
     if (wait_us == 0 || wait_us > LEADER_WAIT_US)
         wait_us = LEADER_WAIT_US;
-    return is_only_member(es) || es->leaderless_since_us == 0 ||
-           es->exec->now.boot_us - es->leaderless_since_us < wait_us;
+    return is_only_member(es) || es->leadership.leaderless_since_us == 0 ||
+           es->exec->now.boot_us - es->leadership.leaderless_since_us < wait_us;
 }
 
 bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard)
@@ -127,7 +130,7 @@ struct exec_redirect exec_get_leader_redirect(const struct exec_shard *es, int s
     return (struct exec_redirect){.reason = EXEC_REDIRECT_LEADER,
                                   .shard = es->id,
                                   .slot = slot < 0 ? first : (uint16_t)slot,
-                                  .leader = es->leader};
+                                  .leader = es->leadership.leader};
 }
 
 struct exec_redirect exec_get_redirect_to_all(const struct exec_shard *es,
@@ -138,4 +141,107 @@ struct exec_redirect exec_get_redirect_to_all(const struct exec_shard *es,
     if (exec->has_forwarding && request_only_shard(request) == SHARD_ALL && exec->shard_count > 1)
         to.shard = SHARD_ALL;
     return to;
+}
+
+/* ---- changes of the leadership ---- */
+
+void exec_note_lost_leadership(struct exec_shard *es)
+{
+    ASSERT(es->leadership.term != 0 && !exec_leads(es));
+    es->leadership.is_loss_noted = true;
+    es->leadership.lost_at_us = es->exec->now.boot_us;
+    es->exec->lost_leaderships++;
+    exec_report_all_keys_changed(es);
+}
+
+void exec_set_lead_term(struct exec_shard *es, uint64_t term)
+{
+    es->leadership.term = term;
+    es->leadership.is_loss_noted = false;
+    exec_forget_lease(es);
+}
+
+/* ---- leases and heartbeat rounds ---- */
+
+/* Returns whether commands may change the shard now. A leader that is transferring its leadership
+ * must not propose entries, because the next leader would not have them. */
+bool exec_may_change_shard(const struct exec_shard *es)
+{
+    ASSERT(exec_is_lent(es) || !exec_leads(es) || !es->hot->is_replica);
+    return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && exec_leads(es) &&
+           !es->exec->clock_unknown && shard_may_execute(es->shard) &&
+           !shard_is_transferring(es->shard);
+}
+
+/* Returns whether the lease of this leader allows reads now (L9). The result is computed once per
+ * turn, because the clock is read only once per turn. */
+static bool has_lease(struct exec_shard *es)
+{
+    ASSERT(exec_leads(es));
+    if (!es->leadership.is_lease_checked) {
+        struct raft_read read = shard_confirm_read(es->shard, es->exec->now.boot_us, true);
+        es->leadership.has_lease = read.verdict == RAFT_READ_NOW;
+        es->leadership.is_lease_checked = true;
+    }
+    return es->leadership.has_lease;
+}
+
+/* Returns whether a quorum has confirmed the leadership of this node since the request arrived.
+ * Starts a quorum round for the request if it has none. After a failed transfer of leadership, only
+ * such rounds can confirm reads, because the leader has no lease until its term ends. */
+static bool has_quorum_confirmed_leadership(const struct exec_shard *es, struct request_wait *wait)
+{
+    ASSERT(exec_leads(es));
+    bool has_round = wait->read_round != 0 && wait->read_term == es->leadership.term;
+    if (has_round)
+        return shard_confirmed_read_round(es->shard) >= wait->read_round;
+    struct raft_read read = shard_confirm_read(es->shard, es->exec->now.boot_us, false);
+    wait->read_term = es->leadership.term;
+    wait->read_round = read.verdict == RAFT_READ_WAIT ? read.round : 0;
+    return read.verdict == RAFT_READ_NOW;
+}
+
+/* If the node is the only voter, its lease is always valid once the first entry of its term is
+ * applied. */
+bool exec_confirm_read(struct exec_shard *es, struct request *request)
+{
+    ASSERT(shard_may_execute(es->shard));
+    bool uses_lease = !es->exec->limits.reads_need_quorum;
+    return (uses_lease && has_lease(es)) || has_quorum_confirmed_leadership(es, &request->wait);
+}
+
+bool exec_confirm_read_of_next_shard(struct exec_shard *es, struct request *request)
+{
+    if (es->id < request->wait.confirmed_shards)
+        return true;
+    if (!exec_confirm_read(es, request))
+        return false;
+    request->wait.confirmed_shards = es->id + 1;
+    request->wait.read_round = 0;
+    return true;
+}
+
+bool exec_may_confirm_reads(struct exec_shard *es)
+{
+    uint64_t confirmed = shard_confirmed_read_round(es->shard);
+    bool is_round_over = confirmed != es->leadership.round_seen;
+    es->leadership.round_seen = confirmed;
+    return is_round_over || has_lease(es);
+}
+
+void exec_forget_lease(struct exec_shard *es)
+{
+    es->leadership.is_lease_checked = false;
+}
+
+/* Starts a heartbeat round, although no read needs it: heartbeats send the commit index to the
+ * other nodes. */
+void exec_announce_commit(struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[shard];
+    if (!exec_leads(es))
+        return;
+    struct raft_read unused = shard_confirm_read(es->shard, exec->now.boot_us, false);
+    (void)unused;
 }

@@ -1,8 +1,51 @@
-/* Which node leads a shard, as far as this node knows. exec/internal.h has exec_leads, which
- * returns whether this node leads. */
+/* Which node leads a shard, as far as this node knows, and whether this node may act as its leader:
+ * for changes, and for reads (L9). state.h has exec_leads, which returns whether this node leads.
+ */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/exec.h"
+
+struct exec_shard;
+
+enum { EXEC_ADDRESS_SIZE = 288 };
+
+/* All times are in microseconds since boot. */
+struct leadership {
+    uint64_t term;      /* term in which this node leads the shard; 0: this node does not lead it */
+    bool is_loss_noted; /* The leadership is lost, but `term` is still the old one. */
+    /* "host:port" of the other node that leads the shard; "": unknown */
+    char leader[EXEC_ADDRESS_SIZE];
+    uint64_t leaderless_since_us; /* when the leader was lost; 0: a leader is known */
+    uint64_t lost_at_us;          /* when this node last lost the leadership */
+    bool is_lease_checked;        /* has_lease is valid for this turn. */
+    bool has_lease;               /* The lease allows reads without a heartbeat round (L9). */
+    uint64_t round_seen;          /* the heartbeat round that exec_may_confirm_reads saw last */
+};
+
+/* The two steps of a change of the leadership. After exec_note_lost_leadership, new requests for
+ * the shard are sent to the next leader. exec_set_lead_term is called when the changes of the old
+ * term are dropped; term 0: this node does not lead the shard. */
+void exec_note_lost_leadership(struct exec_shard *es);
+void exec_set_lead_term(struct exec_shard *es, uint64_t term);
+
+/* Returns whether commands and background jobs may change the shard now. This node must lead the
+ * shard and serve requests, and no run may have locked the shard. */
+bool exec_may_change_shard(const struct exec_shard *es);
+
+/* L9: returns whether a lease, or a heartbeat round that began after the request arrived, has
+ * confirmed that this node leads the shard. Replies that wait for no log entry need this. Starts a
+ * round if the request has none. request->wait keeps its number, so no second round is started. */
+bool exec_confirm_read(struct exec_shard *es, struct request *request);
+
+/* The same for a request that reads several shards, in the order of their ids. A shard that an
+ * earlier attempt has confirmed needs no second round. */
+bool exec_confirm_read_of_next_shard(struct exec_shard *es, struct request *request);
+
+/* Returns whether the leader has a lease, or a heartbeat round has ended since the last call. */
+bool exec_may_confirm_reads(struct exec_shard *es);
+
+/* To be called when a turn begins, because the lease is checked once per turn. */
+void exec_forget_lease(struct exec_shard *es);
 
 /* Returns whether requests should wait because no leader is known. Either an election is probably
  * active, or this node is the only member and will soon lead. */

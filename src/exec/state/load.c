@@ -2,12 +2,13 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
-#include "exec/request/route.h"
-#include "exec/run/lend.h"
+#include "codec/row_key.h"
+#include "exec/state/counters.h"
+#include "exec/state/loan.h"
 #include "exec/state/queue.h"
+#include "exec/state/state.h"
 #include "keyspace/head_row.h"
 #include "keyspace/signals/watch.h"
-#include "codec/row_key.h"
 
 enum {
     BODY_SLICE_ROWS = 16384,
@@ -41,9 +42,9 @@ struct load_waiter {
 };
 
 struct load {
-    struct list link;           /* list es->loads */
-    struct hash_node by_object; /* in es->loads_by_object, while `object` is not NULL */
-    struct list deferred;       /* list exec->deferred, until the read can start */
+    struct list link;           /* list es->loads.all */
+    struct hash_node by_object; /* in es->loads.by_object, while `object` is not NULL */
+    struct list deferred;       /* list exec->loader.deferred, until the read can start */
     struct exec_shard *es;
     struct keyspace *keyspace; /* NULL: the load was abandoned */
     /* The key's object in memory, in the state LOADING; NULL: only a part of a string is loaded, or
@@ -88,13 +89,27 @@ void exec_join_load(struct load *load, struct request *request)
     request->wait.loads_left++;
 }
 
+enum exec_result exec_wait_for_joined_loads(struct request *request)
+{
+    ASSERT(request->wait.loads_left > 0);
+    ASSERT(request->wait.run == NULL); /* A run waits in exec_wait_for_loads. */
+    request->wait.stage = STAGE_LOADING;
+    request->wait.load_rounds++;
+    return EXEC_WAITING;
+}
+
+void exec_note_load_failure(struct request *request)
+{
+    request->wait.has_load_failed = true;
+}
+
 /* Ends the connection between the load and its object. Called when the object is loaded or has left
  * memory. */
 static void detach_object(struct load *load)
 {
     ASSERT(load->object == NULL || load->part_id == 0);
     if (load->object != NULL)
-        hash_index_remove(&load->es->loads_by_object, &load->by_object);
+        hash_index_remove(&load->es->loads.by_object, &load->by_object);
     load->object = NULL;
 }
 
@@ -168,20 +183,15 @@ void exec_leave_loads(struct request *request)
     request->wait.loads_left = 0;
 }
 
-static uint64_t measure_us(const struct exec *exec)
-{
-    return exec->measure_us == NULL ? 0 : exec->measure_us();
-}
-
 /* Records how long requests have waited for the load. exec->now is not used, because a load ends
  * before the turn has read the clock. */
 static void record_load_delay(const struct load *load)
 {
     ASSERT(load->is_finished);
     struct exec *exec = load->es->exec;
-    uint64_t took_us = list_is_empty(&load->waiters) ? 0 : measure_us(exec) - load->begin_us;
+    uint64_t took_us = list_is_empty(&load->waiters) ? 0 : exec_measure_us(exec) - load->begin_us;
     if (took_us > exec->delays.load_us)
-        exec->delays.load_us = took_us;
+        delays_of(exec)->load_us = took_us;
 }
 
 /* Ends the load, and wakes its requests that wait for no other load. The load is freed when the
@@ -216,7 +226,7 @@ static void fail_load(struct load *load)
     ASSERT(!load->is_finished && !load->is_running);
     if (load->keyspace != NULL && load->object != NULL)
         hot_cancel_load(load->es->hot, load->keyspace, load->object);
-    load->es->exec->counters.load_errors++;
+    counters_of(load->es->exec)->load_errors++;
     end_load(load, true);
 }
 
@@ -243,7 +253,7 @@ static void store_loaded_value(struct load *load)
     ASSERT(load->keyspace != NULL && !load->is_finished && !load->is_running);
     struct exec_shard *es = load->es;
     if (load->part_id != 0) {
-        es->exec->counters.loads++;
+        counters_of(es->exec)->loads++;
         end_load(load, false);
         return;
     }
@@ -255,7 +265,7 @@ static void store_loaded_value(struct load *load)
     struct hot_body body = load->body;
     struct object *object = load->object;
     load->body = (struct hot_body){0};
-    es->exec->counters.loads++;
+    counters_of(es->exec)->loads++;
     if (object->state == OBJECT_LOADING_BODY)
         hot_end_body_load(es->hot, load->keyspace, object, body);
     else
@@ -294,7 +304,7 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
 {
     ASSERT(keyspace == NULL || es->hot->databases[keyspace->database] != keyspace);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &es->loads)
+    LIST_FOR_EACH(at, after, &es->loads.all)
     {
         struct load *load = CONTAINER_OF(at, struct load, link);
         if (load->keyspace == NULL || (keyspace != NULL && load->keyspace != keyspace))
@@ -313,7 +323,7 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
         else if (!load->is_finished)
             end_load(load, false);
     }
-    ASSERT(keyspace != NULL || es->loads_by_object.count == 0);
+    ASSERT(keyspace != NULL || es->loads.by_object.count == 0);
 }
 
 /* ---- functions on the reader thread ---- */
@@ -381,12 +391,12 @@ static void defer_load(struct load *load)
 {
     ASSERT(!load->is_running && !load->is_finished);
     list_remove(&load->deferred);
-    list_push_back(&load->es->exec->deferred, &load->deferred);
+    list_push_back(&load->es->exec->loader.deferred, &load->deferred);
 }
 
 static bool has_room_for_read(const struct exec *exec)
 {
-    return exec->reads_in_progress < READS_MAX && !worker_is_full(exec->readers);
+    return exec->loader.reads_in_progress < READS_MAX && !worker_is_full(exec->readers);
 }
 
 static void end_load_job(struct job *job);
@@ -419,7 +429,7 @@ static void start_read(struct load *load)
     load->is_running = load->reads_body ? worker_submit(exec->readers, &load->read.job)
                                         : worker_submit_short(exec->readers, &load->read.job);
     ASSERT(load->is_running);
-    exec->reads_in_progress++;
+    exec->loader.reads_in_progress++;
 }
 
 /* Reads the element rows of an object. They form one range, sorted by element. */
@@ -571,9 +581,9 @@ static void continue_load(struct job *job)
 static void end_load_job(struct job *job)
 {
     struct exec_shard *es = CONTAINER_OF(job, struct load, read.job)->es;
-    ASSERT(es->exec->reads_in_progress > 0);
+    ASSERT(es->exec->loader.reads_in_progress > 0);
     /* A held read does not count, because it would delay the reads of other shards. */
-    es->exec->reads_in_progress--;
+    es->exec->loader.reads_in_progress--;
     if (!exec_hold_job_if_lent(es, job, continue_load))
         continue_load(job);
 }
@@ -592,7 +602,7 @@ static void start_deferred_read(struct load *load)
 
 void exec_allow_reads_now(struct exec *exec)
 {
-    exec->read_now_left = READ_NOW_MAX;
+    exec->loader.read_now_left = READ_NOW_MAX;
 }
 
 /* Starts each deferred load, but stops when too many reads are in progress. */
@@ -601,10 +611,10 @@ void exec_start_deferred_loads(struct exec *exec)
     ASSERT(exec->env.context == NULL);
     /* Loads that are deferred again are put behind this load. So this call starts each load at most
      * once. */
-    const struct list *last = exec->deferred.prev;
-    bool is_last = list_is_empty(&exec->deferred);
+    const struct list *last = exec->loader.deferred.prev;
+    bool is_last = list_is_empty(&exec->loader.deferred);
     while (!is_last && has_room_for_read(exec)) {
-        struct list *at = exec->deferred.next;
+        struct list *at = exec->loader.deferred.next;
         is_last = at == last;
         list_remove(at);
         start_deferred_read(CONTAINER_OF(at, struct load, deferred));
@@ -616,9 +626,9 @@ void exec_start_deferred_loads(struct exec *exec)
 /* Returns the load of an object. Each object in the state LOADING has exactly one load. */
 static struct load *find_load(struct exec_shard *es, const struct object *object)
 {
-    struct hash_node *at = hash_index_find(&es->loads_by_object, object->order);
+    struct hash_node *at = hash_index_find(&es->loads.by_object, object->order);
     while (at != NULL && CONTAINER_OF(at, struct load, by_object)->object != object)
-        at = hash_index_find_next(&es->loads_by_object, at);
+        at = hash_index_find_next(&es->loads.by_object, at);
     ASSERT(at != NULL);
     ASSERT(!CONTAINER_OF(at, struct load, by_object)->is_finished);
     return CONTAINER_OF(at, struct load, by_object);
@@ -630,11 +640,11 @@ static struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
     struct load *load = mem_zero(sizeof(*load));
     load->es = es;
     load->keyspace = keyspace;
-    load->begin_us = measure_us(es->exec);
+    load->begin_us = exec_measure_us(es->exec);
     list_init(&load->waiters);
     list_init(&load->deferred);
     list_init(&load->watches);
-    list_push_back(&es->loads, &load->link);
+    list_push_back(&es->loads.all, &load->link);
     return load;
 }
 
@@ -649,7 +659,7 @@ static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *key
                        order & ROW_KEY_HASH_MAX, key);
     load->object = hot_begin_load(es->hot, keyspace, order, key, object);
     ASSERT(load->object->state == OBJECT_LOADING || load->object->state == OBJECT_LOADING_BODY);
-    hash_index_add(&es->loads_by_object, &load->by_object, order);
+    hash_index_add(&es->loads.by_object, &load->by_object, order);
     return load;
 }
 
@@ -664,23 +674,24 @@ struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uin
 static bool read_row_now(const struct load *load)
 {
     struct exec *exec = load->es->exec;
-    buf_clear(&exec->row_read_now);
-    if (exec->read_now_left == 0 || worker_job_count(exec->readers) >= READ_NOW_JOBS_MAX ||
-        !shard_read_now(load->es->shard, buf_bytes(&load->key_row), &exec->row_read_now))
+    buf_clear(&exec->loader.row_read_now);
+    if (exec->loader.read_now_left == 0 || worker_job_count(exec->readers) >= READ_NOW_JOBS_MAX ||
+        !shard_read_now(load->es->shard, buf_bytes(&load->key_row), &exec->loader.row_read_now))
         return false;
-    size_t cost = READ_NOW_COST + exec->row_read_now.size;
-    exec->read_now_left -= cost < exec->read_now_left ? cost : exec->read_now_left;
-    exec->has_read_now = true;
+    size_t cost = READ_NOW_COST + exec->loader.row_read_now.size;
+    exec->loader.read_now_left -=
+        cost < exec->loader.read_now_left ? cost : exec->loader.read_now_left;
+    exec->loader.has_read_now = true;
     return true;
 }
 
 void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
 {
     struct exec *exec = es->exec;
-    ASSERT(exec->has_read_now);
-    if (exec->is_memory_full && c->lookups.count == 1 && !exec_has_objects_in_use(es) &&
+    ASSERT(exec->loader.has_read_now);
+    if (exec->loader.is_memory_full && c->lookups.count == 1 && es->holder == NULL &&
         prng_below(&exec->prng, KEPT_SHARE) != 0)
-        exec->counters.paged_out += hot_drop_key(
+        counters_of(exec)->paged_out += hot_drop_key(
             es->hot, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
 }
 
@@ -708,7 +719,7 @@ struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keys
         break;
     case STORE_UNKNOWN:
         if (read_row_now(load))
-            is_finished = process_key_row(load, true, buf_bytes(&es->exec->row_read_now));
+            is_finished = process_key_row(load, true, buf_bytes(&es->exec->loader.row_read_now));
         else
             start_read(load);
         break;
@@ -767,7 +778,7 @@ void exec_load_string_part(struct exec_shard *es, struct request *request, const
     bool is_part = object->state == OBJECT_HEAD &&
                    head->size > exec_partial_load_threshold(es->exec) &&
                    c->missing_part.to - c->missing_part.from <= PART_SIZE_MAX &&
-                   request->wait.load_rounds <= ROUTE_LOAD_ROUNDS_MAX;
+                   request->wait.load_rounds <= LOAD_ROUNDS_MAX;
     struct load *load = is_part ? start_string_part_read(es, c->shard.keyspace, object,
                                                          c->missing_part.from, c->missing_part.to)
                                 : exec_load_key(es, c->shard.keyspace, object->order,

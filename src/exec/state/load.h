@@ -11,9 +11,43 @@
  * loaded again. */
 #pragma once
 
-#include "exec/internal.h"
+#include "base/hash_index.h"
+#include "exec/exec.h"
+#include "keyspace/hot.h"
 
+struct exec_shard;
 struct load;
+
+/* A replica read whose keys changed during this many loads continues on a fiber. A command that
+ * reads a part of a long string loads the whole string after this many loads. */
+enum { LOAD_ROUNDS_MAX = 4 };
+
+/* The loads of one shard: active ones, and finished ones whose objects are still in use. */
+struct shard_loads {
+    struct list all;
+    struct hash_index by_object;
+};
+
+/* Limits the reads of the loads of all shards. */
+struct loader {
+    /* Loads that wait until LevelDB is open, or until fewer reads are in progress. */
+    struct list deferred;
+    size_t reads_in_progress;
+    size_t read_now_left;    /* bytes that the loop itself may still read in this turn */
+    struct buf row_read_now; /* the last row that the loop has read */
+    bool has_read_now;       /* The loop has read a key since loader_begin_command. */
+    bool is_memory_full; /* In the last turn, the objects needed more memory than they may use. */
+};
+
+static inline void loader_begin_command(struct loader *loader)
+{
+    loader->has_read_now = false;
+}
+
+static inline void loader_set_memory_full(struct loader *loader, bool is_full)
+{
+    loader->is_memory_full = is_full;
+}
 
 /* Starts to load a key, or returns the load that is already active. `object` is the key's object in
  * memory, or NULL. If needs_value is false, only type, expiry and size are loaded. Returns NULL if
@@ -45,6 +79,20 @@ struct call_part exec_get_loaded_part(const struct request *request);
 void exec_join_load(struct load *load, struct request *request);
 void exec_leave_loads(struct request *request);
 
+/* Makes a request without a run wait for the loads that it has joined. */
+enum exec_result exec_wait_for_joined_loads(struct request *request);
+
+/* Records that a load for the request has failed at once. */
+void exec_note_load_failure(struct request *request);
+
+/* Returns whether a load of the request has failed since the last call. */
+static inline bool exec_take_load_failure(struct request *request)
+{
+    bool has_failed = request->wait.has_load_failed;
+    request->wait.has_load_failed = false;
+    return has_failed;
+}
+
 /* Returns whether the request has loaded objects of a shard that is lent (lend.h). They stay in
  * memory until the request runs. */
 bool exec_uses_lent_shard(const struct request *request);
@@ -57,9 +105,9 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace);
 void exec_allow_reads_now(struct exec *exec);
 
 /* To be called after a command with one key that the event loop has read itself
- * (exec.has_read_now). If the memory is full, usually drops the object of this key. It can be read
- * again at the same low cost. Otherwise, the loop would have to search another object to drop for
- * each of these reads, and keys that are read once would replace those that are read often. */
+ * (loader.has_read_now). If the memory is full, usually drops the object of this key. It can be
+ * read again at the same low cost. Otherwise, the loop would have to search another object to drop
+ * for each of these reads, and keys that are read once would replace those that are read often. */
 void exec_drop_key_read_now(struct exec_shard *es, const struct call *c);
 
 /* Starts loads that had to wait because LevelDB was not open or too many reads were in progress. */

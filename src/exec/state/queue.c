@@ -1,13 +1,23 @@
 #include "exec/state/queue.h"
 
+#include "exec/state/state.h"
+
+void request_queues_init(struct request_queues *queues)
+{
+    list_init(&queues->ready);
+    list_init(&queues->next_turn);
+    list_init(&queues->finished);
+}
+
 void exec_make_request_ready(struct exec *exec, struct request *request)
 {
-    /* A finished request is STAGE_NEW and on the list exec->finished. It must not run again. */
+    /* A finished request is STAGE_NEW and on the list exec->queues.finished. It must not run again.
+     */
     ASSERT(request->wait.stage != STAGE_NEW || list_is_empty(&request->wait.link));
     ASSERT(request->wait.loads_left == 0);
     request->wait.stage = STAGE_READY;
     list_remove(&request->wait.link);
-    list_push_back(&exec->ready, &request->wait.link);
+    list_push_back(&exec->queues.ready, &request->wait.link);
 }
 
 enum exec_result exec_wait_in_queue(struct exec_shard *es, struct request *request)
@@ -37,5 +47,33 @@ void exec_add_finished_request(struct exec *exec, struct request *request)
     if (request->result.gate_count == 1)
         request_set_gate(request, request->result.gates[0]);
     list_remove(&request->wait.link);
-    list_push_back(&exec->finished, &request->wait.link);
+    list_push_back(&exec->queues.finished, &request->wait.link);
+}
+
+enum exec_result exec_wait_in_run(struct request *request)
+{
+    request->wait.stage = STAGE_RUNNING;
+    return EXEC_WAITING;
+}
+
+void exec_continue_in_next_turn(struct exec *exec, struct request *request)
+{
+    ASSERT(list_is_empty(&request->wait.link));
+    list_push_back(&exec->queues.next_turn, &request->wait.link);
+}
+
+void exec_wake_requests_of_next_turn(struct exec *exec)
+{
+    exec->queues.wake_now = false;
+    while (!list_is_empty(&exec->queues.next_turn)) {
+        struct request *request =
+            CONTAINER_OF(exec->queues.next_turn.next, struct request, wait.link);
+        ASSERT(request->wait.run != NULL);
+        exec_make_request_ready(exec, request);
+    }
+}
+
+void exec_wake_now(struct exec *exec)
+{
+    exec->queues.wake_now = true;
 }

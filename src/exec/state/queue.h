@@ -1,7 +1,18 @@
 /* Lists of waiting requests. Each request is on at most one of these lists, by wait.link. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/exec.h"
+
+struct exec_shard;
+
+struct request_queues {
+    struct list ready;     /* requests that run or continue in this turn */
+    struct list next_turn; /* suspended runs that continue in the next turn */
+    struct list finished;  /* complete requests that exec_next_finished_request has not returned */
+    bool wake_now;         /* The next turn starts at once (exec_wake_now). */
+};
+
+void request_queues_init(struct request_queues *queues);
 
 /* Puts the request on the list from which exec_next_finished_request continues requests in this
  * turn. */
@@ -15,3 +26,15 @@ void exec_wake_queued_requests(struct exec_shard *es);
 /* Stores a completed request until exec_next_finished_request returns it. Needed when the request
  * completes outside of exec_run and exec_next_finished_request. */
 void exec_add_finished_request(struct exec *exec, struct request *request);
+
+/* Records that the run of the request is suspended. */
+enum exec_result exec_wait_in_run(struct request *request);
+
+/* Makes the suspended run of the request continue in the next turn. */
+void exec_continue_in_next_turn(struct exec *exec, struct request *request);
+
+/* Makes these requests ready. To be called when a turn begins. */
+void exec_wake_requests_of_next_turn(struct exec *exec);
+
+/* Makes the next turn start at once, because some work was interrupted to let requests run. */
+void exec_wake_now(struct exec *exec);

@@ -1,5 +1,7 @@
 #include "exec/state/read.h"
 
+#include "exec/state/state.h"
+
 bool exec_begin_read(struct exec_shard *es, struct store_read *read, job_fn *done)
 {
     if (shard_read_begin(es->shard, read)) {

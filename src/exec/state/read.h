@@ -1,7 +1,7 @@
 /* Reads rows of a shard on a reader thread. */
 #pragma once
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 
 /* Starts the read. When the rows were read, `done` is called with read->job, and must end the
  * read with shard_read_end and store_read_fini. Returns false, and has freed

@@ -7,9 +7,10 @@
 
 #include "base/list.h"
 #include "codec/resp_reply.h"
-#include "commands/command.h"
+#include "commands/call.h"
 #include "keyspace/signals/waiters.h"
 
+struct exec;
 struct session;
 struct report_writer;
 struct run;
@@ -26,7 +27,7 @@ struct exec_gate {
     bool is_read; /* The request changed nothing; the entry has changes of other requests. */
 };
 
-/* A queued command of a transaction. The caller owns the memory. */
+/* A queued command of a transaction. Plain data: the caller fills it in and owns the memory. */
 struct queued {
     const struct command *command;
     const struct bytes *argv;
@@ -44,7 +45,7 @@ struct request_block {
     struct waiter waiter;
     uint64_t timeout_us;  /* end of the wait, in microseconds since boot; UINT64_MAX: never */
     uint64_t deadline_us; /* when the command runs again at the latest; UINT64_MAX: never */
-    size_t deadline_at;   /* position of the request in exec->deadlines */
+    size_t deadline_at;   /* position of the request in exec->blocked.deadlines */
     uint32_t shard;
     /* The request is in the queues of its keys. It may be running again at the same time. */
     bool is_waiting;
@@ -54,6 +55,22 @@ struct request_block {
     struct exec_gate state_gate;
 };
 
+/* The state of a request in exec:
+ *
+ *   NEW --> (complete)                           the usual case
+ *   NEW --> QUEUED --> READY --> NEW             waits in the queue of a shard (admit.h)
+ *   NEW --> LOADING --> READY --> NEW            waits until its keys are loaded
+ *   NEW --> RUNNING --> READY --> RUNNING ...    its run is suspended (suspend.h)
+ *   NEW --> BLOCKED --> NEW                      waits until a key changes (block.h) */
+enum request_stage {
+    STAGE_NEW = 0,
+    STAGE_QUEUED,
+    STAGE_LOADING,
+    STAGE_RUNNING,
+    STAGE_READY,
+    STAGE_BLOCKED,
+};
+
 /* The state that exec keeps for a request. The caller provides the memory and does not read it. */
 struct request_wait {
     struct list link;  /* on one of exec's lists of requests */
@@ -61,7 +78,7 @@ struct request_wait {
     size_t loads_left; /* number of loads that are not finished */
     struct run *run;   /* the run, if the request runs on a fiber; else NULL */
     struct request_block block;
-    uint32_t stage; /* enum request_stage of exec/internal.h */
+    enum request_stage stage;
     /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */
     uint32_t confirmed_shards;
     /* If the leader has no lease, the request waits for the quorum round with this number and
@@ -98,7 +115,8 @@ struct exec_redirect {
     const char *leader;
 };
 
-/* Where a request comes from that another node has forwarded (forward/home.h). */
+/* Where a request comes from that another node has forwarded (forward/home.h). Plain data: the
+ * caller fills it in. */
 struct exec_origin {
     uint64_t home, run; /* the node that the client is connected to, and its process */
     uint64_t number;    /* number of the request at this node */
@@ -112,7 +130,8 @@ struct exec_origin {
     struct report_writer *report; /* collects what the request does (forward/report.h) */
 };
 
-/* A key of a request, with its position in the order of K rows (keyspace/hot.h). */
+/* A key of a request, with its position in the order of K rows (keyspace/hot.h). Plain data:
+ * exec_prefetch_table fills it in. */
 struct exec_hashed_key {
     struct bytes key; /* data NULL: no key was hashed */
     uint64_t order;
@@ -149,6 +168,7 @@ struct request_result {
     struct buf unpublished;
 };
 
+/* Plain data: the caller fills it in, except for `result` and `wait`. */
 struct request {
     const struct command *command;
     const struct bytes *argv;
@@ -217,4 +237,111 @@ static inline void request_set_gate(struct request *request, struct exec_gate ga
 static inline uint32_t request_only_shard(const struct request *request)
 {
     return request->origin == NULL ? SHARD_ALL : request->origin->only_shard;
+}
+
+/* ---- for exec/: kinds of requests. EXEC is classified by its queued commands. ---- */
+
+/* Returns whether a command for all shards uses this one. */
+static inline bool request_includes_shard(const struct request *request, uint32_t id)
+{
+    return request_only_shard(request) == SHARD_ALL || request_only_shard(request) == id;
+}
+
+/* Returns whether the command writes keys or records. Scripts do not count. */
+bool exec_command_writes(const struct command *command);
+
+/* Returns whether a command of the request is not RUN_LOCAL. */
+bool exec_request_uses_shards(const struct request *request);
+
+/* Returns whether a command of the request writes. Scripts do not count. */
+bool exec_has_write_command(const struct request *request);
+
+/* Like exec_has_write_command, but only for commands with the flag "write" of Redis. ACL SETUSER
+ * and the token of ONCE do not count. */
+bool exec_has_flagged_write(const struct request *request);
+
+/* Returns whether a command or a script of the request may write. */
+bool exec_request_may_write(const struct request *request);
+
+/* Returns whether a command of the request may need more memory. Scripts do not count. */
+bool exec_request_adds_data(const struct request *request);
+
+/* Returns whether a command of the request runs a script. Its fiber then needs a larger stack. */
+bool exec_request_runs_scripts(const struct request *request);
+
+/* Returns whether the request is a transaction that also reads other shards than its own (KEYS,
+ * SCAN). */
+bool exec_request_spans_shards(const struct exec *exec, const struct request *request);
+
+/* ---- for exec/: the result and the wait state ---- */
+
+/* Prepares a request that the caller has just passed to exec. */
+static inline void request_begin(struct request *request)
+{
+    struct request_result *result = &request->result;
+    request->wait = (struct request_wait){.reply_from = request->reply.out->size};
+    list_init(&request->wait.link);
+    list_init(&request->wait.loads);
+    result->redirect.reason = EXEC_REDIRECT_NONE;
+    result->database = request->database;
+    result->has_failed = result->is_error_counted = result->has_published = false;
+    result->is_undone = result->is_recorded = false;
+    result->changes = result->busy_us = 0;
+}
+
+/* Copies the result of the command. */
+static inline void request_note_call(struct request *request, const struct call *c)
+{
+    request->result.database = c->database;
+    request->result.has_failed = c->has_failed;
+    request->result.is_error_counted = c->is_error_counted;
+    request->result.changes = c->changes;
+}
+
+static inline void request_note_end_of_run(struct request *request, bool has_published,
+                                           bool is_undone)
+{
+    request->result.has_published = has_published;
+    request->result.is_undone = is_undone;
+}
+
+static inline void request_set_failed(struct request *request, bool has_failed)
+{
+    request->result.has_failed = has_failed;
+}
+
+static inline void request_redirect(struct request *request, struct exec_redirect to)
+{
+    request->result.redirect = to;
+    request->result.has_failed = true;
+}
+
+static inline void request_set_culprit(struct request *request)
+{
+    request->result.is_culprit = true;
+}
+
+/* Returns whether the state differs from the one that the home has last received. */
+static inline bool request_update_reported_state(struct request *request, bool is_running)
+{
+    bool has_changed = request->wait.is_reported_running != is_running;
+    request->wait.is_reported_running = is_running;
+    return has_changed;
+}
+
+/* NULL: the run has ended. */
+static inline void request_set_run(struct request *request, struct run *run)
+{
+    request->wait.run = run;
+}
+
+static inline void request_set_replica_read(struct request *request, bool reads_replica)
+{
+    request->wait.reads_replica = reads_replica;
+}
+
+/* From now on, no replica answers the request. */
+static inline void request_require_leader(struct request *request)
+{
+    request->wait.needs_leader = true;
 }

@@ -1,7 +1,7 @@
 #include "cache.h"
 
 #include "cluster.h"
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "node/internal.h"
 #include "op.h"
 #include "server/frontend.h"

@@ -5,7 +5,7 @@
 #include "base/number.h"
 #include "cluster.h"
 #include "codec/rows.h"
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "node/internal.h"
 #include "shard/internal.h"
 #include "codec/row_key.h"

@@ -5,7 +5,7 @@
 #include "base/number.h"
 #include "cluster.h"
 #include "codec/rows.h"
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "forward/home_internal.h"
 #include "node/internal.h"
 #include "op.h"
@@ -141,7 +141,7 @@ static void note_refusals(struct cluster *cluster, int node)
     if (count > pipeliners->all[node].refusals)
         pipeliners->refused_step = cluster->steps;
     pipeliners->all[node].refusals = count;
-    pipeliners->had_refused_writes |= cluster->nodes[node].world.node->exec->refusal != NULL;
+    pipeliners->had_refused_writes |= cluster->nodes[node].world.node->exec->refusal.error != NULL;
 }
 
 static void note_disturbances(struct cluster *cluster, int at)

@@ -2,7 +2,7 @@
 
 #include "base/hash.h"
 #include "cluster.h"
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "node/internal.h"
 #include "op.h"
 #include "server/frontend.h"
@@ -112,11 +112,11 @@ static struct repeater_view look_at_node(const struct world *world)
     const struct exec *exec = world->node->exec;
     const struct exec_shard *first = &exec->shards[0];
     bool is_free = exec->shard_count == 1 && first->holder == NULL &&
-                   shard_may_execute(first->shard) && exec->refusal == NULL;
+                   shard_may_execute(first->shard) && exec->refusal.error == NULL;
     return (struct repeater_view){.opens = world->opens,
                                   .evicted = exec_counters(exec).evicted_keys,
                                   .key_memory_max = measure_key_memory(exec),
-                                  .term = is_free ? first->lead_term : 0,
+                                  .term = is_free ? first->leadership.term : 0,
                                   .data = exec_data_size(exec)};
 }
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "exec/internal.h"
+#include "exec/state/state.h"
 #include "kv_memory.h"
 #include "node/internal.h"
 #include "sim_disk.h"

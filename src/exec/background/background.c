@@ -1,0 +1,44 @@
+#include "exec/background/background.h"
+
+#include "base/mem.h"
+#include "exec/background/evict.h"
+#include "exec/background/expiry.h"
+#include "exec/background/filter_scan.h"
+#include "exec/state/state.h"
+
+struct background *background_new(uint32_t shard_count)
+{
+    struct background *background = mem_zero(sizeof(*background));
+    background->shards = mem_zero(shard_count * sizeof(*background->shards));
+    background->expires_actively = true;
+    return background;
+}
+
+void exec_free_background(struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        exec_free_expiry_scan(&exec->shards[id]);
+        exec_free_filter_scan(&exec->shards[id]);
+        exec_free_eviction(&exec->shards[id]);
+    }
+    mem_free(exec->parts.background->shards);
+    mem_free(exec->parts.background);
+}
+
+void exec_set_active_expiry(struct exec *exec, bool is_on)
+{
+    exec->parts.background->expires_actively = is_on;
+}
+
+void exec_continue_background_work(struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (!exec_is_lent(es))
+            exec_start_reading_keys_for_filter(es);
+        if (es->holder != NULL || !shard_may_execute(es->shard) || exec->clock_unknown)
+            continue;
+        exec_start_reading_expired_keys(es);
+    }
+    exec_evict_in_background(exec);
+}

@@ -1,0 +1,72 @@
+/* Runs the code of a new library once, for FUNCTION LOAD and FUNCTION RESTORE. The run is suspended
+ * after each slice, so that other shards continue. */
+#include "exec/records/functions.h"
+#include "exec/run/run.h"
+#include "exec/run/suspend.h"
+#include "exec/state/queue.h"
+#include "exec/state/state.h"
+#include "script/library.h"
+
+enum {
+    LOAD_US_MAX = 500000,          /* for the code of one library in FUNCTION LOAD and RESTORE */
+    LOAD_REQUEST_US_MAX = 5000000, /* for all libraries of a request */
+    LOAD_TICKS_MAX = 5000,         /* replaces both if there is no clock */
+    LOAD_SLICE_US = 5000,          /* After this time the request is suspended for one turn. */
+};
+
+#define TIMEOUT "FUNCTION LOAD timeout"
+
+struct check {
+    struct run *run;
+    uint64_t began_us; /* request.result.busy_us, which excludes the time in which the run is
+                          suspended */
+    uint32_t ticks;
+};
+
+static void log_for_library(struct script_run *script, int level, struct bytes text)
+{
+    const struct check *check = script->context;
+    exec_log_for_script(check->run->exec, level, text);
+}
+
+/* Suspends the run for one turn after each LOAD_SLICE_US. Returns the error if the request must
+ * end, or NULL. */
+static const char *pause_loading(struct run *run)
+{
+    uint64_t slice = run->request->result.busy_us / LOAD_SLICE_US;
+    exec_add_busy_time(run->exec, run->request);
+    if (run->request->result.busy_us / LOAD_SLICE_US == slice)
+        return NULL;
+    if (run->request->result.busy_us >= LOAD_REQUEST_US_MAX)
+        return TIMEOUT;
+    exec_wake_now(run->exec);
+    bool is_aborted = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED;
+    return is_aborted ? "this node does not lead the shard any more" : NULL;
+}
+
+static bool tick_for_library(struct script_run *script)
+{
+    struct check *check = script->context;
+    uint64_t used_us = check->run->request->result.busy_us - check->began_us;
+    bool is_late = used_us == 0 ? ++check->ticks > LOAD_TICKS_MAX : used_us >= LOAD_US_MAX;
+    script->end_error = is_late ? TIMEOUT : pause_loading(check->run);
+    return script->end_error == NULL;
+}
+
+bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)
+{
+    static const struct script_host host = {.tick = tick_for_library, .log = log_for_library};
+    struct run *run = exec->env.context;
+    /* Lua needs the larger stack of a fiber. No other request may change the libraries meanwhile.
+     */
+    ASSERT(run != NULL && run->is_exclusive);
+    exec_add_busy_time(exec, run->request);
+    struct check check = {.run = run, .began_us = run->request->result.busy_us};
+    if (!script_check_library(exec->parts.scripts, code, &host, &check, data, error))
+        return false;
+    /* FUNCTION RESTORE may check many libraries, each of which ends before its first tick. */
+    const char *end_error = pause_loading(run);
+    if (end_error != NULL)
+        buf_printf(error, "Error registering functions: ERR %s", end_error);
+    return end_error == NULL;
+}

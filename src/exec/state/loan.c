@@ -1,0 +1,161 @@
+#include "exec/state/loan.h"
+
+#include "base/mem.h"
+#include "exec/state/entry.h"
+#include "exec/state/queue.h"
+#include "exec/state/state.h"
+
+struct held_job {
+    struct job *job;
+    job_fn *done;
+};
+
+struct loan {
+    struct hot *hot;
+    struct job *job;
+    struct request *request;
+    struct buf held_jobs; /* struct held_job, in the order of their completion */
+
+    /* The measurements of the moment before the loan. */
+    struct shard_memory memory;
+    uint64_t data_size, garbage_count, last_change_index;
+    struct hot_filters filters;
+    struct exec_database_counts databases[HOT_DATABASES];
+};
+
+void exec_lend_shard(struct exec_shard *es, struct job *job, struct request *request)
+{
+    ASSERT(!exec_is_lent(es) && es->holder == request->wait.run);
+    struct loan *loan = mem_alloc(sizeof(*loan));
+    *loan = (struct loan){
+        .hot = es->hot,
+        .job = job,
+        .request = request,
+        .memory = exec_memory_of_shard(es),
+        .data_size = exec_data_size_of_shard(es),
+        .garbage_count = exec_garbage_count_of_shard(es),
+        .last_change_index = exec_last_change_index(es),
+        .filters = exec_filters_of_shard(es),
+    };
+    for (int i = 0; i < HOT_DATABASES; i++)
+        loan->databases[i] = exec_database_counts_of_shard(es, i);
+    signals_hold(&es->hot->signals);
+    es->loan = loan;
+    es->hot = NULL;
+    bool is_submitted = worker_submit(es->exec->readers, job);
+    ASSERT(is_submitted);
+}
+
+/* Returns the held jobs. The caller frees the buffer. */
+static struct buf return_hot_memory(struct exec_shard *es)
+{
+    struct buf held_jobs = es->loan->held_jobs;
+    es->hot = es->loan->hot;
+    mem_free(es->loan);
+    es->loan = NULL;
+    signals_release(&es->hot->signals);
+    return held_jobs;
+}
+
+void exec_end_loan(struct exec_shard *es)
+{
+    struct request *request = es->loan->request;
+    struct buf held_jobs = return_hot_memory(es);
+    for (size_t at = 0; at < held_jobs.size; at += sizeof(struct held_job)) {
+        struct held_job held;
+        memcpy(&held, held_jobs.data + at, sizeof(held));
+        held.done(held.job);
+    }
+    buf_free(&held_jobs);
+    exec_wake_now(es->exec); /* Deferred loads may have waited for the shard. */
+    /* After a loss, the next exec_update_leadership aborts the run before it can continue. */
+    if (exec_has_unprocessed_loss(es))
+        exec_continue_in_next_turn(es->exec, request);
+    else
+        exec_make_request_ready(es->exec, request);
+}
+
+void exec_take_shard_back(struct exec_shard *es)
+{
+    if (!exec_is_lent(es))
+        return;
+    worker_take_job(es->exec->readers, es->loan->job);
+    exec_end_loan(es);
+}
+
+void exec_abandon_loan(struct exec_shard *es)
+{
+    struct buf held_jobs = return_hot_memory(es);
+    buf_free(&held_jobs);
+}
+
+bool exec_hold_job_if_lent(struct exec_shard *es, struct job *job, job_fn *done)
+{
+    if (!exec_is_lent(es))
+        return false;
+    struct held_job held = {job, done};
+    buf_append(&es->loan->held_jobs, bytes_of(&held, sizeof(held)));
+    return true;
+}
+
+/* ---- measuring a shard ---- */
+
+struct shard_memory exec_memory_of_shard(const struct exec_shard *es)
+{
+    if (exec_is_lent(es))
+        return es->loan->memory;
+    return (struct shard_memory){hot_memory(es->hot), hot_token_memory(es->hot)};
+}
+
+uint64_t exec_data_size_of_shard(const struct exec_shard *es)
+{
+    return exec_is_lent(es) ? es->loan->data_size : hot_data_size(es->hot);
+}
+
+uint64_t exec_garbage_count_of_shard(const struct exec_shard *es)
+{
+    return exec_is_lent(es) ? es->loan->garbage_count : garbage_count(&es->hot->garbage);
+}
+
+struct hot_filters exec_filters_of_shard(const struct exec_shard *es)
+{
+    return exec_is_lent(es) ? es->loan->filters : hot_filter_statistics(es->hot);
+}
+
+struct exec_database_counts exec_database_counts_of_shard(const struct exec_shard *es, int database)
+{
+    ASSERT(database >= 0 && database < HOT_DATABASES);
+    if (exec_is_lent(es))
+        return es->loan->databases[database];
+    const struct keyspace *keyspace = es->hot->databases[database];
+    ASSERT(keyspace->database == database);
+    return (struct exec_database_counts){
+        .keys = keyspace->keys,
+        .expiring = keyspace->expiring,
+        .in_memory = (int64_t)keyspace->table.count,
+        .table_memory = keyspace->table.memory,
+    };
+}
+
+uint64_t exec_last_change_index(const struct exec_shard *es)
+{
+    if (exec_is_lent(es))
+        return es->loan->last_change_index;
+    return exec_entry_has_content(es, es->hot) ? es->hot->open_index
+                                               : hot_last_change_index(es->hot);
+}
+
+bool exec_newest_executed_index(const struct exec *exec, uint32_t shard, uint64_t since_us,
+                                uint64_t *index)
+{
+    ASSERT(shard < exec->shard_count);
+    const struct exec_shard *es = &exec->shards[shard];
+    *index = 0;
+    if (!exec_leads(es))
+        return es->leadership.lost_at_us > since_us;
+    /* The newest entry may be open. Or a helper thread encodes it, or has encoded it, and its run
+     * still has to propose it. It may also contain changes of earlier requests. */
+    uint64_t changed = exec_last_change_index(es), last = shard_last_index(es->shard);
+    *index = changed > last ? changed : last;
+    return true;
+}

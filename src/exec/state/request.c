@@ -1,0 +1,120 @@
+#include "exec/state/request.h"
+
+#include "exec/state/state.h"
+#include "keyspace/signals/watch.h"
+
+static inline bool has_matching_command(const struct request *request,
+                                        bool (*matches)(const struct command *command))
+{
+    if (request->queue == NULL)
+        return matches(request->command);
+    for (int i = 0; i < request->queue_count; i++) {
+        if (matches(request->queue[i].command))
+            return true;
+    }
+    return false;
+}
+
+static bool is_write_command(const struct command *command)
+{
+    return (command->flags & CMD_WRITE) != 0 || (command->runs & RUN_CHANGES_RECORDS) != 0;
+}
+
+static bool is_script(const struct command *command)
+{
+    return (command->runs & RUN_SCRIPT) != 0;
+}
+
+static bool may_command_write(const struct command *command)
+{
+    return is_write_command(command) ||
+           (is_script(command) && (command->flags & CMD_READONLY) == 0);
+}
+
+static bool spans_shards(const struct command *command)
+{
+    return (command->runs & RUN_ALL_SHARDS) != 0;
+}
+
+static bool uses_shards(const struct command *command)
+{
+    return (command->runs & RUN_LOCAL) == 0;
+}
+
+/* A request with a token always writes its reply. */
+bool exec_has_write_command(const struct request *request)
+{
+    return request->token != NULL || has_matching_command(request, is_write_command);
+}
+
+static bool has_write_flag(const struct command *command)
+{
+    return (command->flags & CMD_WRITE) != 0;
+}
+
+bool exec_has_flagged_write(const struct request *request)
+{
+    return has_matching_command(request, has_write_flag);
+}
+
+static bool adds_data(const struct command *command)
+{
+    return (command->flags & CMD_DENYOOM) != 0;
+}
+
+bool exec_request_adds_data(const struct request *request)
+{
+    return has_matching_command(request, adds_data);
+}
+
+bool exec_request_may_write(const struct request *request)
+{
+    return request->token != NULL || has_matching_command(request, may_command_write);
+}
+
+static bool changes_records(const struct command *command)
+{
+    return (command->runs & RUN_CHANGES_RECORDS) != 0;
+}
+
+bool exec_request_changes_records(const struct request *request)
+{
+    return has_matching_command(request, changes_records);
+}
+
+/* FUNCTION LOAD runs the code of the library. */
+static bool runs_lua(const struct command *command)
+{
+    return is_script(command) ||
+           ((command->runs & RUN_CHANGES_RECORDS) != 0 && (command->runs & RUN_SUSPENDS) != 0);
+}
+
+bool exec_request_runs_scripts(const struct request *request)
+{
+    return has_matching_command(request, runs_lua);
+}
+
+/* Returns false if there is only one shard, because KEYS and similar commands then read nothing
+ * outside of the transaction's shard. */
+bool exec_request_spans_shards(const struct exec *exec, const struct request *request)
+{
+    return request->queue != NULL && exec->shard_count > 1 &&
+           has_matching_command(request, spans_shards);
+}
+
+bool exec_request_uses_shards(const struct request *request)
+{
+    return has_matching_command(request, uses_shards);
+}
+
+bool exec_command_writes(const struct command *command)
+{
+    return is_write_command(command);
+}
+
+void exec_unwatch_all(struct exec *exec, struct watch_set *set)
+{
+    (void)exec;
+    watch_remove_all(&set->watches);
+    set->is_dirty = false;
+}

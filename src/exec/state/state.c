@@ -1,0 +1,195 @@
+#include "exec/state/state.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "exec/state/effects.h"
+#include "exec/state/events.h"
+#include "exec/state/large_entry.h"
+#include "exec/state/load.h"
+#include "exec/state/loan.h"
+#include "exec/state/queue.h"
+#include "keyspace/slot.h"
+#include "placement/router.h"
+
+static void init_shard(struct exec *exec, const struct exec_options *options, uint32_t id)
+{
+    struct exec_shard *es = &exec->shards[id];
+    *es = (struct exec_shard){.exec = exec, .shard = options->shards[id], .id = id};
+    es->hot = hot_new(options->hash_seed);
+    es->records = es->hot->records;
+    es->watches = es->hot->signals.watches;
+    es->waiters = es->hot->signals.waiters;
+    int end_slot =
+        id + 1 < exec->shard_count ? router_first_slot(exec->shard_count, id + 1) : SLOT_COUNT;
+    hot_set_shard(es->hot,
+                  (struct hot_shard){.first_slot = router_first_slot(exec->shard_count, id),
+                                     .last_slot = (uint16_t)(end_slot - 1),
+                                     .applied_index = shard_applied_index(es->shard),
+                                     .is_memory_only = options->is_memory_only});
+    list_init(&es->queue);
+    list_init(&es->loads.all);
+}
+
+struct exec *exec_state_new(const struct exec_options *options, struct call_env env)
+{
+    ASSERT(options->shard_count > 0 && options->shard_count <= EXEC_SHARDS_MAX);
+    struct exec *exec = mem_zero(sizeof(*exec));
+    exec->shard_count = options->shard_count;
+    exec->shards = mem_zero(options->shard_count * sizeof(*exec->shards));
+    exec->gates = mem_zero(options->shard_count * sizeof(*exec->gates));
+    exec->table = options->table;
+    exec->readers = options->readers;
+    exec->freer = options->freer;
+    exec->migrate_workers = options->migrate_workers;
+    exec->log = options->log;
+    exec->hash_seed = options->hash_seed;
+    exec->is_memory_only = options->is_memory_only;
+    exec->measure_us = options->measure_us;
+    exec->prng = prng_init(options->seed);
+    exec->env = env;
+    exec->env.has_many_shards = options->shard_count > 1;
+    request_queues_init(&exec->queues);
+    list_init(&exec->blocked.all);
+    list_init(&exec->loader.deferred);
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        init_shard(exec, options, id);
+    exec_set_limits(exec, options->limits);
+    return exec;
+}
+
+void exec_set_parts(struct exec *exec, struct exec_parts parts)
+{
+    exec->parts = parts;
+}
+
+static void free_shard(struct exec_shard *es)
+{
+    ASSERT(es->holder == NULL);
+    exec_abandon_loads(es, NULL);
+    exec_forget_large_entry(es);
+    hash_index_fini(&es->loads.by_object);
+    hash_index_fini(&es->blocking.tokens);
+    hot_free(es->hot);
+    exec_free_events(es);
+    exec_drop_effects(es);
+}
+
+void exec_state_free(struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        free_shard(&exec->shards[id]);
+    ASSERT(list_is_empty(&exec->loader.deferred));
+    buf_free(&exec->loader.row_read_now);
+    mem_free(exec->blocked.deadlines);
+    mem_free(exec->shards);
+    mem_free(exec->gates);
+    mem_free(exec);
+}
+
+/* ---- time ---- */
+
+void exec_set_time(struct exec *exec, struct turn_time now)
+{
+    ASSERT(now.boot_us >= exec->now.boot_us);
+    exec->now = now;
+}
+
+void exec_update_shard_time(struct exec_shard *es)
+{
+    struct turn_time now = es->exec->now;
+    bool may_move =
+        (exec_leads(es) && !es->exec->clock_unknown) || NODE_MUTANT(time_moves_anywhere);
+    es->now_us = may_move ? shard_advance_log_time_us(es->shard, now.boot_us, now.wall_us)
+                          : shard_log_time_us(es->shard, now.boot_us);
+    /* On a follower, log time advances only with new entries. Replica reads also need the current
+     * time, because they must hide keys that have expired since the last entry. */
+    uint64_t read_us =
+        es->exec->clock_unknown || now.wall_us < es->now_us ? es->now_us : now.wall_us;
+    es->read_us = read_us > es->read_us ? read_us : es->read_us;
+    ASSERT(es->read_us >= es->now_us);
+}
+
+/* ---- settings ---- */
+
+void exec_pass_entries_to(struct exec *exec, struct home *home)
+{
+    ASSERT(exec->home == NULL);
+    exec->home = home;
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        home_handle_snapshot(home, id, exec->shards[id].hot->released);
+}
+
+const char *exec_get_write_refusal(const struct exec *exec)
+{
+    return exec->refusal.error;
+}
+
+void exec_set_limits(struct exec *exec, struct exec_limits limits)
+{
+    ASSERT(limits.entry_size_max > 0 && limits.string_size_max > 0);
+    ASSERT(limits.databases > 0 && limits.databases <= HOT_DATABASES);
+    exec->limits = limits;
+    if (limits.long_work_min != 0 || exec->env.long_work_min == 0)
+        exec->env.long_work_min = limits.long_work_min == 0 ? CALL_LONG_WORK : limits.long_work_min;
+    exec->env.string_size_max = limits.string_size_max;
+    exec->env.hll_sparse_max = limits.hll_sparse_max;
+    exec->env.databases = limits.databases;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        exec_take_shard_back(&exec->shards[id]);
+
+        hot_set_encoding_limits(exec->shards[id].hot, &limits.types);
+        hot_set_policy(exec->shards[id].hot, &limits.policy);
+    }
+}
+
+void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)
+{
+    ASSERT(error == NULL || error[0] != 0);
+    exec->refusal.error = error;
+    exec->refusal.deletes_left = deletes_max;
+    exec->env.refuses_writes = error != NULL;
+}
+
+bool exec_has_admitted_deletes(struct exec *exec)
+{
+    bool took = exec->refusal.took_deletes;
+    exec->refusal.took_deletes = false;
+    return took;
+}
+
+void exec_set_callbacks(struct exec *exec, const struct exec_callbacks *callbacks)
+{
+    ASSERT(exec->callbacks.stopwatch == NULL);
+    ASSERT(callbacks->stopwatch != NULL && callbacks->inner != NULL);
+    exec->callbacks = *callbacks;
+}
+
+void exec_set_clock_confirmed(struct exec *exec, bool is_known)
+{
+    ASSERT(exec->env.context == NULL);
+    exec->clock_unknown = !is_known;
+}
+
+void exec_keep_expired_keys(struct exec *exec, bool is_on)
+{
+    exec->env.keeps_expired = is_on;
+}
+
+struct records *exec_records(const struct exec *exec)
+{
+    return exec->shards[0].records;
+}
+
+void exec_set_long_work(struct exec *exec, uint64_t work_min)
+{
+    exec->env.long_work_min = work_min;
+}
+
+bool exec_take_room_for_deletes(struct exec *exec, size_t size)
+{
+    if (size > exec->refusal.deletes_left)
+        return false;
+    exec->refusal.deletes_left -= size;
+    exec->refusal.took_deletes = true;
+    return true;
+}

@@ -1,0 +1,198 @@
+/* An exec and its shards, which every part of exec/ uses. Each embedded struct belongs to the file
+ * with its header. The higher layers keep their state behind the pointers in struct exec_parts. */
+#pragma once
+
+#include "base/log.h"
+#include "base/prng.h"
+#include "exec/executor.h"
+#include "exec/state/block.h"
+#include "exec/state/effects.h"
+#include "exec/state/events.h"
+#include "exec/state/freshness.h"
+#include "exec/state/gate.h"
+#include "exec/state/large_entry.h"
+#include "exec/state/leader.h"
+#include "exec/state/load.h"
+#include "exec/state/queue.h"
+
+enum { EXEC_SHARDS_MAX = 1024 }; /* maximum of the directive `shards` */
+
+struct exec_shard {
+    struct exec *exec;
+    struct shard *shard;
+    uint32_t id;
+    /* NULL while a helper thread uses the hot memory (loan.h). So each use by mistake is noticed.
+     */
+    struct hot *hot;
+    struct loan *loan; /* NULL: the event loop may use the hot memory */
+    /* Parts of the hot memory that only the event loop uses, even while it is lent. */
+    struct records *records;
+    struct watch_table *watches;
+    struct waiters *waiters;
+
+    uint64_t now_us;  /* the time that the leader writes into log entries and uses for TTLs */
+    uint64_t read_us; /* time for replica reads; never decreases */
+
+    /* The run that has locked the shard, so that no other request runs on it; NULL: none. */
+    struct run *holder;
+    struct list queue; /* requests that wait until the shard can run them (queue.h) */
+
+    struct leadership leadership;
+    struct freshness freshness;
+    struct exec_stall stall;
+    struct term_history history;
+    struct shard_loads loads;
+    struct shard_blocking blocking;
+    struct effects effects;
+    struct event_queue events;
+    struct large_entry large;
+};
+
+/* Writes are refused, for instance on a full disk (exec_refuse_writes). */
+struct write_refusal {
+    const char *error;   /* NULL: writes are accepted */
+    size_t deletes_left; /* bytes of log that deletes may still use */
+    bool took_deletes;   /* A deleting command was admitted nevertheless. */
+};
+
+/* The components of the higher layers. exec.c creates and frees them. */
+struct exec_parts {
+    struct runs *runs;             /* run/run.h */
+    struct background *background; /* background/background.h */
+    struct script_engine *scripts;
+    struct functions *functions;           /* records/functions.h */
+    struct stored_scripts *stored_scripts; /* records/stored_scripts.h */
+    struct record_owner *record_owner;     /* records/owner.h */
+};
+
+struct exec {
+    /* Set once. */
+    struct exec_shard *shards;
+    uint32_t shard_count;
+    const struct command_table *table;
+    struct worker *readers, *freer, *migrate_workers;
+    struct log *log;
+    uint64_t hash_seed; /* hash seed of the cluster */
+    bool is_memory_only;
+    bool has_forwarding; /* The server forwards requests for shards of other nodes. */
+    /* A clock for the run time of scripts; NULL: scripts are never suspended. */
+    uint64_t (*measure_us)(void);
+    struct exec_callbacks callbacks; /* functions of server/; all zero: nothing is reported */
+    struct home *home; /* receives the applied entries; NULL: there are no other nodes */
+    struct exec_parts parts;
+
+    /* Settings. */
+    struct exec_limits limits;
+    struct write_refusal refusal;
+    /* exec_callbacks.changed is called for each changed key. A helper thread that encodes an entry
+     * reads this field. If it changes meanwhile, both values are right: no client can have read a
+     * key of the lent shard since then. */
+    _Atomic bool tracks_changes;
+
+    struct turn_time now;
+    /* No quorum confirms now.wall_us, so leaders must not write it into log entries (L10). */
+    bool clock_unknown;
+    struct prng prng;
+    /* env.context is the current run; NULL while a command runs without a fiber */
+    struct call_env env;
+
+    struct request_queues queues;
+    struct blocked_requests blocked;
+    struct loader loader;
+    struct exec_gate *gates; /* gates of the request that was completed last (gate.h) */
+
+    uint64_t lost_leaderships; /* how often this node has lost the leadership of a shard */
+    struct exec_counters counters;
+    struct exec_delays delays;
+};
+
+/* Creates an exec with empty hot memory. Of `env`, only the functions are used. exec_state_free
+ * does not free the parts. */
+struct exec *exec_state_new(const struct exec_options *options, struct call_env env);
+void exec_state_free(struct exec *exec);
+
+/* To be called once, before the first turn. */
+void exec_set_parts(struct exec *exec, struct exec_parts parts);
+
+/* The part of exec_set_home that passes the applied entries to the home. */
+void exec_pass_entries_to(struct exec *exec, struct home *home);
+
+/* Sets the time of the turn, which never decreases. */
+void exec_set_time(struct exec *exec, struct turn_time now);
+
+/* Updates the log time and the time for replica reads. Log time advances only on a leader whose
+ * clock a quorum has confirmed (L10). */
+void exec_update_shard_time(struct exec_shard *es);
+
+/* Sets from how much work on a command runs on a helper thread (DEBUG LONG-WORK). */
+void exec_set_long_work(struct exec *exec, uint64_t work_min);
+
+/* While writes are refused: returns whether a command may use this many bytes of log for deletes,
+ * and counts them. */
+MUST_USE bool exec_take_room_for_deletes(struct exec *exec, size_t size);
+
+static inline bool exec_leads(const struct exec_shard *es)
+{
+    return es->leadership.term != 0 && shard_lead_term(es->shard) == es->leadership.term;
+}
+
+/* Returns whether the leadership was lost, but exec_update_leadership has not processed this yet.
+ * Until then, the hot memory has changes that another leader may have replaced. */
+static inline bool exec_has_unprocessed_loss(const struct exec_shard *es)
+{
+    return es->leadership.term != 0 && !exec_leads(es);
+}
+
+/* Returns whether a helper thread uses the hot memory of the shard now. */
+static inline bool exec_is_lent(const struct exec_shard *es)
+{
+    return es->loan != NULL;
+}
+
+/* Locks the shard for the run; NULL: unlocks it. */
+static inline void exec_set_holder(struct exec_shard *es, struct run *run)
+{
+    es->holder = run;
+}
+
+/* Sets the run whose fiber the loop executes; NULL: none. */
+static inline void exec_set_current_run(struct exec *exec, struct run *run)
+{
+    exec->env.context = run;
+}
+
+/* Returns whether any class of keyspace events is configured. */
+static inline bool exec_publishes_events(const struct exec *exec)
+{
+    return exec->limits.events[0] != 0;
+}
+
+/* Returns the time for measurements in microseconds; 0 if there is no such clock. */
+static inline uint64_t exec_measure_us(const struct exec *exec)
+{
+    return exec->measure_us == NULL ? 0 : exec->measure_us();
+}
+
+/* Returns the time that commands on the shard use, for instance for TTLs (L10). */
+static inline uint64_t exec_read_time_us(const struct exec_shard *es)
+{
+    return exec_leads(es) ? es->now_us : es->read_us;
+}
+
+/* Returns the sum of the results of `measure` for all shards. */
+static inline uint64_t exec_sum_of_shards(const struct exec *exec,
+                                          uint64_t (*measure)(const struct exec_shard *es))
+{
+    uint64_t sum = 0;
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        sum += measure(&exec->shards[id]);
+    return sum;
+}
+
+/* Adds the time since the last call to the request's busy_us. Called whenever the loop stops
+ * working on the request. */
+static inline void exec_add_busy_time(struct exec *exec, struct request *request)
+{
+    if (exec->callbacks.stopwatch != NULL)
+        request->result.busy_us += stopwatch_lap_us(exec->callbacks.stopwatch);
+}
