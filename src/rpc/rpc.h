@@ -23,7 +23,7 @@ enum rpc_kind {
     RPC_TLS_PORT = 4,   /* membership/reports.c */
     RPC_RECORDS = 5,    /* exec/records/confirmation.h */
     RPC_FORWARD = 6,    /* forward/links.h */
-    RPC_READ_INDEX = 7, /* node/commit_rounds.c */
+    RPC_READ_INDEX = 7, /* node/read_index.c */
     RPC_KILL = 12,      /* server/request/script_kill.h */
 };
 
