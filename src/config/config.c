@@ -320,3 +320,10 @@ uint64_t config_disk_reserve(const struct config *config, uint64_t disk_size, ui
     uint64_t floor = disk_space_for_pending_writes(config, disk_size, memory_max);
     return max(min(share, DISK_RESERVE_AUTO_MAX), floor);
 }
+
+void config_limit_clients(struct config *config, int64_t limit)
+{
+    config->maxclients_max = limit;
+    if (config->maxclients > limit)
+        config->maxclients = limit;
+}

@@ -330,6 +330,9 @@ MUST_USE enum config_err config_rewrite_text(const struct config *config, const 
  * percentage and "auto" are 256 MiB. For memory_max see config_flush_bytes. */
 uint64_t config_disk_reserve(const struct config *config, uint64_t disk_size, uint64_t memory_max);
 
+/* Reduces maxclients to `limit` if it is higher. CONFIG SET cannot exceed the limit either. */
+void config_limit_clients(struct config *config, int64_t limit);
+
 /* These return the values of wal-segment-size and flush-bytes that the server uses on a file system
  * of disk_size bytes (0: unknown). On a small disk they are smaller than configured; otherwise the
  * disk reserve, which is a multiple of both, would take most of the disk. flush-bytes is also

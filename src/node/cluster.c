@@ -1,4 +1,4 @@
-/* Connects this node to the other nodes: its own address, the messages between shards, the leaders
+/* Connects this node to the other nodes: the links, the messages between shards, the leaders
  * of the shards, and the agreement on the time. */
 #include <stdio.h>
 
@@ -6,6 +6,7 @@
 #include "exec/run/culprits.h"
 #include "forward/home.h"
 #include "membership/links.h"
+#include "node/address.h"
 #include "node/internal.h"
 #include "server/resp/tls_settings.h"
 
@@ -20,13 +21,13 @@ enum {
     CLOCKS_MAX = MEMBERS_MAX + 1,
 };
 
-/* ---- addresses ---- */
+/* ---- members ---- */
 
 /* While the shards are not open yet, the only known members are the founders in quoin.id. */
 const struct members *node_members(const struct node *node)
 {
     return node->shards != NULL && node->shards[0] != NULL ? shard_members(node->shards[0])
-                                                           : &node->identity.members;
+                                                           : &node->directory.identity.members;
 }
 
 /* While a new node receives the log, its newest member list may be empty or may have only the
@@ -34,84 +35,7 @@ const struct members *node_members(const struct node *node)
 bool node_is_alone(const struct node *node)
 {
     const struct members *members = node_members(node);
-    return members->count == 1 && members->at[0].node == node->identity.node_id;
-}
-
-/* Returns the host name or address at which other nodes reach this node: the configured one, or the
- * first bound address that is not a wildcard. */
-static const char *own_host_name(const struct config *config)
-{
-    if (config->cluster_announce_ip[0] != 0)
-        return config->cluster_announce_ip;
-    for (size_t i = 0; i < config->bind.count; i++) {
-        const char *host = config->bind.items[i];
-        /* The character '-' before an address only means that the address may be missing. */
-        host += host[0] == '-';
-        if (strcmp(host, "*") != 0 && strcmp(host, "0.0.0.0") != 0 && strcmp(host, "::") != 0)
-            return host;
-    }
-    return "127.0.0.1";
-}
-
-/* Finds this node in the directive `cluster`. Returns false if it is not listed. */
-static bool find_this_node_in_config(const struct node *node, struct member *out)
-{
-    ASSERT(node->identity.node_id != 0);
-    struct members listed;
-    struct buf ignored = {0};
-    bool is_list = cluster_list_parse(node->config->cluster, &listed, &ignored);
-    const struct member *own = is_list ? members_find(&listed, node->identity.node_id) : NULL;
-    buf_free(&ignored);
-    if (own != NULL)
-        *out = *own;
-    return own != NULL;
-}
-
-/* Returns the port on which clients connect to this node. If they can only use TLS, this is the TLS
- * port. */
-static int64_t own_client_port(const struct config *config)
-{
-    return config->port != 0 ? config->port : config->tls_port;
-}
-
-uint16_t node_own_tls_port(const struct node *node)
-{
-    const struct config *config = node->config;
-    ASSERT(config->tls_port >= 0 && config->tls_port <= UINT16_MAX);
-    if (config->tls_port == 0 || config->cluster_announce_tls_port == 0)
-        return (uint16_t)config->tls_port;
-    return (uint16_t)config->cluster_announce_tls_port;
-}
-
-/* Returns the port that this node opens for other nodes; 0: the configuration has no valid one. */
-static uint16_t own_peer_port(const struct node *node)
-{
-    ASSERT(node->config->port >= 0 && node->config->port <= UINT16_MAX);
-    struct member listed;
-    const struct config *config = node->config;
-    int64_t port = own_client_port(config) + CLUSTER_PEER_PORT_OFFSET;
-    if (config->cluster_port != 0)
-        port = config->cluster_port;
-    else if (find_this_node_in_config(node, &listed))
-        port = listed.peer_port;
-    return port > 0 && port <= UINT16_MAX ? (uint16_t)port : 0;
-}
-
-void node_describe_itself(const struct node *node, struct member *out)
-{
-    ASSERT(node->identity.node_id != 0);
-    const struct config *config = node->config;
-    /* The other nodes connect to the address in the directive `cluster`, so it comes first. */
-    if (!find_this_node_in_config(node, out)) {
-        int64_t port = config->cluster_announce_port;
-        if (port == 0)
-            port = config->port != 0 ? config->port : node_own_tls_port(node);
-        *out = (struct member){
-            .is_voter = true, .port = (uint16_t)port, .peer_port = own_peer_port(node)};
-        (void)snprintf(out->host, sizeof(out->host), "%s", own_host_name(config));
-    }
-    out->node = node->identity.node_id;
-    out->store_id = node->identity.store_id;
+    return members->count == 1 && members->at[0].node == node_id(node);
 }
 
 /* ---- opening ---- */
@@ -120,7 +44,7 @@ void node_describe_itself(const struct node *node, struct member *out)
  * between the nodes. */
 static bool open_links(struct node *node, struct buf *error)
 {
-    ASSERT(node->identity.node_id != 0 && node->identity.store_id != 0);
+    ASSERT(node_id(node) != 0 && node->directory.identity.store_id != 0);
     const struct config *config = node->config;
     struct peers_options options = {
         .loop = node->options.has_sockets ? node->loop : NULL,
@@ -129,10 +53,10 @@ static bool open_links(struct node *node, struct buf *error)
         .link_kind = NODE_SOURCE_PEER_LINK,
         .bind = (const char *const *)config->bind.items,
         .bind_count = config->bind.count,
-        .port = own_peer_port(node),
-        .cluster_id = node->identity.cluster_id,
-        .node = node->identity.node_id,
-        .store_id = node->identity.store_id,
+        .port = address_peer_port(config, &node->directory.identity),
+        .cluster_id = node->directory.identity.cluster_id,
+        .node = node_id(node),
+        .store_id = node->directory.identity.store_id,
         .run = node->options.seed | 1, /* 0 is not a valid number of a process */
         .secret = bytes_of_string(config->cluster_secret),
         .use_tls = config->tls_cluster || config->tls_replication,
@@ -164,16 +88,16 @@ bool node_open_peers(struct node *node, struct buf *error)
         buf_append_string(error, "cluster: needs a cluster-secret, the same on all nodes");
         return false;
     }
-    if (node->options.has_sockets && own_peer_port(node) == 0) {
+    if (node->options.has_sockets && address_peer_port(config, &node->directory.identity) == 0) {
         buf_printf(error, "cluster-port: port %lld + 10000 is not a valid port, configure one",
-                   (long long)own_client_port(config));
+                   (long long)address_client_port(config));
         return false;
     }
     if (!open_links(node, error) || !cluster_list_parse(config->cluster, &listed, error))
         return false;
     /* A node that has no members yet knows the other nodes only from this directive. */
     for (uint32_t i = 0; i < listed.count; i++) {
-        if (listed.at[i].node != node->identity.node_id)
+        if (listed.at[i].node != node_id(node))
             links_connect(node->peers, node->log, &listed.at[i]);
     }
     return true;
@@ -192,7 +116,7 @@ static bool is_valid_shard(const struct node *node, uint32_t group)
  * snapshots are aborted. */
 static void handle_link_down(struct node *node, const struct peers_input *input)
 {
-    ASSERT(input->kind == PEERS_IN_LINK_DOWN && input->node != node->identity.node_id);
+    ASSERT(input->kind == PEERS_IN_LINK_DOWN && input->node != node_id(node));
     for (uint32_t id = 0; input->link.channel == PEERS_APPEND && id < node->shard_count; id++)
         shard_handle_link_down(node->shards[id], input->node);
     if (input->link.channel == PEERS_CONTROL)
@@ -207,7 +131,6 @@ static void handle_link_down(struct node *node, const struct peers_input *input)
  * acknowledged, so its answers must not count. */
 static bool is_from_member(const struct node *node, uint32_t group, const struct peers_input *input)
 {
-    ASSERT(group < node->shard_count);
     const struct members *members = shard_members(node->shards[group]);
     if (NODE_MUTANT(replaced_disks_count))
         return true;
@@ -277,7 +200,7 @@ static void handle_pulse(struct node *node, const struct peers_input *input)
 /* Passes one input from another node to the component that handles it. */
 static void handle_input(struct node *node, struct peers_input *input)
 {
-    ASSERT(input->node != 0 && input->node != node->identity.node_id);
+    ASSERT(input->node != 0 && input->node != node_id(node));
     peers_pass_to_rpc(node->peers, input);
     switch (input->kind) {
     case PEERS_IN_MESSAGE:
@@ -334,7 +257,7 @@ static void send_append(struct node *node, uint32_t id, const struct raft_messag
     struct entry *scratch[APPEND_MAX];
     struct shard *shard = node->shards[id];
     uint32_t count = message->append.count;
-    ASSERT(count <= APPEND_MAX && message->to != node->identity.node_id);
+    ASSERT(count <= APPEND_MAX && message->to != node_id(node));
     ASSERT(message->append.prev_index + count <= shard_last_index(shard));
     struct entry *const *entries =
         shard_get_entries(shard, message->append.prev_index + 1, count, scratch);
@@ -347,10 +270,9 @@ static void send_append(struct node *node, uint32_t id, const struct raft_messag
  * down. */
 static void send_messages(struct node *node, uint32_t id, const struct raft_ready *ready)
 {
-    ASSERT(id < node->shard_count);
     for (size_t i = 0; node->peers != NULL && i < ready->message_count; i++) {
         const struct raft_message *message = &ready->messages[i];
-        ASSERT(message->from == node->identity.node_id && message->to != message->from);
+        ASSERT(message->from == node_id(node) && message->to != message->from);
         if (message->kind == RAFT_APPEND)
             send_append(node, id, message);
         else
@@ -361,7 +283,6 @@ static void send_messages(struct node *node, uint32_t id, const struct raft_read
 /* Logs each change of this node's role, so that operators can follow elections. */
 static void log_role_change(struct node *node, uint32_t id, const struct raft_ready *ready)
 {
-    ASSERT(id < node->shard_count);
     if (!ready->role_changed)
         return;
     /* Without a majority, the pre-votes are repeated after each election timeout. */
@@ -369,7 +290,7 @@ static void log_role_change(struct node *node, uint32_t id, const struct raft_re
     if (pre_vote_term != 0 && pre_vote_term == node->published[id].pre_vote_term)
         return;
     node->published[id].pre_vote_term = pre_vote_term;
-    ASSERT(ready->role != RAFT_LEADER || ready->leader == node->identity.node_id);
+    ASSERT(ready->role != RAFT_LEADER || ready->leader == node_id(node));
     enum log_level level = node->shard_count > QUIET_SHARDS ? LOG_LEVEL_VERBOSE : LOG_LEVEL_NOTICE;
     unsigned long long term = ready->term, leader = ready->leader;
     if (ready->role == RAFT_LEADER)
@@ -395,7 +316,7 @@ static void log_role_change(struct node *node, uint32_t id, const struct raft_re
 static void log_lost_entries(const struct node *node, uint32_t id, const struct raft_ready *ready)
 {
     for (size_t i = 0; i < ready->entries_lost_count; i++) {
-        bool is_own = ready->entries_lost[i] == node->identity.node_id;
+        bool is_own = ready->entries_lost[i] == node_id(node);
         log_write(node->log, LOG_LEVEL_WARNING,
                   "Shard %u: node %llu%s has lost log entries that it had acknowledged; the leader "
                   "sends them again. Its data directory was replaced by an older copy, or its disk "
@@ -427,7 +348,6 @@ static void handle_raft_output(struct node *node, uint32_t id)
  * another shard. Otherwise a shard with many entries could prevent the others from sending. */
 void node_handle_raft_output(struct node *node)
 {
-    ASSERT(node->shard_count > 0);
     uint32_t first = node->collect_first % node->shard_count;
     for (uint32_t i = 0; i < node->shard_count; i++)
         handle_raft_output(node, (first + i) % node->shard_count);
@@ -456,7 +376,7 @@ static void find_client_address(const struct node *node, uint32_t id, uint64_t l
                                 char out[static PEERS_HOST_SIZE + 8])
 {
     /* A node that redirected clients to itself would send them in a circle. */
-    ASSERT(id < node->shard_count && leader != node->identity.node_id);
+    ASSERT(id < node->shard_count && leader != node_id(node));
     const struct member *member = members_find(shard_members(node->shards[id]), leader);
     struct peers_status status;
     out[0] = 0;
@@ -472,13 +392,12 @@ static void find_client_address(const struct node *node, uint32_t id, uint64_t l
  * unknown, each turn tries again, because a new link may have reported it. */
 static void report_leader_to_exec(struct node *node, uint32_t id)
 {
-    ASSERT(id < node->shard_count && node->published != NULL);
     const struct shard *shard = node->shards[id];
     struct shard_published *published = &node->published[id];
     uint64_t leader = shard_leader(shard), version = shard_members_version(shard);
     ASSERT(version >= published->members_version);
     /* This node executes the commands of its own shards, so it redirects nobody. */
-    if (leader == node->identity.node_id)
+    if (leader == node_id(node))
         leader = 0;
     if (leader == published->leader && version == published->members_version && leader != 0)
         return;
@@ -487,14 +406,13 @@ static void report_leader_to_exec(struct node *node, uint32_t id)
     exec_set_leader(node->exec, id, address);
     published->leader = address[0] == 0 ? 0 : leader;
     published->members_version = version;
-    ASSERT(published->leader != node->identity.node_id);
+    ASSERT(published->leader != node_id(node));
 }
 
 /* Reports to the links which shards this node leads. The thread that sends pulses does so only for
  * these shards. */
 static void report_lead_term_to_links(struct node *node, uint32_t id)
 {
-    ASSERT(id < node->shard_count && node->published != NULL);
     uint64_t term = shard_lead_term(node->shards[id]);
     if (node->peers == NULL || node->published[id].lead_term == term)
         return;
@@ -507,7 +425,6 @@ static void report_lead_term_to_links(struct node *node, uint32_t id)
  * the next term has new ids. A single node steps down as well, and elects itself again. */
 static void step_down_if_ids_run_out(struct node *node)
 {
-    ASSERT(node->exec != NULL);
     for (uint32_t id = 0; id < node->shard_count; id++) {
         if (!shard_may_execute(node->shards[id]) || !exec_needs_new_term(node->exec, id))
             continue;
@@ -530,7 +447,6 @@ static void check_health(struct node *node)
 
 void node_update_cluster(struct node *node)
 {
-    ASSERT(node->exec != NULL && node->health != NULL);
     for (uint32_t id = 0; id < node->shard_count; id++) {
         report_leader_to_exec(node, id);
         report_lead_term_to_links(node, id);
@@ -541,46 +457,8 @@ void node_update_cluster(struct node *node)
     if (node->peers == NULL)
         return;
     membership_update_links(node->membership);
-    transfer_step(node->transfer, node->now.boot_us, &node->transfer_limits);
+    transfer_step(node->transfer, node->now.boot_us, &node->limits.transfer);
     membership_step(node->membership, node->now.boot_us);
-}
-
-/* Transfers leadership of all shards before the node stops. Without the transfer, the other nodes
- * would elect a new leader only after an election timeout. */
-bool node_transfer_all_leaderships(struct node *node)
-{
-    ASSERT(node->stopping != NODE_NOT_STOPPING);
-    bool is_done = true;
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        struct shard *shard = node->shards[id];
-        if (node->published[id].is_handed_over)
-            continue;
-        if (exec_delays_stop(node->exec, id)) {
-            is_done = false;
-            continue;
-        }
-        node->published[id].is_handed_over = true;
-        uint64_t successor = shard_may_execute(shard)
-                                 ? shard_transfer_leadership_now(shard, node->now.boot_us, 0)
-                                 : 0;
-        ASSERT(successor != node->identity.node_id);
-        if (successor != 0)
-            log_write(node->log, LOG_LEVEL_NOTICE,
-                      "Shard %u: transferring leadership to node %llu because this node stops", id,
-                      (unsigned long long)successor);
-    }
-    return is_done;
-}
-
-/* A stopping node waits for its transfers: if it stopped in the middle of one, the shard would have
- * no leader until an election timeout. */
-bool node_is_transferring_leadership(const struct node *node)
-{
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        if (shard_is_transferring(node->shards[id]))
-            return true;
-    }
-    return false;
 }
 
 /* ---- time ---- */
@@ -605,7 +483,7 @@ static bool compute_median_clock(const struct node *node, uint64_t *median)
     for (uint32_t i = 0; i < members->count; i++) {
         const struct member *member = &members->at[i];
         voters += member->is_voter;
-        if (!member->is_voter || member->node == node->identity.node_id || node->peers == NULL)
+        if (!member->is_voter || member->node == node_id(node) || node->peers == NULL)
             continue;
         struct peers_clock clock = peers_clock(node->peers, member->node);
         ASSERT(clock.boot_us <= node->now.boot_us);

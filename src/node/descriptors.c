@@ -1,6 +1,5 @@
-/* Adapts maxclients to the limit of open files. The server reserves the files that it needs itself,
- * because the process would end if the log could not open its next segment. */
-#include "node/internal.h"
+#include "node/descriptors.h"
+
 #include "os/descriptors.h"
 
 enum {
@@ -63,16 +62,15 @@ bool node_limit_clients(struct config *config, struct log *log)
                   (unsigned long long)limit);
         return false;
     }
-    /* CONFIG SET maxclients must not exceed this number later either. */
-    config->maxclients_max = clients < UINT32_MAX ? (int64_t)clients : UINT32_MAX;
-    if (config->maxclients <= config->maxclients_max)
+    int64_t configured = config->maxclients;
+    config_limit_clients(config, clients < UINT32_MAX ? (int64_t)clients : UINT32_MAX);
+    if (config->maxclients == configured)
         return true;
     log_write(
         log, LOG_LEVEL_WARNING,
         "maxclients has been reduced from %lld to %lld, because it needs %llu open files and the "
         "limit is %llu. To allow more clients, raise the limit (ulimit -n)",
-        (long long)config->maxclients, (long long)config->maxclients_max,
-        (unsigned long long)wanted, (unsigned long long)limit);
-    config->maxclients = config->maxclients_max;
+        (long long)configured, (long long)config->maxclients, (unsigned long long)wanted,
+        (unsigned long long)limit);
     return true;
 }

@@ -13,7 +13,7 @@ void node_open_forwarding(struct node *node)
     node->transport = transport_new();
     struct home_options options = {
         .transport = node->transport,
-        .node = node->identity.node_id,
+        .node = node_id(node),
         .run = node->options.seed | 1, /* 0 is not a valid number of a process */
         .shard_count = node->shard_count,
         .timeout_us = (uint64_t)node->config->forward_timeout_ms * 1000,
@@ -28,7 +28,7 @@ void node_open_forwarding(struct node *node)
         .transport = node->transport,
         .home = node->home,
         .serving = node->serving,
-        .node = node->identity.node_id,
+        .node = node_id(node),
     };
     node->forward_links = forward_links_new(&links);
 }

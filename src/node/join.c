@@ -22,8 +22,7 @@ static bool has_stop_signal(const struct node *node, struct net_events events)
 static bool wait_for_cluster(struct node *node, struct formation_wait *wait, struct buf *error)
 {
     ASSERT(node->wal == NULL && node->shards == NULL);
-    ASSERT(node->loop != NULL && node->peers != NULL);
-    while (node->identity.cluster_id == 0) {
+    while (node->directory.identity.cluster_id == 0) {
         struct net_events events = net_poll(node->loop, FORMING_POLL_US);
         if (has_stop_signal(node, events))
             return false;
@@ -42,7 +41,7 @@ bool node_join_cluster(struct node *node, struct buf *error)
 {
     struct members listed;
     struct formation_wait wait;
-    if (node->identity.cluster_id != 0)
+    if (node->directory.identity.cluster_id != 0)
         return true;
     ASSERT(node->exec == NULL); /* No shard is open before the node knows its cluster. */
     if (node->loop == NULL || node->peers == NULL) {
@@ -52,8 +51,8 @@ bool node_join_cluster(struct node *node, struct buf *error)
     if (!cluster_list_parse(node->config->cluster, &listed, error))
         return false;
     struct formation_options options = {
-        .identity = &node->identity,
-        .disk = node->disk,
+        .identity = &node->directory.identity,
+        .disk = node->directory.disk,
         .dir = node->config->dir,
         .peers = node->peers,
         .log = node->log,

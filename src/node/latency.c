@@ -15,7 +15,6 @@ void node_record_log_sync(struct node *node)
 
 void node_record_delays(struct node *node)
 {
-    ASSERT(node->exec != NULL && node->server != NULL);
     struct exec_delays delays = exec_collect_new_delays(node->exec);
     server_record_delay(node->server, LATENCY_EXPIRY, delays.expiry_us);
     server_record_delay(node->server, LATENCY_PAGE_OUT, delays.page_out_us);

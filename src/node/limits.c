@@ -1,6 +1,64 @@
-/* Translates the directives maxmemory-policy, maxdata and maxmemory into the limits of exec/. */
-#include "base/assert.h"
-#include "node/internal.h"
+#include "node/limits.h"
+
+#include "os/memory.h"
+#include "types/containers/pack.h"
+
+enum {
+    /* If maxmemory is 0, objects may use this percentage of the machine's memory. */
+    MEMORY_SHARE_PERCENT = 60,
+    /* maxmemory does not include the following memory, so it has at most one of these parts of
+     * maxmemory: the log entries for slow followers, and the unflushed rows. */
+    LOG_TAIL_SHARE = 16,
+    BACKLOG_SHARE = 8,
+    /* Writes wait when the unflushed bytes exceed the flush size by this factor. */
+    BACKLOG_FLUSHES = 3,
+    BACKLOG_MIN = 64 << 20,
+    FLUSH_BYTES_MIN = 1 << 20, /* lowest flush-bytes of one shard, if there are many shards */
+    FLUSH_ROWS_MIN = 1 << 14,  /* lowest flush-rows of one shard, if there are many shards */
+};
+
+/* ---- memory and disk ---- */
+
+/* Returns the part of a configured flush limit that applies to one shard. The limit is meant for
+ * all shards together. With one shard, the part is the whole limit. With many shards, the parts add
+ * up to at most four times the limit. */
+static uint64_t flush_limit_of_shard(const struct limits *limits, uint64_t all, uint64_t min)
+{
+    uint64_t share = all * 4 / (limits->shard_count + 3);
+    return share > min ? share : min;
+}
+
+static uint64_t object_memory_max(const struct config *config)
+{
+    if (config->maxmemory != 0)
+        return config->maxmemory;
+    return memory_usable_bytes() / 100 * MEMORY_SHARE_PERCENT;
+}
+
+/* Returns the size of the old log entries that all shards keep for slow followers. */
+static uint64_t log_tail_of(const struct limits *limits)
+{
+    uint64_t part = limits->memory_max / LOG_TAIL_SHARE;
+    return limits->config->log_tail < part ? limits->config->log_tail : part;
+}
+
+static uint64_t max(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* The limit is divided among the shards, so that a full row buffer of one shard does not delay the
+ * writes of the others. But writes must not wait before a flush is due, because only a flush ends
+ * their wait. With many shards, a flush may have more rows than the shard's part of the limit. */
+static uint64_t backlog_max_of(const struct limits *limits)
+{
+    uint64_t flushes = limits->flush_bytes * BACKLOG_FLUSHES / limits->shard_count;
+    uint64_t part = limits->memory_max / BACKLOG_SHARE / limits->shard_count;
+    uint64_t flush = limits->shard_flush_bytes, least = max(part, 2 * flush);
+    return max(max(flushes, flush + flush / 2), least < BACKLOG_MIN ? least : BACKLOG_MIN);
+}
+
+/* ---- the limits of the components ---- */
 
 /* Returns the rules for eviction. */
 static struct hot_policy policy_of(const struct config *config)
@@ -23,7 +81,7 @@ static struct hot_policy policy_of(const struct config *config)
     return policy;
 }
 
-void node_set_data_limits(const struct config *config, struct exec_limits *limits)
+static void set_data_limits(const struct config *config, struct exec_limits *limits)
 {
     ASSERT(config->maxmemory_samples > 0);
     limits->policy = policy_of(config);
@@ -34,4 +92,170 @@ void node_set_data_limits(const struct config *config, struct exec_limits *limit
      * If maxmemory is 0, nothing is evicted. */
     limits->data_max = config->maxmemory;
     limits->evicts_from_memory = config->maxmemory != 0;
+}
+
+/* Returns the maximum size of a text in a packed value: the configured size, or a smaller one. The
+ * smaller size ensures that a value with the configured number of elements, each with two texts,
+ * has at most half of PACK_SIZE_MAX bytes. */
+static int64_t packed_text_max(int64_t configured, int64_t entries)
+{
+    ASSERT(configured >= 0);
+    int64_t bound = PACK_SIZE_MAX / 4 / (entries > 0 ? entries : 1);
+    return configured < bound ? configured : bound;
+}
+
+/* Returns the size limits up to which values use the compact encoding. They affect only the memory,
+ * not the replies of commands. */
+static struct type_env type_limits_of(const struct config *config)
+{
+    return (struct type_env){
+        .hash_max_listpack_entries = config->hash_max_listpack_entries,
+        .hash_max_listpack_value =
+            packed_text_max(config->hash_max_listpack_value, config->hash_max_listpack_entries),
+        .list_max_listpack_size = config->list_max_listpack_size,
+        .set_max_intset_entries = config->set_max_intset_entries,
+        .set_max_listpack_entries = config->set_max_listpack_entries,
+        .set_max_listpack_value =
+            packed_text_max(config->set_max_listpack_value, config->set_max_listpack_entries),
+        .zset_max_listpack_entries = config->zset_max_listpack_entries,
+        .zset_max_listpack_value =
+            packed_text_max(config->zset_max_listpack_value, config->zset_max_listpack_entries),
+        .stream_node_max_bytes = config->stream_node_max_bytes,
+        .stream_node_max_entries = config->stream_node_max_entries,
+    };
+}
+
+/* Writes the letters of the event classes that are published. Without K or E there is no channel
+ * for any event. */
+static void write_event_letters(const struct config *config, char *events)
+{
+    ASSERT(events[0] == 0);
+    static const char classes[] = "g$lshzxetdmn";
+    if (!config_has_event_class(config, 'K') && !config_has_event_class(config, 'E'))
+        return;
+    _Static_assert(sizeof(classes) <= sizeof(((struct exec_limits *)0)->events),
+                   "exec_limits.events holds all letters");
+    for (const char *class = classes; *class != 0; class ++) {
+        if (config_has_event_class(config, *class))
+            *events++ = *class;
+    }
+    *events = 0;
+}
+
+struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_work_min)
+{
+    struct exec_limits result = {
+        .entry_size_max = limits->config->entry_max,
+        .string_size_max = limits->config->proto_max_bulk_len,
+        .hll_sparse_max = limits->config->hll_sparse_max_bytes,
+        .long_work_min = long_work_min,
+        .databases = (int)limits->config->databases,
+        .memory_max = limits->memory_max,
+        .busy_threshold_us = (uint64_t)limits->config->busy_reply_threshold_ms * 1000,
+        .token_ttl_ms = (uint64_t)limits->config->once_ttl_s * 1000,
+        .tokens_max = (uint64_t)limits->config->once_max,
+        .is_cluster = limits->config->cluster_enabled,
+        .reads_need_quorum = !limits->config->read_lease,
+        .replicas_read_newest = limits->config->replica_read == CONFIG_REPLICA_READ_LINEARIZABLE,
+        .replicas_min = limits->config->min_replicas_max_lag_s == 0
+                            ? 0
+                            : (int)limits->config->min_replicas_to_write,
+        .replica_lag_max_s = (uint64_t)limits->config->min_replicas_max_lag_s,
+        .replica_age_max_us = (uint64_t)limits->config->replica_staleness_max_ms * 1000,
+        .backlog_max = limits->backlog_max,
+        .outcome_wait_us = (uint64_t)limits->config->forward_timeout_ms * 1000,
+        .types = type_limits_of(limits->config),
+    };
+    set_data_limits(limits->config, &result);
+    write_event_letters(limits->config, result.events);
+    return result;
+}
+
+/* Translates the directive appendfsync, because the log does not use the configuration. */
+static enum wal_sync sync_mode_of(const struct config *config)
+{
+    if (config->memory_only)
+        return WAL_SYNC_NO;
+    switch ((enum config_appendfsync)config->appendfsync) {
+    case CONFIG_FSYNC_ALWAYS:
+        return WAL_SYNC_ALWAYS;
+    case CONFIG_FSYNC_EVERYSEC:
+        return WAL_SYNC_EVERYSEC;
+    case CONFIG_FSYNC_NO:
+        return WAL_SYNC_NO;
+    }
+    UNREACHABLE();
+}
+
+/* Returns the limits for snapshots and for the log that is kept for lagging members. maxmemory does
+ * not include this log, so it is limited to a quarter of maxmemory. */
+static struct transfer_limits transfer_limits_of(const struct limits *limits)
+{
+    const struct config *config = limits->config;
+    uint64_t part = config->log_tail == 0 ? 0 : limits->memory_max / 4;
+    return (struct transfer_limits){
+        .behind_max = config->install_log_max,
+        .lag_max = part < config->install_log_max ? part : config->install_log_max,
+        .row_max = config->entry_max};
+}
+
+/* Returns the limits for disk space. Unless they are configured, they depend on the size of the
+ * disk. */
+static struct health_limits health_limits_of(const struct limits *limits)
+{
+    return (struct health_limits){
+        .disk_reserve = config_disk_reserve(limits->config, limits->disk_size, limits->memory_max),
+        .segment_size = config_segment_size(limits->config, limits->disk_size),
+        .wait_max_us = (uint64_t)limits->config->forward_timeout_ms * 1000,
+    };
+}
+
+void limits_init(struct limits *limits, const struct config *config, uint64_t disk_size)
+{
+    *limits = (struct limits){
+        .config = config, .disk_size = disk_size, .shard_count = (uint32_t)config->shards};
+    limits_update(limits);
+}
+
+/* Each value may depend on those before it. */
+void limits_update(struct limits *limits)
+{
+    const struct config *config = limits->config;
+    limits->memory_max = object_memory_max(config);
+    limits->flush_bytes = config_flush_bytes(config, limits->disk_size, limits->memory_max);
+    limits->shard_flush_bytes = flush_limit_of_shard(limits, limits->flush_bytes, FLUSH_BYTES_MIN);
+    limits->shard_flush_rows =
+        flush_limit_of_shard(limits, (uint64_t)config->flush_rows, FLUSH_ROWS_MIN);
+    limits->backlog_max = backlog_max_of(limits);
+    limits->log_tail = log_tail_of(limits);
+    limits->sync = sync_mode_of(config);
+    limits->transfer = transfer_limits_of(limits);
+    limits->health = health_limits_of(limits);
+}
+
+/* ---- metrics ---- */
+
+#define AT(member) METRIC_AT(struct limits, member)
+static const struct metric memory_rows[] = {
+    {"hot_memory_budget", METRIC_GAUGE, UNIT_BYTES, AT(memory_max),
+     "Memory that keys and values may use before they are paged out."},
+    {0},
+};
+#undef AT
+
+#define AT(member) METRIC_AT(struct limits, member)
+static const struct metric disk_rows[] = {
+    {"disk_reserve", METRIC_GAUGE, UNIT_BYTES, AT(health.disk_reserve),
+     "Writes are refused when less disk space is free."},
+    {0},
+};
+#undef AT
+
+void limits_add_metrics(struct limits *limits, struct metrics *metrics)
+{
+    static const struct metric_table tables[] = {
+        {.section = SECTION_MEMORY, .rows = memory_rows},
+        {.section = SECTION_PERSISTENCE, .rows = disk_rows},
+    };
+    metrics_add_all(metrics, tables, COUNT_OF(tables), limits);
 }

@@ -8,165 +8,46 @@
 #include "commands/all/register.h"
 #include "exec/exec_metrics.h"
 #include "keyspace/head_row.h"
+#include "node/address.h"
+#include "node/descriptors.h"
 #include "node/internal.h"
 #include "peers/peers_metrics.h"
 #include "server/resp/tls_settings.h"
-#include "store/kv/kv_leveldb.h"
-#include "store/kv/kv_values.h"
 #include "transfer/transfer_metrics.h"
-#include "types/containers/pack.h"
 #include "wal/wal_metrics.h"
 
 enum {
     EVENTS_MAX = 1024,
-    QUEUE_MAX = 16384,           /* maximum number of waiting jobs of one worker */
     WRITE_BUFFER_SUM = 64 << 20, /* bytes of LevelDB's write buffers, for all shards together */
     WRITE_BUFFER_MIN = 256 << 10,
     WRITE_BUFFER_MAX = 4 << 20,
     OPEN_FILES_MIN = 64,
     /* Segment size of the write-ahead log after a start on a full disk. */
     SEGMENT_SIZE_FULL = 1 << 20,
-    MIGRATE_WORKERS = 4, /* MIGRATE sends keys to this many servers at the same time */
 };
 
 /* ---- configuration ---- */
 
-/* Returns the maximum size of a text in a packed value: the configured size, or a smaller one. The
- * smaller size ensures that a value with the configured number of elements, each with two texts,
- * has at most half of PACK_SIZE_MAX bytes. */
-static int64_t packed_text_max(int64_t configured, int64_t entries)
+/* Gives membership/ the addresses under which this node is reached. */
+static void announce_address(struct node *node)
 {
-    ASSERT(configured >= 0);
-    int64_t bound = PACK_SIZE_MAX / 4 / (entries > 0 ? entries : 1);
-    return configured < bound ? configured : bound;
-}
-
-/* Returns the size limits up to which values use the compact encoding. They affect only the memory,
- * not the replies of commands. */
-static struct type_env type_limits_of(const struct config *config)
-{
-    return (struct type_env){
-        .hash_max_listpack_entries = config->hash_max_listpack_entries,
-        .hash_max_listpack_value =
-            packed_text_max(config->hash_max_listpack_value, config->hash_max_listpack_entries),
-        .list_max_listpack_size = config->list_max_listpack_size,
-        .set_max_intset_entries = config->set_max_intset_entries,
-        .set_max_listpack_entries = config->set_max_listpack_entries,
-        .set_max_listpack_value =
-            packed_text_max(config->set_max_listpack_value, config->set_max_listpack_entries),
-        .zset_max_listpack_entries = config->zset_max_listpack_entries,
-        .zset_max_listpack_value =
-            packed_text_max(config->zset_max_listpack_value, config->zset_max_listpack_entries),
-        .stream_node_max_bytes = config->stream_node_max_bytes,
-        .stream_node_max_entries = config->stream_node_max_entries,
-    };
-}
-
-/* Writes the letters of the event classes that are published. Without K or E there is no channel
- * for any event. */
-static void write_event_letters(const struct config *config, char *events)
-{
-    ASSERT(events[0] == 0);
-    static const char classes[] = "g$lshzxetdmn";
-    if (!config_has_event_class(config, 'K') && !config_has_event_class(config, 'E'))
-        return;
-    _Static_assert(sizeof(classes) <= sizeof(((struct exec_limits *)0)->events),
-                   "exec_limits.events holds all letters");
-    for (const char *class = classes; *class != 0; class ++) {
-        if (config_has_event_class(config, *class))
-            *events++ = *class;
-    }
-    *events = 0;
-}
-
-/* Returns the limits for exec/. */
-static struct exec_limits exec_limits_of(const struct node *node)
-{
-    ASSERT(node->shard_count > 0);
-    struct exec_limits limits = {
-        .entry_size_max = node->config->entry_max,
-        .string_size_max = node->config->proto_max_bulk_len,
-        .hll_sparse_max = node->config->hll_sparse_max_bytes,
-        .long_work_min = node->options.long_work_min,
-        .databases = (int)node->config->databases,
-        .memory_max = node_object_memory_max(node),
-        .busy_threshold_us = (uint64_t)node->config->busy_reply_threshold_ms * 1000,
-        .token_ttl_ms = (uint64_t)node->config->once_ttl_s * 1000,
-        .tokens_max = (uint64_t)node->config->once_max,
-        .is_cluster = node->config->cluster_enabled,
-        .reads_need_quorum = !node->config->read_lease,
-        .replicas_read_newest = node->config->replica_read == CONFIG_REPLICA_READ_LINEARIZABLE,
-        .replicas_min = node->config->min_replicas_max_lag_s == 0
-                            ? 0
-                            : (int)node->config->min_replicas_to_write,
-        .replica_lag_max_s = (uint64_t)node->config->min_replicas_max_lag_s,
-        .replica_age_max_us = (uint64_t)node->config->replica_staleness_max_ms * 1000,
-        .backlog_max = node_backlog_max(node),
-        .outcome_wait_us = (uint64_t)node->config->forward_timeout_ms * 1000,
-        .types = type_limits_of(node->config),
-    };
-    node_set_data_limits(node->config, &limits);
-    write_event_letters(node->config, limits.events);
-    return limits;
-}
-
-/* Translates the directive appendfsync, because the log does not use the configuration. */
-static enum wal_sync sync_mode_of(const struct config *config)
-{
-    if (config->memory_only)
-        return WAL_SYNC_NO;
-    switch ((enum config_appendfsync)config->appendfsync) {
-    case CONFIG_FSYNC_ALWAYS:
-        return WAL_SYNC_ALWAYS;
-    case CONFIG_FSYNC_EVERYSEC:
-        return WAL_SYNC_EVERYSEC;
-    case CONFIG_FSYNC_NO:
-        return WAL_SYNC_NO;
-    }
-    UNREACHABLE();
-}
-
-/* Returns the limits for snapshots and for the log that is kept for lagging members. maxmemory does
- * not include this log, so it is limited to a quarter of maxmemory. */
-static struct transfer_limits transfer_limits_of(const struct node *node)
-{
-    ASSERT(node->config->entry_max > 0);
-    const struct config *config = node->config;
-    uint64_t part = config->log_tail == 0 ? 0 : node_object_memory_max(node) / 4;
-    return (struct transfer_limits){
-        .behind_max = config->install_log_max,
-        .lag_max = part < config->install_log_max ? part : config->install_log_max,
-        .row_max = config->entry_max};
-}
-
-/* Returns the limits for disk space. Unless they are configured, they depend on the size of the
- * disk. */
-static struct health_limits health_limits_of(const struct node *node)
-{
-    return (struct health_limits){
-        .disk_reserve = node_disk_reserve(node),
-        .segment_size = config_segment_size(node->config, node->disk_size),
-        .wait_max_us = (uint64_t)node->config->forward_timeout_ms * 1000,
-    };
+    struct member self;
+    address_describe_node(node->config, &node->directory.identity, &self);
+    membership_set_own_address(node->membership, &self);
+    membership_set_own_tls_port(node->membership, address_tls_port(node->config));
 }
 
 void node_apply_config(struct node *node)
 {
     if (node->home != NULL)
         home_set_timeout(node->home, (uint64_t)node->config->forward_timeout_ms * 1000);
-    ASSERT(node->exec != NULL && node->wal != NULL && node->membership != NULL);
-    struct member self;
-    node_describe_itself(node, &self);
-    membership_set_own_address(node->membership, &self);
-    membership_set_own_tls_port(node->membership, node_own_tls_port(node));
-    node->transfer_limits = transfer_limits_of(node);
-    node->memory_max = node_object_memory_max(node);
-    node->health_limits = health_limits_of(node);
-    exec_set_limits(node->exec, exec_limits_of(node));
+    announce_address(node);
+    limits_update(&node->limits);
+    exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
     for (uint32_t id = 0; id < node->shard_count; id++)
-        shard_set_apply_backlog_max(node->shards[id], node_backlog_max(node));
-    if (wal_sync_mode(node->wal) != sync_mode_of(node->config))
-        wal_set_sync_mode(node->wal, sync_mode_of(node->config));
+        shard_set_apply_backlog_max(node->shards[id], node->limits.backlog_max);
+    if (wal_sync_mode(node->wal) != node->limits.sync)
+        wal_set_sync_mode(node->wal, node->limits.sync);
     log_set_level(node->log, (enum log_level)node->config->loglevel);
 }
 
@@ -189,7 +70,6 @@ static bool load_link_certificates(void *context, struct buf *error)
 static uint16_t find_tls_port_of_leader(void *context, uint32_t shard)
 {
     const struct node *node = context;
-    ASSERT(shard < node->shard_count && node->published != NULL);
     uint64_t leader = node->published[shard].leader;
     return leader == 0 ? 0 : membership_tls_port(node->membership, leader);
 }
@@ -204,32 +84,29 @@ static bool is_replica(void *context)
 
 /* Opens and reads the write-ahead log. If the log is damaged, the start fails. A torn tail is cut
  * off and reported in the server log. */
-static bool open_wal(struct node *node, struct buf *error)
+static bool open_wal(struct node *node, struct wal_recovery **recovery, struct buf *error)
 {
     ASSERT(node->wal == NULL && node->health != NULL);
-    ASSERT(node->identity.cluster_id != 0); /* the log belongs to one cluster */
-    struct buf path = {0}, note = {0};
-    buf_printf(&path, "%s/wal", node->config->dir);
-    buf_append_u8(&path, 0);
-    node->wal_dir = (char *)path.data;
-    uint64_t segment_size = config_segment_size(node->config, node->disk_size);
+    ASSERT(node->directory.identity.cluster_id != 0); /* the log belongs to one cluster */
+    struct buf note = {0};
+    uint64_t segment_size = node->limits.health.segment_size;
     struct wal_options options = {
-        .dir = node->wal_dir,
+        .dir = node->directory.wal_dir,
         .group_count = node->shard_count,
         /* On a full disk LevelDB needs the remaining space to open. */
         .segment_size = health_found_full_disk(node->health) ? SEGMENT_SIZE_FULL : segment_size,
-        .sync = sync_mode_of(node->config),
-        .store_id = node->identity.store_id,
+        .sync = node->limits.sync,
+        .store_id = node->directory.identity.store_id,
         .new_secret = node->options.log_secret,
-        .was_begun = node_log_exists(node),
+        .was_begun = directory_has_log(&node->directory),
     };
-    enum wal_err err = wal_open(&node->wal, node->disk, &options, &node->recovery, &note, error);
+    enum wal_err err = wal_open(&node->wal, node->directory.disk, &options, recovery, &note, error);
     if (note.size > 0)
         log_write(node->log, LOG_LEVEL_WARNING, "Write-ahead log: recovery: %.*s", (int)note.size,
                   (const char *)note.data);
     buf_free(&note);
-    if (err == WAL_GONE && node->identity.members.count != 1)
-        shard_append_repair_command(node->identity.node_id, error);
+    if (err == WAL_GONE && node->directory.identity.members.count != 1)
+        shard_append_repair_command(node_id(node), error);
     return err == WAL_OK;
 }
 
@@ -239,50 +116,45 @@ static size_t clamp(size_t value, size_t min, size_t max)
     return value < min ? min : value > max ? max : value;
 }
 
-uint64_t node_read_duration_clock_us(const struct node *node)
-{
-    return node->options.measure_us == NULL ? 0 : node->options.measure_us();
-}
-
 /* True if the shard may have other members, which could have its rows. The identity names the
  * founders of the cluster. Members that were added later are in the member list of the snapshot
  * mark. */
-static bool may_have_other_members(const struct node *node, uint32_t id)
+static bool may_have_other_members(const struct node *node, const struct wal_recovery *recovery,
+                                   uint32_t id)
 {
-    ASSERT(id < node->shard_count && node->recovery != NULL);
     struct members marked;
-    const struct buf *bytes = &node->recovery->groups[id].members;
-    return node->identity.members.count != 1 ||
+    const struct buf *bytes = &recovery->groups[id].members;
+    return node->directory.identity.members.count != 1 ||
            (bytes->size > 0 && members_decode(buf_bytes(bytes), &marked) && marked.count > 1);
 }
 
 /* Opens one shard. A shard with lost rows is opened as well: it votes and stores entries until a
  * snapshot arrives. */
-static bool open_shard(struct node *node, uint32_t id, struct buf *error)
+static bool open_shard(struct node *node, struct wal_recovery *recovery, uint32_t id,
+                       struct buf *error)
 {
-    ASSERT(id < node->shard_count && node->recovery != NULL);
     struct buf dir = {0}, members = {0};
-    members_append(&members, &node->identity.members);
+    members_append(&members, &node->directory.identity.members);
     buf_printf(&dir, "%s/shard-%04u", node->config->dir, id);
     buf_append_u8(&dir, 0);
     struct shard_options options = {
         .id = id,
-        .node_id = node->identity.node_id,
+        .node_id = node_id(node),
         .seed = node->options.seed + id,
         .wal = node->wal,
-        .recovered = &node->recovery->groups[id],
-        .wal_is_fresh = node->recovery->fresh,
-        .has_others = may_have_other_members(node, id),
-        .tail_max = node_log_tail(node) / node->shard_count,
-        .apply_backlog_max = node_backlog_max(node),
+        .recovered = &recovery->groups[id],
+        .wal_is_fresh = recovery->fresh,
+        .has_others = may_have_other_members(node, recovery, id),
+        .tail_max = node->limits.log_tail / node->shard_count,
+        .apply_backlog_max = node->limits.backlog_max,
         .boot_us = node->now.boot_us,
         .wall_us = node->now.wall_us,
         .store =
             {
                 .dir = (const char *)dir.data,
-                .disk = node->disk,
-                .env = node->kv,
-                .identity = node->identity.cluster_id,
+                .disk = node->directory.disk,
+                .env = node->directory.kv,
+                .identity = node->directory.identity.cluster_id,
                 .shard = id,
                 .due_ms = head_row_earliest_expiry_ms,
                 .write_buffer_size =
@@ -291,7 +163,7 @@ static bool open_shard(struct node *node, uint32_t id, struct buf *error)
                                                   OPEN_FILES_MIN, NODE_OPEN_FILES_SUM),
                 /* The first generation is created together with the log. If it is missing later,
                    rows were lost (L4). */
-                .create = node->recovery->groups[id].hard.term == 0,
+                .create = recovery->groups[id].hard.term == 0,
                 .members = buf_bytes(&members),
             },
     };
@@ -312,9 +184,7 @@ static bool open_shard(struct node *node, uint32_t id, struct buf *error)
     return is_open;
 }
 
-/* Opens all shards. The recovered log is freed afterwards: each shard has taken what it needs, and
- * the content can be as large as the log. */
-static bool open_shards(struct node *node, struct buf *error)
+static bool open_shards(struct node *node, struct wal_recovery *recovery, struct buf *error)
 {
     ASSERT(node->wal != NULL && node->shards == NULL);
     node->shards = mem_zero(node->shard_count * sizeof(struct shard *));
@@ -323,16 +193,24 @@ static bool open_shards(struct node *node, struct buf *error)
         .log = node->log,
         .shards = node->shards,
         .shard_count = node->shard_count,
-        .node_id = node->identity.node_id,
+        .node_id = node_id(node),
         .start_us = node->start_us,
     });
     for (uint32_t id = 0; id < node->shard_count; id++) {
-        if (!open_shard(node, id, error))
+        if (!open_shard(node, recovery, id, error))
             return false;
     }
-    wal_recovery_free(node->recovery);
-    node->recovery = NULL;
     return true;
+}
+
+/* Opens the log and the shards. The recovered log is freed afterwards: each shard has taken what it
+ * needs, and the content can be as large as the log. */
+static bool recover(struct node *node, struct buf *error)
+{
+    struct wal_recovery *recovery = NULL;
+    bool is_open = open_wal(node, &recovery, error) && open_shards(node, recovery, error);
+    wal_recovery_free(recovery);
+    return is_open;
 }
 
 /* ---- threads ---- */
@@ -341,7 +219,6 @@ static bool open_shards(struct node *node, struct buf *error)
  * event. */
 static bool watch_stop_signals(struct node *node)
 {
-    ASSERT(node->loop != NULL);
     node->stop = (struct net_source){
         .fd = node->options.stop_fd, .kind = NODE_SOURCE_STOP, .what = NET_READABLE};
     return node->stop.fd < 0 || loop_add(node->loop, &node->stop);
@@ -351,7 +228,6 @@ static bool watch_stop_signals(struct node *node)
 static bool open_loop(struct node *node, struct buf *error)
 {
     ASSERT(node->loop == NULL);
-    node->wake = (struct net_source){.fd = -1};
     if (!node->options.has_threads && !node->options.has_sockets)
         return true;
     node->wake = (struct net_source){.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
@@ -364,36 +240,12 @@ static bool open_loop(struct node *node, struct buf *error)
     return false;
 }
 
-/* Creates a worker with a low scheduling priority, for flushes and for freeing memory. The event
- * loop and the log get the processor first. */
-static struct worker *new_background_worker(struct node *node, const char *name)
-{
-    /* A completed job must wake the event loop. */
-    ASSERT(!node->options.has_threads || node->wake.fd >= 0);
-    return node->options.has_threads ? worker_new_background(name, 1, QUEUE_MAX, node->wake.fd)
-                                     : worker_new_manual(QUEUE_MAX);
-}
-
-/* Creates a worker whose jobs clients wait for. Without threads, node_run_job runs the jobs. */
-static struct worker *new_worker(struct node *node, const char *name, int threads)
-{
-    ASSERT(threads > 0 && (!node->options.has_threads || node->wake.fd >= 0));
-    return node->options.has_threads ? worker_new(name, threads, QUEUE_MAX, node->wake.fd)
-                                     : worker_new_manual(QUEUE_MAX);
-}
-
-/* Creates the worker threads. The log has a thread of its own, because every reply may wait for it.
- * Flushes and reads have separate threads, so that they do not delay each other. */
 static void open_workers(struct node *node)
 {
-    ASSERT(node->wal_worker == NULL);
-    node->wal_worker = new_worker(node, "quoin-wal", 1);
-    node->store_worker = new_background_worker(node, "quoin-store");
-    node->readers = new_worker(node, "quoin-read", (int)node->config->reader_threads);
-    node->freer = new_background_worker(node, "quoin-free");
-    node->migrate_workers = new_worker(node, "quoin-migrate", MIGRATE_WORKERS);
+    workers_open(&node->workers, (int)node->config->reader_threads,
+                 node->options.has_threads ? node->wake.fd : -1);
     for (uint32_t id = 0; id < node->shard_count; id++)
-        shard_set_helper(node->shards[id], node->readers, node->options.long_work_min);
+        shard_set_helper(node->shards[id], node->workers.readers, node->options.long_work_min);
 }
 
 /* ---- components ---- */
@@ -404,25 +256,23 @@ static void open_health(struct node *node)
 {
     ASSERT(node->wal == NULL && node->shards == NULL);
     struct health_options options = {
-        .disk = node->disk,
+        .disk = node->directory.disk,
         .log = node->log,
         .dir = node->config->dir,
-        .disk_size = node->disk_size,
-        .limits = health_limits_of(node),
+        .disk_size = node->directory.disk_size,
+        .limits = node->limits.health,
     };
-    node->health_limits = options.limits;
     node->health = health_new(&options);
 }
 
 /* Passes to health/ the components that it checks. They did not exist when health/ was created. */
 static void connect_health_to_components(struct node *node)
 {
-    ASSERT(node->shards != NULL && node->store_worker != NULL);
     struct health_subjects subjects = {
         .shards = node->shards,
         .shard_count = node->shard_count,
         .wal = node->wal,
-        .store_worker = node->store_worker,
+        .store_worker = node->workers.store,
         .peers = node->peers,
     };
     health_begin_watching(node->health, &subjects);
@@ -432,29 +282,25 @@ static void connect_health_to_components(struct node *node)
 static bool has_open_entry(void *context, uint32_t shard)
 {
     const struct node *node = context;
-    ASSERT(shard < node->shard_count && node->exec != NULL);
     return exec_has_open_entry(node->exec, shard);
 }
 
 /* Creates membership/, which adds and removes nodes and keeps the links to all members. */
 static void open_membership(struct node *node)
 {
-    ASSERT(node->shards != NULL && node->identity.cluster_id != 0);
+    ASSERT(node->shards != NULL && node->directory.identity.cluster_id != 0);
     struct membership_options options = {
         .shards = node->shards,
         .shard_count = node->shard_count,
         .peers = node->peers,
         .wal = node->wal,
         .log = node->log,
-        .identity = &node->identity,
+        .identity = &node->directory.identity,
         .has_open_entry = has_open_entry,
         .context = node,
     };
-    struct member self;
-    node_describe_itself(node, &self);
     node->membership = membership_new(&options);
-    membership_set_own_address(node->membership, &self);
-    membership_set_own_tls_port(node->membership, node_own_tls_port(node));
+    announce_address(node);
     /* Sets the member list that the links send in their handshakes. The first turn may already have
      * a handshake. */
     membership_update_links(node->membership);
@@ -472,14 +318,13 @@ static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t in
 /* Creates transfer/, which sends and receives snapshots. */
 static void open_transfer(struct node *node)
 {
-    ASSERT(node->shards != NULL && node->readers != NULL);
     struct transfer_options options = {
         .shards = node->shards,
         .shard_count = node->shard_count,
         .peers = node->peers,
         .log = node->log,
-        .readers = node->readers,
-        .store_worker = node->store_worker,
+        .readers = node->workers.readers,
+        .store_worker = node->workers.store,
         .installed = handle_installed_snapshot,
         .context = node,
     };
@@ -534,22 +379,20 @@ static bool create_command_table(struct node *node, struct buf *error)
 /* Creates exec/. The hash seed comes from quoin.id, because row keys contain hashes. */
 static bool open_exec(struct node *node, struct buf *error)
 {
-    ASSERT(node->table != NULL && node->shards != NULL);
     struct exec_options options = {
         .shards = node->shards,
         .shard_count = node->shard_count,
         .table = node->table,
-        .hash_seed = node->identity.seed,
+        .hash_seed = node->directory.identity.seed,
         .seed = node->options.seed,
-        .readers = node->readers,
-        .freer = node->freer,
-        .migrate_workers = node->migrate_workers,
+        .readers = node->workers.readers,
+        .freer = node->workers.freer,
+        .migrate_workers = node->workers.migrate,
         .log = node->log,
-        .limits = exec_limits_of(node),
+        .limits = limits_for_exec(&node->limits, node->options.long_work_min),
         .is_memory_only = node->config->memory_only,
         .measure_us = node->options.measure_us,
     };
-    node->transfer_limits = transfer_limits_of(node);
     return exec_new(&node->exec, &options, error);
 }
 
@@ -557,8 +400,6 @@ static bool open_exec(struct node *node, struct buf *error)
  * replies. */
 static bool open_server(struct node *node, struct buf *error)
 {
-    /* The functions that are registered below use all other components. */
-    ASSERT(node->exec != NULL && node->membership != NULL && node->transfer != NULL);
     struct server_options options = {
         .config = node->config,
         .table = node->table,
@@ -572,7 +413,6 @@ static bool open_server(struct node *node, struct buf *error)
         .owner = {.context = node, .is_replica = is_replica},
     };
     node->server = server_new(&options);
-    node_register_read_index(node);
     server_register_config_set_function(node->server, apply_changed_config, node);
     server_register_tls_port_function(node->server, find_tls_port_of_leader, node);
     if (!server_load_users(node->server, error) || !server_load_certificates(node->server, error))
@@ -587,13 +427,44 @@ static bool open_server(struct node *node, struct buf *error)
     return false;
 }
 
+static void open_read_index(struct node *node)
+{
+    struct read_index_options options = {
+        .rpc = peers_rpc(node->peers),
+        .config = node->config,
+        .now = &node->now,
+        .shards = node->shards,
+        .shard_count = node->shard_count,
+        .exec = node->exec,
+        .node_id = node_id(node),
+    };
+    if (node->peers != NULL)
+        node->read_index = read_index_new(&options);
+}
+
+static void open_stopping(struct node *node)
+{
+    struct stopping_options options = {
+        .log = node->log,
+        .shards = node->shards,
+        .shard_count = node->shard_count,
+        .wal = node->wal,
+        .exec = node->exec,
+        .server = node->server,
+        .health = node->health,
+        .node_id = node_id(node),
+        .has_links = node->peers != NULL,
+    };
+    node->stopping = stopping_new(&options);
+}
+
 /* Passes all other components to the commands of operators. */
 static void open_admin(struct node *node)
 {
     struct cluster_state cluster = {
         .config = node->config,
         .log = node->log,
-        .identity = &node->identity,
+        .identity = &node->directory.identity,
         .now = &node->now,
         .start_us = node->start_us,
         .shards = node->shards,
@@ -616,7 +487,8 @@ static void add_metrics(struct node *node)
     transfer_add_metrics(node->transfer, node->metrics);
     if (node->peers != NULL)
         metrics_add(node->metrics, &peers_metrics, node->peers);
-    node_add_budget_metrics(node);
+    limits_add_metrics(&node->limits, node->metrics);
+    resident_add_metrics(node->resident, node->metrics);
     startup_add_metrics(node->startup, node->metrics);
 }
 
@@ -627,22 +499,14 @@ static void add_metrics(struct node *node)
  * durable before it is sent. */
 static bool open_components(struct node *node, struct buf *error)
 {
-    ASSERT(node->config->dir != NULL);
-    node->memory_max = node_object_memory_max(node);
-    if (!create_command_table(node, error) || !node_open_dir(node, error))
+    if (!create_command_table(node, error) ||
+        !directory_open(&node->directory, &node->options, error))
         return false;
-    /* Simulators have a store in memory, whose errors they control. */
-    if (node->kv == NULL) {
-        node->leveldb = kv_leveldb_new(node->disk, node->config->block_cache_size);
-        const struct kv_values_options options = {.seed = node->options.seed,
-                                                  .files_max = node_value_files_max(node->config),
-                                                  .database_count = node->shard_count};
-        node->kv = node->own_kv = kv_values_new(node->disk, node->leveldb, &options);
-    }
+    limits_init(&node->limits, node->config, node->directory.disk_size);
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
     open_health(node);
-    if (!open_wal(node, error) || !open_shards(node, error) || !node_record_log_exists(node, error))
+    if (!recover(node, error) || !directory_record_log(&node->directory, error))
         return false;
     node->published = mem_zero(node->shard_count * sizeof(*node->published));
     open_membership(node);
@@ -653,7 +517,10 @@ static bool open_components(struct node *node, struct buf *error)
     if (!open_exec(node, error) || !open_server(node, error))
         return false;
     node_open_forwarding(node);
+    open_read_index(node);
     node_open_watchdog(node);
+    node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);
+    open_stopping(node);
     open_admin(node);
     add_metrics(node);
     return true;
@@ -661,17 +528,13 @@ static bool open_components(struct node *node, struct buf *error)
 
 bool node_open(struct node **out, const struct node_options *options, struct buf *error)
 {
-    ASSERT(options->config != NULL && options->log != NULL && options->disk != NULL);
     ASSERT(options->config->shards > 0 && options->read_clocks != NULL);
     struct node *node = mem_zero(sizeof(*node));
     node->options = *options;
+    node->wake = (struct net_source){.fd = -1};
     node->config = options->config;
     node->log = options->log;
-    node->disk = options->disk;
-    node->kv = options->kv;
     node->shard_count = (uint32_t)options->config->shards;
-    if (node->config->memory_only)
-        node_use_memory_only(node);
     node->now = options->read_clocks(options->clock_context);
     node->start_us = node->now.boot_us;
     *out = NULL;
@@ -680,24 +543,8 @@ bool node_open(struct node **out, const struct node_options *options, struct buf
         node_close(node);
         return false;
     }
-    ASSERT(node->server != NULL && node->recovery == NULL);
     *out = node;
     return true;
-}
-
-/* Returns how many jobs wait, are running, or are complete but not handled yet. */
-static size_t count_jobs(const struct node *node)
-{
-    return worker_job_count(node->wal_worker) + worker_job_count(node->store_worker) +
-           worker_job_count(node->readers) + worker_job_count(node->freer) +
-           worker_job_count(node->migrate_workers);
-}
-
-/* Runs all jobs here if there are no threads that could run them. */
-static void run_waiting_jobs(struct node *node)
-{
-    while (!node->options.has_threads && node_waiting_jobs(node) > 0)
-        node_run_job(node, 0);
 }
 
 /* Waits for jobs in progress, because they use memory that is freed next, and for suspended
@@ -706,16 +553,16 @@ static void run_waiting_jobs(struct node *node)
 static void wait_for_jobs(struct node *node)
 {
     enum { ROUNDS_MAX = 20000, IDLE_ROUNDS_MAX = 64, ROUND_US = 100 };
-    ASSERT(node->exec != NULL && node->wal_worker != NULL);
     int idle_rounds = 0;
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        idle_rounds = count_jobs(node) > 0 ? 0 : idle_rounds + 1;
-        run_waiting_jobs(node);
+        idle_rounds = workers_job_count(&node->workers) > 0 ? 0 : idle_rounds + 1;
+        while (!node->options.has_threads && node_waiting_jobs(node) > 0)
+            node_run_job(node, 0);
         node_handle_done_jobs(node);
         while (exec_next_finished_request(node->exec) != NULL)
             continue;
         bool has_work = exec_has_work(node->exec) || exec_resumes_run_next_turn(node->exec);
-        if (count_jobs(node) == 0 && (!has_work || idle_rounds >= IDLE_ROUNDS_MAX))
+        if (workers_job_count(&node->workers) == 0 && (!has_work || idle_rounds >= IDLE_ROUNDS_MAX))
             return;
         exec_begin_turn(node->exec, node->now);
         if (node->options.has_threads)
@@ -733,11 +580,7 @@ static void close_workers(struct node *node)
         exec_cancel_offloads(node->exec);
     if (node->server != NULL)
         wait_for_jobs(node);
-    worker_free(node->wal_worker);
-    worker_free(node->store_worker);
-    worker_free(node->readers);
-    worker_free(node->freer);
-    worker_free(node->migrate_workers);
+    workers_close(&node->workers);
     /* Until here, a job could use the memory of a suspended command. */
     if (node->exec != NULL)
         exec_abandon_runs(node->exec);
@@ -749,7 +592,6 @@ void node_close(struct node *node)
 {
     if (node == NULL)
         return;
-    ASSERT(!node->has_settled || node->stopping == NODE_FLUSHING);
     close_workers(node);
     node_close_watchdog(node);
     server_free(node->server);
@@ -761,45 +603,28 @@ void node_close(struct node *node)
     membership_free(node->membership);
     health_free(node->health);
     peers_close(node->peers);
-    buf_free(&node->commit_questions);
+    read_index_free(node->read_index);
+    resident_free(node->resident);
     for (uint32_t id = 0; node->shards != NULL && id < node->shard_count; id++)
         shard_close(node->shards[id]);
     mem_free(node->shards);
     startup_free(node->startup);
-    wal_recovery_free(node->recovery);
-    if (node->has_settled)
+    if (stopping_has_settled(node->stopping))
         wal_shorten(node->wal);
     wal_free(node->wal);
-    mem_free(node->wal_dir);
     mem_free(node->published);
+    stopping_free(node->stopping);
     admin_free(node->admin);
     metrics_free(node->metrics);
     command_table_free(node->table);
     loop_free(node->loop);
-    /* The descriptor is 0 if the start failed before open_loop, and -1 if there is no loop. */
-    if (node->loop != NULL || node->wake.fd > 0)
+    if (node->wake.fd >= 0)
         (void)close(node->wake.fd);
-    kv_values_free(node->own_kv);
-    kv_leveldb_free(node->leveldb);
-    if (node->config->memory_only)
-        node_free_memory_only(node);
-    lock_release(node->lock);
+    directory_close(&node->directory);
     mem_free(node);
-}
-
-void node_request_shutdown(struct node *node)
-{
-    ASSERT(node->server != NULL); /* before that, wait_for_cluster handles the signals */
-    node->is_hurried |= node->stopping != NODE_NOT_STOPPING;
-    log_write(node->log, LOG_LEVEL_WARNING,
-              node->is_hurried ? "Received another signal to stop: skipping the final flush"
-                               : "Received a signal to stop: shutting down");
-    if (node->stopping == NODE_NOT_STOPPING)
-        node->stopping = NODE_SETTLING;
 }
 
 struct server *node_server(struct node *node)
 {
-    ASSERT(node->server != NULL);
     return node->server;
 }

@@ -1,28 +1,10 @@
-/* Keeps the resident memory near maxmemory.
- *
- * exec/ limits the memory of objects to maxmemory. In addition there are log entries, and rows that
- * are not in LevelDB yet. Their limits, which are also in this file, depend on maxmemory. Finally
- * there is memory that is free, but still belongs to the process:
- *
- *   - Unused pages. The allocator returns them to the kernel after about ten seconds. If the
- *     process is too large, this file returns them at once.
- *   - Places between objects, which can only be used for objects of the same size. If there are
- *     many, objects are moved together (exec/background/defragment.h). */
-#include "node/internal.h"
+#include "node/resident.h"
+
+#include "base/mem.h"
 #include "os/memory.h"
 #include "store/kv/kv_values.h"
 
 enum {
-    /* If maxmemory is 0, objects may use this percentage of the machine's memory. */
-    MEMORY_SHARE_PERCENT = 60,
-    /* maxmemory does not include the following memory, so it has at most one of these parts of
-     * maxmemory: the log entries for slow followers, and the unflushed rows. */
-    LOG_TAIL_SHARE = 16,
-    BACKLOG_SHARE = 8,
-    /* Writes wait when the unflushed bytes exceed the flush size by this factor. */
-    BACKLOG_FLUSHES = 3,
-    BACKLOG_MIN = 64 << 20,
-
     CHECK_PERIOD_US = 100000,
     GAPS_PERIOD_US = 250000, /* reading the statistics of the allocator takes longer */
     /* Minimum time between two passes of defragmentation, unless there are new places between
@@ -38,50 +20,29 @@ enum {
     POSITIONS_SHARE = 4,
 };
 
-/* ---- limits that depend on maxmemory ---- */
+struct resident {
+    struct exec *exec;
+    struct worker *freer;
+    struct kv_env *values;
+    struct job purge; /* returns unused pages to the kernel */
+    bool is_purging;
+    uint64_t checked_us;      /* last check of the resident memory, in microseconds since boot */
+    uint64_t gaps_checked_us; /* last check of the memory between objects */
+    uint64_t gaps_left;       /* bytes between objects after the last pass of defragmentation */
+    uint64_t defragmented_us; /* begin of this pass */
+};
 
-uint64_t node_object_memory_max(const struct node *node)
+struct resident *resident_new(struct exec *exec, struct worker *freer, struct kv_env *values)
 {
-    if (node->config->maxmemory != 0)
-        return node->config->maxmemory;
-    return memory_usable_bytes() / 100 * MEMORY_SHARE_PERCENT;
+    struct resident *resident = mem_alloc(sizeof(*resident));
+    *resident = (struct resident){.exec = exec, .freer = freer, .values = values};
+    return resident;
 }
 
-uint64_t node_flush_bytes(const struct node *node)
+void resident_free(struct resident *resident)
 {
-    return config_flush_bytes(node->config, node->disk_size, node->memory_max);
+    mem_free(resident);
 }
-
-uint64_t node_disk_reserve(const struct node *node)
-{
-    return config_disk_reserve(node->config, node->disk_size, node->memory_max);
-}
-
-/* Returns the size of the old log entries that all shards keep for slow followers. */
-uint64_t node_log_tail(const struct node *node)
-{
-    uint64_t part = node_object_memory_max(node) / LOG_TAIL_SHARE;
-    return node->config->log_tail < part ? node->config->log_tail : part;
-}
-
-static uint64_t max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-/* The limit is divided among the shards, so that a full row buffer of one shard does not delay the
- * writes of the others. But writes must not wait before a flush is due, because only a flush ends
- * their wait. With many shards, a flush may have more rows than the shard's part of the limit. */
-uint64_t node_backlog_max(const struct node *node)
-{
-    ASSERT(node->shard_count > 0);
-    uint64_t flushes = node_flush_bytes(node) * BACKLOG_FLUSHES / node->shard_count;
-    uint64_t part = node_object_memory_max(node) / BACKLOG_SHARE / node->shard_count;
-    uint64_t flush = node_flush_bytes_of_shard(node), least = max(part, 2 * flush);
-    return max(max(flushes, flush + flush / 2), least < BACKLOG_MIN ? least : BACKLOG_MIN);
-}
-
-/* ---- the resident memory ---- */
 
 /* Runs on a helper thread, because returning many pages takes several milliseconds. */
 static void return_unused_pages(struct job *job)
@@ -92,108 +53,94 @@ static void return_unused_pages(struct job *job)
 
 static void end_purge(struct job *job)
 {
-    CONTAINER_OF(job, struct node, purge)->is_purging = false;
+    CONTAINER_OF(job, struct resident, purge)->is_purging = false;
 }
 
-static void check_unused_pages(struct node *node, uint64_t memory_max)
+static void check_unused_pages(struct resident *resident, uint64_t memory_max)
 {
-    if (node->is_purging)
+    if (resident->is_purging)
         return;
     /* The key filters grow with the data on disk, and not with maxmemory. */
-    uint64_t filters = exec_key_filter_state(node->exec).memory;
+    uint64_t filters = exec_key_filter_state(resident->exec).memory;
     uint64_t resident_max = memory_max + memory_max / RESIDENT_SHARE + RESIDENT_SPARE + filters;
     if (memory_anonymous_bytes() < resident_max)
         return;
-    node->purge = (struct job){.run = return_unused_pages, .done = end_purge};
-    node->is_purging = worker_submit(node->freer, &node->purge);
+    resident->purge = (struct job){.run = return_unused_pages, .done = end_purge};
+    resident->is_purging = worker_submit(resident->freer, &resident->purge);
 }
 
-static void check_fragmentation(struct node *node, uint64_t memory_max)
+static void check_fragmentation(struct resident *resident, uint64_t memory_max)
 {
     struct memory_allocator usage;
-    uint64_t now_us = node->now.boot_us, gaps_max = memory_max / GAPS_SHARE + GAPS_SPARE;
-    if (exec_is_defragmenting(node->exec) || now_us - node->gaps_checked_us < GAPS_PERIOD_US)
+    uint64_t now_us = resident->checked_us, gaps_max = memory_max / GAPS_SHARE + GAPS_SPARE;
+    if (exec_is_defragmenting(resident->exec) ||
+        now_us - resident->gaps_checked_us < GAPS_PERIOD_US)
         return;
-    node->gaps_checked_us = now_us;
+    resident->gaps_checked_us = now_us;
     if (!memory_read_allocator_usage(&usage) || usage.active < usage.allocated)
         return;
     uint64_t gaps = usage.active - usage.allocated;
-    if (gaps < node->gaps_left)
-        node->gaps_left = gaps;
-    bool is_due = now_us - node->defragmented_us >= PASS_PERIOD_US;
-    bool has_grown = gaps - node->gaps_left >= gaps_max / 2;
+    if (gaps < resident->gaps_left)
+        resident->gaps_left = gaps;
+    bool is_due = now_us - resident->defragmented_us >= PASS_PERIOD_US;
+    bool has_grown = gaps - resident->gaps_left >= gaps_max / 2;
     if (gaps < gaps_max || (!is_due && !has_grown))
         return;
     /* The places that the last pass has left may belong to objects that cannot move. */
-    exec_begin_defragmentation(node->exec, has_grown && gaps >= 2 * gaps_max);
-    node->defragmented_us = now_us;
-    node->gaps_left = UINT64_MAX;
+    exec_begin_defragmentation(resident->exec, has_grown && gaps >= 2 * gaps_max);
+    resident->defragmented_us = now_us;
+    resident->gaps_left = UINT64_MAX;
 }
 
-static uint64_t node_positions_memory(const struct node *node)
+static uint64_t positions_memory(const struct resident *resident)
 {
-    return node->own_kv == NULL ? 0 : kv_values_positions_memory(node->own_kv);
+    return resident->values == NULL ? 0 : kv_values_positions_memory(resident->values);
 }
 
 /* The positions of large values make reads of cold keys cheaper. They are a part of maxmemory, so
  * the objects get less. */
-static void limit_positions(struct node *node)
+static void limit_positions(struct resident *resident, uint64_t memory_max)
 {
-    if (node->own_kv == NULL)
+    if (resident->values == NULL)
         return;
-    bool is_useful = exec_expects_cold_keys(node->exec);
-    kv_values_set_positions_size_max(node->own_kv,
-                                     is_useful ? node->memory_max / POSITIONS_SHARE : 0);
-    exec_reserve_memory(node->exec, node_positions_memory(node));
+    bool is_useful = exec_expects_cold_keys(resident->exec);
+    kv_values_set_positions_size_max(resident->values,
+                                     is_useful ? memory_max / POSITIONS_SHARE : 0);
+    exec_reserve_memory(resident->exec, positions_memory(resident));
 }
 
-void node_limit_resident_memory(struct node *node)
+void resident_limit(struct resident *resident, uint64_t now_us, uint64_t memory_max)
 {
-    ASSERT(node->exec != NULL && node->freer != NULL);
-    if (!node->options.has_threads || node->now.boot_us - node->memory_checked_us < CHECK_PERIOD_US)
+    if (now_us - resident->checked_us < CHECK_PERIOD_US)
         return;
-    node->memory_checked_us = node->now.boot_us;
-    limit_positions(node);
-    check_unused_pages(node, node->memory_max);
-    check_fragmentation(node, node->memory_max);
+    resident->checked_us = now_us;
+    limit_positions(resident, memory_max);
+    check_unused_pages(resident, memory_max);
+    check_fragmentation(resident, memory_max);
 }
 
 /* ---- metrics ---- */
 
-struct budget_values {
-    uint64_t objects_max, positions, disk_reserve;
+struct positions {
+    uint64_t memory;
 };
 
-#define AT(member) METRIC_AT(struct budget_values, member)
-static const struct metric memory_rows[] = {
-    {"hot_memory_budget", METRIC_GAUGE, UNIT_BYTES, AT(objects_max),
-     "Memory that keys and values may use before they are paged out."},
-    {"value_positions_memory", METRIC_GAUGE, UNIT_BYTES, AT(positions),
+#define AT(member) METRIC_AT(struct positions, member)
+static const struct metric rows[] = {
+    {"value_positions_memory", METRIC_GAUGE, UNIT_BYTES, AT(memory),
      "Memory of the positions of large values on disk."},
     {0},
 };
 #undef AT
 
-#define AT(member) METRIC_AT(struct budget_values, member)
-static const struct metric disk_rows[] = {
-    {"disk_reserve", METRIC_GAUGE, UNIT_BYTES, AT(disk_reserve),
-     "Writes are refused when less disk space is free."},
-    {0},
-};
-#undef AT
-
-static void collect_budget(void *node, struct metric_output *out)
+static void collect(void *resident, struct metric_output *out)
 {
-    metrics_put(out, &(struct budget_values){.objects_max = node_object_memory_max(node),
-                                             .positions = node_positions_memory(node),
-                                             .disk_reserve = node_disk_reserve(node)});
+    metrics_put(out, &(struct positions){positions_memory(resident)});
 }
 
-void node_add_budget_metrics(struct node *node)
+void resident_add_metrics(struct resident *resident, struct metrics *metrics)
 {
-    static const struct metric_table tables[] = {
-        {.section = SECTION_MEMORY, .rows = memory_rows, .collect = collect_budget},
-        {.section = SECTION_PERSISTENCE, .rows = disk_rows, .collect = collect_budget},
-    };
-    metrics_add_all(node->metrics, tables, COUNT_OF(tables), node);
+    static const struct metric_table table = {
+        .section = SECTION_MEMORY, .rows = rows, .collect = collect};
+    metrics_add(metrics, &table, resident);
 }

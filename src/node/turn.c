@@ -10,12 +10,6 @@ enum {
     WAIT_MAX_US = 100000,
     /* Maximum sleep while a component needs another turn even if no event arrives. */
     WAIT_SHORT_US = 1000,
-    /* A stopping node waits at most this long for commands in progress. */
-    SETTLE_MAX_US = 10000000,
-    /* A stopping follower waits at most this long for its flush and mark. */
-    FOLLOWING_MAX_US = 5000000,
-    FLUSH_BYTES_MIN = 1 << 20, /* lowest flush-bytes of one shard, if there are many shards */
-    FLUSH_ROWS_MIN = 1 << 14,  /* lowest flush-rows of one shard, if there are many shards */
     /* A write to the page cache usually takes a few microseconds. If a write takes LOG_SLOW_US or
      * longer, the disk is busy. Then the event loop thread does not write to the log itself for
      * LOG_SLOW_SHARE times as long. */
@@ -51,7 +45,8 @@ static int64_t max_sleep_us(struct node *node)
         wait = (int64_t)(deadline - node->now.boot_us);
     ASSERT(wait >= 0 && wait <= WAIT_MAX_US);
     /* No event wakes the loop when a transfer ends or a suspended run may continue. */
-    bool is_short = node->stopping != NODE_NOT_STOPPING || exec_resumes_run_next_turn(node->exec);
+    bool is_short = stopping_phase(node->stopping) != STOPPING_NOT_YET ||
+                    exec_resumes_run_next_turn(node->exec);
     return is_short && wait > WAIT_SHORT_US ? WAIT_SHORT_US : wait;
 }
 
@@ -105,17 +100,17 @@ static void log_flush_errors(struct node *node)
  * can run in the same turn. */
 void node_handle_done_jobs(struct node *node)
 {
-    if (worker_complete_jobs(node->wal_worker) > 0) {
+    if (worker_complete_jobs(node->workers.wal) > 0) {
         node_record_log_sync(node);
         health_record_log_progress(node->health);
     }
-    if (worker_complete_jobs(node->store_worker) > 0) {
+    if (worker_complete_jobs(node->workers.store) > 0) {
         log_flush_errors(node);
         health_record_store_progress(node->health);
     }
-    (void)worker_complete_jobs(node->readers);
-    (void)worker_complete_jobs(node->freer);
-    (void)worker_complete_jobs(node->migrate_workers);
+    (void)worker_complete_jobs(node->workers.readers);
+    (void)worker_complete_jobs(node->workers.freer);
+    (void)worker_complete_jobs(node->workers.migrate);
 }
 
 /* ---- the shards' phases ---- */
@@ -146,7 +141,6 @@ static void acknowledge_durable_batches(struct node *node)
  */
 static void write_log_inline(struct node *node)
 {
-    ASSERT(node->wal != NULL);
     if (!node_is_alone(node) || node->now.boot_us < node->log_slow_until_us)
         return;
     uint64_t begin_us = node_read_duration_clock_us(node);
@@ -167,57 +161,39 @@ static void write_log_inline(struct node *node)
  * In this case new entries are added to the batch, so a slow disk gets larger batches. */
 static void submit_log_batch(struct node *node)
 {
-    ASSERT(node->wal != NULL);
     wal_request_due_sync(node->wal, node->now.boot_us);
     write_log_inline(node);
-    (void)wal_submit(node->wal, node->wal_worker);
-}
-
-/* Returns the part of a configured flush limit that applies to one shard. The limit is meant for
- * all shards together. With one shard, the part is the whole limit. With many shards, the parts add
- * up to at most four times the limit. */
-static uint64_t flush_limit_of_shard(const struct node *node, uint64_t all, uint64_t min)
-{
-    ASSERT(node->shard_count > 0);
-    uint64_t share = all * 4 / (node->shard_count + 3);
-    return share > min ? share : min;
-}
-
-uint64_t node_flush_bytes_of_shard(const struct node *node)
-{
-    return flush_limit_of_shard(node, node_flush_bytes(node), FLUSH_BYTES_MIN);
+    (void)wal_submit(node->wal, node->workers.wal);
 }
 
 /* Decides for each shard whether its rows must be flushed to LevelDB now. */
 static void flush_shards(struct node *node)
 {
-    ASSERT(node->store_worker != NULL);
     uint32_t pinning = UINT32_MAX;
     uint64_t first, last;
-    uint64_t flush_bytes = node_flush_bytes(node);
-    uint64_t wal_max = 2 * flush_bytes + 4 * config_segment_size(node->config, node->disk_size);
+    const struct limits *limits = &node->limits;
+    bool is_last = stopping_phase(node->stopping) == STOPPING_FLUSHES;
+    uint64_t wal_max = 2 * limits->flush_bytes + 4 * limits->health.segment_size;
     /* If the log is too long, the shard that keeps its oldest segment is flushed early. A shard
      * with few writes would otherwise keep the old segments of all shards. */
     bool is_long = wal_size_bytes(node->wal) - wal_spares_size(node->wal) > wal_max &&
                    wal_find_pinning_group(node->wal, &pinning, &first, &last);
     ASSERT(!is_long || pinning < node->shard_count);
     /* On a full disk a flush frees space, because the log of flushed entries can be deleted. */
-    bool is_wanted = node->stopping == NODE_FLUSHING || exec_wants_flush(node->exec) ||
-                     health_refusal_text(node->health) != NULL;
-    uint64_t bytes_max = node_flush_bytes_of_shard(node);
+    bool is_wanted =
+        is_last || exec_wants_flush(node->exec) || health_refusal_text(node->health) != NULL;
     for (uint32_t id = 0; id < node->shard_count; id++) {
         struct fsm_flush_policy policy = {
-            .bytes_max = bytes_max,
-            .rows_max =
-                flush_limit_of_shard(node, (uint64_t)node->config->flush_rows, FLUSH_ROWS_MIN),
+            .bytes_max = limits->shard_flush_bytes,
+            .rows_max = limits->shard_flush_rows,
             .age_ms = (uint64_t)node->config->flush_age_ms,
             .is_wanted = is_wanted || (is_long && id == pinning) ||
                          admin_needs_flush(node->admin, id) ||
                          transfer_needs_flush(node->transfer, id),
             .lacks_room = health_lacks_flush_space(node->health),
-            .is_last = node->stopping == NODE_FLUSHING,
+            .is_last = is_last,
         };
-        shard_flush(node->shards[id], &policy, node->now.boot_us / 1000, node->store_worker);
+        shard_flush(node->shards[id], &policy, node->now.boot_us / 1000, node->workers.store);
     }
 }
 
@@ -227,9 +203,8 @@ static void flush_shards(struct node *node)
  * same interval, the server log is opened again if log rotation has moved its file. */
 static void check_disk_space(struct node *node)
 {
-    ASSERT(node->health != NULL && node->exec != NULL);
     bool took_deletes = exec_has_admitted_deletes(node->exec);
-    if (!health_check_disk_space(node->health, node->now.boot_us, &node->health_limits,
+    if (!health_check_disk_space(node->health, node->now.boot_us, &node->limits.health,
                                  took_deletes))
         return;
     log_reopen_if_moved(node->log);
@@ -237,101 +212,7 @@ static void check_disk_space(struct node *node)
                        health_deletes_max(node->health));
 }
 
-/* ---- stopping ---- */
-
-/* True if the next start has nothing to replay: all rows are in LevelDB, and the snapshot marks are
- * durable. */
-static bool are_all_shards_flushed(const struct node *node)
-{
-    ASSERT(node->stopping == NODE_FLUSHING);
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        if (!shard_is_flushed(node->shards[id]) || shard_store_is_busy(node->shards[id]) ||
-            !shard_mark_is_durable(node->shards[id]))
-            return false;
-    }
-    return true;
-}
-
-/* False if the final flush should be skipped: after a second signal, on a full disk, or after an
- * error of LevelDB. */
-static bool should_flush_before_exit(const struct node *node)
-{
-    ASSERT(node->stopping == NODE_FLUSHING);
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        const char *text;
-        if (shard_store_error(node->shards[id], &text) != STORE_OK)
-            return false;
-    }
-    return health_refusal_text(node->health) == NULL && !node->is_hurried;
-}
-
-/* True if the node has waited long enough for commands in progress. A command may wait for ever,
- * for example for LevelDB to be opened again. Such a command has not replied yet, so the node may
- * stop. */
-static bool command_wait_timed_out(const struct node *node)
-{
-    ASSERT(node->stopping_since_us <= node->now.boot_us);
-    return node->now.boot_us - node->stopping_since_us >= SETTLE_MAX_US;
-}
-
-/* True if a follower has waited long enough for its final flush. It still receives entries from the
- * leader, so it may never be fully flushed. All entries that it has acknowledged are in its log. */
-static bool final_flush_timed_out(const struct node *node)
-{
-    ASSERT(node->stopping == NODE_FLUSHING && node->flushing_since_us <= node->now.boot_us);
-    return node->peers != NULL && node->now.boot_us - node->flushing_since_us >= FOLLOWING_MAX_US;
-}
-
-/* Hands the leaderships over and answers the requests that have begun. Returns true when the final
- * flush begins, which must delay neither the next leaders nor the clients. */
-static bool settle(struct node *node)
-{
-    ASSERT(node->stopping == NODE_SETTLING);
-    if (node->stopping_since_us == 0) {
-        node->stopping_since_us = node->now.boot_us;
-        exec_begin_stopping(node->exec);
-    }
-    bool has_handed_over = node_transfer_all_leaderships(node);
-    bool has_answered = server_close_connections(node->server, true);
-    bool is_settled = has_handed_over && has_answered && exec_is_idle(node->exec) &&
-                      !node_is_transferring_leadership(node);
-    if (!is_settled && !command_wait_timed_out(node))
-        return false;
-    node->stopping = NODE_FLUSHING;
-    node->flushing_since_us = node->now.boot_us;
-    wal_request_sync(node->wal);
-    return true;
-}
-
-/* Takes the next step of stopping the node. First the node waits until every proposed entry is
- * applied. Then it flushes all rows, which makes the next start faster. This flush is skipped on a
- * full disk and after a second signal. */
-static enum node_state continue_stopping(struct node *node)
-{
-    ASSERT(!node->has_settled);
-    struct shutdown_request request = admin_shutdown_request(node->admin);
-    node->is_hurried |= request.is_now;
-    if (request.is_requested && node->stopping == NODE_NOT_STOPPING) {
-        log_write(node->log, LOG_LEVEL_WARNING, "Shutting down");
-        node->stopping = NODE_SETTLING;
-    }
-    if (node->stopping == NODE_NOT_STOPPING)
-        return NODE_RUNNING;
-    exec_cancel_offloads(node->exec);
-    if (node->stopping == NODE_SETTLING && !settle(node))
-        return NODE_RUNNING;
-    (void)server_close_connections(node->server, false);
-    ASSERT(node->flushing_since_us >= node->stopping_since_us);
-    bool is_still = !wal_is_busy(node->wal) &&
-                    (!should_flush_before_exit(node) || are_all_shards_flushed(node)) &&
-                    wal_synced_batch(node->wal) >= wal_written_batch(node->wal);
-    if (!is_still && !final_flush_timed_out(node))
-        return NODE_RUNNING;
-    /* The last replies are sent before the connections are closed. */
-    server_flush_output(node->server);
-    node->has_settled = are_all_shards_flushed(node);
-    return NODE_STOPPED;
-}
+/* ---- the turn ---- */
 
 /* True if the log could not be written or synced. The process must then end: no write can be made
  * durable, and a retry of a failed sync might hide lost data. */
@@ -348,7 +229,6 @@ static bool log_has_failed(struct node *node)
  * arrived (L9). */
 static void receive_input(struct node *node, struct net_events events)
 {
-    ASSERT(node->server != NULL);
     /* The links read `events` first. server_receive may free clients, and then `events` has
      * pointers to freed memory. */
     if (node->peers != NULL)
@@ -365,7 +245,6 @@ static void receive_input(struct node *node, struct net_events events)
  * processes have used the processor, and this server is not the cause. */
 static void record_turn_duration(struct node *node, uint64_t begin_us)
 {
-    ASSERT(node->server != NULL);
     uint64_t cpu_us = node->options.measure_cpu_us == NULL ? 0 : node->options.measure_cpu_us();
     /* The first turn does not include the time that opening took. */
     uint64_t taken_us = node->cpu_us == 0 ? 0 : cpu_us - node->cpu_us;
@@ -378,7 +257,6 @@ static void record_turn_duration(struct node *node, uint64_t begin_us)
 enum node_state node_turn(struct node *node, struct net_events events)
 {
     uint64_t begin_us = node_read_duration_clock_us(node);
-    ASSERT(node->shard_count > 0 && node->server != NULL);
     handle_wake_ups(node, events);
     node_handle_done_jobs(node);
     if (log_has_failed(node))
@@ -397,7 +275,8 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_confirm_users(node);
     server_execute(node->server, node->now);
     exec_start_background_work(node->exec);
-    node_exchange_commit_indexes(node);
+    if (node->read_index != NULL)
+        read_index_exchange(node->read_index);
     exec_propose_entries(node->exec);
     node_welcome_homes(node);
     node_send_forwarded(node);
@@ -416,12 +295,20 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_flush_late_messages(node);
     server_write(node->server);
     exec_end_turn(node->exec);
-    node_limit_resident_memory(node);
+    if (node->options.has_threads)
+        resident_limit(node->resident, node->now.boot_us, node->limits.memory_max);
 
     startup_check_ready(node->startup, node->now.boot_us);
     node_record_delays(node);
     record_turn_duration(node, begin_us);
-    return continue_stopping(node);
+    struct shutdown_request shutdown = admin_shutdown_request(node->admin);
+    return stopping_continue(node->stopping, shutdown, node->now.boot_us) ? NODE_STOPPED
+                                                                          : NODE_RUNNING;
+}
+
+void node_request_shutdown(struct node *node)
+{
+    stopping_handle_signal(node->stopping);
 }
 
 const char *node_failure(const struct node *node)
@@ -432,29 +319,11 @@ const char *node_failure(const struct node *node)
 size_t node_waiting_jobs(const struct node *node)
 {
     ASSERT(!node->options.has_threads);
-    return worker_waiting_job_count(node->wal_worker) +
-           worker_waiting_job_count(node->store_worker) + worker_waiting_job_count(node->readers) +
-           worker_waiting_job_count(node->freer) + worker_waiting_job_count(node->migrate_workers);
+    return workers_waiting_job_count(&node->workers);
 }
 
-/* Simulators choose the position at random, to find errors that depend on the order of the jobs. */
 void node_run_job(struct node *node, size_t position)
 {
     ASSERT(!node->options.has_threads);
-    struct worker *const workers[] = {node->wal_worker, node->store_worker, node->readers,
-                                      node->freer, node->migrate_workers};
-    for (size_t i = 0; i < COUNT_OF(workers); i++) {
-        size_t waiting = worker_waiting_job_count(workers[i]);
-        if (position >= waiting) {
-            position -= waiting;
-            continue;
-        }
-        /* The workers of the log and of the store have one thread each, so their jobs run in order.
-         */
-        bool ran = workers[i] == node->readers ? worker_run_job_at(workers[i], position)
-                                               : worker_run_oldest_job(workers[i]);
-        ASSERT(ran);
-        return;
-    }
-    UNREACHABLE(); /* `position` is lower than the number of waiting jobs */
+    workers_run_job(&node->workers, position);
 }

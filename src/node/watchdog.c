@@ -115,7 +115,7 @@ static void send_notice_of_exec(void *ctx, const struct exec_origin *origin,
                                 enum forward_notice notice)
 {
     struct node *node = ctx;
-    if (origin->home == node->identity.node_id)
+    if (origin->home == node_id(node))
         (void)home_handle_notice(node->home, origin->home, origin->run, origin->number, notice);
     else
         send_notice(node, origin->home, origin->run, origin->number, notice);

@@ -272,7 +272,7 @@ static void a_later_save_does_not_delay_an_earlier_one(void **state)
     feed(later, "set a 2\r\nsave\r\n");
     for (int i = 0; i < 10; i++) {
         turn(f);
-        (void)worker_run_oldest_job(f->node->wal_worker);
+        (void)worker_run_oldest_job(f->node->workers.wal);
     }
     assert_string_equal(take(f, later), "+OK\r\n");
     assert_string_equal(take(f, f->client), "");

@@ -107,8 +107,8 @@ static void *start(void *argument)
 
 static void compare(struct forming *forming)
 {
-    const struct identity *a = &forming->machines[0].node->identity;
-    const struct identity *b = &forming->machines[1].node->identity;
+    const struct identity *a = &forming->machines[0].node->directory.identity;
+    const struct identity *b = &forming->machines[1].node->directory.identity;
     struct buf members[2] = {{0}, {0}};
     members_append(&members[0], &a->members);
     members_append(&members[1], &b->members);

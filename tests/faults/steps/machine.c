@@ -325,10 +325,11 @@ void machine_crash(struct machine *machine, enum sim_crash how)
 static bool run_job(struct machine *machine)
 {
     struct node *node = machine->node;
-    if (!machine->holds_wal && worker_run_oldest_job(node->wal_worker))
+    if (!machine->holds_wal && worker_run_oldest_job(node->workers.wal))
         return true;
-    return worker_run_oldest_job(node->store_worker) || worker_run_oldest_job(node->readers) ||
-           worker_run_oldest_job(node->freer);
+    return worker_run_oldest_job(node->workers.store) ||
+           worker_run_oldest_job(node->workers.readers) ||
+           worker_run_oldest_job(node->workers.freer);
 }
 
 void machine_run_jobs(struct machine *machine)

@@ -222,7 +222,7 @@ static void remove_member(struct cluster *cluster, struct node *leader)
         if (drawn->is_voter && !members->at[i].is_voter)
             return;
     }
-    if (id == leader->identity.node_id)
+    if (id == node_id(leader))
         return;
     bool is_taken = membership_remove_node(leader->membership, leader->now.boot_us, id, &error);
     cluster_trace(cluster, "node %llu is to leave%s%.*s", (unsigned long long)id,

@@ -363,7 +363,7 @@ bool world_open(struct world *world)
 static void begin_last_flush(struct world *world)
 {
     kv_memory_fail(world->kv, KV_MEMORY_FAULT_KILLED, true);
-    (void)worker_run_oldest_job(world->node->store_worker);
+    (void)worker_run_oldest_job(world->node->workers.store);
 }
 
 void world_crash(struct world *world, bool loses)

@@ -1,0 +1,11 @@
+/* Divides the limit of open files. The server reserves the files that it needs itself, because the
+ * process would end if the log could not open its next segment. Clients get the rest
+ * (node_limit_clients). */
+#pragma once
+
+#include "node/node.h"
+
+enum { NODE_OPEN_FILES_SUM = 4096 }; /* tables that LevelDB keeps open, all shards together */
+
+/* Returns how many value files a shard should have at most. */
+uint32_t node_value_files_max(const struct config *config);

@@ -1,0 +1,40 @@
+/* The data directory: its lock, the file that identifies it (membership/identity.h), and the
+ * environment that opens its databases. It is opened before any other file, so that no data is read
+ * or written for the wrong node or cluster.
+ *
+ * With `memory-only yes`, the disk stores nothing (os/disk_null.h), and the few rows are in memory
+ * (store/kv/kv_temporary.h). */
+#pragma once
+
+#include "membership/identity.h"
+#include "node/node.h"
+#include "os/lock.h"
+
+struct directory {
+    const struct config *config;
+    struct log *log;
+    struct disk *disk;
+    struct lock *lock;        /* NULL: the directory is not locked */
+    struct identity identity; /* the content of quoin.id */
+    uint64_t disk_size;       /* bytes; 0: unknown */
+    char *wal_dir;
+    struct kv_env *kv; /* opens the databases of the shards */
+    /* `kv`, and the databases below it. Both are NULL if the rows are not in LevelDB. */
+    struct kv_env *values, *leveldb;
+};
+
+/* Opens the directory, and creates it if it does not exist. Blocks. On failure, `error` has one
+ * line, and directory_close must still be called. */
+MUST_USE bool directory_open(struct directory *directory, const struct node_options *options,
+                             struct buf *error);
+
+/* Call this after the log and the shards are closed. A zeroed struct is legal. */
+void directory_close(struct directory *directory);
+
+/* Returns whether an earlier start has created the write-ahead log. Call it before the log is
+ * opened. So a start detects that the log was lost, even if all other data is lost as well (L4). */
+bool directory_has_log(struct directory *directory);
+
+/* Records in quoin.id that the log exists. Blocks. Call it after the log was created, and before
+ * its first vote or acknowledged entry. */
+MUST_USE bool directory_record_log(struct directory *directory, struct buf *error);

@@ -1,0 +1,33 @@
+/* Translates the configuration into the limits of the components, which do not read it themselves.
+ * Limits that are not configured depend on the memory and the disk of the machine. */
+#pragma once
+
+#include "config/config.h"
+#include "exec/executor.h"
+#include "health/health.h"
+#include "metrics/metrics.h"
+#include "transfer/transfer.h"
+
+/* All sizes are in bytes. */
+struct limits {
+    const struct config *config;
+    uint64_t disk_size; /* 0: unknown */
+    uint32_t shard_count;
+
+    uint64_t memory_max;                          /* of all objects */
+    uint64_t flush_bytes;                         /* flush-bytes, for all shards together */
+    uint64_t shard_flush_bytes, shard_flush_rows; /* a shard with so much unflushed data flushes */
+    uint64_t backlog_max; /* with more unflushed data, the writes of a shard wait */
+    uint64_t log_tail;    /* old log entries that all shards keep for slow followers */
+    enum wal_sync sync;
+    struct transfer_limits transfer;
+    struct health_limits health;
+};
+
+void limits_init(struct limits *limits, const struct config *config, uint64_t disk_size);
+void limits_update(struct limits *limits); /* after the configuration has changed */
+
+/* long_work_min: see struct node_options. */
+struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_work_min);
+
+void limits_add_metrics(struct limits *limits, struct metrics *metrics);

@@ -1,0 +1,34 @@
+/* Replicas ask their leader for its commit index (exec/state/freshness.h). The leader
+ * answers only after it has confirmed its leadership (L9), by its lease or by a heartbeat round.
+ * Otherwise a former leader could report an old index.
+ *
+ *   question   shard:le32 round:le64
+ *   answer     shard:le32 round:le64 commit:le64; commit 0: this node does not lead the shard
+ *
+ * `round` is a time of the replica's clock, which the leader only returns.
+ * A question without a useful answer is repeated by exec/ as a new round. */
+#pragma once
+
+#include "base/turn_time.h"
+#include "config/config.h"
+#include "exec/executor.h"
+#include "rpc/rpc.h"
+#include "shard/shard.h"
+
+struct read_index_options { /* all pointers are borrowed */
+    struct rpc *rpc;
+    const struct config *config;
+    const struct turn_time *now; /* the time of the current turn */
+    struct shard *const *shards;
+    uint32_t shard_count;
+    struct exec *exec;
+    uint64_t node_id;
+};
+
+struct read_index;
+
+struct read_index *read_index_new(const struct read_index_options *options);
+void read_index_free(struct read_index *reads); /* NULL is legal */
+
+/* Sends the questions of this node, and the answers to other nodes. Call this in each turn. */
+void read_index_exchange(struct read_index *reads);

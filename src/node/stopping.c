@@ -1,0 +1,178 @@
+#include "node/stopping.h"
+
+#include "base/mem.h"
+#include "exec/run/culprits.h"
+
+enum {
+    /* A stopping node waits at most this long for commands in progress. */
+    SETTLE_MAX_US = 10000000,
+    /* A stopping follower waits at most this long for its flush and mark. */
+    FOLLOWING_MAX_US = 5000000,
+};
+
+struct stopping {
+    struct stopping_options options;
+    enum stopping_phase phase;
+    uint64_t now_us, settling_since_us, flushing_since_us; /* in microseconds since boot */
+    bool is_hurried;       /* the node stops without the final flush */
+    bool has_settled;      /* the node has stopped with every row in LevelDB */
+    bool is_handed_over[]; /* for each shard: its leadership was transferred */
+};
+
+struct stopping *stopping_new(const struct stopping_options *options)
+{
+    struct stopping *stopping = mem_zero(sizeof(*stopping) + options->shard_count * sizeof(bool));
+    stopping->options = *options;
+    return stopping;
+}
+
+void stopping_free(struct stopping *stopping)
+{
+    mem_free(stopping);
+}
+
+enum stopping_phase stopping_phase(const struct stopping *stopping)
+{
+    return stopping->phase;
+}
+
+bool stopping_has_settled(const struct stopping *stopping)
+{
+    return stopping != NULL && stopping->has_settled;
+}
+
+/* Transfers leadership of all shards before the node stops. Without the transfer, the other nodes
+ * would elect a new leader only after an election timeout. */
+static bool transfer_all_leaderships(struct stopping *stopping)
+{
+    bool is_done = true;
+    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
+        struct shard *shard = stopping->options.shards[id];
+        if (stopping->is_handed_over[id])
+            continue;
+        if (exec_delays_stop(stopping->options.exec, id)) {
+            is_done = false;
+            continue;
+        }
+        stopping->is_handed_over[id] = true;
+        uint64_t successor = shard_may_execute(shard)
+                                 ? shard_transfer_leadership_now(shard, stopping->now_us, 0)
+                                 : 0;
+        ASSERT(successor != stopping->options.node_id);
+        if (successor != 0)
+            log_write(stopping->options.log, LOG_LEVEL_NOTICE,
+                      "Shard %u: transferring leadership to node %llu because this node stops", id,
+                      (unsigned long long)successor);
+    }
+    return is_done;
+}
+
+/* A stopping node waits for its transfers: if it stopped in the middle of one, the shard would have
+ * no leader until an election timeout. */
+static bool is_transferring_leadership(const struct stopping *stopping)
+{
+    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
+        if (shard_is_transferring(stopping->options.shards[id]))
+            return true;
+    }
+    return false;
+}
+
+/* True if the next start has nothing to replay: all rows are in LevelDB, and the snapshot marks are
+ * durable. */
+static bool are_all_shards_flushed(const struct stopping *stopping)
+{
+    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
+        if (!shard_is_flushed(stopping->options.shards[id]) ||
+            shard_store_is_busy(stopping->options.shards[id]) ||
+            !shard_mark_is_durable(stopping->options.shards[id]))
+            return false;
+    }
+    return true;
+}
+
+/* False if the final flush should be skipped: after a second signal, on a full disk, or after an
+ * error of LevelDB. */
+static bool should_flush_before_exit(const struct stopping *stopping)
+{
+    for (uint32_t id = 0; id < stopping->options.shard_count; id++) {
+        const char *text;
+        if (shard_store_error(stopping->options.shards[id], &text) != STORE_OK)
+            return false;
+    }
+    return health_refusal_text(stopping->options.health) == NULL && !stopping->is_hurried;
+}
+
+/* True if the node has waited long enough for commands in progress. A command may wait for ever,
+ * for example for LevelDB to be opened again. Such a command has not replied yet, so the node may
+ * stop. */
+static bool command_wait_timed_out(const struct stopping *stopping)
+{
+    return stopping->now_us - stopping->settling_since_us >= SETTLE_MAX_US;
+}
+
+/* True if a follower has waited long enough for its final flush. It still receives entries from the
+ * leader, so it may never be fully flushed. All entries that it has acknowledged are in its log. */
+static bool final_flush_timed_out(const struct stopping *stopping)
+{
+    return stopping->options.has_links &&
+           stopping->now_us - stopping->flushing_since_us >= FOLLOWING_MAX_US;
+}
+
+/* Hands the leaderships over and answers the requests that have begun. Returns true when the final
+ * flush begins, which must delay neither the next leaders nor the clients. */
+static bool settle(struct stopping *stopping)
+{
+    if (stopping->settling_since_us == 0) {
+        stopping->settling_since_us = stopping->now_us;
+        exec_begin_stopping(stopping->options.exec);
+    }
+    bool has_handed_over = transfer_all_leaderships(stopping);
+    bool has_answered = server_close_connections(stopping->options.server, true);
+    bool is_settled = has_handed_over && has_answered && exec_is_idle(stopping->options.exec) &&
+                      !is_transferring_leadership(stopping);
+    if (!is_settled && !command_wait_timed_out(stopping))
+        return false;
+    stopping->phase = STOPPING_FLUSHES;
+    stopping->flushing_since_us = stopping->now_us;
+    wal_request_sync(stopping->options.wal);
+    return true;
+}
+
+bool stopping_continue(struct stopping *stopping, struct shutdown_request request, uint64_t now_us)
+{
+    ASSERT(!stopping->has_settled);
+    stopping->now_us = now_us;
+    stopping->is_hurried |= request.is_now;
+    if (request.is_requested && stopping->phase == STOPPING_NOT_YET) {
+        log_write(stopping->options.log, LOG_LEVEL_WARNING, "Shutting down");
+        stopping->phase = STOPPING_SETTLES;
+    }
+    if (stopping->phase == STOPPING_NOT_YET)
+        return false;
+    exec_cancel_offloads(stopping->options.exec);
+    if (stopping->phase == STOPPING_SETTLES && !settle(stopping))
+        return false;
+    (void)server_close_connections(stopping->options.server, false);
+    ASSERT(stopping->flushing_since_us >= stopping->settling_since_us);
+    bool is_still =
+        !wal_is_busy(stopping->options.wal) &&
+        (!should_flush_before_exit(stopping) || are_all_shards_flushed(stopping)) &&
+        wal_synced_batch(stopping->options.wal) >= wal_written_batch(stopping->options.wal);
+    if (!is_still && !final_flush_timed_out(stopping))
+        return false;
+    /* The last replies are sent before the connections are closed. */
+    server_flush_output(stopping->options.server);
+    stopping->has_settled = are_all_shards_flushed(stopping);
+    return true;
+}
+
+void stopping_handle_signal(struct stopping *stopping)
+{
+    stopping->is_hurried |= stopping->phase != STOPPING_NOT_YET;
+    log_write(stopping->options.log, LOG_LEVEL_WARNING,
+              stopping->is_hurried ? "Received another signal to stop: skipping the final flush"
+                                   : "Received a signal to stop: shutting down");
+    if (stopping->phase == STOPPING_NOT_YET)
+        stopping->phase = STOPPING_SETTLES;
+}

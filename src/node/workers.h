@@ -1,0 +1,25 @@
+/* The helper threads of the node. Each kind of work has its own threads, so that slow jobs of one
+ * kind do not delay the others. */
+#pragma once
+
+#include "os/worker.h"
+
+struct workers {
+    struct worker *wal;     /* writes and syncs the log; every reply may wait for it */
+    struct worker *store;   /* flushes to LevelDB */
+    struct worker *readers; /* reads from LevelDB, and long commands */
+    struct worker *freer;   /* frees big objects */
+    struct worker *migrate; /* connections to other servers */
+};
+
+/* A completed job makes the eventfd wake_fd readable. With wake_fd -1 there are no threads, and
+ * workers_run_job runs the jobs. */
+void workers_open(struct workers *workers, int reader_threads, int wake_fd);
+void workers_close(struct workers *workers); /* ends the threads; a zeroed struct is legal */
+
+/* Returns how many jobs wait, are running, or are complete but not handled yet. */
+size_t workers_job_count(const struct workers *workers);
+
+/* For workers without threads: see node_waiting_jobs and node_run_job. */
+size_t workers_waiting_job_count(const struct workers *workers);
+void workers_run_job(struct workers *workers, size_t position);
