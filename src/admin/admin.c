@@ -1,14 +1,16 @@
 #include "admin/admin.h"
 
-#include "admin/cluster_commands.h"
-#include "admin/cluster_metrics.h"
-#include "admin/info_command.h"
+#include "admin/cluster/cluster_commands.h"
+#include "admin/cluster/cluster_metrics.h"
+#include "admin/cluster/role.h"
 #include "admin/internal.h"
-#include "admin/memory_commands.h"
+#include "admin/process/fixed_metrics.h"
+#include "admin/process/info_command.h"
+#include "admin/process/memory_commands.h"
 #include "admin/raft_commands.h"
 #include "admin/replication_commands.h"
-#include "admin/role.h"
-#include "admin/save_commands.h"
+#include "admin/storage/save_commands.h"
+#include "admin/storage/storage_metrics.h"
 #include "base/mem.h"
 #include "server/metrics.h"
 
@@ -66,7 +68,7 @@ bool admin_needs_flush(struct admin *admin, uint32_t shard)
 void admin_update(struct admin *admin)
 {
     admin->has_begun_save = saver_update(&admin->saver);
-    admin->copy_waits.has_requested_sync = false;
+    copy_waits_forget_sync(&admin->copy_waits);
 }
 
 bool admin_needs_turn(const struct admin *admin)

@@ -3,7 +3,7 @@
  * thread calls it. */
 #pragma once
 
-#include "admin/shutdown.h"
+#include "admin/process/shutdown.h"
 #include "commands/command.h"
 #include "metrics/metrics.h"
 

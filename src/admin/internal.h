@@ -1,12 +1,12 @@
 /* Declarations that only the files of admin/ share. */
 #pragma once
 
-#include "admin/cluster_state.h"
-#include "admin/memory_report.h"
-#include "admin/process.h"
-#include "admin/saver.h"
-#include "admin/shutdown.h"
-#include "admin/wait_commands.h"
+#include "admin/cluster/cluster_state.h"
+#include "admin/process/memory_report.h"
+#include "admin/process/process.h"
+#include "admin/process/shutdown.h"
+#include "admin/storage/saver.h"
+#include "admin/storage/wait_commands.h"
 #include "commands/call.h"
 
 struct admin {

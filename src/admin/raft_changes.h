@@ -1,7 +1,7 @@
 /* The subcommands of RAFT that change members and leaders. Their context is the struct admin. */
 #pragma once
 
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 #include "commands/call.h"
 
 void raft_add_command(struct call *c);

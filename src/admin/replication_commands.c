@@ -2,8 +2,8 @@
  * commands only explain what to use instead. */
 #include "admin/replication_commands.h"
 
+#include "admin/cluster/role.h"
 #include "admin/failover.h"
-#include "admin/role.h"
 #include "commands/command_rows.h"
 
 /* REPLICAOF NO ONE makes a server a master. This is accepted on a master, because tools send it to

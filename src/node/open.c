@@ -3,7 +3,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 #include "base/mem.h"
 #include "commands/all/register.h"
 #include "exec/exec_metrics.h"

@@ -6,7 +6,7 @@
  * after a second signal. */
 #pragma once
 
-#include "admin/shutdown.h"
+#include "admin/process/shutdown.h"
 #include "exec/executor.h"
 #include "health/health.h"
 #include "server/frontend.h"

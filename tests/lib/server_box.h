@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "admin/info_command.h"
-#include "admin/shutdown.h"
+#include "admin/process/info_command.h"
+#include "admin/process/shutdown.h"
 #include "config/config.h"
 #include "fake_exec.h"
 #include "metrics/metrics.h"

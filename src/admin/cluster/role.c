@@ -8,7 +8,7 @@
  * In plain mode, every node forwards requests to the leaders, so every node is a master. An
  * exception is a node that has had no contact to the leader of a shard for several seconds. It
  * reports that it is a replica whose master is down, so that load balancers avoid it. */
-#include "admin/role.h"
+#include "admin/cluster/role.h"
 
 #include <stdio.h>
 

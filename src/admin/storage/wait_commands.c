@@ -7,9 +7,9 @@
  * The server does not record the log index of each connection's last write. Instead, it waits for
  * all writes that were executed so far on the shards to which the connection has written. These
  * include the writes of the connection itself. */
-#include "admin/wait_commands.h"
+#include "admin/storage/wait_commands.h"
 
-#include "admin/durability.h"
+#include "admin/storage/durability.h"
 #include "base/mem.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"

@@ -1,7 +1,7 @@
 /* The metrics of the process: the sections "server", "cpu" and "cluster" of INFO. */
 #pragma once
 
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 #include "metrics/metrics.h"
 
 enum { RUN_ID_SIZE = 40 };

@@ -3,7 +3,7 @@
  * log. The node starts these flushes in its turns (saver_needs_flush). */
 #pragma once
 
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 
 struct saver {
     const struct cluster_state *cluster;

@@ -1,4 +1,4 @@
-#include "admin/durability.h"
+#include "admin/storage/durability.h"
 
 #include "base/mem.h"
 

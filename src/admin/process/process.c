@@ -1,4 +1,4 @@
-#include "admin/process.h"
+#include "admin/process/process.h"
 
 #include <stdio.h>
 #include <sys/resource.h>

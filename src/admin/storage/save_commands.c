@@ -1,6 +1,6 @@
-#include "admin/save_commands.h"
+#include "admin/storage/save_commands.h"
 
-#include "admin/saver.h"
+#include "admin/storage/saver.h"
 #include "base/mem.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"

@@ -1,4 +1,4 @@
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "admin/saver.h"
+#include "admin/storage/saver.h"
 
 #include "base/mem.h"
 

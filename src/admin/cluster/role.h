@@ -1,7 +1,7 @@
 /* Describes this node as a master or a replica of Redis, for ROLE, HELLO and INFO replication. */
 #pragma once
 
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 #include "commands/call.h"
 
 /* Another node of the cluster. */

@@ -1,6 +1,8 @@
 /* The fields of Redis 7.2 that never change in Quoin. They exist because monitoring tools fail if a
  * field is missing. */
-#include "admin/cluster_metrics.h"
+#include "admin/process/fixed_metrics.h"
+
+#include "base/assert.h"
 
 /* clang-format off */
 #define FIXED(name, value, reason) {name, METRIC_FIXED, UNIT_NONE, METRIC_IS(value), reason}

@@ -6,9 +6,9 @@
  * The replies name a master for each shard even during an election, because clients fail if a slot
  * has no master. If a client sends a command to that node, the command waits there for the next
  * leader. */
-#include "admin/cluster_replies.h"
+#include "admin/cluster/cluster_replies.h"
 
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 #include "server/session/session.h"

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "admin/cluster_metrics.h"
+#include "admin/cluster/cluster_metrics.h"
 #include "forward/home.h"
 
 /* Returns how many milliseconds have passed since the time boot_us. Returns -1 if boot_us is 0,

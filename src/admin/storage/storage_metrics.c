@@ -1,6 +1,7 @@
 /* The section "persistence" of INFO. Monitoring tools use the fields rdb_* and aof_* of Redis.
  * Here, the first describe the flushes to LevelDB, and the second describe the write-ahead log. */
-#include "admin/cluster_metrics.h"
+#include "admin/storage/storage_metrics.h"
+
 #include "store/store_metrics.h"
 
 /* ---- the log ---- */

@@ -2,7 +2,7 @@
  * node, and stored by other voters. */
 #pragma once
 
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 
 #define DURABLE_UNTOUCHED UINT64_MAX
 

@@ -1,4 +1,4 @@
-#include "admin/memory_report.h"
+#include "admin/process/memory_report.h"
 
 #include "exec/records/stored_scripts.h"
 #include "script/engine.h"

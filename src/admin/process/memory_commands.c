@@ -1,9 +1,9 @@
 /* The command MEMORY. All subcommands except USAGE describe the whole process. */
-#include "admin/memory_commands.h"
+#include "admin/process/memory_commands.h"
 
 #include <stdio.h>
 
-#include "admin/memory_report.h"
+#include "admin/process/memory_report.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/generic/generic_commands.h"

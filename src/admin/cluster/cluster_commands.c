@@ -1,9 +1,9 @@
 /* The command CLUSTER. cluster_replies.c has the subcommands that describe shards and members.
  * Subcommands that would change slots, epochs or members are refused: these changes are made by
  * Raft, and the error names the RAFT command to use. */
-#include "admin/cluster_commands.h"
+#include "admin/cluster/cluster_commands.h"
 
-#include "admin/cluster_replies.h"
+#include "admin/cluster/cluster_replies.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "exec/exec.h"

@@ -1,4 +1,4 @@
-#include "admin/shutdown.h"
+#include "admin/process/shutdown.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"

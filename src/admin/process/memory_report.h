@@ -1,7 +1,7 @@
 /* Measures the memory of the process, for MEMORY and INFO memory. */
 #pragma once
 
-#include "admin/cluster_state.h"
+#include "admin/cluster/cluster_state.h"
 #include "metrics/metrics.h"
 #include "os/memory.h"
 

@@ -1,4 +1,4 @@
-#include "admin/info_command.h"
+#include "admin/process/info_command.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"

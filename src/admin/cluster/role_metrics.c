@@ -2,8 +2,8 @@
  * Redis. */
 #include <math.h>
 
-#include "admin/cluster_metrics.h"
-#include "admin/role.h"
+#include "admin/cluster/cluster_metrics.h"
+#include "admin/cluster/role.h"
 
 /* ---- the role ---- */
 
