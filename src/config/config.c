@@ -213,28 +213,51 @@ void config_copy_directives(struct config *config, const struct config *from,
     }
 }
 
+/* Parses the values into `changed`, which has the defaults. */
+static enum config_err parse_directives(const struct config *config, struct config *changed,
+                                        const struct bytes *pairs, size_t pair_count,
+                                        struct buf *error)
+{
+    enum config_err err = check_directive_names(pairs, pair_count, error);
+    if (err != CONFIG_OK)
+        return err;
+    /* client-output-buffer-limit changes only the classes that it names, so the parser needs the
+     * old values. */
+    config_copy_directives(changed, config, pairs, pair_count);
+    changed->maxclients = config->maxclients;
+    for (size_t i = 0; i < pair_count && err == CONFIG_OK; i++)
+        err = set_directive(changed, pairs[2 * i], pairs[2 * i + 1], error);
+    return err == CONFIG_OK ? check_maxclients(config, changed, error) : err;
+}
+
+enum config_err config_check(const struct config *config, const struct bytes *pairs,
+                             size_t pair_count, struct buf *error)
+{
+    struct config changed;
+    config_init(&changed);
+    enum config_err err = parse_directives(config, &changed, pairs, pair_count, error);
+    config_fini(&changed);
+    return err;
+}
+
 /* The values are parsed into a second configuration and copied only if all of them are valid, so a
  * refused command changes nothing. */
 enum config_err config_set(struct config *config, const struct bytes *pairs, size_t pair_count,
                            struct buf *error)
 {
-    enum config_err err = check_directive_names(pairs, pair_count, error);
-    if (err != CONFIG_OK)
-        return err;
     struct config changed;
     config_init(&changed);
-    /* client-output-buffer-limit changes only the classes that it names, so the parser needs the
-     * old values. */
-    config_copy_directives(&changed, config, pairs, pair_count);
-    changed.maxclients = config->maxclients;
-    for (size_t i = 0; i < pair_count && err == CONFIG_OK; i++)
-        err = set_directive(&changed, pairs[2 * i], pairs[2 * i + 1], error);
-    if (err == CONFIG_OK)
-        err = check_maxclients(config, &changed, error);
+    enum config_err err = parse_directives(config, &changed, pairs, pair_count, error);
     if (err == CONFIG_OK)
         config_copy_directives(config, &changed, pairs, pair_count);
     config_fini(&changed);
     return err;
+}
+
+bool config_is_of_cluster(struct bytes name)
+{
+    const struct config_directive *directive = config_find_directive(name);
+    return directive != NULL && directive->is_of_cluster;
 }
 
 /* Returns the index of the directive in config.ignored and config.is_noted. */

@@ -301,6 +301,13 @@ MUST_USE bool config_get_next(const struct config *config, const struct bytes *p
 MUST_USE enum config_err config_set(struct config *config, const struct bytes *pairs,
                                     size_t pair_count, struct buf *error);
 
+/* Returns what config_set would return, but changes nothing. */
+MUST_USE enum config_err config_check(const struct config *config, const struct bytes *pairs,
+                                      size_t pair_count, struct buf *error);
+
+/* Returns whether this is the name of a directive that CONFIG SET changes on all nodes. */
+bool config_is_of_cluster(struct bytes name);
+
 /* Copies the directives that the pairs name from another configuration; the values in the pairs are
  * not used. Other fields do not change, so strings that are borrowed from them remain valid. */
 void config_copy_directives(struct config *config, const struct config *from,

@@ -79,46 +79,53 @@ static const struct config_choice certificate_choices[] = {
     {NULL, 0},
 };
 
-#define MUTABLE true
-#define FIXED   false
+/* What CONFIG SET changes. A directive belongs to the cluster if the node that executes a command
+ * uses it for the reply, an event or an eviction: any node may execute the next command. */
+enum scope {
+    FIXED,   /* nothing */
+    NODE,    /* the node that receives it: ports, files, logs, its connections and statistics */
+    CLUSTER, /* all nodes */
+};
 
-#define ROW(name_, alias_, kind_, mutable_, type_, field_, min_, max_, choices_, initial_, help_)  \
+#define SCOPE(scope) .is_mutable = (scope) != FIXED, .is_of_cluster = (scope) == CLUSTER
+
+#define ROW(name_, alias_, kind_, scope_, type_, field_, min_, max_, choices_, initial_, help_)    \
     {                                                                                              \
-        .name = name_, .alias = alias_, .kind = kind_, .is_mutable = mutable_,                     \
+        .name = name_, .alias = alias_, .kind = kind_, SCOPE(scope_),                              \
         .offset = FIELD(type_, field_), .min = min_, .max = max_, .choices = choices_,             \
         .initial = initial_, .help = help_                                                         \
     }
 
-#define BOOL(name, mutable, field, initial, help)                                                  \
-    ROW(name, NULL, CONFIG_KIND_BOOL, mutable, bool, field, 0, 1, NULL, initial, help)
-#define INT_ALIAS(name, alias, mutable, field, min, max, initial, help)                            \
-    ROW(name, alias, CONFIG_KIND_INT, mutable, int64_t, field, min, max, NULL, initial, help)
-#define INT(name, mutable, field, min, max, initial, help)                                         \
-    INT_ALIAS(name, NULL, mutable, field, min, max, initial, help)
-#define OCTAL(name, mutable, field, max, initial, help)                                            \
-    ROW(name, NULL, CONFIG_KIND_OCTAL, mutable, int64_t, field, 0, max, NULL, initial, help)
-#define MEMORY(name, mutable, field, min, max, initial, help)                                      \
-    ROW(name, NULL, CONFIG_KIND_MEMORY, mutable, uint64_t, field, min, max, NULL, initial, help)
-#define AMOUNT(name, mutable, field, initial, help)                                                \
-    ROW(name, NULL, CONFIG_KIND_AMOUNT, mutable, struct config_amount, field, 0, INT64_MAX, NULL,  \
+#define BOOL(name, scope, field, initial, help)                                                    \
+    ROW(name, NULL, CONFIG_KIND_BOOL, scope, bool, field, 0, 1, NULL, initial, help)
+#define INT_ALIAS(name, alias, scope, field, min, max, initial, help)                              \
+    ROW(name, alias, CONFIG_KIND_INT, scope, int64_t, field, min, max, NULL, initial, help)
+#define INT(name, scope, field, min, max, initial, help)                                           \
+    INT_ALIAS(name, NULL, scope, field, min, max, initial, help)
+#define OCTAL(name, scope, field, max, initial, help)                                              \
+    ROW(name, NULL, CONFIG_KIND_OCTAL, scope, int64_t, field, 0, max, NULL, initial, help)
+#define MEMORY(name, scope, field, min, max, initial, help)                                        \
+    ROW(name, NULL, CONFIG_KIND_MEMORY, scope, uint64_t, field, min, max, NULL, initial, help)
+#define AMOUNT(name, scope, field, initial, help)                                                  \
+    ROW(name, NULL, CONFIG_KIND_AMOUNT, scope, struct config_amount, field, 0, INT64_MAX, NULL,    \
         initial, help)
-#define CHOICE(name, mutable, field, choices, initial, help)                                       \
-    ROW(name, NULL, CONFIG_KIND_CHOICE, mutable, int, field, 0, 0, choices, initial, help)
-#define STRING(name, mutable, field, initial, help)                                                \
-    ROW(name, NULL, CONFIG_KIND_STRING, mutable, char *, field, 0, 0, NULL, initial, help)
-#define LIST(name, mutable, field, initial, help)                                                  \
-    ROW(name, NULL, CONFIG_KIND_LIST, mutable, struct config_list, field, 0, 0, NULL, initial, help)
-#define FORMATTED_LIST(name_, mutable_, field_, format_, initial_, help_)                          \
+#define CHOICE(name, scope, field, choices, initial, help)                                         \
+    ROW(name, NULL, CONFIG_KIND_CHOICE, scope, int, field, 0, 0, choices, initial, help)
+#define STRING(name, scope, field, initial, help)                                                  \
+    ROW(name, NULL, CONFIG_KIND_STRING, scope, char *, field, 0, 0, NULL, initial, help)
+#define LIST(name, scope, field, initial, help)                                                    \
+    ROW(name, NULL, CONFIG_KIND_LIST, scope, struct config_list, field, 0, 0, NULL, initial, help)
+#define FORMATTED_LIST(name_, scope_, field_, format_, initial_, help_)                            \
     {                                                                                              \
-        .name = name_, .kind = CONFIG_KIND_LIST, .is_mutable = mutable_,                           \
+        .name = name_, .kind = CONFIG_KIND_LIST, SCOPE(scope_),                                    \
         .offset = FIELD(struct config_list, field_), .format = format_, .initial = initial_,       \
         .help = help_                                                                              \
     }
-#define LIMITS(name, mutable, field, initial, help)                                                \
-    ROW(name, NULL, CONFIG_KIND_LIMITS, mutable, struct config_output_limit, field[0], 0, 0, NULL, \
+#define LIMITS(name, scope, field, initial, help)                                                  \
+    ROW(name, NULL, CONFIG_KIND_LIMITS, scope, struct config_output_limit, field[0], 0, 0, NULL,   \
         initial, help)
-#define EVENTS(name, mutable, field, initial, help)                                                \
-    ROW(name, NULL, CONFIG_KIND_EVENTS, mutable, uint32_t, field, 0, 0, NULL, initial, help)
+#define EVENTS(name, scope, field, initial, help)                                                  \
+    ROW(name, NULL, CONFIG_KIND_EVENTS, scope, uint32_t, field, 0, 0, NULL, initial, help)
 
 /* ---- directives of Redis 7.2 that have no effect in Quoin ----
  *
@@ -183,29 +190,29 @@ static const struct config_choice propagation_choices[] = {
 
 /* Each directive below gets the next index in config.ignored. */
 enum { IGNORED_FROM = __COUNTER__ + 1 };
-#define IGNORED(name_, alias_, kind_, mutable_, min_, max_, choices_, form_, initial_, why_)       \
+#define IGNORED(name_, alias_, kind_, scope_, min_, max_, choices_, form_, initial_, why_)         \
     {                                                                                              \
-        .name = name_, .alias = alias_, .kind = kind_, .is_mutable = mutable_,                     \
+        .name = name_, .alias = alias_, .kind = kind_, SCOPE(scope_),                              \
         .offset = offsetof(struct config, ignored) +                                               \
                   (__COUNTER__ - IGNORED_FROM) * sizeof(union config_ignored),                     \
         .min = min_, .max = max_, .choices = choices_, .format = form_, .initial = initial_,       \
         .ignored = why_                                                                            \
     }
 
-#define IGNORED_BOOL(name, alias, mutable, initial, why)                                           \
-    IGNORED(name, alias, CONFIG_KIND_BOOL, mutable, 0, 1, NULL, NULL, initial, why)
-#define IGNORED_INT(name, alias, mutable, min, max, initial, why)                                  \
-    IGNORED(name, alias, CONFIG_KIND_INT, mutable, min, max, NULL, NULL, initial, why)
-#define IGNORED_MEMORY(name, mutable, min, initial, why)                                           \
-    IGNORED(name, NULL, CONFIG_KIND_MEMORY, mutable, min, INT64_MAX, NULL, NULL, initial, why)
-#define IGNORED_AMOUNT(name, mutable, initial, why)                                                \
-    IGNORED(name, NULL, CONFIG_KIND_AMOUNT, mutable, 0, INT64_MAX, NULL, NULL, initial, why)
-#define IGNORED_CHOICE(name, mutable, choices, initial, why)                                       \
-    IGNORED(name, NULL, CONFIG_KIND_CHOICE, mutable, 0, 0, choices, NULL, initial, why)
-#define IGNORED_STRING(name, alias, mutable, initial, why)                                         \
-    IGNORED(name, alias, CONFIG_KIND_STRING, mutable, 0, 0, NULL, NULL, initial, why)
-#define IGNORED_LIST(name, mutable, form, initial, why)                                            \
-    IGNORED(name, NULL, CONFIG_KIND_LIST, mutable, 0, 0, NULL, form, initial, why)
+#define IGNORED_BOOL(name, alias, scope, initial, why)                                             \
+    IGNORED(name, alias, CONFIG_KIND_BOOL, scope, 0, 1, NULL, NULL, initial, why)
+#define IGNORED_INT(name, alias, scope, min, max, initial, why)                                    \
+    IGNORED(name, alias, CONFIG_KIND_INT, scope, min, max, NULL, NULL, initial, why)
+#define IGNORED_MEMORY(name, scope, min, initial, why)                                             \
+    IGNORED(name, NULL, CONFIG_KIND_MEMORY, scope, min, INT64_MAX, NULL, NULL, initial, why)
+#define IGNORED_AMOUNT(name, scope, initial, why)                                                  \
+    IGNORED(name, NULL, CONFIG_KIND_AMOUNT, scope, 0, INT64_MAX, NULL, NULL, initial, why)
+#define IGNORED_CHOICE(name, scope, choices, initial, why)                                         \
+    IGNORED(name, NULL, CONFIG_KIND_CHOICE, scope, 0, 0, choices, NULL, initial, why)
+#define IGNORED_STRING(name, alias, scope, initial, why)                                           \
+    IGNORED(name, alias, CONFIG_KIND_STRING, scope, 0, 0, NULL, NULL, initial, why)
+#define IGNORED_LIST(name, scope, form, initial, why)                                              \
+    IGNORED(name, NULL, CONFIG_KIND_LIST, scope, 0, 0, NULL, form, initial, why)
 
 /* ---- the table ---- */
 
@@ -214,9 +221,9 @@ enum { IGNORED_FROM = __COUNTER__ + 1 };
 #define GB (1024 * MB)
 
 static const struct config_directive table[] = {
-    LIST("bind", MUTABLE, bind, "127.0.0.1 -::1",
+    LIST("bind", NODE, bind, "127.0.0.1 -::1",
          "addresses to listen on; with '-' before it, an address may be missing"),
-    INT("port", MUTABLE, port, 0, 65535, "6379", "TCP port for clients; 0: none"),
+    INT("port", NODE, port, 0, 65535, "6379", "TCP port for clients; 0: none"),
     INT("tcp-backlog", FIXED, tcp_backlog, 1, INT_MAX, "511",
         "length of the queue of connections that are not accepted yet"),
     INT("io-threads", FIXED, io_threads, 1, 128, "1",
@@ -224,45 +231,45 @@ static const struct config_directive table[] = {
     STRING("unixsocket", FIXED, unixsocket, "", "path of a Unix socket; empty: none"),
     OCTAL("unixsocketperm", FIXED, unixsocketperm, 0777, "0",
           "permissions of the Unix socket, octal"),
-    INT("timeout", MUTABLE, timeout, 0, INT_MAX, "0",
+    INT("timeout", NODE, timeout, 0, INT_MAX, "0",
         "seconds until an idle client is disconnected; 0: never"),
-    INT("tcp-keepalive", MUTABLE, tcp_keepalive, 0, INT_MAX, "300",
+    INT("tcp-keepalive", NODE, tcp_keepalive, 0, INT_MAX, "300",
         "seconds between keepalive probes; 0: none"),
-    BOOL("protected-mode", MUTABLE, protected_mode, "yes",
+    BOOL("protected-mode", NODE, protected_mode, "yes",
          "without a password, accept clients of this machine only"),
-    STRING("requirepass", MUTABLE, requirepass, "", "password of the default user; empty: none"),
+    STRING("requirepass", NODE, requirepass, "", "password of the default user; empty: none"),
     STRING("aclfile", FIXED, aclfile, "", "file with ACL users; empty: none"),
-    CHOICE("acl-pubsub-default", MUTABLE, acl_pubsub_default, channels_choices, "resetchannels",
+    CHOICE("acl-pubsub-default", CLUSTER, acl_pubsub_default, channels_choices, "resetchannels",
            "channels that a new ACL user may use"),
-    INT("acllog-max-len", MUTABLE, acllog_max_len, 0, INT64_MAX, "128", "entries kept for ACL LOG"),
-    INT("maxclients", MUTABLE, maxclients, 1, UINT_MAX, "10000", "limit of connected clients"),
+    INT("acllog-max-len", NODE, acllog_max_len, 0, INT64_MAX, "128", "entries kept for ACL LOG"),
+    INT("maxclients", NODE, maxclients, 1, UINT_MAX, "10000", "limit of connected clients"),
 
-    INT("tls-port", MUTABLE, tls_port, 0, 65535, "0", "TCP port for clients with TLS; 0: none"),
-    STRING("tls-cert-file", MUTABLE, tls_cert_file, "", "certificate of this server, PEM"),
-    STRING("tls-key-file", MUTABLE, tls_key_file, "", "private key of this server, PEM"),
-    STRING("tls-key-file-pass", MUTABLE, tls_key_file_pass, "",
+    INT("tls-port", NODE, tls_port, 0, 65535, "0", "TCP port for clients with TLS; 0: none"),
+    STRING("tls-cert-file", NODE, tls_cert_file, "", "certificate of this server, PEM"),
+    STRING("tls-key-file", NODE, tls_key_file, "", "private key of this server, PEM"),
+    STRING("tls-key-file-pass", NODE, tls_key_file_pass, "",
            "password of tls-key-file; empty: the file is not encrypted"),
-    STRING("tls-ca-cert-file", MUTABLE, tls_ca_cert_file, "",
+    STRING("tls-ca-cert-file", NODE, tls_ca_cert_file, "",
            "authorities that sign the certificates of clients and nodes, PEM"),
-    STRING("tls-ca-cert-dir", MUTABLE, tls_ca_cert_dir, "",
+    STRING("tls-ca-cert-dir", NODE, tls_ca_cert_dir, "",
            "directory with such authorities, prepared by 'openssl rehash'"),
-    CHOICE("tls-auth-clients", MUTABLE, tls_auth_clients, certificate_choices, "yes",
+    CHOICE("tls-auth-clients", NODE, tls_auth_clients, certificate_choices, "yes",
            "whether clients need a certificate"),
-    STRING("tls-protocols", MUTABLE, tls_protocols, "",
+    STRING("tls-protocols", NODE, tls_protocols, "",
            "protocols for clients; empty: TLSv1.2 TLSv1.3"),
-    STRING("tls-ciphers", MUTABLE, tls_ciphers, "",
+    STRING("tls-ciphers", NODE, tls_ciphers, "",
            "ciphers for clients with TLS 1.2 or older; empty: as OpenSSL"),
-    STRING("tls-ciphersuites", MUTABLE, tls_ciphersuites, "",
+    STRING("tls-ciphersuites", NODE, tls_ciphersuites, "",
            "ciphers for clients with TLS 1.3; empty: as OpenSSL"),
-    BOOL("tls-prefer-server-ciphers", MUTABLE, tls_prefer_server_ciphers, "no",
+    BOOL("tls-prefer-server-ciphers", NODE, tls_prefer_server_ciphers, "no",
          "the server chooses the cipher, and not the client"),
-    STRING("tls-dh-params-file", MUTABLE, tls_dh_params_file, "",
+    STRING("tls-dh-params-file", NODE, tls_dh_params_file, "",
            "parameters for the key exchange DHE; empty: as OpenSSL"),
-    BOOL("tls-session-caching", MUTABLE, tls_session_caching, "yes",
+    BOOL("tls-session-caching", NODE, tls_session_caching, "yes",
          "clients can resume a session, which makes reconnecting faster"),
-    INT("tls-session-cache-size", MUTABLE, tls_session_cache_size, 0, INT_MAX, "20480",
+    INT("tls-session-cache-size", NODE, tls_session_cache_size, 0, INT_MAX, "20480",
         "sessions of TLS 1.2 that are kept; 0: no limit"),
-    INT("tls-session-cache-timeout", MUTABLE, tls_session_cache_timeout, 0, INT_MAX, "300",
+    INT("tls-session-cache-timeout", NODE, tls_session_cache_timeout, 0, INT_MAX, "300",
         "seconds during which a session can be resumed"),
 
     INT("node", FIXED, node, 0, INT_MAX, "0",
@@ -275,23 +282,23 @@ static const struct config_directive table[] = {
            "host of this node for others, if 'cluster' does not list it; empty: from 'bind'"),
     INT("cluster-announce-port", FIXED, cluster_announce_port, 0, 65535, "0",
         "port of this node for others, if 'cluster' does not list it; 0: 'port'"),
-    INT("cluster-announce-tls-port", MUTABLE, cluster_announce_tls_port, 0, 65535, "0",
+    INT("cluster-announce-tls-port", NODE, cluster_announce_tls_port, 0, 65535, "0",
         "port of this node for clients with TLS; 0: 'tls-port'"),
-    INT("cluster-node-timeout", MUTABLE, cluster_node_timeout_ms, 1, INT_MAX, "5000",
+    INT("cluster-node-timeout", NODE, cluster_node_timeout_ms, 1, INT_MAX, "5000",
         "ms until CLUSTER NODES marks an unreachable node as failed"),
-    BOOL("read-lease", MUTABLE, read_lease, "yes",
+    BOOL("read-lease", NODE, read_lease, "yes",
          "a leader serves reads under its lease; no: it confirms each with a majority"),
-    CHOICE("replica-read", MUTABLE, replica_read, replica_read_choices, "stale",
+    CHOICE("replica-read", NODE, replica_read, replica_read_choices, "stale",
            "how followers answer READONLY clients: stale or linearizable"),
-    INT("replica-staleness-max", MUTABLE, replica_staleness_max_ms, 10, 3600000, "3000",
+    INT("replica-staleness-max", NODE, replica_staleness_max_ms, 10, 3600000, "3000",
         "ms after which a follower without contact to the leader answers no reads"),
-    INT_ALIAS("min-replicas-to-write", "min-slaves-to-write", MUTABLE, min_replicas_to_write, 0,
+    INT_ALIAS("min-replicas-to-write", "min-slaves-to-write", CLUSTER, min_replicas_to_write, 0,
               INT_MAX, "0", "a leader with fewer responding followers refuses writes; 0: off"),
-    INT_ALIAS("min-replicas-max-lag", "min-slaves-max-lag", MUTABLE, min_replicas_max_lag_s, 0,
+    INT_ALIAS("min-replicas-max-lag", "min-slaves-max-lag", CLUSTER, min_replicas_max_lag_s, 0,
               INT_MAX, "10", "seconds for which a silent follower still counts for this; 0: off"),
     MEMORY("log-tail", FIXED, log_tail, 0, 64 * GB, "16mb",
            "log entries kept in memory for slow followers, all shards together"),
-    MEMORY("install-log-max", MUTABLE, install_log_max, 16 * MB, 1024 * GB, "512mb",
+    MEMORY("install-log-max", NODE, install_log_max, 16 * MB, 1024 * GB, "512mb",
            "log entries kept in memory while a snapshot is sent to a follower"),
     INT("cluster-port", FIXED, cluster_port, 0, 65535, "0",
         "TCP port for other nodes; 0: port + 10000"),
@@ -299,7 +306,7 @@ static const struct config_directive table[] = {
            "secret shared by the nodes of a cluster; empty: do not listen for nodes"),
     INT("busy-max", FIXED, busy_max_ms, 0, 3600000, "60000",
         "ms that one command may block a leader before the others elect a new one"),
-    INT("forward-timeout", MUTABLE, forward_timeout_ms, 100, 3600000, "5000",
+    INT("forward-timeout", NODE, forward_timeout_ms, 100, 3600000, "5000",
         "ms that a request waits at most for a leader before the client gets an error"),
     BOOL("tls-cluster", FIXED, tls_cluster, "no", "encrypt links between nodes"),
     BOOL("tls-replication", FIXED, tls_replication, "no", "the same as tls-cluster"),
@@ -308,9 +315,8 @@ static const struct config_directive table[] = {
     BOOL("daemonize", FIXED, daemonize, "no", "run in the background"),
     STRING("pidfile", FIXED, pidfile, "", "file for the process id; empty: none"),
     STRING("logfile", FIXED, logfile, "", "log file; empty: standard error"),
-    CHOICE("loglevel", MUTABLE, loglevel, loglevel_choices, "notice",
-           "lowest level that is logged"),
-    BOOL("hide-user-data-from-log", MUTABLE, hide_user_data_from_log, "no",
+    CHOICE("loglevel", NODE, loglevel, loglevel_choices, "notice", "lowest level that is logged"),
+    BOOL("hide-user-data-from-log", NODE, hide_user_data_from_log, "no",
          "the report of a crash shows no arguments of commands"),
     BOOL("syslog-enabled", FIXED, syslog_enabled, "no", "also log to the system log"),
     STRING("syslog-ident", FIXED, syslog_ident, "redis", "name of the server in the system log"),
@@ -320,228 +326,225 @@ static const struct config_directive table[] = {
            "notify systemd or upstart when the server is ready"),
     CHOICE("enable-debug-command", FIXED, enable_debug_command, debug_choices, "no",
            "which clients may use DEBUG"),
-    INT("hz", MUTABLE, hz, 1, 500, "10", "only returned by INFO and CONFIG GET"),
+    INT("hz", NODE, hz, 1, 500, "10", "only returned by INFO and CONFIG GET"),
 
     BOOL("memory-only", FIXED, memory_only, "no",
          "write no data to disk: all data is lost when the server ends"),
-    CHOICE("appendfsync", MUTABLE, appendfsync, appendfsync_choices, "always",
+    CHOICE("appendfsync", NODE, appendfsync, appendfsync_choices, "always",
            "when the log is synced to disk"),
     INT("shards", FIXED, shards, 1, 1024, "1",
         "number of Raft groups; cannot change after the first start"),
     MEMORY("wal-segment-size", FIXED, wal_segment_size, MB, GB, "16mb", "size of a log segment"),
-    MEMORY("flush-bytes", MUTABLE, flush_bytes, 64 * KB, GB, "256mb",
+    MEMORY("flush-bytes", NODE, flush_bytes, 64 * KB, GB, "256mb",
            "unflushed log bytes of a shard that start a flush"),
-    INT("flush-rows", MUTABLE, flush_rows, 1000, INT_MAX, "500000",
+    INT("flush-rows", NODE, flush_rows, 1000, INT_MAX, "500000",
         "unflushed rows of a shard that start a flush"),
-    INT("flush-age-ms", MUTABLE, flush_age_ms, 1, 86400000, "10000",
+    INT("flush-age-ms", NODE, flush_age_ms, 1, 86400000, "10000",
         "age of the oldest unflushed row that starts a flush"),
     MEMORY("entry-max", FIXED, entry_max, MB, 960 * MB, "960mb",
            "largest size of the changes that one command, MULTI or script makes"),
-    AMOUNT("disk-reserve", MUTABLE, disk_reserve, "auto",
+    AMOUNT("disk-reserve", NODE, disk_reserve, "auto",
            "free disk space below which writes are refused"),
-    INT("clock-skew-max", MUTABLE, clock_skew_max_ms, 0, 3600000, "500",
+    INT("clock-skew-max", NODE, clock_skew_max_ms, 0, 3600000, "500",
         "ms that a leader's clock may differ from the nodes' median"),
     INT("reader-threads", FIXED, reader_threads, 1, 64, "2", "threads that read from LevelDB"),
     MEMORY("block-cache-size", FIXED, block_cache_size, 64 * KB, 1024 * GB, "8mb",
            "LevelDB's block cache, shared by all shards"),
 
-    MEMORY("maxmemory", MUTABLE, maxmemory, 0, INT64_MAX, "0",
+    MEMORY("maxmemory", CLUSTER, maxmemory, 0, INT64_MAX, "0",
            "memory for keys and values; 0: 60 % of the machine's memory"),
-    MEMORY("maxdata", MUTABLE, maxdata, 0, INT64_MAX, "0",
+    MEMORY("maxdata", CLUSTER, maxdata, 0, INT64_MAX, "0",
            "limit of all keys and values, in memory or on disk; 0: see maxmemory-policy"),
-    CHOICE("maxmemory-policy", MUTABLE, maxmemory_policy, policy_choices, "noeviction",
+    CHOICE("maxmemory-policy", CLUSTER, maxmemory_policy, policy_choices, "noeviction",
            "which keys are deleted when the limit is reached"),
-    INT("maxmemory-samples", MUTABLE, maxmemory_samples, 1, INT_MAX, "5",
+    INT("maxmemory-samples", CLUSTER, maxmemory_samples, 1, INT_MAX, "5",
         "number of keys that are compared to choose the next victim"),
-    MEMORY("proto-max-bulk-len", MUTABLE, proto_max_bulk_len, MB, INT64_MAX, "512mb",
+    MEMORY("proto-max-bulk-len", CLUSTER, proto_max_bulk_len, MB, INT64_MAX, "512mb",
            "largest size of one argument"),
-    MEMORY("client-query-buffer-limit", MUTABLE, client_query_buffer_limit, MB, INT64_MAX, "1gb",
+    MEMORY("client-query-buffer-limit", NODE, client_query_buffer_limit, MB, INT64_MAX, "1gb",
            "largest size of the requests that are buffered for a client"),
-    LIMITS("client-output-buffer-limit", MUTABLE, client_output_buffer_limit,
+    LIMITS("client-output-buffer-limit", NODE, client_output_buffer_limit,
            "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60",
            "limits of a client's unsent replies: class hard soft seconds"),
 
     INT("databases", FIXED, databases, 1, 16, "16", "number of databases that clients can select"),
-    INT_ALIAS("hash-max-listpack-entries", "hash-max-ziplist-entries", MUTABLE,
+    INT_ALIAS("hash-max-listpack-entries", "hash-max-ziplist-entries", CLUSTER,
               hash_max_listpack_entries, 0, INT64_MAX, "512",
               "OBJECT ENCODING: largest number of fields of a listpack hash"),
-    INT_ALIAS("hash-max-listpack-value", "hash-max-ziplist-value", MUTABLE, hash_max_listpack_value,
+    INT_ALIAS("hash-max-listpack-value", "hash-max-ziplist-value", CLUSTER, hash_max_listpack_value,
               0, INT64_MAX, "64", "OBJECT ENCODING: longest field or value of a listpack hash"),
-    INT_ALIAS("list-max-listpack-size", "list-max-ziplist-size", MUTABLE, list_max_listpack_size,
+    INT_ALIAS("list-max-listpack-size", "list-max-ziplist-size", CLUSTER, list_max_listpack_size,
               INT_MIN, INT_MAX, "-2",
               "OBJECT ENCODING: largest listpack of a list, in elements; -1 to -5: 4 to 64 kb"),
-    INT("list-compress-depth", MUTABLE, list_compress_depth, 0, INT_MAX, "0",
+    INT("list-compress-depth", CLUSTER, list_compress_depth, 0, INT_MAX, "0",
         "only returned by CONFIG GET; lists are not compressed"),
-    INT("set-max-intset-entries", MUTABLE, set_max_intset_entries, 0, INT64_MAX, "512",
+    INT("set-max-intset-entries", CLUSTER, set_max_intset_entries, 0, INT64_MAX, "512",
         "OBJECT ENCODING: largest number of members of an intset"),
-    INT("set-max-listpack-entries", MUTABLE, set_max_listpack_entries, 0, INT64_MAX, "128",
+    INT("set-max-listpack-entries", CLUSTER, set_max_listpack_entries, 0, INT64_MAX, "128",
         "OBJECT ENCODING: largest number of members of a listpack set"),
-    INT("set-max-listpack-value", MUTABLE, set_max_listpack_value, 0, INT64_MAX, "64",
+    INT("set-max-listpack-value", CLUSTER, set_max_listpack_value, 0, INT64_MAX, "64",
         "OBJECT ENCODING: longest member of a listpack set"),
-    INT_ALIAS("zset-max-listpack-entries", "zset-max-ziplist-entries", MUTABLE,
+    INT_ALIAS("zset-max-listpack-entries", "zset-max-ziplist-entries", CLUSTER,
               zset_max_listpack_entries, 0, INT64_MAX, "128",
               "OBJECT ENCODING: largest number of members of a listpack sorted set"),
-    INT_ALIAS("zset-max-listpack-value", "zset-max-ziplist-value", MUTABLE, zset_max_listpack_value,
+    INT_ALIAS("zset-max-listpack-value", "zset-max-ziplist-value", CLUSTER, zset_max_listpack_value,
               0, INT64_MAX, "64", "OBJECT ENCODING: longest member of a listpack sorted set"),
-    MEMORY("hll-sparse-max-bytes", MUTABLE, hll_sparse_max_bytes, 0, INT64_MAX, "3000",
+    MEMORY("hll-sparse-max-bytes", CLUSTER, hll_sparse_max_bytes, 0, INT64_MAX, "3000",
            "largest HyperLogLog that is stored sparsely"),
-    MEMORY("stream-node-max-bytes", MUTABLE, stream_node_max_bytes, 0, INT64_MAX, "4096",
+    MEMORY("stream-node-max-bytes", CLUSTER, stream_node_max_bytes, 0, INT64_MAX, "4096",
            "largest size of a stream node in bytes"),
-    INT("stream-node-max-entries", MUTABLE, stream_node_max_entries, 0, INT64_MAX, "100",
+    INT("stream-node-max-entries", CLUSTER, stream_node_max_entries, 0, INT64_MAX, "100",
         "largest number of entries in a stream node"),
-    INT("lfu-log-factor", MUTABLE, lfu_log_factor, 0, INT_MAX, "10",
+    INT("lfu-log-factor", CLUSTER, lfu_log_factor, 0, INT_MAX, "10",
         "with a higher factor, the counter of uses grows more slowly"),
-    INT("lfu-decay-time", MUTABLE, lfu_decay_time, 0, INT_MAX, "1",
+    INT("lfu-decay-time", CLUSTER, lfu_decay_time, 0, INT_MAX, "1",
         "minutes after which the counter of an unused key decreases"),
 
-    INT_ALIAS("busy-reply-threshold", "lua-time-limit", MUTABLE, busy_reply_threshold_ms, 0,
+    INT_ALIAS("busy-reply-threshold", "lua-time-limit", CLUSTER, busy_reply_threshold_ms, 0,
               INT64_MAX, "5000", "ms until other clients of a script's shard get BUSY"),
-    INT("once-ttl", MUTABLE, once_ttl_s, 1, 31536000, "3600",
+    INT("once-ttl", CLUSTER, once_ttl_s, 1, 31536000, "3600",
         "seconds for which the reply of a request with ONCE is stored"),
-    INT("once-max", MUTABLE, once_max, 0, INT64_MAX, "10000000",
+    INT("once-max", CLUSTER, once_max, 0, INT64_MAX, "10000000",
         "maximum number of replies of ONCE that a shard stores"),
-    INT_ALIAS("slowlog-log-slower-than", "commandlog-execution-slower-than", MUTABLE,
+    INT_ALIAS("slowlog-log-slower-than", "commandlog-execution-slower-than", NODE,
               slowlog_log_slower_than_us, -1, INT64_MAX, "10000",
               "microseconds from which on the slow log records a command; -1: none"),
-    INT("tracking-table-max-keys", MUTABLE, tracking_table_max_keys, 0, INT64_MAX, "1000000",
+    INT("tracking-table-max-keys", NODE, tracking_table_max_keys, 0, INT64_MAX, "1000000",
         "maximum number of keys for which the server remembers who has read them; 0: no limit"),
-    INT_ALIAS("slowlog-max-len", "commandlog-slow-execution-max-len", MUTABLE, slowlog_max_len, 0,
+    INT_ALIAS("slowlog-max-len", "commandlog-slow-execution-max-len", NODE, slowlog_max_len, 0,
               INT64_MAX, "128", "length of the slow log"),
-    INT("commandlog-request-larger-than", MUTABLE, large_request_bytes, -1, INT64_MAX, "1048576",
+    INT("commandlog-request-larger-than", NODE, large_request_bytes, -1, INT64_MAX, "1048576",
         "bytes from which on COMMANDLOG records a request as large; -1: none"),
-    INT("commandlog-large-request-max-len", MUTABLE, large_request_max_len, 0, INT64_MAX, "128",
+    INT("commandlog-large-request-max-len", NODE, large_request_max_len, 0, INT64_MAX, "128",
         "number of large requests that COMMANDLOG keeps"),
-    INT("commandlog-reply-larger-than", MUTABLE, large_reply_bytes, -1, INT64_MAX, "1048576",
+    INT("commandlog-reply-larger-than", NODE, large_reply_bytes, -1, INT64_MAX, "1048576",
         "bytes from which on COMMANDLOG records a reply as large; -1: none"),
-    INT("commandlog-large-reply-max-len", MUTABLE, large_reply_max_len, 0, INT64_MAX, "128",
+    INT("commandlog-large-reply-max-len", NODE, large_reply_max_len, 0, INT64_MAX, "128",
         "number of large replies that COMMANDLOG keeps"),
-    INT("latency-monitor-threshold", MUTABLE, latency_monitor_threshold_ms, 0, INT64_MAX, "0",
+    INT("latency-monitor-threshold", NODE, latency_monitor_threshold_ms, 0, INT64_MAX, "0",
         "ms from which on LATENCY records a delay; 0: none"),
-    BOOL("latency-tracking", MUTABLE, latency_tracking, "yes",
+    BOOL("latency-tracking", NODE, latency_tracking, "yes",
          "measure how the durations of each command are distributed"),
-    FORMATTED_LIST("latency-tracking-info-percentiles", MUTABLE, latency_percentiles,
+    FORMATTED_LIST("latency-tracking-info-percentiles", NODE, latency_percentiles,
                    &percentiles_format, "50 99 99.9",
                    "percentiles of these durations that INFO shows"),
-    EVENTS("notify-keyspace-events", MUTABLE, notify_keyspace_events, "",
+    EVENTS("notify-keyspace-events", CLUSTER, notify_keyspace_events, "",
            "classes of keyspace events that are published, as letters; \"\": none"),
 
-    IGNORED_INT("active-defrag-cycle-max", NULL, MUTABLE, 1, 99, "25", OWN_MEMORY),
-    IGNORED_INT("active-defrag-cycle-min", NULL, MUTABLE, 1, 99, "1", OWN_MEMORY),
-    IGNORED_MEMORY("active-defrag-ignore-bytes", MUTABLE, 1, "104857600", OWN_MEMORY),
-    IGNORED_INT("active-defrag-max-scan-fields", NULL, MUTABLE, 1, INT64_MAX, "1000", OWN_MEMORY),
-    IGNORED_INT("active-defrag-threshold-lower", NULL, MUTABLE, 0, 1000, "10", OWN_MEMORY),
-    IGNORED_INT("active-defrag-threshold-upper", NULL, MUTABLE, 0, 1000, "100", OWN_MEMORY),
-    IGNORED_INT("active-expire-effort", NULL, MUTABLE, 1, 10, "1", OWN_MEMORY),
-    IGNORED_BOOL("activedefrag", NULL, MUTABLE, "no", OWN_MEMORY),
-    IGNORED_BOOL("activerehashing", NULL, MUTABLE, "yes", OWN_MEMORY),
+    IGNORED_INT("active-defrag-cycle-max", NULL, NODE, 1, 99, "25", OWN_MEMORY),
+    IGNORED_INT("active-defrag-cycle-min", NULL, NODE, 1, 99, "1", OWN_MEMORY),
+    IGNORED_MEMORY("active-defrag-ignore-bytes", NODE, 1, "104857600", OWN_MEMORY),
+    IGNORED_INT("active-defrag-max-scan-fields", NULL, NODE, 1, INT64_MAX, "1000", OWN_MEMORY),
+    IGNORED_INT("active-defrag-threshold-lower", NULL, NODE, 0, 1000, "10", OWN_MEMORY),
+    IGNORED_INT("active-defrag-threshold-upper", NULL, NODE, 0, 1000, "100", OWN_MEMORY),
+    IGNORED_INT("active-expire-effort", NULL, NODE, 1, 10, "1", OWN_MEMORY),
+    IGNORED_BOOL("activedefrag", NULL, NODE, "no", OWN_MEMORY),
+    IGNORED_BOOL("activerehashing", NULL, NODE, "yes", OWN_MEMORY),
     IGNORED_BOOL("always-show-logo", NULL, FIXED, "no", NO_USE),
-    IGNORED_BOOL("aof-disable-auto-gc", NULL, MUTABLE, "no", NO_AOF),
-    IGNORED_BOOL("aof-load-truncated", NULL, MUTABLE, "yes", NO_AOF),
+    IGNORED_BOOL("aof-disable-auto-gc", NULL, NODE, "no", NO_AOF),
+    IGNORED_BOOL("aof-load-truncated", NULL, NODE, "yes", NO_AOF),
     IGNORED_STRING("aof-rewrite-cpulist", "aof_rewrite_cpulist", FIXED, "", NO_AOF),
-    IGNORED_BOOL("aof-rewrite-incremental-fsync", NULL, MUTABLE, "yes", NO_AOF),
-    IGNORED_BOOL("aof-timestamp-enabled", NULL, MUTABLE, "no", NO_AOF),
-    IGNORED_BOOL("aof-use-rdb-preamble", NULL, MUTABLE, "yes", NO_AOF),
+    IGNORED_BOOL("aof-rewrite-incremental-fsync", NULL, NODE, "yes", NO_AOF),
+    IGNORED_BOOL("aof-timestamp-enabled", NULL, NODE, "no", NO_AOF),
+    IGNORED_BOOL("aof-use-rdb-preamble", NULL, NODE, "yes", NO_AOF),
     IGNORED_STRING("appenddirname", NULL, FIXED, "appendonlydir", NO_AOF),
     IGNORED_STRING("appendfilename", NULL, FIXED, "appendonly.aof", NO_AOF),
-    IGNORED_BOOL("appendonly", NULL, MUTABLE, "yes", AOF_CHOICE),
-    IGNORED_MEMORY("auto-aof-rewrite-min-size", MUTABLE, 0, "67108864", NO_AOF),
-    IGNORED_INT("auto-aof-rewrite-percentage", NULL, MUTABLE, 0, INT_MAX, "100", NO_AOF),
+    IGNORED_BOOL("appendonly", NULL, NODE, "yes", AOF_CHOICE),
+    IGNORED_MEMORY("auto-aof-rewrite-min-size", NODE, 0, "67108864", NO_AOF),
+    IGNORED_INT("auto-aof-rewrite-percentage", NULL, NODE, 0, INT_MAX, "100", NO_AOF),
     IGNORED_STRING("bgsave-cpulist", "bgsave_cpulist", FIXED, "", ONE_LOOP),
-    IGNORED_STRING("bind-source-addr", NULL, MUTABLE, "", SYSTEM),
+    IGNORED_STRING("bind-source-addr", NULL, NODE, "", SYSTEM),
     IGNORED_STRING("bio-cpulist", "bio_cpulist", FIXED, "", ONE_LOOP),
-    IGNORED_BOOL("cluster-allow-pubsubshard-when-down", NULL, MUTABLE, "yes", CLUSTER_ONLY),
-    IGNORED_BOOL("cluster-allow-reads-when-down", NULL, MUTABLE, "no", CLUSTER_ONLY),
-    IGNORED_BOOL("cluster-allow-replica-migration", NULL, MUTABLE, "yes", CLUSTER_ONLY),
-    IGNORED_INT("cluster-announce-bus-port", NULL, MUTABLE, 0, 65535, "0", CLUSTER_ONLY),
-    IGNORED_STRING("cluster-announce-hostname", NULL, MUTABLE, "", CLUSTER_ONLY),
-    IGNORED_STRING("cluster-announce-human-nodename", NULL, MUTABLE, "", CLUSTER_ONLY),
+    IGNORED_BOOL("cluster-allow-pubsubshard-when-down", NULL, NODE, "yes", CLUSTER_ONLY),
+    IGNORED_BOOL("cluster-allow-reads-when-down", NULL, NODE, "no", CLUSTER_ONLY),
+    IGNORED_BOOL("cluster-allow-replica-migration", NULL, NODE, "yes", CLUSTER_ONLY),
+    IGNORED_INT("cluster-announce-bus-port", NULL, NODE, 0, 65535, "0", CLUSTER_ONLY),
+    IGNORED_STRING("cluster-announce-hostname", NULL, NODE, "", CLUSTER_ONLY),
+    IGNORED_STRING("cluster-announce-human-nodename", NULL, NODE, "", CLUSTER_ONLY),
     IGNORED_STRING("cluster-config-file", NULL, FIXED, "nodes.conf", CLUSTER_ONLY),
-    IGNORED_MEMORY("cluster-link-sendbuf-limit", MUTABLE, 0, "0", CLUSTER_ONLY),
-    IGNORED_INT("cluster-migration-barrier", NULL, MUTABLE, 0, INT_MAX, "1", CLUSTER_ONLY),
-    IGNORED_CHOICE("cluster-preferred-endpoint-type", MUTABLE, endpoint_choices, "ip",
-                   CLUSTER_ONLY),
-    IGNORED_BOOL("cluster-replica-no-failover", "cluster-slave-no-failover", MUTABLE, "no",
-                 MAY_LEAD),
-    IGNORED_INT("cluster-replica-validity-factor", "cluster-slave-validity-factor", MUTABLE, 0,
+    IGNORED_MEMORY("cluster-link-sendbuf-limit", NODE, 0, "0", CLUSTER_ONLY),
+    IGNORED_INT("cluster-migration-barrier", NULL, NODE, 0, INT_MAX, "1", CLUSTER_ONLY),
+    IGNORED_CHOICE("cluster-preferred-endpoint-type", NODE, endpoint_choices, "ip", CLUSTER_ONLY),
+    IGNORED_BOOL("cluster-replica-no-failover", "cluster-slave-no-failover", NODE, "no", MAY_LEAD),
+    IGNORED_INT("cluster-replica-validity-factor", "cluster-slave-validity-factor", NODE, 0,
                 INT_MAX, "10", CLUSTER_ONLY),
-    IGNORED_BOOL("cluster-require-full-coverage", NULL, MUTABLE, "yes", CLUSTER_ONLY),
-    IGNORED_BOOL("crash-log-enabled", NULL, MUTABLE, "yes", "no effect: a crash is always logged"),
-    IGNORED_BOOL("crash-memcheck-enabled", NULL, MUTABLE, "yes", SYSTEM),
+    IGNORED_BOOL("cluster-require-full-coverage", NULL, NODE, "yes", CLUSTER_ONLY),
+    IGNORED_BOOL("crash-log-enabled", NULL, NODE, "yes", "no effect: a crash is always logged"),
+    IGNORED_BOOL("crash-memcheck-enabled", NULL, NODE, "yes", SYSTEM),
     IGNORED_STRING("dbfilename", NULL, FIXED, "dump.rdb", NO_RDB),
     IGNORED_BOOL("disable-thp", NULL, FIXED, "yes", OWN_MEMORY),
-    IGNORED_BOOL("dynamic-hz", NULL, MUTABLE, "yes", NO_USE),
+    IGNORED_BOOL("dynamic-hz", NULL, NODE, "yes", NO_USE),
     IGNORED_CHOICE("enable-module-command", FIXED, guarded_choices, "no", MODULES_ONLY),
     IGNORED_CHOICE("enable-protected-configs", FIXED, guarded_choices, "no", NO_USE),
-    IGNORED_STRING("ignore-warnings", NULL, MUTABLE, "", SYSTEM),
+    IGNORED_STRING("ignore-warnings", NULL, NODE, "", SYSTEM),
     IGNORED_BOOL("io-threads-do-reads", NULL, FIXED, "no", IO_THREADS),
-    IGNORED_BOOL("jemalloc-bg-thread", NULL, MUTABLE, "yes", OWN_MEMORY),
-    IGNORED_BOOL("lazyfree-lazy-eviction", NULL, MUTABLE, "yes", ALWAYS_LAZY),
-    IGNORED_BOOL("lazyfree-lazy-expire", NULL, MUTABLE, "yes", ALWAYS_LAZY),
-    IGNORED_BOOL("lazyfree-lazy-server-del", NULL, MUTABLE, "yes", ALWAYS_LAZY),
-    IGNORED_BOOL("lazyfree-lazy-user-del", NULL, MUTABLE, "yes", ALWAYS_LAZY),
-    IGNORED_BOOL("lazyfree-lazy-user-flush", NULL, MUTABLE, "yes", ALWAYS_LAZY),
-    IGNORED_STRING("locale-collate", NULL, MUTABLE, "", NO_USE),
-    IGNORED_STRING("masterauth", "primaryauth", MUTABLE, "", RAFT),
-    IGNORED_STRING("masteruser", "primaryuser", MUTABLE, "", RAFT),
-    IGNORED_AMOUNT("maxmemory-clients", MUTABLE, "0", NOT_EVICTED),
-    IGNORED_INT("maxmemory-eviction-tenacity", NULL, MUTABLE, 0, 100, "10",
+    IGNORED_BOOL("jemalloc-bg-thread", NULL, NODE, "yes", OWN_MEMORY),
+    IGNORED_BOOL("lazyfree-lazy-eviction", NULL, NODE, "yes", ALWAYS_LAZY),
+    IGNORED_BOOL("lazyfree-lazy-expire", NULL, NODE, "yes", ALWAYS_LAZY),
+    IGNORED_BOOL("lazyfree-lazy-server-del", NULL, NODE, "yes", ALWAYS_LAZY),
+    IGNORED_BOOL("lazyfree-lazy-user-del", NULL, NODE, "yes", ALWAYS_LAZY),
+    IGNORED_BOOL("lazyfree-lazy-user-flush", NULL, NODE, "yes", ALWAYS_LAZY),
+    IGNORED_STRING("locale-collate", NULL, NODE, "", NO_USE),
+    IGNORED_STRING("masterauth", "primaryauth", NODE, "", RAFT),
+    IGNORED_STRING("masteruser", "primaryuser", NODE, "", RAFT),
+    IGNORED_AMOUNT("maxmemory-clients", NODE, "0", NOT_EVICTED),
+    IGNORED_INT("maxmemory-eviction-tenacity", NULL, NODE, 0, 100, "10",
                 "no effect: writes wait until enough keys are evicted"),
-    IGNORED_BOOL("no-appendfsync-on-rewrite", NULL, MUTABLE, "no", NO_AOF),
-    IGNORED_CHOICE("oom-score-adj", MUTABLE, oom_choices, "no", SYSTEM),
-    IGNORED_LIST("oom-score-adj-values", MUTABLE, &oom_scores_format, "0 200 800", SYSTEM),
-    IGNORED_STRING("proc-title-template", NULL, MUTABLE, "{title} {listen-addr} {server-mode}",
+    IGNORED_BOOL("no-appendfsync-on-rewrite", NULL, NODE, "no", NO_AOF),
+    IGNORED_CHOICE("oom-score-adj", NODE, oom_choices, "no", SYSTEM),
+    IGNORED_LIST("oom-score-adj-values", NODE, &oom_scores_format, "0 200 800", SYSTEM),
+    IGNORED_STRING("proc-title-template", NULL, NODE, "{title} {listen-addr} {server-mode}",
                    NO_USE),
-    IGNORED_CHOICE("propagation-error-behavior", MUTABLE, propagation_choices, "ignore", RAFT),
-    IGNORED_BOOL("rdb-del-sync-files", NULL, MUTABLE, "no", NO_RDB),
-    IGNORED_BOOL("rdb-save-incremental-fsync", NULL, MUTABLE, "yes", NO_RDB),
+    IGNORED_CHOICE("propagation-error-behavior", NODE, propagation_choices, "ignore", RAFT),
+    IGNORED_BOOL("rdb-del-sync-files", NULL, NODE, "no", NO_RDB),
+    IGNORED_BOOL("rdb-save-incremental-fsync", NULL, NODE, "yes", NO_RDB),
     IGNORED_BOOL("rdbchecksum", NULL, FIXED, "yes", NO_RDB),
-    IGNORED_BOOL("rdbcompression", NULL, MUTABLE, "yes", NO_RDB),
-    IGNORED_MEMORY("repl-backlog-size", MUTABLE, 1, "1048576", RAFT),
-    IGNORED_INT("repl-backlog-ttl", NULL, MUTABLE, 0, INT64_MAX, "3600", RAFT),
-    IGNORED_BOOL("repl-disable-tcp-nodelay", NULL, MUTABLE, "no", RAFT),
-    IGNORED_CHOICE("repl-diskless-load", MUTABLE, diskless_choices, "disabled", RAFT),
-    IGNORED_BOOL("repl-diskless-sync", NULL, MUTABLE, "yes", RAFT),
-    IGNORED_INT("repl-diskless-sync-delay", NULL, MUTABLE, 0, INT_MAX, "5", RAFT),
-    IGNORED_INT("repl-diskless-sync-max-replicas", NULL, MUTABLE, 0, INT_MAX, "0", RAFT),
-    IGNORED_INT("repl-ping-replica-period", "repl-ping-slave-period", MUTABLE, 1, INT_MAX, "10",
-                RAFT),
-    IGNORED_INT("repl-timeout", NULL, MUTABLE, 1, INT_MAX, "60", RAFT),
-    IGNORED_STRING("replica-announce-ip", "slave-announce-ip", MUTABLE, "", RAFT),
-    IGNORED_INT("replica-announce-port", "slave-announce-port", MUTABLE, 0, 65535, "0", RAFT),
-    IGNORED_BOOL("replica-announced", NULL, MUTABLE, "yes", RAFT),
-    IGNORED_BOOL("replica-ignore-disk-write-errors", NULL, MUTABLE, "no", RAFT),
-    IGNORED_BOOL("replica-ignore-maxmemory", "slave-ignore-maxmemory", MUTABLE, "yes", RAFT),
-    IGNORED_BOOL("replica-lazy-flush", "slave-lazy-flush", MUTABLE, "no", RAFT),
-    IGNORED_INT("replica-priority", "slave-priority", MUTABLE, 0, INT_MAX, "100", MAY_LEAD),
-    IGNORED_BOOL("replica-read-only", "slave-read-only", MUTABLE, "yes", RAFT),
-    IGNORED_BOOL("replica-serve-stale-data", "slave-serve-stale-data", MUTABLE, "yes",
+    IGNORED_BOOL("rdbcompression", NULL, NODE, "yes", NO_RDB),
+    IGNORED_MEMORY("repl-backlog-size", NODE, 1, "1048576", RAFT),
+    IGNORED_INT("repl-backlog-ttl", NULL, NODE, 0, INT64_MAX, "3600", RAFT),
+    IGNORED_BOOL("repl-disable-tcp-nodelay", NULL, NODE, "no", RAFT),
+    IGNORED_CHOICE("repl-diskless-load", NODE, diskless_choices, "disabled", RAFT),
+    IGNORED_BOOL("repl-diskless-sync", NULL, NODE, "yes", RAFT),
+    IGNORED_INT("repl-diskless-sync-delay", NULL, NODE, 0, INT_MAX, "5", RAFT),
+    IGNORED_INT("repl-diskless-sync-max-replicas", NULL, NODE, 0, INT_MAX, "0", RAFT),
+    IGNORED_INT("repl-ping-replica-period", "repl-ping-slave-period", NODE, 1, INT_MAX, "10", RAFT),
+    IGNORED_INT("repl-timeout", NULL, NODE, 1, INT_MAX, "60", RAFT),
+    IGNORED_STRING("replica-announce-ip", "slave-announce-ip", NODE, "", RAFT),
+    IGNORED_INT("replica-announce-port", "slave-announce-port", NODE, 0, 65535, "0", RAFT),
+    IGNORED_BOOL("replica-announced", NULL, NODE, "yes", RAFT),
+    IGNORED_BOOL("replica-ignore-disk-write-errors", NULL, NODE, "no", RAFT),
+    IGNORED_BOOL("replica-ignore-maxmemory", "slave-ignore-maxmemory", NODE, "yes", RAFT),
+    IGNORED_BOOL("replica-lazy-flush", "slave-lazy-flush", NODE, "no", RAFT),
+    IGNORED_INT("replica-priority", "slave-priority", NODE, 0, INT_MAX, "100", MAY_LEAD),
+    IGNORED_BOOL("replica-read-only", "slave-read-only", NODE, "yes", RAFT),
+    IGNORED_BOOL("replica-serve-stale-data", "slave-serve-stale-data", NODE, "yes",
                  "no effect: use replica-read and replica-staleness-max"),
-    IGNORED_CHOICE("sanitize-dump-payload", MUTABLE, sanitize_choices, "no", NO_RDB),
-    IGNORED_LIST("save", MUTABLE, &save_format, "", NO_RDB),
+    IGNORED_CHOICE("sanitize-dump-payload", NODE, sanitize_choices, "no", NO_RDB),
+    IGNORED_LIST("save", NODE, &save_format, "", NO_RDB),
     IGNORED_STRING("server-cpulist", "server_cpulist", FIXED, "", ONE_LOOP),
     IGNORED_BOOL("set-proc-title", NULL, FIXED, "yes", NO_USE),
-    IGNORED_LIST("shutdown-on-sigint", MUTABLE, &shutdown_format, "default", OWN_SHUTDOWN),
-    IGNORED_LIST("shutdown-on-sigterm", MUTABLE, &shutdown_format, "default", OWN_SHUTDOWN),
-    IGNORED_INT("shutdown-timeout", NULL, MUTABLE, 0, INT_MAX, "10", OWN_SHUTDOWN),
+    IGNORED_LIST("shutdown-on-sigint", NODE, &shutdown_format, "default", OWN_SHUTDOWN),
+    IGNORED_LIST("shutdown-on-sigterm", NODE, &shutdown_format, "default", OWN_SHUTDOWN),
+    IGNORED_INT("shutdown-timeout", NULL, NODE, 0, INT_MAX, "10", OWN_SHUTDOWN),
     IGNORED_INT("socket-mark-id", NULL, FIXED, 0, UINT32_MAX, "0",
                 "no effect: no socket is marked, so firewall rules for this mark do not apply"),
-    IGNORED_BOOL("stop-writes-on-bgsave-error", NULL, MUTABLE, "yes", NO_RDB),
-    IGNORED_STRING("tls-client-cert-file", NULL, MUTABLE, "", TLS_DIALLER),
-    IGNORED_STRING("tls-client-key-file", NULL, MUTABLE, "", TLS_DIALLER),
-    IGNORED_STRING("tls-client-key-file-pass", NULL, MUTABLE, "", TLS_DIALLER),
+    IGNORED_BOOL("stop-writes-on-bgsave-error", NULL, NODE, "yes", NO_RDB),
+    IGNORED_STRING("tls-client-cert-file", NULL, NODE, "", TLS_DIALLER),
+    IGNORED_STRING("tls-client-key-file", NULL, NODE, "", TLS_DIALLER),
+    IGNORED_STRING("tls-client-key-file-pass", NULL, NODE, "", TLS_DIALLER),
 
     /* Directives of Valkey 8. */
-    IGNORED_STRING("availability-zone", NULL, MUTABLE, "", NO_USE),
-    IGNORED_INT("cluster-blacklist-ttl", NULL, MUTABLE, 0, UINT32_MAX, "60", CLUSTER_ONLY),
-    IGNORED_STRING("cluster-announce-client-ipv4", NULL, MUTABLE, "", CLUSTER_ONLY),
-    IGNORED_STRING("cluster-announce-client-ipv6", NULL, MUTABLE, "", CLUSTER_ONLY),
-    IGNORED_BOOL("cluster-slot-stats-enabled", NULL, MUTABLE, "no", CLUSTER_ONLY),
-    IGNORED_BOOL("dual-channel-replication-enabled", NULL, MUTABLE, "no", RAFT),
-    IGNORED_INT("events-per-io-thread", NULL, MUTABLE, 0, INT_MAX, "2", ONE_LOOP),
-    IGNORED_BOOL("extended-redis-compatibility", NULL, MUTABLE, "no", NO_USE),
-    IGNORED_INT("max-new-connections-per-cycle", NULL, MUTABLE, 1, 1000, "10", ONE_LOOP),
-    IGNORED_INT("max-new-tls-connections-per-cycle", NULL, MUTABLE, 1, 1000, "1", ONE_LOOP),
-    IGNORED_INT("prefetch-batch-max-size", NULL, MUTABLE, 0, 128, "16", ONE_LOOP),
+    IGNORED_STRING("availability-zone", NULL, NODE, "", NO_USE),
+    IGNORED_INT("cluster-blacklist-ttl", NULL, NODE, 0, UINT32_MAX, "60", CLUSTER_ONLY),
+    IGNORED_STRING("cluster-announce-client-ipv4", NULL, NODE, "", CLUSTER_ONLY),
+    IGNORED_STRING("cluster-announce-client-ipv6", NULL, NODE, "", CLUSTER_ONLY),
+    IGNORED_BOOL("cluster-slot-stats-enabled", NULL, NODE, "no", CLUSTER_ONLY),
+    IGNORED_BOOL("dual-channel-replication-enabled", NULL, NODE, "no", RAFT),
+    IGNORED_INT("events-per-io-thread", NULL, NODE, 0, INT_MAX, "2", ONE_LOOP),
+    IGNORED_BOOL("extended-redis-compatibility", NULL, NODE, "no", NO_USE),
+    IGNORED_INT("max-new-connections-per-cycle", NULL, NODE, 1, 1000, "10", ONE_LOOP),
+    IGNORED_INT("max-new-tls-connections-per-cycle", NULL, NODE, 1, 1000, "1", ONE_LOOP),
+    IGNORED_INT("prefetch-batch-max-size", NULL, NODE, 0, 128, "16", ONE_LOOP),
 };
 
 _Static_assert(__COUNTER__ - IGNORED_FROM <= CONFIG_IGNORED_MAX, "config.ignored is too short");

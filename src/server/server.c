@@ -5,6 +5,7 @@
 #include "exec/records/owner.h"
 #include "net/listener.h"
 #include "server/request/command_stats.h"
+#include "server/request/settings.h"
 #include "server/resp/accept.h"
 #include "server/resp/requests.h"
 #include "server/request/run.h"
@@ -30,6 +31,25 @@ static void init_lists(struct server *server)
     list_init(&server->handshakes.ready_to_continue);
 }
 
+static void apply_settings(void *server)
+{
+    server_apply_changed_config(server);
+}
+
+static void connect_records(struct server *server, struct rpc *rpc)
+{
+    struct record_owner *owner = exec_record_owner(server->exec);
+    record_confirmation_connect(record_owner_confirmation(owner), rpc);
+    pause_init(&server->pause, server->exec, &server->waits);
+    server->settings =
+        settings_new(&(struct settings_options){.config = server->config,
+                                                .log = server->log,
+                                                .owner = owner,
+                                                .records = exec_records(server->exec),
+                                                .changed = apply_settings,
+                                                .context = server});
+}
+
 struct server *server_new(const struct server_options *options)
 {
     struct server *server = mem_zero(sizeof(*server));
@@ -52,8 +72,7 @@ struct server *server_new(const struct server_options *options)
     slowlog_init(&server->large_replies);
     pubsub_init(server, options->rpc, options->seed);
     script_kills_init(server, options->rpc);
-    record_confirmation_connect(record_owner_confirmation(exec_record_owner(server->exec)),
-                                options->rpc);
+    connect_records(server, options->rpc);
     users_init(server);
     proxies_init(server);
     list_init(&server->monitors);
@@ -91,6 +110,7 @@ void server_free(struct server *server)
     pubsub_fini(server);
     tracking_fini(server);
     users_fini(server);
+    settings_free(server->settings);
     hash_index_fini(&server->clients_by_id);
     stats_fini(&server->stats);
     slowlog_fini(&server->slowlog);
@@ -103,6 +123,13 @@ void server_free(struct server *server)
 void server_apply_config(struct server *server)
 {
     users_apply_requirepass(server);
+}
+
+void server_apply_changed_config(struct server *server)
+{
+    server_apply_config(server);
+    if (server->config_fn != NULL)
+        server->config_fn(server->config_ctx);
 }
 
 bool server_load_users(struct server *server, struct buf *error)
@@ -272,6 +299,9 @@ void server_execute(struct server *server, struct turn_time now)
     (void)stopwatch_lap_us(&server->stopwatch); /* the first command starts now */
     exec_apply_records(server->exec);
     stale_users_update(server);
+    pause_update(&server->pause, now, server->stale_users.are_stale);
+    if (settings_are_local(server->settings) && !exec_is_single_node(server->exec))
+        settings_share(server->settings, now.boot_us);
     handshakes_close_overdue(server);
     server_run_maintenance(server);
     proxies_end_dropped(server);
@@ -353,8 +383,8 @@ static bool needs_maintenance(const struct server *server)
 {
     bool may_time_out = server->config->timeout > 0 && !list_is_empty(&server->connections.idle);
     return !list_is_empty(&server->connections.active) ||
-           !list_is_empty(&server->connections.over_soft) || server_is_paused(server) ||
-           may_time_out || server->handshakes.count > 0;
+           !list_is_empty(&server->connections.over_soft) || may_time_out ||
+           server->handshakes.count > 0;
 }
 
 int64_t server_max_sleep_us(const struct server *server)
@@ -364,6 +394,8 @@ int64_t server_max_sleep_us(const struct server *server)
         !list_is_empty(&server->proxies.front_end.runnable) || server->needs_turn)
         return 0;
     uint64_t due_us = server->waits.deadline_us;
+    if (pause_is_active(&server->pause) && server->pause.until_us < due_us)
+        due_us = server->pause.until_us;
     if (needs_maintenance(server) && server->connections.next_maintenance_us < due_us)
         due_us = server->connections.next_maintenance_us;
     if (due_us == UINT64_MAX)

@@ -6,6 +6,7 @@
 #include "codec/resp_parser.h"
 #include "net/listener.h"
 #include "net/tls.h"
+#include "server/request/pause.h"
 #include "server/resp/connection.h"
 #include "server/session/session.h"
 #include "server/request/forwarding.h"
@@ -32,12 +33,6 @@ enum {
     SWEEP_EVERY_US = 100 * 1000,
     IDLE_AFTER_US = 2 * 1000 * 1000, /* an idle client's buffers are freed after this time */
     SWEEP_CLIENTS_MAX = 500,         /* maximum clients per list that are handled every 100 ms */
-};
-
-/* The state of CLIENT PAUSE (server/request/pause.h). */
-struct pause {
-    uint64_t until_us; /* end of the pause in microseconds since boot; 0: not paused */
-    bool is_all;       /* true: all requests wait; false: only writes */
 };
 
 struct server {
@@ -74,6 +69,7 @@ struct server {
     bool needs_turn; /* the loop must not sleep */
 
     struct pause pause;
+    struct settings *settings;
     struct stats stats;
     struct slowlog slowlog;
     struct slowlog large_requests, large_replies; /* for COMMANDLOG */
@@ -98,7 +94,7 @@ struct server {
 /* Adds what the I/O threads have read and written to the statistics. */
 void server_collect_io_counters(struct server *server);
 
-/* Ends CLIENT PAUSE if its time has passed. Every 100 ms, also frees the buffers of idle clients
+/* Every 100 ms, frees the buffers of idle clients
  * and closes clients that have timed out (sweep.c). */
 void server_run_maintenance(struct server *server);
 
@@ -108,6 +104,8 @@ void server_note_completed_request(struct server *server, bool is_gated);
 /* Applies the settings that server/ copies from the configuration: the size limit of arguments, and
  * requirepass. Called at the start and after each CONFIG SET. */
 void server_apply_config(struct server *server);
+/* The same, and reports the change to the owner of the server. */
+void server_apply_changed_config(struct server *server);
 
 void server_stop_listening(struct server *server); /* closes the listening sockets, if any */
 
@@ -119,8 +117,3 @@ bool server_stop_withholds_reply(const struct session *session, struct bytes rep
 /* Closes the listening sockets and opens those of the current configuration. On failure returns
  * false with the reason in *error, and no socket is open. */
 MUST_USE bool server_reopen_listeners(struct server *server, const char **error);
-
-static inline bool server_is_paused(const struct server *server)
-{
-    return server->pause.until_us != 0;
-}

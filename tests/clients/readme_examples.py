@@ -154,16 +154,6 @@ def several_shards_refuse_the_default_pipeline_of_redis_py(_):
 
 
 @test
-def settings_and_pauses_belong_to_one_node(_):
-    with Nodes(3, cluster_enabled="no") as nodes:
-        leader = nodes.leader()
-        with nodes[leader].client() as there, nodes[leader % 3 + 1].client() as here:
-            asks(here, ("CONFIG SET hash-max-listpack-entries 0", "OK"), ("HSET h f v", 1),
-                 ("OBJECT ENCODING h", b"listpack"), ("CLIENT PAUSE 600000 WRITE", "OK"))
-            ask(there, "SET k v", "OK")
-
-
-@test
 def a_follower_loads_a_value_again_after_each_write(_):
     with Nodes(3, cluster_enabled="no") as nodes:
         follower = nodes[nodes.leader() % 3 + 1]

@@ -28,12 +28,14 @@ def lose_leadership(cluster, leader):
 
 @test(only="quoin")
 def input_after_a_protocol_error_is_not_read_while_earlier_replies_are_missing(_):
-    """After CONFIG SET, the refused request could be parsed."""
-    with Cluster(3, io_threads=2, proto_max_bulk_len="1mb", busy_reply_threshold=0) as cluster:
-        follower = cluster.followers(cluster.wait_for_leader())[0]
+    """After CONFIG SET, the refused request could be parsed. The script blocks shard 1, because
+    CONFIG SET needs shard 0."""
+    with Cluster(3, shards=2, io_threads=2, proto_max_bulk_len="1mb",
+                 busy_reply_threshold=0) as cluster:
+        follower = cluster.followers(cluster.wait_for_leader(shard=1))[0]
         client, admin = (cluster.client(follower, timeout=PATIENCE) for _ in range(2))
         large = encode("SET", "large", "x" * ((1 << 20) + 1))
-        client.send_raw(encode("EVAL", "while true do end", 1, "k") + large[:100])
+        client.send_raw(encode("EVAL", "while true do end", 1, "a") + large[:100])
         wait_for(lambda: b"cmd=eval" in admin("CLIENT", "LIST"), what="the script")
         same(admin("CONFIG", "SET", "proto-max-bulk-len", "2mb"), b"OK")
         client.socket.settimeout(1)

@@ -228,6 +228,22 @@ def scripts_are_stored_for_a_user_with_few_rights(_):
 
 
 @test(only="quoin")
+def a_script_is_killed_through_any_node(_):
+    with Nodes(3, cluster_enabled="no", busy_reply_threshold=50) as nodes:
+        home, other = followers(nodes)
+        with nodes[home].client() as busy, nodes[other].client() as killer:
+            ask(killer, ["FUNCTION", "LOAD", "#!lua name=l\n"
+                         "redis.register_function('f', function() while true do end end)"], b"l")
+            for request, kill in ((["EVAL", "while true do end", 1, "k"], "SCRIPT KILL"),
+                                  (["FCALL", "f", 1, "k"], "FUNCTION KILL")):
+                busy.send(*request)
+                wait_for(lambda: isinstance(killer("GET", "k"), Error), what="BUSY")
+                ask(killer, kill, "OK")
+                assert b"Script killed" in busy.read()
+                ask(killer, kill, E("NOTBUSY No scripts in execution right now."))
+
+
+@test(only="quoin")
 def a_frozen_node_delays_only_the_first_command_for_scripts(_):
     with Nodes(3) as nodes:
         follower, frozen = followers(nodes)

@@ -124,14 +124,12 @@ void client_admin_pause(struct call *c)
     if (!call_parse_timeout_ms(c, 2, &timeout_ms))
         return;
     uint64_t wait_us = timeout_ms > INT64_MAX / 2000 ? INT64_MAX / 2 : (uint64_t)timeout_ms * 1000;
-    pause_begin(server, server->now.boot_us + wait_us, is_all);
-    reply_ok(&c->reply);
+    pause_execute_begin(&server->pause, c, server->now.boot_us, wait_us, is_all);
 }
 
 void client_admin_unpause(struct call *c)
 {
-    pause_end(c->session->server);
-    reply_ok(&c->reply);
+    pause_execute_end(&c->session->server->pause, c);
 }
 
 static bool unblock_client(struct server *server, int64_t id, const char *error)

@@ -1,13 +1,16 @@
 /* CONFIG GET, SET, REWRITE and RESETSTAT. config/ checks and stores the values. Most directives
  * need nothing else, because the program reads their value at each use. For the others, this file
  * applies the new value: it opens listening sockets, and changes keepalive on existing
- * connections. */
+ * connections. The directives of the whole cluster become records (server/request/settings.h). */
 #include "server/commands/config_commands.h"
 
+#include "base/mem.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "metrics/metrics.h"
+#include "server/request/record_wait.h"
+#include "server/request/settings.h"
 #include "server/state.h"
 #include "server/resp/tls_settings.h"
 
@@ -28,11 +31,18 @@ static void config_get_matching(struct call *c)
     buf_free(&value);
 }
 
-/* Returns the position of this directive in the arguments of CONFIG SET, or -1 if it is missing. */
-static int find_directive(const struct call *c, const char *name)
+/* The directives that CONFIG SET changes on this node. Names and values alternate in `pairs`. */
+struct change {
+    struct server *server;
+    const struct bytes *pairs;
+    size_t count;
+};
+
+/* Returns the position of this directive in the pairs, or -1 if it is missing. */
+static int find_directive(const struct change *change, const char *name)
 {
-    for (int i = 2; i < c->argc; i += 2) {
-        if (call_is_word(c, i, name))
+    for (int i = 0; i < 2 * (int)change->count; i += 2) {
+        if (bytes_is_word(change->pairs[i], name))
             return i;
     }
     return -1;
@@ -46,12 +56,12 @@ static void write_config_set_error(struct buf *error, const char *name, const ch
 }
 
 /* Returns the position of the first directive for TLS, or -1 if there is none. */
-static int find_tls_directive(const struct call *c)
+static int find_tls_directive(const struct change *change)
 {
     struct bytes prefix = BYTES_LITERAL("tls-");
-    for (int i = 2; i < c->argc; i += 2) {
-        if (c->argv[i].size > prefix.size &&
-            bytes_equal_nocase(bytes_of(c->argv[i].data, prefix.size), prefix))
+    for (int i = 0; i < 2 * (int)change->count; i += 2) {
+        if (change->pairs[i].size > prefix.size &&
+            bytes_equal_nocase(bytes_of(change->pairs[i].data, prefix.size), prefix))
             return i;
     }
     return -1;
@@ -60,12 +70,12 @@ static int find_tls_directive(const struct call *c)
 /* Returns whether CONFIG SET may change the port; if not, *error has the reason. In a cluster, the
  * other nodes and redirected clients use the port that is in the Raft log, which CONFIG SET cannot
  * change. With port 0, the log has the number of tls-port. */
-static bool may_set_port(const struct call *c, struct buf *error)
+static bool may_set_port(const struct change *change, struct buf *error)
 {
-    const struct config *config = c->session->server->config;
+    const struct config *config = change->server->config;
     const char *name =
-        config->port == 0 && find_directive(c, "tls-port") >= 0 ? "tls-port" : "port";
-    if (config->cluster_secret[0] == '\0' || find_directive(c, name) < 0)
+        config->port == 0 && find_directive(change, "tls-port") >= 0 ? "tls-port" : "port";
+    if (config->cluster_secret[0] == '\0' || find_directive(change, name) < 0)
         return true;
     write_config_set_error(
         error, name,
@@ -77,9 +87,9 @@ static bool may_set_port(const struct call *c, struct buf *error)
 /* Returns whether CONFIG SET may change requirepass; if not, *error has the reason. The passwords
  * of a user that ACL SETUSER has changed are not in the configuration. After a restart, the old
  * passwords would be valid again. */
-static bool may_set_password(const struct call *c, struct buf *error)
+static bool may_set_password(const struct change *change, struct buf *error)
 {
-    if (find_directive(c, "requirepass") < 0 || !users_is_standard_user_stored(c->session->server))
+    if (find_directive(change, "requirepass") < 0 || !users_is_standard_user_stored(change->server))
         return true;
     write_config_set_error(
         error, "requirepass",
@@ -90,27 +100,27 @@ static bool may_set_password(const struct call *c, struct buf *error)
 
 /* Loads the certificates and the other settings of TLS, also if the names of the files are the same
  * as before. */
-static bool load_certificates(const struct call *c, struct buf *error)
+static bool load_certificates(const struct change *change, struct buf *error)
 {
-    int at = find_tls_directive(c);
+    int at = find_tls_directive(change);
     struct buf why = {0};
-    bool is_loaded = at < 0 || tls_settings_load(c->session->server, &why);
+    bool is_loaded = at < 0 || tls_settings_load(change->server, &why);
     if (!is_loaded)
         buf_printf(error, SET_FAILED "Unable to update TLS configuration: %.*s",
-                   (int)c->argv[at].size, (const char *)c->argv[at].data, (int)why.size,
+                   (int)change->pairs[at].size, (const char *)change->pairs[at].data, (int)why.size,
                    (const char *)why.data);
     buf_free(&why);
     return is_loaded;
 }
 
 /* Listens on the new ports or addresses. Existing connections are kept. */
-static bool reopen_listeners(const struct call *c, struct buf *error)
+static bool reopen_listeners(const struct change *change, struct buf *error)
 {
     static const char *const names[] = {"port", "tls-port", "bind"};
-    struct server *server = c->session->server;
+    struct server *server = change->server;
     const char *why, *name = NULL;
     for (size_t i = 0; i < COUNT_OF(names) && name == NULL; i++)
-        name = find_directive(c, names[i]) >= 0 ? names[i] : NULL;
+        name = find_directive(change, names[i]) >= 0 ? names[i] : NULL;
     if (server->loop == NULL || name == NULL || server_reopen_listeners(server, &why))
         return true;
     log_write(server->log, LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
@@ -122,11 +132,11 @@ static bool reopen_listeners(const struct call *c, struct buf *error)
 }
 
 /* Restores the configuration after new values could not be applied. */
-static void restore_config(const struct call *c, const struct config *before)
+static void restore_config(const struct change *change, const struct config *before)
 {
-    struct server *server = c->session->server;
+    struct server *server = change->server;
     const char *why;
-    config_copy_directives(server->config, before, c->argv + 2, (size_t)(c->argc - 2) / 2);
+    config_copy_directives(server->config, before, change->pairs, change->count);
     if (server->is_listening || server->loop == NULL)
         return;
     struct buf error = {0};
@@ -140,19 +150,18 @@ static void restore_config(const struct call *c, const struct config *before)
                   why);
 }
 
-static bool set_directives(struct call *c, struct buf *error)
+static bool set_directives(const struct change *change, struct buf *error)
 {
-    ASSERT(c->argc % 2 == 0);
-    struct config *config = c->session->server->config;
-    const struct bytes *pairs = c->argv + 2;
-    size_t count = (size_t)(c->argc - 2) / 2;
+    struct config *config = change->server->config;
+    const struct bytes *pairs = change->pairs;
+    size_t count = change->count;
     struct config before;
     config_init(&before);
     config_copy_directives(&before, config, pairs, count);
-    bool is_set = may_set_port(c, error) && may_set_password(c, error) &&
+    bool is_set = may_set_port(change, error) && may_set_password(change, error) &&
                   config_set(config, pairs, count, error) == CONFIG_OK;
-    if (is_set && !(load_certificates(c, error) && reopen_listeners(c, error))) {
-        restore_config(c, &before);
+    if (is_set && !(load_certificates(change, error) && reopen_listeners(change, error))) {
+        restore_config(change, &before);
         is_set = false;
     }
     config_fini(&before);
@@ -161,11 +170,11 @@ static bool set_directives(struct call *c, struct buf *error)
 
 /* Logs a line for each directive in the arguments that has no effect in Quoin, unless it was
  * already logged. */
-static void log_ignored_directives(const struct call *c)
+static void log_ignored_directives(const struct change *change)
 {
-    struct server *server = c->session->server;
+    struct server *server = change->server;
     struct buf notes = {0};
-    config_append_ignored_notes(server->config, c->argv + 2, (size_t)(c->argc - 2) / 2, &notes);
+    config_append_ignored_notes(server->config, change->pairs, change->count, &notes);
     for (struct bytes rest = buf_bytes(&notes); rest.size > 0;) {
         const uint8_t *end = memchr(rest.data, '\n', rest.size);
         ASSERT(end != NULL);
@@ -177,24 +186,58 @@ static void log_ignored_directives(const struct call *c)
     buf_free(&notes);
 }
 
+/* Changes all directives or none. */
+static bool change_this_node(const struct change *change, struct buf *error)
+{
+    struct server *server = change->server;
+    int64_t keepalive = server->config->tcp_keepalive;
+    if (!set_directives(change, error))
+        return false;
+    log_ignored_directives(change);
+    settings_note_local_change(server->settings, change->pairs, change->count);
+    server_apply_changed_config(server);
+    if (server->config->tcp_keepalive != keepalive)
+        connections_apply_keepalive(&server->connections);
+    return true;
+}
+
+/* The directives of this node are changed first, because their certificates and ports can only be
+ * checked by using them. The records cannot be refused for their values any more. */
+static void change_cluster(struct call *c, const struct change *all, struct buf *error)
+{
+    struct server *server = all->server;
+    if (config_check(server->config, all->pairs, all->count, error) != CONFIG_OK ||
+        !record_wait_may_change_cluster(c, "CONFIG SET of a directive of the whole cluster"))
+        return;
+    struct bytes *pairs = mem_alloc(2 * all->count * sizeof(*pairs));
+    struct change own = {server, pairs, 0};
+    for (size_t i = 0; i < all->count; i++) {
+        if (!config_is_of_cluster(all->pairs[2 * i]))
+            memcpy(&pairs[2 * own.count++], &all->pairs[2 * i], 2 * sizeof(*pairs));
+    }
+    bool is_changed = own.count == 0 || change_this_node(&own, error);
+    mem_free(pairs);
+    struct write_wait_options options = {
+        .note = own.count == 0 ? NULL : ". But the directives of this node were set"};
+    if (is_changed)
+        record_wait_for_write(c, settings_submit(server->settings, all->pairs, all->count),
+                              options);
+}
+
 static void config_set_pairs(struct call *c)
 {
     struct server *server = c->session->server;
-    int64_t keepalive = server->config->tcp_keepalive;
+    struct change all = {server, c->argv + 2, (size_t)(c->argc - 2) / 2};
     struct buf error = {0};
-    if (c->argc % 2 != 0) {
+    if (c->argc % 2 != 0)
         call_error_syntax(c);
-    } else if (!set_directives(c, &error)) {
-        call_error(c, "%.*s", (int)error.size, (const char *)error.data);
-    } else {
-        log_ignored_directives(c);
-        server_apply_config(server);
-        if (server->config->tcp_keepalive != keepalive)
-            connections_apply_keepalive(&server->connections);
-        if (server->config_fn != NULL)
-            server->config_fn(server->config_ctx);
+    else if (settings_need_records(server->settings, all.pairs, all.count,
+                                   exec_is_single_node(server->exec)))
+        change_cluster(c, &all, &error);
+    else if (change_this_node(&all, &error))
         reply_ok(&c->reply);
-    }
+    if (error.size > 0)
+        call_error(c, "%.*s", (int)error.size, (const char *)error.data);
     buf_free(&error);
 }
 

@@ -2,26 +2,25 @@
  * data. */
 #include "server/request/pause.h"
 
-#include "server/state.h"
+#include "server/request/record_wait.h"
+#include "server/session/session.h"
 #include "server/commands/transaction_commands.h"
 
-static bool may_change_data(const struct server *server, const struct command *command,
+static bool may_change_data(struct exec *exec, const struct command *command,
                             const struct bytes *argv)
 {
     if ((command->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) == 0)
         return false;
-    return (command->runs & RUN_SCRIPT) == 0 ||
-           !exec_script_is_readonly(server->exec, command, argv);
+    return (command->runs & RUN_SCRIPT) == 0 || !exec_script_is_readonly(exec, command, argv);
 }
 
-static bool transaction_may_change_data(const struct server *server,
-                                        struct transaction *transaction)
+static bool transaction_may_change_data(struct exec *exec, struct transaction *transaction)
 {
     if ((transaction->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) == 0)
         return false;
     const struct queued *queue = transaction_finish_queue(transaction);
     for (int i = 0; i < transaction->count; i++) {
-        if (may_change_data(server, queue[i].command, queue[i].argv))
+        if (may_change_data(exec, queue[i].command, queue[i].argv))
             return true;
     }
     return false;
@@ -29,34 +28,126 @@ static bool transaction_may_change_data(const struct server *server,
 
 static const struct wait_kind paused = {.is_blocked = wait_is_always_blocked};
 
-bool pause_delay_if_needed(struct session *session, const struct command *command)
+bool pause_delay_if_needed(const struct pause *pause, struct session *session,
+                           const struct command *command)
 {
-    struct server *server = session->server;
-    ASSERT(server_is_paused(server) && session->request_state == REQUEST_READY);
+    ASSERT(pause_is_active(pause) && session->request_state == REQUEST_READY);
     bool runs_transaction = (command->runs & RUN_QUEUE) != 0 && transaction_can_run(session);
     const struct request *request = &session->request;
     if ((command->runs & RUN_INTERNAL) != 0)
         return false;
-    if (!server->pause.is_all && request->token == NULL &&
-        !may_change_data(server, command, request->argv) &&
-        !(runs_transaction && transaction_may_change_data(server, session->transaction)))
+    if (!pause->is_all && request->token == NULL &&
+        !may_change_data(pause->exec, command, request->argv) &&
+        !(runs_transaction && transaction_may_change_data(pause->exec, session->transaction)))
         return false;
     session_delay(session, &paused, WAIT_NO_DEADLINE);
     return true;
 }
 
-void pause_begin(struct server *server, uint64_t until_us, bool is_all)
+/* ---- beginning and end ---- */
+
+static void keep_keys(struct pause *pause, bool is_on)
 {
-    ASSERT(until_us >= server->now.boot_us);
-    if (until_us > server->pause.until_us)
-        server->pause.until_us = until_us;
-    server->pause.is_all |= is_all;
-    exec_keep_expired_keys(server->exec, true);
+    if (pause->keeps_keys != is_on) /* Helper threads read the value, so it is written rarely. */
+        exec_keep_expired_keys(pause->exec, is_on);
+    pause->keeps_keys = is_on;
 }
 
-void pause_end(struct server *server)
+static void end_pause(struct pause *pause)
 {
-    server->pause = (struct pause){0};
-    exec_keep_expired_keys(server->exec, false);
-    waits_end_all(&server->waits, &paused);
+    pause->until_us = 0;
+    pause->is_all = pause->is_of_cluster = false;
+    waits_end_all(pause->waits, &paused);
+}
+
+static void apply_record(void *context, const struct record *record)
+{
+    struct pause *pause = context;
+    pause->record = pause_record_parse(buf_bytes(&record->data));
+    pause->has_new_record = true;
+}
+
+void pause_init(struct pause *pause, struct exec *exec, struct waits *waits)
+{
+    *pause = (struct pause){.exec = exec, .waits = waits};
+    record_owner_set_handler(exec_record_owner(exec), RECORD_PAUSE,
+                             (struct record_handler){.apply = apply_record, .context = pause});
+}
+
+/* A clock that is slow does not make the pause longer than its duration. The mode ALL also delays
+ * CLIENT UNPAUSE. So a node that was started later delays only writes: otherwise not even a restart
+ * could end a pause that is far too long. The delayed requests are checked again. */
+static void use_record(struct pause *pause, struct turn_time now)
+{
+    const struct pause_record *record = &pause->record;
+    uint64_t age_us = now.wall_us > record->written_us ? now.wall_us - record->written_us : 0;
+    uint64_t duration_us = record->until_us - record->written_us;
+    pause->has_new_record = false;
+    end_pause(pause);
+    if (age_us >= duration_us)
+        return;
+    pause->until_us = now.boot_us + duration_us - age_us;
+    pause->is_all = record->is_all && age_us <= now.boot_us - pause->started_us;
+    pause->is_of_cluster = true;
+}
+
+void pause_update(struct pause *pause, struct turn_time now, bool are_records_stale)
+{
+    if (pause->started_us == 0)
+        pause->started_us = now.boot_us;
+    if (pause->has_new_record)
+        use_record(pause, now);
+    if (pause_is_active(pause) && now.boot_us >= pause->until_us)
+        end_pause(pause);
+    keep_keys(pause, pause_is_active(pause) || are_records_stale);
+}
+
+/* ---- the commands ---- */
+
+/* The other members may have been removed during a pause. */
+static bool needs_record(const struct pause *pause)
+{
+    return pause->is_of_cluster || !exec_is_single_node(pause->exec);
+}
+
+/* Frees the argument. */
+static void write_record(const struct pause *pause, struct call *c, const char *command,
+                         struct buf *argument)
+{
+    struct record_writer *writer = record_owner_writer(exec_record_owner(pause->exec));
+    if (record_wait_may_change_cluster(c, command))
+        record_wait_for_write(c,
+                              record_writer_submit(writer, RECORD_CHANGE_PAUSE, bytes_of(NULL, 0),
+                                                   buf_bytes(argument)),
+                              (struct write_wait_options){0});
+    buf_free(argument);
+}
+
+void pause_execute_begin(struct pause *pause, struct call *c, uint64_t now_us, uint64_t duration_us,
+                         bool is_all)
+{
+    if (needs_record(pause)) {
+        struct buf argument = {0};
+        record_change_append_pause(&argument, duration_us, is_all, false);
+        write_record(pause, c, "CLIENT PAUSE in a cluster", &argument);
+        return;
+    }
+    if (now_us + duration_us > pause->until_us)
+        pause->until_us = now_us + duration_us;
+    pause->is_all |= is_all;
+    keep_keys(pause, true);
+    reply_ok(&c->reply);
+}
+
+void pause_execute_end(struct pause *pause, struct call *c)
+{
+    if (needs_record(pause)) {
+        struct buf argument = {0};
+        record_change_append_pause(&argument, 0, false, true);
+        write_record(pause, c, "CLIENT UNPAUSE in a cluster", &argument);
+        return;
+    }
+    end_pause(pause);
+    keep_keys(pause, false);
+    reply_ok(&c->reply);
 }

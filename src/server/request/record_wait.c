@@ -74,6 +74,18 @@ struct write_wait {
     struct write_wait_options options;
 };
 
+bool record_wait_may_change_cluster(struct call *c, const char *what)
+{
+    bool is_stale = c->session->server->stale_users.are_stale;
+    if (c->in_transaction)
+        call_error(c, "ERR %s is not allowed inside MULTI, because it waits for all nodes", what);
+    else if (is_stale)
+        call_error(
+            c, "CLUSTERDOWN %s needs a node that is up to date with shard 0; nothing was changed",
+            what);
+    return !c->in_transaction && !is_stale;
+}
+
 static bool free_write_wait(struct session *session, void *state)
 {
     record_write_release(((struct write_wait *)state)->write);

@@ -252,7 +252,8 @@ static void execute_local_command(struct session *session, const struct command 
 
 static void execute_command(struct session *session, const struct command *command)
 {
-    if (server_is_paused(session->server) && pause_delay_if_needed(session, command))
+    if (pause_is_active(&session->server->pause) &&
+        pause_delay_if_needed(&session->server->pause, session, command))
         return;
     if (session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0) {
         queue_request(session, command);

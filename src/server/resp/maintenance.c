@@ -3,7 +3,6 @@
  * clients whose time has come are visited, and the cost does not depend on the number of clients.
  */
 #include "server/session/client_texts.h"
-#include "server/request/pause.h"
 #include "server/state.h"
 
 static struct connection *first_connection(struct list *list)
@@ -91,8 +90,6 @@ void server_collect_io_counters(struct server *server)
 
 void server_run_maintenance(struct server *server)
 {
-    if (server_is_paused(server) && server->now.boot_us >= server->pause.until_us)
-        pause_end(server);
     if (server->now.boot_us < server->connections.next_maintenance_us)
         return;
     server->connections.next_maintenance_us = server->now.boot_us + SWEEP_EVERY_US;
