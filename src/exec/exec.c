@@ -125,24 +125,17 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
 
 /* ---- creating and freeing an exec ---- */
 
-static void update_libraries(void *exec)
-{
-    exec_update_libraries(exec);
-}
-
 static void create_parts(struct exec *exec)
 {
     struct exec_parts parts = {
         .runs = runs_new(),
         .background = background_new(exec->shard_count),
         .scripts = script_engine_new(),
-        .functions = functions_new(),
         .record_owner = record_owner_new(exec_records(exec)),
     };
     parts.stored_scripts =
         stored_scripts_new(parts.record_owner, exec_records(exec), parts.scripts);
-    record_owner_set_handler(parts.record_owner, RECORD_LIBRARY,
-                             (struct record_handler){.finish = update_libraries, .context = exec});
+    parts.functions = functions_new(parts.record_owner, exec_records(exec), parts.scripts);
     exec_set_parts(exec, parts);
 }
 

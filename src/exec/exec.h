@@ -284,9 +284,6 @@ struct script_engine *exec_script_engine(struct exec *exec);
 /* Returns whether the request, or a command of its transaction, changes records of the cluster. */
 bool exec_request_changes_records(const struct request *request);
 
-/* Drops the compiled libraries whose records have changed. */
-void exec_update_libraries(struct exec *exec);
-
 /* SCRIPT KILL and FUNCTION KILL: end all scripts of EVAL, or all functions of FCALL, that run on
  * this node. If the results for them differ, returns the largest one. net/PEER.md has these
  * numbers. */
@@ -320,7 +317,7 @@ struct exec_running_function {
 bool exec_get_running_function(const struct exec *exec, struct exec_running_function *running);
 
 /* Finds the library that has a function with this name. *library is the name of the library, which
- * is valid until a library changes. Calls exec_update_libraries first. */
+ * is valid until a library changes. */
 bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library);
 
 /* For FUNCTION LOAD: compiles a library and runs its code once. Appends the library to `data` in

@@ -6,7 +6,8 @@
 
 #include <cmocka.h>
 
-#include "exec/records/owner.h"
+#include "exec/records/confirmation.h"
+#include "exec/records/writer.h"
 #include "fake_home.h"
 #include "rpc_box.h"
 
@@ -159,21 +160,28 @@ static void deliver(struct node *to, uint64_t from, struct bytes status)
     rpc_receive_request(to->box.rpc, &message, 0);
 }
 
+/* Returns whether the node has sent anything. */
+static bool send_status(struct node *nodes, uint64_t from)
+{
+    bool has_sent = false;
+    record_confirmation_send(nodes[from].confirmation, nodes[from].status);
+    for (int to = 0; to < NODES; to++) {
+        struct buf *sent = &nodes[from].box.sent[to];
+        if (sent->size > 0)
+            deliver(&nodes[to], from, buf_bytes(sent));
+        has_sent |= sent->size > 0;
+        buf_clear(sent);
+    }
+    return has_sent;
+}
+
 /* Exchanges messages until no node sends any. */
 static void settle(struct node *nodes)
 {
     for (bool has_sent = true; has_sent;) {
         has_sent = false;
-        for (uint64_t from = 0; from < NODES; from++) {
-            record_confirmation_send(nodes[from].confirmation, nodes[from].status);
-            for (int to = 0; to < NODES; to++) {
-                struct buf *sent = &nodes[from].box.sent[to];
-                if (sent->size > 0)
-                    deliver(&nodes[to], from, buf_bytes(sent));
-                has_sent |= sent->size > 0;
-                buf_clear(sent);
-            }
-        }
+        for (uint64_t from = 0; from < NODES; from++)
+            has_sent |= send_status(nodes, from);
     }
 }
 

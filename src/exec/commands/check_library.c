@@ -1,5 +1,6 @@
 /* Runs the code of a new library once, for FUNCTION LOAD and FUNCTION RESTORE. The run is suspended
  * after each slice, so that other shards continue. */
+#include "exec/commands/eval.h"
 #include "exec/records/functions.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
@@ -69,4 +70,12 @@ bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, 
     if (end_error != NULL)
         buf_printf(error, "Error registering functions: ERR %s", end_error);
     return end_error == NULL;
+}
+
+bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library)
+{
+    const struct function *function = functions_find(exec->parts.functions, name);
+    if (function != NULL)
+        *library = function_library_name(function);
+    return function != NULL;
 }

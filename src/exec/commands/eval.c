@@ -2,6 +2,8 @@
  * shard, and all its changes are in one log entry. Every few milliseconds the script is suspended
  * for one turn, so that requests for other shards can run. Requests for its own shard wait. When
  * the script has run for longer than busy-reply-threshold, they get the error BUSY. */
+#include "exec/commands/eval.h"
+
 #include "base/mutants.h"
 #include "base/number.h"
 #include "commands/call_run.h"
@@ -220,6 +222,14 @@ static bool call_command_for_script(struct script_run *script, const struct byte
     return suspend_long_script(script);
 }
 
+void exec_log_for_script(const struct exec *exec, int level, struct bytes text)
+{
+    static const enum log_level levels[] = {LOG_LEVEL_DEBUG, LOG_LEVEL_VERBOSE, LOG_LEVEL_NOTICE,
+                                            LOG_LEVEL_WARNING};
+    ASSERT(level >= 0 && (size_t)level < COUNT_OF(levels)); /* redis.log has checked the level. */
+    log_write(exec->log, levels[level], "%.*s", (int)text.size, (const char *)text.data);
+}
+
 static void write_log_for_script(struct script_run *script, int level, struct bytes text)
 {
     const struct evaluation *evaluation = script->context;
@@ -389,7 +399,7 @@ static void wait_for_libraries(struct run *run)
 static void run_function(struct call *c, const struct function *function, int key_count)
 {
     struct callable callable = {
-        .library = exec_library_of(function),
+        .library = function_library(function),
         .function = function->name,
         .flags = function->flags,
         .has_flags = true,
@@ -401,7 +411,7 @@ static void fcall_command(struct call *c)
 {
     int64_t key_count;
     wait_for_libraries(run_of(c));
-    const struct function *function = exec_find_function(run_of(c)->exec, c->argv[1]);
+    const struct function *function = functions_find(run_of(c)->exec->parts.functions, c->argv[1]);
     if (function == NULL)
         call_error(c, "ERR Function not found");
     else if (!number_parse_i64(c->argv[2], &key_count))

@@ -4,8 +4,6 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "exec/state/state.h"
-#include "keyspace/records.h"
 
 struct library {
     struct hash_node by_name;
@@ -17,17 +15,12 @@ struct library {
 };
 
 struct functions {
+    const struct records *records;
+    struct script_engine *engine;
     struct list libraries;
     struct hash_index libraries_by_name, by_name;
     uint64_t version; /* version of the records from which the libraries were last updated */
 };
-
-struct functions *functions_new(void)
-{
-    struct functions *functions = mem_zero(sizeof(*functions));
-    list_init(&functions->libraries);
-    return functions;
-}
 
 static uint64_t hash_name(struct bytes name)
 {
@@ -60,17 +53,16 @@ static void remove_library(struct functions *functions, struct library *library)
     mem_free(library);
 }
 
-static void add_library(struct exec *exec, struct bytes name, struct bytes data)
+static void add_library(struct functions *functions, struct bytes name, struct bytes data)
 {
-    struct functions *functions = exec->parts.functions;
     struct library *library = mem_zero(sizeof(*library));
     struct script_function described;
     list_init(&library->link);
     list_init(&library->functions);
     buf_append(&library->name, name);
     buf_append(&library->data, data);
-    library->code = script_library_new(exec->parts.scripts,
-                                       script_read_library_code(buf_bytes(&library->data)));
+    library->code =
+        script_library_new(functions->engine, script_read_library_code(buf_bytes(&library->data)));
     list_push_back(&functions->libraries, &library->link);
     hash_index_add(&functions->libraries_by_name, &library->by_name, hash_name(name));
     struct script_library_reader reader = script_read_library(buf_bytes(&library->data));
@@ -111,10 +103,10 @@ static void remove_old_libraries(struct functions *functions)
 
 /* If a record has changed, removes the libraries whose records have changed or were deleted, and
  * adds the new ones. */
-void exec_update_libraries(struct exec *exec)
+static void update_libraries(void *context)
 {
-    struct functions *functions = exec->parts.functions;
-    const struct records *records = exec_records(exec);
+    struct functions *functions = context;
+    const struct records *records = functions->records;
     const struct record *record = NULL;
     if (functions->version == records_library_version(records))
         return;
@@ -128,9 +120,22 @@ void exec_update_libraries(struct exec *exec)
     remove_old_libraries(functions);
     while ((record = records_next(records, RECORD_LIBRARY, record)) != NULL) {
         if (find_library(functions, buf_bytes(&record->name)) == NULL)
-            add_library(exec, buf_bytes(&record->name), record_newest_data(record));
+            add_library(functions, buf_bytes(&record->name), record_newest_data(record));
     }
     ASSERT(functions->libraries_by_name.count > 0 || functions->by_name.count == 0);
+}
+
+struct functions *functions_new(struct record_owner *owner, const struct records *records,
+                                struct script_engine *engine)
+{
+    struct functions *functions = mem_zero(sizeof(*functions));
+    functions->records = records;
+    functions->engine = engine;
+    list_init(&functions->libraries);
+    record_owner_set_handler(
+        owner, RECORD_LIBRARY,
+        (struct record_handler){.finish = update_libraries, .context = functions});
+    return functions;
 }
 
 void functions_free(struct functions *functions)
@@ -155,29 +160,18 @@ static const struct function *find_function(const struct functions *functions, s
     return NULL;
 }
 
-const struct function *exec_find_function(struct exec *exec, struct bytes name)
+const struct function *functions_find(struct functions *functions, struct bytes name)
 {
-    exec_update_libraries(exec);
-    return find_function(exec->parts.functions, name);
+    update_libraries(functions);
+    return find_function(functions, name);
 }
 
-bool exec_find_library_of_function(struct exec *exec, struct bytes name, struct bytes *library)
+struct bytes function_library_name(const struct function *function)
 {
-    const struct function *function = exec_find_function(exec, name);
-    if (function != NULL)
-        *library = buf_bytes(&function->library->name);
-    return function != NULL;
+    return buf_bytes(&function->library->name);
 }
 
-void exec_log_for_script(const struct exec *exec, int level, struct bytes text)
-{
-    static const enum log_level levels[] = {LOG_LEVEL_DEBUG, LOG_LEVEL_VERBOSE, LOG_LEVEL_NOTICE,
-                                            LOG_LEVEL_WARNING};
-    ASSERT(level >= 0 && (size_t)level < COUNT_OF(levels)); /* redis.log has checked the level. */
-    log_write(exec->log, levels[level], "%.*s", (int)text.size, (const char *)text.data);
-}
-
-struct script_library *exec_library_of(const struct function *function)
+struct script_library *function_library(const struct function *function)
 {
     return function->library->code;
 }

@@ -7,7 +7,7 @@
  * waits for the entry with the library (L1). */
 #pragma once
 
-#include "exec/state/state.h"
+#include "exec/records/owner.h"
 #include "script/library.h"
 
 struct functions;
@@ -21,15 +21,15 @@ struct function {
     uint32_t flags; /* SCRIPT_NO_WRITES etc. */
 };
 
-struct functions *functions_new(void);
+/* Borrows all arguments, and sets the handler for RECORD_LIBRARY. */
+struct functions *functions_new(struct record_owner *owner, const struct records *records,
+                                struct script_engine *engine);
 /* To be called before the script engine is freed. */
 void functions_free(struct functions *functions);
 
 /* Returns NULL if there is no such function. The result is valid until a record changes. */
-const struct function *exec_find_function(struct exec *exec, struct bytes name);
+const struct function *functions_find(struct functions *functions, struct bytes name);
 
-/* Returns the library of the function. Valid until a record changes. */
-struct script_library *exec_library_of(const struct function *function);
-
-/* Writes a message of redis.log to the log of the server. level: 0 to 3. */
-void exec_log_for_script(const struct exec *exec, int level, struct bytes text);
+/* Return the library of the function, and its name. Valid until a record changes. */
+struct script_library *function_library(const struct function *function);
+struct bytes function_library_name(const struct function *function);
