@@ -197,7 +197,7 @@ void store_flush_fini(struct store_flush *flush);
 /* --- reading -------------------------------------------------------------------------------- */
 
 /* One consistent read of the rows as they are at store_read_begin. A zeroed struct is valid and
- * empty. */
+ * empty. Plain data: the caller fills in the request and job.done, and may take the result. */
 struct store_read {
     struct job job; /* for the reader worker */
 

@@ -15,7 +15,7 @@
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
-#include "exec/state/read.h"
+#include "exec/state/row_scan.h"
 #include "exec/state/state.h"
 
 enum {
@@ -35,16 +35,18 @@ enum {
 };
 
 struct expiry_scan {
-    struct store_read read;
-    struct exec_shard *es;
-    struct buf from, to;
-    bool is_running;
+    struct row_scan rows;
     uint64_t due_us;    /* time of the next read, in microseconds since boot */
     uint64_t passed_ms; /* Finished passes have read every T row with a time before this one. */
     uint64_t passes;
     bool is_in_pass; /* A pass is active, and `from` is where its next read starts. */
     bool is_dense;   /* Many of the objects that were examined last had expired. */
 };
+
+static row_scan_fn handle_expiry_slice;
+
+static const struct row_scan_kind expiry_rows = {.on_slice = handle_expiry_slice,
+                                                 .slice_size_max = EXPIRY_SLICE_SIZE};
 
 /* Returns the state of the shard's expiry reads. Allocates it at the first call, because there may
  * be many shards that this node never leads. */
@@ -53,7 +55,7 @@ static struct expiry_scan *get_expiry_scan(struct exec_shard *es)
     ASSERT(exec_leads(es));
     if (background_of(es)->expiry == NULL) {
         background_of(es)->expiry = mem_zero(sizeof(*background_of(es)->expiry));
-        background_of(es)->expiry->es = es;
+        row_scan_init(&background_of(es)->expiry->rows, &expiry_rows, es);
     }
     return background_of(es)->expiry;
 }
@@ -70,24 +72,12 @@ static void begin_expiry_pass(struct expiry_scan *scan)
     ASSERT(!scan->is_in_pass);
     bool is_full = scan->passes++ % EXPIRY_FULL_PERIOD < 2 || scan->passed_ms < EXPIRY_MARGIN_MS;
     uint64_t from_ms = is_full ? 0 : scan->passed_ms - EXPIRY_MARGIN_MS;
-    buf_clear(&scan->from);
-    buf_clear(&scan->to);
-    row_key_append_expiry(&scan->from, from_ms, 0, 0, bytes_of(NULL, 0));
-    row_key_append_expiry(&scan->to, scan->es->now_us / 1000 + 1, 0, 0, bytes_of(NULL, 0));
+    buf_clear(&scan->rows.from);
+    buf_clear(&scan->rows.to);
+    row_key_append_expiry(&scan->rows.from, from_ms, 0, 0, bytes_of(NULL, 0));
+    row_key_append_expiry(&scan->rows.to, scan->rows.es->now_us / 1000 + 1, 0, 0,
+                          bytes_of(NULL, 0));
     scan->is_in_pass = true;
-}
-
-static void set_read_range(struct expiry_scan *scan)
-{
-    ASSERT(!scan->is_running);
-    if (!scan->is_in_pass)
-        begin_expiry_pass(scan);
-    scan->read = (struct store_read){
-        .from = buf_bytes(&scan->from),
-        .to = buf_bytes(&scan->to),
-        .rows_max = EXPIRY_ROWS_MAX,
-        .bytes_max = EXPIRY_SLICE_SIZE,
-    };
 }
 
 /* Deletes a key that has expired, or the expired elements of its value. `name` is a copy of the
@@ -147,7 +137,7 @@ static size_t examine_slice(struct exec_shard *es, struct keyspace *keyspace, si
 
 static void expire_objects(struct expiry_scan *scan)
 {
-    struct exec_shard *es = scan->es;
+    struct exec_shard *es = scan->rows.es;
     struct exec *exec = es->exec;
     int64_t now_ms = (int64_t)(es->now_us / 1000);
     uint64_t elapsed_ms = (exec->now.boot_us - scan->due_us) / 1000;
@@ -169,8 +159,6 @@ static void expire_objects(struct expiry_scan *scan)
 
 /* ---- reading T rows ---- */
 
-static void end_expiry_read(struct job *job);
-
 /* Starts the next read of T rows if it is due. No key is deleted while clients are paused (CLIENT
  * PAUSE) or writes are refused. */
 void exec_start_reading_expired_keys(struct exec_shard *es)
@@ -178,16 +166,17 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
     ASSERT(es->holder == NULL);
     struct exec *exec = es->exec;
     struct expiry_scan *scan = get_expiry_scan(es);
-    if (scan->is_running || !exec->parts.background->expires_actively || exec->env.keeps_expired ||
-        exec->refusal.error != NULL || exec->now.boot_us < scan->due_us)
+    if (scan->rows.is_running || !exec->parts.background->expires_actively ||
+        exec->env.keeps_expired || exec->refusal.error != NULL || exec->now.boot_us < scan->due_us)
         return;
     if (es->hot->is_only_copy) {
         expire_objects(scan);
         return;
     }
     scan->due_us = exec->now.boot_us + EXPIRY_PERIOD_US;
-    set_read_range(scan);
-    scan->is_running = exec_begin_read(es, &scan->read, end_expiry_read);
+    if (!scan->is_in_pass)
+        begin_expiry_pass(scan);
+    (void)row_scan_read(&scan->rows, EXPIRY_ROWS_MAX);
 }
 
 /* Deletes a T row whose key no longer has this TTL. */
@@ -251,32 +240,27 @@ static void delete_due_keys(struct exec_shard *es, struct bytes rows)
  * starts at once where this one ended. */
 static void process_due_rows(struct expiry_scan *scan)
 {
-    ASSERT(scan->is_in_pass && !scan->is_running);
-    struct exec_shard *es = scan->es;
-    delete_due_keys(es, buf_bytes(&scan->read.rows));
-    if (!scan->read.complete) {
+    ASSERT(scan->is_in_pass);
+    struct exec_shard *es = scan->rows.es;
+    delete_due_keys(es, buf_bytes(&scan->rows.read.rows));
+    if (!scan->rows.read.complete) {
         counters_of(es->exec)->expiry_cuts++;
-        buf_clear(&scan->from);
-        buf_append(&scan->from, buf_bytes(&scan->read.next));
+        row_scan_advance(&scan->rows);
         scan->due_us = es->exec->now.boot_us;
         return;
     }
     struct row_key end;
-    bool is_key = row_key_decode(buf_bytes(&scan->to), &end);
+    bool is_key = row_key_decode(buf_bytes(&scan->rows.to), &end);
     ASSERT(is_key);
     scan->passed_ms = end.expire_ms;
     scan->is_in_pass = false;
 }
 
-static void end_expiry_read(struct job *job)
+static void handle_expiry_slice(struct row_scan *rows, enum store_err err)
 {
-    struct expiry_scan *scan = CONTAINER_OF(job, struct expiry_scan, read.job);
-    struct exec *exec = scan->es->exec;
-    struct exec_shard *es = scan->es;
-    ASSERT(scan->is_running);
-    ASSERT(background_of(es)->expiry == scan);
-    scan->is_running = false;
-    enum store_err err = shard_read_end(es->shard, &scan->read);
+    struct expiry_scan *scan = CONTAINER_OF(rows, struct expiry_scan, rows);
+    struct exec_shard *es = rows->es;
+    struct exec *exec = es->exec;
     /* The result is only used if this node can still change the shard. Otherwise the same range is
      * read again later. */
     uint64_t begin_us = exec_measure_us(exec);
@@ -287,16 +271,13 @@ static void end_expiry_read(struct job *job)
     delays_of(exec)->expiry_us += took_us;
     if (err == STORE_DAMAGED)
         scan->due_us = exec->now.boot_us + EXPIRY_DAMAGED_US;
-    store_read_fini(&scan->read);
 }
 
 void exec_free_expiry_scan(struct exec_shard *es)
 {
-    if (background_of(es)->expiry == NULL)
+    struct expiry_scan *scan = background_of(es)->expiry;
+    if (scan == NULL)
         return;
-    ASSERT(!background_of(es)->expiry->is_running);
-    buf_free(&background_of(es)->expiry->from);
-    buf_free(&background_of(es)->expiry->to);
-    mem_free(background_of(es)->expiry);
-    background_of(es)->expiry = NULL;
+    row_scan_fini(&scan->rows);
+    mem_free(scan);
 }

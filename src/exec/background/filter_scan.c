@@ -12,8 +12,7 @@
 #include "base/mem.h"
 #include "codec/row_key.h"
 #include "exec/background/background.h"
-#include "exec/state/loan.h"
-#include "exec/state/read.h"
+#include "exec/state/row_scan.h"
 #include "exec/state/state.h"
 
 enum {
@@ -26,11 +25,8 @@ enum {
 };
 
 struct filter_scan {
-    struct store_read read;
-    struct exec_shard *es;
-    uint32_t ksid; /* id of the keyspace whose rows are being read */
-    struct buf from, to;
-    bool is_running;
+    struct row_scan rows;
+    uint32_t ksid;  /* id of the keyspace whose rows are being read */
     int rows_shift; /* a slice has FILTER_ROWS >> rows_shift rows */
     int gaps;       /* number of gaps since the last slice that could be read */
 };
@@ -45,49 +41,47 @@ static struct keyspace *find_keyspace_to_scan(const struct hot *hot)
     return NULL;
 }
 
+static row_scan_fn handle_filter_slice;
+
+static const struct row_scan_kind filter_rows = {
+    .on_slice = handle_filter_slice,
+    .slice_size_max = FILTER_SLICE_SIZE,
+    .heads_only = true,
+    .uses_hot_memory = true,
+};
+
 static struct filter_scan *get_filter_scan(struct exec_shard *es)
 {
-    if (background_of(es)->filter == NULL) {
-        background_of(es)->filter = mem_zero(sizeof(*background_of(es)->filter));
-        background_of(es)->filter->es = es;
+    struct shard_background *background = background_of(es);
+    if (background->filter == NULL) {
+        background->filter = mem_zero(sizeof(*background->filter));
+        row_scan_init(&background->filter->rows, &filter_rows, es);
     }
-    ASSERT(background_of(es)->filter->es == es);
-    return background_of(es)->filter;
+    return background->filter;
 }
 
 static void set_read_range(struct filter_scan *scan, struct keyspace *keyspace)
 {
-    ASSERT(!scan->is_running);
     scan->ksid = keyspace->id;
-    buf_clear(&scan->from);
-    buf_clear(&scan->to);
+    buf_clear(&scan->rows.from);
+    buf_clear(&scan->rows.to);
     key_filter_begin_scan_slice(&keyspace->filter, keyspace->id, (uint64_t)keyspace->keys_applied,
-                                &scan->from);
-    row_key_append_key_prefix(&scan->to, keyspace->id);
-    row_key_advance_past_prefix(&scan->to);
-    scan->read = (struct store_read){
-        .from = buf_bytes(&scan->from),
-        .to = buf_bytes(&scan->to),
-        .rows_max = (size_t)FILTER_ROWS >> scan->rows_shift,
-        .bytes_max = FILTER_SLICE_SIZE,
-        .heads_only = true,
-    };
+                                &scan->rows.from);
+    row_key_append_key_prefix(&scan->rows.to, keyspace->id);
+    row_key_advance_past_prefix(&scan->rows.to);
 }
-
-static void end_filter_read(struct job *job);
 
 void exec_start_reading_keys_for_filter(struct exec_shard *es)
 {
     struct filter_scan *scan = get_filter_scan(es);
-    struct keyspace *keyspace = scan->is_running ? NULL : find_keyspace_to_scan(es->hot);
+    struct keyspace *keyspace = scan->rows.is_running ? NULL : find_keyspace_to_scan(es->hot);
     if (keyspace == NULL || es->hot->is_updating_filters || !shard_can_read(es->shard))
         return;
     /* key_filter records the changes that are applied during the read. Both must start at the same
      * log entry, so that no change is missing. */
     ASSERT(es->hot->released == shard_applied_index(es->shard));
     set_read_range(scan, keyspace);
-    scan->is_running = exec_begin_read(es, &scan->read, end_filter_read);
-    if (!scan->is_running)
+    if (!row_scan_read(&scan->rows, (size_t)FILTER_ROWS >> scan->rows_shift))
         key_filter_cancel_scan_slice(&keyspace->filter);
 }
 
@@ -96,8 +90,7 @@ void exec_start_reading_keys_for_filter(struct exec_shard *es)
  * reading. */
 static struct keyspace *find_scanned_keyspace(const struct filter_scan *scan)
 {
-    ASSERT(!scan->is_running);
-    struct keyspace *keyspace = hot_find_keyspace(scan->es->hot, scan->ksid);
+    struct keyspace *keyspace = hot_find_keyspace(scan->rows.es->hot, scan->ksid);
     return keyspace != NULL && keyspace->filter.is_reading ? keyspace : NULL;
 }
 
@@ -108,7 +101,7 @@ static void handle_damaged_slice(struct filter_scan *scan, struct keyspace *keys
         scan->rows_shift = shift < SHIFT_MAX ? shift : SHIFT_MAX;
         key_filter_cancel_scan_slice(&keyspace->filter);
     } else {
-        hot_skip_filter_scan_slice(scan->es->hot, keyspace,
+        hot_skip_filter_scan_slice(scan->rows.es->hot, keyspace,
                                    (uint64_t)1 << (GAP_SHIFT_MIN + scan->gaps));
         scan->gaps += scan->gaps < GAP_SHIFT_MAX - GAP_SHIFT_MIN;
     }
@@ -118,19 +111,13 @@ static void handle_slice(struct filter_scan *scan, struct keyspace *keyspace)
 {
     scan->rows_shift -= scan->rows_shift > 0;
     scan->gaps = 0;
-    hot_end_filter_scan_slice(scan->es->hot, keyspace, buf_bytes(&scan->read.rows),
-                              buf_bytes(&scan->read.next));
+    hot_end_filter_scan_slice(scan->rows.es->hot, keyspace, buf_bytes(&scan->rows.read.rows),
+                              buf_bytes(&scan->rows.read.next));
 }
 
-static void end_filter_read(struct job *job)
+static void handle_filter_slice(struct row_scan *rows, enum store_err err)
 {
-    struct filter_scan *scan = CONTAINER_OF(job, struct filter_scan, read.job);
-    if (exec_hold_job_if_lent(scan->es, job, end_filter_read))
-        return;
-    ASSERT(scan->is_running);
-    ASSERT(background_of(scan->es)->filter == scan);
-    scan->is_running = false;
-    enum store_err err = shard_read_end(scan->es->shard, &scan->read);
+    struct filter_scan *scan = CONTAINER_OF(rows, struct filter_scan, rows);
     struct keyspace *keyspace = find_scanned_keyspace(scan);
     if (keyspace != NULL && err == STORE_OK)
         handle_slice(scan, keyspace);
@@ -138,16 +125,13 @@ static void end_filter_read(struct job *job)
         handle_damaged_slice(scan, keyspace);
     else if (keyspace != NULL)
         key_filter_cancel_scan_slice(&keyspace->filter);
-    store_read_fini(&scan->read);
 }
 
 void exec_free_filter_scan(struct exec_shard *es)
 {
-    if (background_of(es)->filter == NULL)
+    struct filter_scan *scan = background_of(es)->filter;
+    if (scan == NULL)
         return;
-    ASSERT(!background_of(es)->filter->is_running);
-    buf_free(&background_of(es)->filter->from);
-    buf_free(&background_of(es)->filter->to);
-    mem_free(background_of(es)->filter);
-    background_of(es)->filter = NULL;
+    row_scan_fini(&scan->rows);
+    mem_free(scan);
 }

@@ -27,8 +27,7 @@
 #include "exec/background/evict.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
-#include "exec/state/loan.h"
-#include "exec/state/read.h"
+#include "exec/state/row_scan.h"
 #include "exec/state/state.h"
 #include "keyspace/head_row.h"
 #include "store/kv/kv.h"
@@ -49,12 +48,9 @@ enum {
 };
 
 struct victim_search {
-    struct store_read read;
-    struct exec_shard *es;
-    int database;  /* the database whose K rows are being read */
-    uint32_t ksid; /* its keyspace when the read began */
-    struct buf from, to;
-    bool is_running;
+    struct row_scan rows;
+    int database;         /* the database whose K rows are being read */
+    uint32_t ksid;        /* its keyspace when the read began */
     bool reads_expiries;  /* The read returns T rows of all databases. */
     bool is_limited;      /* The read ends before the last key of the database. */
     bool has_only_tokens; /* The last slice of T rows had no key, so the next one is large. */
@@ -88,14 +84,24 @@ struct candidate {
     struct bytes value; /* of its K row, or the head of this value; empty: the slice has T rows */
 };
 
+static row_scan_fn handle_victim_slice;
+
+static const struct row_scan_kind victim_rows = {
+    .on_slice = handle_victim_slice,
+    .slice_size_max = SLICE_SIZE,
+    .heads_only = true,
+    .uses_hot_memory = true,
+};
+
 static struct victim_search *get_search(struct exec_shard *es)
 {
-    if (background_of(es)->victim_search == NULL) {
-        background_of(es)->victim_search = mem_zero(sizeof(*background_of(es)->victim_search));
-        background_of(es)->victim_search->es = es;
-        background_of(es)->victim_search->widening = 1;
+    struct shard_background *background = background_of(es);
+    if (background->victim_search == NULL) {
+        background->victim_search = mem_zero(sizeof(*background->victim_search));
+        row_scan_init(&background->victim_search->rows, &victim_rows, es);
+        background->victim_search->widening = 1;
     }
-    return background_of(es)->victim_search;
+    return background->victim_search;
 }
 
 /* ---- reading slices ---- */
@@ -103,7 +109,7 @@ static struct victim_search *get_search(struct exec_shard *es)
 /* Moves to the next database. After the last one, a new pass begins. */
 static void advance_database(struct victim_search *search)
 {
-    buf_clear(&search->from);
+    buf_clear(&search->rows.from);
     bool is_last = search->reads_expiries || search->database + 1 == HOT_DATABASES;
     search->database = is_last ? 0 : search->database + 1;
     search->is_pass_over |= is_last;
@@ -113,14 +119,14 @@ static void advance_database(struct victim_search *search)
  * has evicted no key. */
 static bool begin_pass_if_due(struct victim_search *search)
 {
-    uint64_t now_us = search->es->exec->now.boot_us;
-    const struct hot_policy *policy = &search->es->hot->policy;
+    uint64_t now_us = search->rows.es->exec->now.boot_us;
+    const struct hot_policy *policy = &search->rows.es->hot->policy;
     /* Millions of tokens may precede the first key, so the time counts from the first victim. */
     if (!search->has_evicted)
         search->pass_us = now_us;
     if (search->reads_expiries != policy->only_expiring ||
         (policy->order == HOT_ORDER_EXPIRY && now_us >= search->pass_us + EXPIRY_PASS_US)) {
-        buf_clear(&search->from);
+        buf_clear(&search->rows.from);
         search->reads_expiries = policy->only_expiring;
         search->database = 0;
         search->has_evicted = true; /* Nothing is known about this pass. */
@@ -135,7 +141,7 @@ static bool begin_pass_if_due(struct victim_search *search)
     search->has_evicted = false;
     search->pass_us = now_us;
     search->due_us = search->is_exhausted ? now_us + PAUSE_US : now_us;
-    search->exhausted_index = search->es->hot->released;
+    search->exhausted_index = search->rows.es->hot->released;
     return !search->is_exhausted;
 }
 
@@ -143,16 +149,16 @@ static bool begin_pass_if_due(struct victim_search *search)
  * start. */
 static void set_range_of_keys(struct victim_search *search)
 {
-    const struct hot *hot = search->es->hot;
+    const struct hot *hot = search->rows.es->hot;
     while (hot->databases[search->database]->keys == 0 && search->database + 1 < HOT_DATABASES)
         advance_database(search);
     uint32_t ksid = hot->databases[search->database]->id;
-    if (search->from.size == 0 || search->ksid != ksid) {
-        buf_clear(&search->from);
-        row_key_append_key_prefix(&search->from, ksid);
+    if (search->rows.from.size == 0 || search->ksid != ksid) {
+        buf_clear(&search->rows.from);
+        row_key_append_key_prefix(&search->rows.from, ksid);
     }
     search->ksid = ksid;
-    row_key_append_key_prefix(&search->to, ksid);
+    row_key_append_key_prefix(&search->rows.to, ksid);
 }
 
 /* Ends the range where about `rows` keys are expected: keys are sorted by their slots and hashes.
@@ -161,63 +167,48 @@ static void set_range_of_keys(struct victim_search *search)
  */
 static void limit_range_of_keys(struct victim_search *search, uint64_t rows)
 {
-    const struct hot *hot = search->es->hot;
+    const struct hot *hot = search->rows.es->hot;
     uint64_t keys = (uint64_t)hot->databases[search->database]->keys + 1;
     uint64_t begin = (uint64_t)hot->first_slot << 48;
     uint64_t end = ((uint64_t)hot->last_slot + 1) << 48;
     uint64_t per_key = (end - begin) / keys;
-    if (search->from.size >= ROW_KEY_K_SIZE)
-        begin = get_be64(search->from.data + ROW_KEY_K_SIZE - sizeof(uint64_t));
+    if (search->rows.from.size >= ROW_KEY_K_SIZE)
+        begin = get_be64(search->rows.from.data + ROW_KEY_K_SIZE - sizeof(uint64_t));
     rows *= search->widening;
     search->is_limited = rows < keys && begin < end && per_key * rows < end - begin;
     if (!search->is_limited)
         return;
-    buf_clear(&search->to);
-    row_key_append_key_prefix(&search->to, search->ksid);
-    put_be64(buf_extend(&search->to, sizeof(uint64_t)), begin + per_key * rows);
+    buf_clear(&search->rows.to);
+    row_key_append_key_prefix(&search->rows.to, search->ksid);
+    put_be64(buf_extend(&search->rows.to, sizeof(uint64_t)), begin + per_key * rows);
 }
 
 static void set_range_of_expiries(struct victim_search *search)
 {
     const uint8_t prefix[] = {ROW_KIND_EXPIRY};
-    if (search->from.size == 0)
-        buf_append(&search->from, bytes_of(prefix, sizeof(prefix)));
-    buf_append(&search->to, bytes_of(prefix, sizeof(prefix)));
+    if (search->rows.from.size == 0)
+        buf_append(&search->rows.from, bytes_of(prefix, sizeof(prefix)));
+    buf_append(&search->rows.to, bytes_of(prefix, sizeof(prefix)));
 }
 
 /* keys: number of victims that are needed now. */
-static void set_read_range(struct victim_search *search, uint64_t keys)
+static void start_read(struct victim_search *search, uint64_t keys)
 {
+    ASSERT(search->chosen == NULL);
     uint64_t rows = search->has_only_tokens ? SLICE_ROWS_MAX : keys * VICTIM_SHARE;
     rows = rows < SLICE_ROWS_MAX ? rows : SLICE_ROWS_MAX;
     rows = rows > SLICE_ROWS_MIN ? rows : SLICE_ROWS_MIN;
-    buf_clear(&search->to);
+    buf_clear(&search->rows.to);
     if (search->reads_expiries)
         set_range_of_expiries(search);
     else
         set_range_of_keys(search);
-    row_key_advance_past_prefix(&search->to);
+    row_key_advance_past_prefix(&search->rows.to);
     search->is_limited = false;
     if (!search->reads_expiries)
         limit_range_of_keys(search, rows);
-    search->read = (struct store_read){
-        .from = buf_bytes(&search->from),
-        .to = buf_bytes(&search->to),
-        .rows_max = rows + rows / 2,
-        .bytes_max = SLICE_SIZE,
-        .heads_only = true,
-    };
-}
-
-static void end_victim_read(struct job *job);
-
-static void start_read(struct victim_search *search, uint64_t keys)
-{
-    struct exec_shard *es = search->es;
-    ASSERT(!search->is_running && search->chosen == NULL);
-    set_read_range(search, keys);
-    search->applied = shard_applied_index(es->shard);
-    search->is_running = exec_begin_read(es, &search->read, end_victim_read);
+    search->applied = shard_applied_index(search->rows.es->shard);
+    (void)row_scan_read(&search->rows, rows + rows / 2);
 }
 
 /* ---- choosing ---- */
@@ -237,13 +228,13 @@ static uint64_t find_full_size(const struct candidate *candidate)
 static int64_t score_of(const struct victim_search *search, const struct candidate *candidate,
                         bool is_in_memory)
 {
-    const struct hot *hot = search->es->hot;
+    const struct hot *hot = search->rows.es->hot;
     int rank = is_in_memory ? RANK_IN_MEMORY : cold_uses_rank(hot->cold_uses, candidate->order);
     switch (hot->policy.order) {
     case HOT_ORDER_EXPIRY:
         return INT64_MAX - candidate->expire_ms;
     case HOT_ORDER_RANDOM:
-        return (int64_t)(prng_next(&search->es->exec->prng) >> 1);
+        return (int64_t)(prng_next(&search->rows.es->exec->prng) >> 1);
     case HOT_ORDER_DENSITY:
         return (int64_t)find_full_size(candidate) * (RANK_IN_MEMORY + 1 - rank);
     case HOT_ORDER_RECENCY:
@@ -258,7 +249,7 @@ static int64_t score_of(const struct victim_search *search, const struct candida
 static bool decode_candidate(const struct victim_search *search, const struct row *row,
                              uint32_t value_size, struct candidate *candidate)
 {
-    const struct hot *hot = search->es->hot;
+    const struct hot *hot = search->rows.es->hot;
     struct row_key key;
     if (!row_key_decode(row->key, &key) ||
         key.kind != (search->reads_expiries ? ROW_KIND_EXPIRY : ROW_KIND_KEY))
@@ -283,8 +274,8 @@ static bool decode_candidate(const struct victim_search *search, const struct ro
 static size_t decode_slice(const struct victim_search *search, struct candidate *candidates)
 {
     struct bytes rest = buf_bytes(&search->slice);
-    const uint8_t *sizes = search->read.value_sizes.data;
-    ASSERT(search->read.value_sizes.size == search->read.row_count * sizeof(uint32_t));
+    const uint8_t *sizes = search->rows.read.value_sizes.data;
+    ASSERT(search->rows.read.value_sizes.size == search->rows.read.row_count * sizeof(uint32_t));
     size_t count = 0;
     struct row row;
     for (; rows_next(&rest, &row) == ROWS_OK; sizes += sizeof(uint32_t)) {
@@ -341,15 +332,14 @@ static void forget_chosen_keys(struct victim_search *search)
 static void choose_victims(struct victim_search *search)
 {
     ASSERT(search->chosen == NULL);
-    search->slice = search->read.rows;
-    search->read.rows = (struct buf){0};
-    search->chosen = mem_alloc((search->read.row_count + 1) * sizeof(*search->chosen));
+    search->slice = row_scan_take_rows(&search->rows);
+    search->chosen = mem_alloc((search->rows.read.row_count + 1) * sizeof(*search->chosen));
     size_t count = collect_candidates(search, search->chosen);
     search->has_only_tokens = search->reads_expiries && count == 0;
     qsort(search->chosen, count, sizeof(*search->chosen), compare_candidates);
-    bool takes_all = search->es->hot->policy.order == HOT_ORDER_EXPIRY;
+    bool takes_all = search->rows.es->hot->policy.order == HOT_ORDER_EXPIRY;
     search->chosen_count = takes_all ? count : (count + VICTIM_SHARE - 1) / VICTIM_SHARE;
-    search->chosen_us = search->es->exec->now.boot_us;
+    search->chosen_us = search->rows.es->exec->now.boot_us;
     if (search->chosen_count == 0)
         forget_chosen_keys(search);
 }
@@ -357,30 +347,24 @@ static void choose_victims(struct victim_search *search)
 /* Sets where the next slice begins, and how wide it is. */
 static void continue_after_slice(struct victim_search *search)
 {
-    const struct store_read *read = &search->read;
+    const struct store_read *read = &search->rows.read;
     bool is_sparse = search->is_limited && read->row_count < SLICE_ROWS_MIN / 4;
     search->widening = is_sparse && search->widening < WIDENING_MAX ? 2 * search->widening : 1;
-    buf_clear(&search->from);
     if (read->complete && !search->is_limited)
         advance_database(search);
     else
-        buf_append(&search->from, buf_bytes(read->complete ? &search->to : &read->next));
+        row_scan_advance(&search->rows);
 }
 
-static void end_victim_read(struct job *job)
+static void handle_victim_slice(struct row_scan *rows, enum store_err err)
 {
-    struct victim_search *search = CONTAINER_OF(job, struct victim_search, read.job);
-    if (exec_hold_job_if_lent(search->es, job, end_victim_read))
-        return;
-    struct exec_shard *es = search->es;
-    ASSERT(search->is_running && background_of(es)->victim_search == search);
-    search->is_running = false;
-    enum store_err err = shard_read_end(es->shard, &search->read);
+    struct victim_search *search = CONTAINER_OF(rows, struct victim_search, rows);
+    struct exec_shard *es = rows->es;
     bool is_valid = exec_may_change_shard(es) && es->hot->policy.is_evicting &&
                     es->hot->policy.only_expiring == search->reads_expiries;
     if (err != STORE_OK) {
         /* The next pass may find the same damaged rows. Meanwhile, keys in memory are evicted. */
-        buf_clear(&search->from);
+        buf_clear(&search->rows.from);
         search->is_exhausted = true;
         search->exhausted_index = 0;
         search->due_us = es->exec->now.boot_us + PAUSE_US;
@@ -388,7 +372,6 @@ static void end_victim_read(struct job *job)
         choose_victims(search);
         continue_after_slice(search);
     }
-    store_read_fini(&search->read);
 }
 
 /* ---- loading and evicting ---- */
@@ -396,9 +379,9 @@ static void end_victim_read(struct job *job)
 static void evict_object(struct victim_search *search, struct keyspace *keyspace,
                          struct object *object)
 {
-    if (!hot_may_evict_object(search->es->hot, object))
+    if (!hot_may_evict_object(search->rows.es->hot, object))
         return;
-    exec_evict_object(search->es, keyspace, object);
+    exec_evict_object(search->rows.es, keyspace, object);
     search->has_evicted = true;
 }
 
@@ -408,7 +391,7 @@ static bool evict_loaded_key(struct victim_search *search, struct keyspace *keys
                              uint64_t order, struct bytes name)
 {
     struct object *object;
-    enum hot_found found = hot_find(search->es->hot, keyspace, order, name, HOT_HEAD, &object);
+    enum hot_found found = hot_find(search->rows.es->hot, keyspace, order, name, HOT_HEAD, &object);
     search->has_evicted |= found == HOT_MISSING; /* it was evicted or deleted meanwhile */
     if (found == HOT_PRESENT)
         evict_object(search, keyspace, object);
@@ -444,7 +427,7 @@ static void append_row_key(const struct candidate *victim, struct buf *out)
 /* Returns whether rows were flushed that were applied after the slice was read. */
 static bool is_slice_outdated(const struct victim_search *search)
 {
-    return shard_flushed_index(search->es->shard) > search->applied;
+    return shard_flushed_index(search->rows.es->shard) > search->applied;
 }
 
 /* Returns whether the K row of a cold key still has the value that the search has read. If the key
@@ -457,7 +440,7 @@ static bool is_row_valid(const struct victim_search *search, const struct candid
         return false;
     append_row_key(victim, &key);
     bool is_valid =
-        shard_find_buffered_row(search->es->shard, buf_bytes(&key), &newer) == STORE_UNKNOWN;
+        shard_find_buffered_row(search->rows.es->shard, buf_bytes(&key), &newer) == STORE_UNKNOWN;
     buf_free(&key);
     return is_valid;
 }
@@ -466,7 +449,7 @@ static void load_and_evict(struct victim_search *search, struct keyspace *keyspa
                            const struct candidate *victim)
 {
     struct buf key = {0};
-    (void)exec_load_key(search->es, keyspace, victim->order, victim->name, NULL, false);
+    (void)exec_load_key(search->rows.es, keyspace, victim->order, victim->name, NULL, false);
     if (evict_loaded_key(search, keyspace, victim->order, victim->name))
         return;
     append_row_key(victim, &key);
@@ -479,7 +462,7 @@ static void evict_cold_key(struct victim_search *search, struct keyspace *keyspa
 {
     struct object *object = NULL;
     if (is_row_valid(search, victim))
-        object = hot_load_victim(search->es->hot, keyspace, victim->order, victim->name,
+        object = hot_load_victim(search->rows.es->hot, keyspace, victim->order, victim->name,
                                  victim->value, victim->value_size);
     if (object != NULL)
         evict_object(search, keyspace, object);
@@ -492,7 +475,7 @@ static void evict_cold_key(struct victim_search *search, struct keyspace *keyspa
 static void process_victim(struct victim_search *search, const struct candidate *victim)
 {
     struct object *object;
-    struct hot *hot = search->es->hot;
+    struct hot *hot = search->rows.es->hot;
     struct keyspace *keyspace = hot_find_keyspace(hot, victim->ksid);
     if (keyspace == NULL)
         return;
@@ -525,7 +508,7 @@ static void process_chosen_keys(struct victim_search *search, uint64_t keys)
  * slice makes this expensive: otherwise frequent flushes could prevent all evictions. */
 static void forget_old_keys(struct victim_search *search)
 {
-    const struct exec_shard *es = search->es;
+    const struct exec_shard *es = search->rows.es;
     if (search->chosen == NULL)
         return;
     if (es->exec->now.boot_us < search->chosen_us + CHOSEN_US &&
@@ -541,7 +524,7 @@ bool exec_search_victims(struct exec_shard *es, uint64_t wanted)
     struct victim_search *search = get_search(es);
     uint64_t now_us = es->exec->now.boot_us;
     uint64_t keys = count_keys_with_size(es->hot, wanted);
-    if (search->is_running || search->loading.size > 0)
+    if (search->rows.is_running || search->loading.size > 0)
         return true;
     forget_old_keys(search);
     if (search->chosen != NULL) {
@@ -562,11 +545,8 @@ void exec_free_victim_search(struct exec_shard *es)
     struct victim_search *search = background_of(es)->victim_search;
     if (search == NULL)
         return;
-    ASSERT(!search->is_running);
-    buf_free(&search->from);
-    buf_free(&search->to);
+    row_scan_fini(&search->rows);
     buf_free(&search->loading);
     forget_chosen_keys(search);
     mem_free(search);
-    background_of(es)->victim_search = NULL;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "exec/run/run.h"
+#include "exec/state/row_scan.h"
 
 struct walk_rows {
     struct buf rows; /* the rows, in the format of codec/rows.h */
@@ -10,18 +11,18 @@ struct walk_rows {
 };
 
 struct walk {
-    struct store_read read;
+    struct row_scan scan;
     struct run *run;
-    struct exec_shard *es;
-    bool is_done;
+    struct walk_rows result;
+    bool is_read; /* `result` is valid. */
     bool is_lost; /* The rows are lost, or the run was aborted before it could start the read. */
 };
 
 /* exec_start_row_read and exec_finish_row_read read the rows of the shard from `from` up to, but
  * not including, `to`, at most rows_max rows. The result shows the rows as they are when
  * exec_start_row_read is called. exec_finish_row_read suspends the run until the rows were read.
- * The caller must therefore copy the changes that are not applied yet between the two calls. `from`
- * and `to` are borrowed until exec_finish_row_read returns. It returns false if the run was
+ * The caller must therefore copy the changes that are not applied yet between the two calls. It
+ * must call exec_finish_row_read unless walk->is_lost. This function returns false if the run was
  * aborted, or if the read failed; a failed read is logged. */
 void exec_start_row_read(struct walk *walk, struct run *run, struct exec_shard *es,
                          struct bytes from, struct bytes to, size_t rows_max);
