@@ -380,6 +380,13 @@ void hot_delete_key(struct hot *hot, struct keyspace *keyspace, struct object *o
     turn_into_tombstone(hot, keyspace, object);
 }
 
+void hot_evict_key(struct hot *hot, struct keyspace *keyspace, struct object *object)
+{
+    if (NODE_MUTANT(evictions_are_not_logged))
+        object->is_logged = 0; /* The entry then has no delete of the K row. */
+    hot_delete_key(hot, keyspace, object);
+}
+
 /* Sets is_expiring during the deletion: a watch that was set after the key had expired must not be
  * notified. */
 void hot_delete_expired_key(struct hot *hot, struct keyspace *keyspace, struct object *object)

@@ -94,6 +94,14 @@ struct script_run {
     bool is_ended;         /* a host function has ended the script */
 };
 
+/* For the functions of a host: ends the script with this error, unless it is NULL. Returns
+ * whether the script continues. */
+static inline bool script_end_if_error(struct script_run *run, const char *error)
+{
+    run->end_error = error;
+    return error == NULL;
+}
+
 /* Creates an engine without an interpreter. The first script starts Lua, so an unused engine needs
  * almost no memory. */
 struct script_engine *script_engine_new(void);

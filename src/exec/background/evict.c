@@ -201,9 +201,7 @@ void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct 
     eviction->open.bytes += hot_recorded_size(object);
     exec_record_event(es, keyspace->database, 'e', "evicted", object_key(object));
     count_tombstone(es, sizeof(*object) + object->key_size);
-    if (NODE_MUTANT(evictions_are_not_logged))
-        object->is_logged = 0; /* The entry then has no delete of the K row. */
-    hot_delete_key(es->hot, keyspace, object);
+    hot_evict_key(es->hot, keyspace, object);
     exec_close_full_entry(es);
 }
 

@@ -50,8 +50,7 @@ static bool tick_for_library(struct script_run *script)
     struct check *check = script->context;
     uint64_t used_us = check->run->request->result.busy_us - check->began_us;
     bool is_late = used_us == 0 ? ++check->ticks > LOAD_TICKS_MAX : used_us >= LOAD_US_MAX;
-    script->end_error = is_late ? TIMEOUT : pause_loading(check->run);
-    return script->end_error == NULL;
+    return script_end_if_error(script, is_late ? TIMEOUT : pause_loading(check->run));
 }
 
 bool exec_check_library(struct exec *exec, struct bytes code, struct buf *data, struct buf *error)

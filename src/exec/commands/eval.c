@@ -55,14 +55,14 @@ struct evaluation {
  * ends the script at once, even inside of pcall. */
 static bool script_may_continue(struct evaluation *evaluation)
 {
-    ASSERT(!evaluation->run->has_ended);
+    const char *error = evaluation->script.end_error;
     if (evaluation->run->is_aborted)
-        evaluation->script.end_error = "this node does not lead the shard any more";
+        error = "this node does not lead the shard any more";
     else if (evaluation->is_killed)
-        evaluation->script.end_error = KILLED;
+        error = KILLED;
     else if (exec_run_has_failed(evaluation->run))
-        evaluation->script.end_error = "a command has failed"; /* Its error becomes the reply. */
-    return evaluation->script.end_error == NULL;
+        error = "a command has failed"; /* Its error becomes the reply. */
+    return script_end_if_error(&evaluation->script, error);
 }
 
 /* Returns the error if the command needs other shards, or NULL. The keys are checked here only if
