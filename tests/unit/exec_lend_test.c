@@ -230,6 +230,61 @@ static void a_client_may_watch_and_leave_during_a_long_command(void **state)
     fixture_free(f);
 }
 
+/* Loads a cold key for client b, and lends the shard before the request continues. */
+static void lend_after_load(struct fixture *f)
+{
+    (void)box_call(&f->box, &f->a, "SET {1}cold 1");
+    box_restart(&f->box);
+    f->es = &f->box.exec->shards[1];
+    (void)box_call(&f->box, &f->a, "ZSCORE {1}big member-1");
+    send(f, &f->b, "GET {1}cold");
+    assert_false(f->b.is_done);
+    box_run_jobs(&f->box);
+    box_take_jobs(&f->box);
+    f->box.holds_readers = true;
+    box_send(&f->box, &f->a, "COPY {1}big {1}copy");
+    assert_true(exec_is_lent(f->es));
+}
+
+static void expect_no_pinned_object(struct fixture *f)
+{
+    const struct hot *hot = f->es->hot;
+    struct bytes key = BYTES_LITERAL("{1}cold");
+    const struct object *object =
+        table_find(&hot->databases[0]->table, hot_key_order(hot, slot_of_key(key), key), key);
+    assert_int_equal(object->pins, 0);
+    assert_true(list_is_empty(&f->es->loads.all));
+}
+
+/* A key that stays pinned can never be evicted, so writes could wait for room for ever. */
+static void a_request_that_is_refused_during_a_long_command_unpins_its_keys(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new();
+    lend_after_load(f);
+    exec_set_stall(f->box.exec, 1, (struct exec_stall){.reason = "stalled", .is_commit = true});
+    box_turn(&f->box);
+    assert_true(f->b.is_done);
+    assert_string_equal(box_reply(&f->b), "-CLUSTERDOWN stalled\r\n");
+    exec_set_stall(f->box.exec, 1, (struct exec_stall){0});
+    finish(f);
+    expect_no_pinned_object(f);
+    fixture_free(f);
+}
+
+static void a_client_with_a_loaded_key_leaves_without_waiting_for_a_long_command(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new();
+    lend_after_load(f);
+    assert_true(exec_cancel_request(f->box.exec, &f->b.request));
+    f->b.is_done = true;
+    assert_true(exec_is_lent(f->es));
+    finish(f);
+    expect_no_pinned_object(f);
+    fixture_free(f);
+}
+
 static void a_long_command_that_may_wait_for_a_key_stays_on_the_loop(void **state)
 {
     (void)state;
@@ -390,6 +445,8 @@ int main(void)
         cmocka_unit_test(limits_may_change_after_a_leadership_was_lost),
         cmocka_unit_test(a_long_command_notifies_watches_and_blocked_requests),
         cmocka_unit_test(a_client_may_watch_and_leave_during_a_long_command),
+        cmocka_unit_test(a_request_that_is_refused_during_a_long_command_unpins_its_keys),
+        cmocka_unit_test(a_client_with_a_loaded_key_leaves_without_waiting_for_a_long_command),
         cmocka_unit_test(a_long_command_that_may_wait_for_a_key_stays_on_the_loop),
         cmocka_unit_test(a_long_command_loads_cold_keys),
         cmocka_unit_test(a_long_command_in_a_transaction_comes_at_its_place),

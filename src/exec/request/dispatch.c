@@ -237,7 +237,7 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
      * A blocked request may wait for ever. */
     bool needs_no_loads = result == EXEC_DONE || request->wait.stage == STAGE_QUEUED ||
                           request->wait.stage == STAGE_BLOCKED;
-    if (needs_no_loads && !list_is_empty(&request->wait.loads) && !exec_uses_lent_shard(request))
+    if (needs_no_loads && !list_is_empty(&request->wait.loads))
         exec_leave_loads(request);
     return result;
 }

@@ -137,12 +137,18 @@ static void unpin_object(struct load *load)
     if (!load->is_pinned)
         return;
     ASSERT(load->is_finished && load->part_id == 0);
-    exec_take_shard_back(load->es); /* The client of a loaded key has disconnected. */
     bool is_key = row_key_decode(buf_bytes(&load->key_row), &key);
     ASSERT(is_key);
     if (load->keyspace != NULL)
         hot_unpin_object(load->keyspace, row_key_order(&key), key.name);
     load->is_pinned = false;
+}
+
+static void free_unused_load(struct job *job)
+{
+    struct load *load = CONTAINER_OF(job, struct load, read.job);
+    unpin_object(load);
+    load_free(load);
 }
 
 /* Frees the load if it has finished and all requests that waited for it have run. Until then its
@@ -153,18 +159,9 @@ static void free_load_if_unused(struct load *load)
     ASSERT(!load->is_finished || !load->is_running);
     if (!load->is_finished || !list_is_empty(&load->waiters))
         return;
-    unpin_object(load);
-    load_free(load);
-}
-
-bool exec_uses_lent_shard(const struct request *request)
-{
-    for (const struct list *at = request->wait.loads.next; at != &request->wait.loads;
-         at = at->next) {
-        if (exec_is_lent(CONTAINER_OF(at, struct load_waiter, in_request)->load->es))
-            return true;
-    }
-    return false;
+    /* While the shard is lent, the loop cannot unpin the object. */
+    if (!exec_hold_job_if_lent(load->es, &load->read.job, free_unused_load))
+        free_unused_load(&load->read.job);
 }
 
 void exec_leave_loads(struct request *request)
@@ -322,6 +319,8 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
             release_waiters(load);
         else if (!load->is_finished)
             end_load(load, false);
+        else
+            free_load_if_unused(load); /* The process may have ended during a loan. */
     }
     ASSERT(keyspace != NULL || es->loads.by_object.count == 0);
 }

@@ -93,10 +93,6 @@ static inline bool exec_take_load_failure(struct request *request)
     return has_failed;
 }
 
-/* Returns whether the request has loaded objects of a shard that is lent (lend.h). They stay in
- * memory until the request runs. */
-bool exec_uses_lent_shard(const struct request *request);
-
 /* Discards the active loads of a flushed keyspace. keyspace NULL: all loads of the shard. */
 void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace);
 
