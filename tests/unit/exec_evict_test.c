@@ -102,6 +102,44 @@ static void keys_that_left_memory_are_evicted_too(void **state)
     fixture_free(f);
 }
 
+/* In each turn a long read begins, so that a run holds the shard whenever rows have been read. */
+static void write_between_long_reads(bool only_expiring)
+{
+    struct fixture *f = fixture_new(1);
+    set_all(f, "old", 0, 300, " EX 1000");
+    box_restart(&f->box);
+    call(f, &f->b, "SADD set a b c");
+    f->box.limits.long_work_min = 1;
+    box_begin(&f->box);
+    limit_data(f, HOT_ORDER_RECENCY, only_expiring);
+    box_send(&f->box, &f->a, "SET new 1");
+    for (int i = 0; i < 200 && !f->a.is_done; i++) {
+        if (f->b.is_done)
+            box_send(&f->box, &f->b, "SUNION set set");
+        assert_true(exec_is_lent(&f->box.exec->shards[0]));
+        box_end(&f->box);
+        box_begin(&f->box);
+    }
+    box_end(&f->box);
+    assert_true(f->a.is_done);
+    assert_string_equal((const char *)f->a.out.data, "+OK\r\n");
+    assert_true(evicted(f) > 50);
+    box_wait(&f->box, &f->b);
+    fixture_free(f);
+}
+
+static void long_reads_do_not_stop_the_eviction_of_cold_keys(void **state)
+{
+    (void)state;
+    write_between_long_reads(false);
+}
+
+static void long_reads_do_not_stop_the_eviction_of_loaded_victims(void **state)
+{
+    (void)state;
+    write_between_long_reads(true);
+}
+
 static void the_data_of_a_former_life_are_evicted(void **state)
 {
     (void)state;
@@ -443,6 +481,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(keys_that_are_used_survive_in_memory),
         cmocka_unit_test(keys_that_left_memory_are_evicted_too),
+        cmocka_unit_test(long_reads_do_not_stop_the_eviction_of_cold_keys),
+        cmocka_unit_test(long_reads_do_not_stop_the_eviction_of_loaded_victims),
         cmocka_unit_test(the_data_of_a_former_life_are_evicted),
         cmocka_unit_test(without_eviction_writes_are_refused_at_the_limit),
         cmocka_unit_test(only_keys_with_an_expiry_are_evicted),

@@ -69,7 +69,8 @@ struct victim_search {
     /* The next victims of the slice. The first ones, up to next_chosen, are evicted already. */
     struct candidate *chosen;
     size_t chosen_count, next_chosen;
-    struct buf loading; /* the K rows of the victims that are being loaded, without values */
+    struct buf loading;   /* the K rows of the victims that are being loaded, without values */
+    uint64_t examined_us; /* the turn in which `loading` was last examined */
 };
 
 /* A key of the slice. */
@@ -360,7 +361,9 @@ static void handle_victim_slice(struct row_scan *rows, enum store_err err)
 {
     struct victim_search *search = CONTAINER_OF(rows, struct victim_search, rows);
     struct exec_shard *es = rows->es;
-    bool is_valid = exec_may_change_shard(es) && es->hot->policy.is_evicting &&
+    /* Choosing changes nothing, so a suspended run may hold the shard. Otherwise a series of long
+     * reads would discard all slices, and writes would wait for room until it ends. */
+    bool is_valid = exec_leads(es) && es->hot->policy.is_evicting &&
                     es->hot->policy.only_expiring == search->reads_expiries;
     if (err != STORE_OK) {
         /* The next pass may find the same damaged rows. Meanwhile, keys in memory are evicted. */
@@ -403,6 +406,7 @@ void exec_evict_found_victims(struct exec_shard *es)
     struct victim_search *search = background_of(es)->victim_search;
     if (search == NULL || search->loading.size == 0)
         return;
+    search->examined_us = es->exec->now.boot_us;
     struct buf left = {0};
     struct bytes rest = buf_bytes(&search->loading);
     struct row row;
@@ -524,7 +528,12 @@ bool exec_search_victims(struct exec_shard *es, uint64_t wanted)
     struct victim_search *search = get_search(es);
     uint64_t now_us = es->exec->now.boot_us;
     uint64_t keys = count_keys_with_size(es->hot, wanted);
-    if (search->rows.is_running || search->loading.size > 0)
+    bool is_loading = search->loading.size > 0;
+    /* The background work does this, too, but not if a run holds the shard at the end of the turn.
+     */
+    if (is_loading && search->examined_us != now_us)
+        exec_evict_found_victims(es);
+    if (search->rows.is_running || is_loading)
         return true;
     forget_old_keys(search);
     if (search->chosen != NULL) {
