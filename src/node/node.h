@@ -7,7 +7,7 @@
 #include "config/config.h"
 #include "net/loop.h"
 #include "os/disk.h"
-#include "server/frontend.h"
+#include "server/server.h"
 #include "store/kv/kv.h"
 
 struct node;

@@ -9,7 +9,7 @@
 #include "admin/process/shutdown.h"
 #include "exec/executor.h"
 #include "health/health.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum stopping_phase {
     STOPPING_NOT_YET,

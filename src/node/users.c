@@ -1,4 +1,4 @@
-/* Reports to the server how old its ACL users may be (server/session/stale_users.h). Users are
+/* Reports to the server how old its ACL users may be (server/access/stale_users.h). Users are
  * records, so they are as old as the applied rows of the first shard. */
 #include "keyspace/records.h"
 #include "node/internal.h"

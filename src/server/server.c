@@ -1,4 +1,4 @@
-/* Creates and frees the server, and executes the phases of a turn (frontend.h). Also has the
+/* Creates and frees the server, and executes the phases of a turn (server.h). Also has the
  * functions for clients without a socket. Each phase visits only the clients that have work to
  * do. */
 #include "base/mem.h"

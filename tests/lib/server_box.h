@@ -17,7 +17,7 @@
 #include "metrics/metrics.h"
 #include "server/metrics.h"
 #include "server/resp/connection.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 struct box {
     struct config config;
@@ -108,7 +108,7 @@ static inline const char *box_ask(struct box *box, struct session *client, const
 {
     box_feed(client, text);
     bool is_held;
-    do { /* A request may wait for the commit of earlier ones (server/session/order.h). */
+    do { /* A request may wait for the commit of earlier ones (server/request/order.h). */
         box_turn(box);
         is_held = client->request_state == REQUEST_READY && !session_is_blocked(client) &&
                   output_is_gated(&client->output);

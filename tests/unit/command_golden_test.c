@@ -18,7 +18,7 @@
 #include "commands/command.h"
 #include "commands/command_reply.h"
 #include "exec/exec.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 static const char golden_path[] = "tests/lib/commands_golden.tsv";
 

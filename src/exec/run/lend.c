@@ -244,7 +244,7 @@ void exec_close_entry_of_run(struct run *run)
         return;
     bool is_large = es->hot->is_open && exec_run_has_changes(run) &&
                     es->hot->open_size / ENTRY_BYTES_PER_WORK >= run->exec->env.long_work_min;
-    /* The writes of earlier requests must be proposed in this turn (server/session/order.h). */
+    /* The writes of earlier requests must be proposed in this turn (server/request/order.h). */
     if (is_large && !NODE_MUTANT(runs_delay_earlier_writes))
         exec_separate_earlier_changes(run);
     hot_clear_savepoint(es->hot);

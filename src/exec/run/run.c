@@ -176,7 +176,7 @@ static void separate_changes_of_run(struct run *run)
         const struct request *request = run->request;
         bool can_undo = request->queue != NULL || (request->command->runs & RUN_SCRIPT) != 0;
         /* Without a savepoint the entry cannot be divided if the run is suspended. Earlier writes
-         * would then reach the log after later writes to other shards (server/session/order.h). */
+         * would then reach the log after later writes to other shards (server/request/order.h). */
         if (!can_undo && run->is_exclusive && run->exec->shard_count > 1)
             exec_close_entry(run->shard);
         exec_open_entry(run->shard);

@@ -3,7 +3,7 @@
 #include "forward/home.h"
 #include "server/commands/client_commands.h"
 #include "server/commands/client_filter.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/request/pause.h"
 #include "server/state.h"
 

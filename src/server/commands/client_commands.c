@@ -5,8 +5,8 @@
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "server/session/client_names.h"
-#include "server/session/client_texts.h"
+#include "server/commands/client_names.h"
+#include "server/access/client_line.h"
 #include "server/session/session.h"
 
 static void client_id(struct call *c)

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/state.h"
 
 /* The filters before FILTER_MAXAGE also exist with the prefix "NOT-". */

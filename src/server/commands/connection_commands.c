@@ -7,8 +7,8 @@
 #include "commands/command_rows.h"
 #include "server/commands/pubsub_commands.h"
 #include "server/request/lifetime.h"
-#include "server/session/client_names.h"
-#include "server/session/login.h"
+#include "server/commands/client_names.h"
+#include "server/access/login.h"
 #include "server/state.h"
 
 static void connection_ping(struct call *c)

@@ -5,7 +5,7 @@
 #include "server/commands/config_commands.h"
 #include "server/commands/connection_commands.h"
 #include "server/commands/readonly_commands.h"
-#include "server/frontend.h"
+#include "server/server.h"
 #include "server/commands/once_commands.h"
 #include "server/commands/pubsub_commands.h"
 #include "server/commands/function_commands.h"

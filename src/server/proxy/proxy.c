@@ -35,7 +35,7 @@ struct gated_result {
     struct serving_result result;
     struct buf reply, commands; /* the memory of result.reply and result.report.commands */
     /* The request may have caused messages or events, which must reach the other nodes before the
-     * next request of the client causes any (server/session/order.h). They are sent up to
+     * next request of the client causes any (server/request/order.h). They are sent up to
      * message_epoch; 0: not all of them are sent yet. */
     bool has_messages;
     uint64_t message_epoch;

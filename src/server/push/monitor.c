@@ -1,7 +1,7 @@
 #include "server/push/monitor.h"
 
 #include "base/words.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/state.h"
 
 void monitor_show_command(struct server *server, const struct exec_inner *shown)

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "pubsub/exchange.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 struct call;
 

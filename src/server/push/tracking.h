@@ -22,7 +22,7 @@
 
 #include "base/hash_index.h"
 #include "commands/command.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 struct recent_changes;
 

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "commands/call.h"
 #include "forward/report.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/push/events.h"
 #include "server/push/monitor.h"
 #include "server/request/permissions.h"

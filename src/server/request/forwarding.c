@@ -7,7 +7,7 @@
 #include "server/request/refusal.h"
 #include "server/request/results.h"
 #include "server/request/run.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/state.h"
 
 enum {

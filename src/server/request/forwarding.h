@@ -13,11 +13,11 @@
  * Replies to a client are sent in the order of its requests. So while client->forwarded is not 0,
  * any request that is not sent in the first way is *held*: it stays parsed, but is not executed. A
  * request is also held if replies of earlier requests wait at the gate of a lost leadership. These
- * requests may have to be executed again, and must then come first. server/session/order.h has
+ * requests may have to be executed again, and must then come first. server/request/order.h has
  * further reasons to hold a request. */
 #pragma once
 
-#include "server/frontend.h"
+#include "server/server.h"
 
 /* The error for a culprit (forward/notice.h). Clients repeat no request with this code. */
 #define FORWARDING_ABORTED                                                                         \

@@ -1,7 +1,7 @@
 #include "server/request/lifetime.h"
 
 #include "server/push/monitor.h"
-#include "server/session/login.h"
+#include "server/access/login.h"
 #include "server/state.h"
 
 struct session *session_open(struct server *server, struct front_end *front_end, void *owner,

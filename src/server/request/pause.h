@@ -8,7 +8,7 @@
 
 #include "commands/call.h"
 #include "exec/records/changes.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 struct waits;
 

@@ -14,7 +14,7 @@ void record_wait_for_entry(struct session *session, struct exec_gate gate);
 
 /* For a command of operators that is about to submit a record write. Replies with an error and
  * returns false in a transaction, where a failure could not be reported, and while the permissions
- * of the client may be outdated (server/session/stale_users.h). `what` begins the error. */
+ * of the client may be outdated (server/access/stale_users.h). `what` begins the error. */
 MUST_USE bool record_wait_may_change_cluster(struct call *c, const char *what);
 
 struct write_wait_options {

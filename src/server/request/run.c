@@ -13,7 +13,7 @@
 #include "os/crash.h"
 #include "server/request/command_stats.h"
 #include "server/request/record_wait.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/commands/once_commands.h"
 #include "server/request/pause.h"
 #include "server/request/redirect.h"

@@ -5,7 +5,7 @@
 
 #include "base/list.h"
 #include "commands/call.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 struct script_kills {
     struct rpc *rpc;

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "server/request/lifetime.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/state.h"
 
 enum {

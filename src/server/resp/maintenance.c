@@ -2,7 +2,7 @@
  * have timed out, and samples the statistics. The lists of clients are ordered by time. So only
  * clients whose time has come are visited, and the cost does not depend on the number of clients.
  */
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/state.h"
 
 static struct connection *first_connection(struct list *list)

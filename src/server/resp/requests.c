@@ -2,7 +2,7 @@
 
 #include "server/request/run.h"
 #include "server/resp/connection.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/state.h"
 
 enum {

@@ -1,4 +1,4 @@
-/* Clients without a socket, for the simulator and for tests (server/frontend.h). */
+/* Clients without a socket, for the simulator and for tests (server/server.h). */
 #include "server/state.h"
 
 struct session *server_client_new(struct server *server)

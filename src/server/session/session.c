@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "forward/message.h"
-#include "server/session/login.h"
+#include "server/access/login.h"
 #include "server/state.h"
 
 void front_end_init(struct front_end *front_end, const struct front_end_functions *functions,

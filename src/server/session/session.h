@@ -19,7 +19,7 @@
 #include "server/request/gather.h"
 #include "server/request/lookup.h"
 #include "server/session/front_end.h"
-#include "server/session/order.h"
+#include "server/request/order.h"
 #include "server/session/output.h"
 #include "server/session/transaction.h"
 #include "server/session/wait.h"

@@ -9,9 +9,9 @@
 #include "exec/records/owner.h"
 #include "os/text_file.h"
 #include "server/session/session.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/request/refusal.h"
-#include "server/session/login.h"
+#include "server/access/login.h"
 #include "server/state.h"
 
 const char users_deleted[] = "deleted";

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "acl/user.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 struct acl_log;
 struct session;

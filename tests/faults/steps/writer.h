@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "base/prng.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum {
     WRITER_KEYS = 10,

@@ -4,7 +4,7 @@
 #include "exec/state/state.h"
 #include "node/internal.h"
 #include "op.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum { LEAVE_CHANCE = 1000, SEND_CHANCE = 200000, INCREMENT_SHARE = 8 };
 

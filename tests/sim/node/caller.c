@@ -5,7 +5,7 @@
 
 #include "cluster.h"
 #include "op.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum { MILLION = 1000000 };
 

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "keyspace/slot.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum {
     MILLION = 1000000,

@@ -1,4 +1,4 @@
-/* Clients that check the order of a connection's effects (server/session/order.h). Each node has a
+/* Clients that check the order of a connection's effects (server/request/order.h). Each node has a
  * pipeliner. It opens a connection, sends one pipeline at once, and waits for the replies; this is
  * a *round*. A pipeline has writes to all shards with and without replies, PUBLISH, scripts and
  * transactions that publish, and WAIT. It ends with PING, with QUIT, or with the end of the input.

@@ -2,7 +2,7 @@
 
 #include "cluster.h"
 #include "op.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum {
     LEAVE_CHANCE = 1500,

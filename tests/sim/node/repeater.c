@@ -5,7 +5,7 @@
 #include "exec/state/state.h"
 #include "node/internal.h"
 #include "op.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum {
     LEAVE_CHANCE = 3000,

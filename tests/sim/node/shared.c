@@ -2,7 +2,7 @@
 
 #include "base/number.h"
 #include "op.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum { MILLION = 1000000, TICKET_DIGITS_MAX = 20 };
 

@@ -3,7 +3,7 @@
 #include "base/number.h"
 #include "cluster.h"
 #include "op.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 bool talk_connect(struct talk *talk, struct cluster *cluster, struct prng *prng, uint32_t shard)
 {

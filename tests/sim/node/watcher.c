@@ -4,7 +4,7 @@
 #include "base/number.h"
 #include "cluster.h"
 #include "op.h"
-#include "server/frontend.h"
+#include "server/server.h"
 
 enum { MILLION = 1000000 };
 

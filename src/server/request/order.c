@@ -1,7 +1,7 @@
-#include "server/session/order.h"
+#include "server/request/order.h"
 
 #include "base/mutants.h"
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 #include "server/state.h"
 
 /* ---- kinds of requests ---- */

@@ -75,7 +75,7 @@ void server_register_commands(struct command_table *table);
  * and *error has the line and the reason. Called once, before clients connect. */
 MUST_USE bool server_load_users(struct server *server, struct buf *error);
 
-/* server_doubt_users applies the stored users, and makes them stale (server/session/stale_users.h).
+/* server_doubt_users applies the stored users, and makes them stale (server/access/stale_users.h).
  * It is called once, after server_load_users. `unapplied` has the records that entries of the log
  * change which are not applied yet; the function takes its list of changes.
  *

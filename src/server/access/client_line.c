@@ -1,5 +1,5 @@
 /* CLIENT LIST has the fields and units of Redis, because monitoring tools parse them. */
-#include "server/session/client_texts.h"
+#include "server/access/client_line.h"
 
 #include "server/request/refusal.h"
 #include "server/state.h"

@@ -17,7 +17,7 @@
  * forwarded request checks whether this is still true. If it needed one, nothing is forwarded. */
 #pragma once
 
-#include "server/frontend.h"
+#include "server/server.h"
 
 #define STALE_USERS_ERROR                                                                          \
     "CLUSTERDOWN This node cannot confirm with a leader that its users are up to date"

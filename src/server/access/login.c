@@ -1,4 +1,4 @@
-#include "server/session/login.h"
+#include "server/access/login.h"
 
 #include "server/resp/accept.h"
 #include "server/push/monitor.h"

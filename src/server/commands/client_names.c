@@ -1,5 +1,5 @@
 /* Names are words of printable ASCII characters, as in Redis. */
-#include "server/session/client_names.h"
+#include "server/commands/client_names.h"
 
 #include "server/session/session.h"
 

@@ -1,8 +1,8 @@
-#include "server/session/stale_users.h"
+#include "server/access/stale_users.h"
 
 #include "base/mutants.h"
 #include "keyspace/records.h"
-#include "server/session/login.h"
+#include "server/access/login.h"
 #include "server/state.h"
 #include "server/commands/transaction_commands.h"
 
