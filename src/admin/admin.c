@@ -12,7 +12,7 @@
 #include "admin/storage/save_commands.h"
 #include "admin/storage/storage_metrics.h"
 #include "base/mem.h"
-#include "server/metrics.h"
+#include "server/server.h"
 
 struct admin *admin_new(struct command_table *table, struct metrics *metrics)
 {

@@ -93,6 +93,7 @@ enum command_trait {
     TRAIT_CHANNEL = 1 << 14,          /* ACL checks argument 1 as a channel (PUBLISH) */
     TRAIT_CHANNELS = 1 << 15,         /* ACL checks all arguments as channels (SUBSCRIBE) */
     TRAIT_CHANNEL_PATTERNS = 1 << 16, /* ACL checks all arguments as patterns (PSUBSCRIBE) */
+    TRAIT_SETS_CACHING = 1 << 17,     /* applies to the next request (CLIENT CACHING) */
 };
 
 /* Which arguments may be passwords or user names. SLOWLOG, MONITOR and the log hide them. */
@@ -315,6 +316,11 @@ const struct command *command_table_resolve(const struct command_table *table,
 /* Returns the number of commands. command_table_at returns a command by its position. */
 size_t command_table_count(const struct command_table *table);
 const struct command *command_table_at(const struct command_table *table, size_t position);
+
+/* Appends the name of a command, such as "get" or "config|get". `container` may be NULL. */
+struct buf;
+void command_append_name(const struct command *command, const struct command *container,
+                         struct buf *out);
 
 /* Returns true if the command accepts this number of arguments. */
 bool command_arity_fits(const struct command *command, int argc);

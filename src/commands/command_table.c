@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "base/buf.h"
 
 /* The table has at least four slots for each command, so a lookup finds the command or an empty
  * slot almost at once. There are few commands, so the table is small anyway. */
@@ -424,4 +425,14 @@ void command_key_list_fini(struct command_key_list *list)
     if (list->keys != list->few)
         mem_free(list->keys);
     list->keys = NULL;
+}
+
+void command_append_name(const struct command *command, const struct command *container,
+                         struct buf *out)
+{
+    if (container != NULL) {
+        buf_append_string(out, container->name);
+        buf_append_u8(out, '|');
+    }
+    buf_append_string(out, command->name);
 }

@@ -7,7 +7,7 @@
 
 void node_open_forwarding(struct node *node)
 {
-    ASSERT(node->exec != NULL && node->server != NULL && node->home == NULL);
+    ASSERT(node->exec != NULL && node->home == NULL);
     if (node->peers == NULL)
         return;
     node->transport = transport_new();

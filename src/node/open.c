@@ -349,7 +349,7 @@ static const char *rename_error_text(enum command_rename_err err)
 /* Applies the `rename-command` lines in their order. */
 static bool rename_commands(struct node *node, struct buf *error)
 {
-    ASSERT(node->exec == NULL && node->server == NULL); /* Nobody has found a command yet. */
+    ASSERT(node->exec == NULL); /* Nobody has found a command yet. */
     for (size_t i = 0; i < node->config->rename_count; i++) {
         const struct config_rename *rename = &node->config->renames[i];
         enum command_rename_err err = command_table_rename(
@@ -370,7 +370,7 @@ static bool create_command_table(struct node *node, struct buf *error)
     node->table = command_table_new();
     command_table_add_all(node->table);
     exec_register_commands(node->table);
-    server_register_commands(node->table);
+    node->server = server_new(node->table);
     node->metrics = metrics_new();
     node->admin = admin_new(node->table, node->metrics);
     return rename_commands(node, error);
@@ -410,16 +410,16 @@ static bool open_server(struct node *node, struct buf *error)
         .measure_us = node->options.measure_us,
         .seed = node->options.seed,
         .metrics = node->metrics,
-        .owner = {.context = node, .is_replica = is_replica},
+        .owner = {.context = node,
+                  .is_replica = is_replica,
+                  .apply_config = apply_changed_config,
+                  .load_certificates = load_link_certificates,
+                  .find_tls_port = find_tls_port_of_leader},
     };
-    node->server = server_new(&options);
-    server_register_config_set_function(node->server, apply_changed_config, node);
-    server_register_tls_port_function(node->server, find_tls_port_of_leader, node);
+    server_open(node->server, &options);
     if (!server_load_users(node->server, error) || !server_load_certificates(node->server, error))
         return false;
     node_doubt_users(node);
-    /* Called when certificates change. The links have already loaded the present ones. */
-    server_register_certificate_loader(node->server, load_link_certificates, node);
     const char *why;
     if (!node->options.has_sockets || server_listen(node->server, &why))
         return true;
@@ -574,11 +574,10 @@ static void wait_for_jobs(struct node *node)
  * memory. */
 static void close_workers(struct node *node)
 {
-    ASSERT(node->exec != NULL || node->server == NULL);
     /* Long jobs of commands end early, so that the process does not wait for them. */
     if (node->exec != NULL)
         exec_cancel_offloads(node->exec);
-    if (node->server != NULL)
+    if (node->server != NULL && server_is_open(node->server))
         wait_for_jobs(node);
     workers_close(&node->workers);
     /* Until here, a job could use the memory of a suspended command. */

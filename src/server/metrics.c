@@ -7,9 +7,9 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "metrics/metrics.h"
-#include "server/request/refusal.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 #include "server/stats/stats_metrics.h"
+#include "server/resp/connection.h"
 
 /* ---- clients ---- */
 
@@ -90,12 +90,13 @@ static void add_client_to_sums(struct client_sums *sums, const struct session *s
         sums->input_max = input;
     if (unsent > sums->output_max)
         sums->output_max = unsent;
-    sums->watching += !list_is_empty(&session->watches.watches) || session->watch != 0;
-    sums->subscribed += pubsub_is_subscribed(session);
+    sums->watching +=
+        !list_is_empty(&session->watches.watches) || pipeline_of(session)->forwarded.watch != 0;
+    sums->subscribed += session_is_subscribed(session);
     if (!session_is_blocked(session))
         return;
-    const struct request *request = &session->request;
-    bool is_forwarded = session->awaited_number != 0;
+    const struct request *request = session->request;
+    bool is_forwarded = pipeline_of(session)->forwarded.awaited_number != 0;
     bool is_in_exec = session->request_state == REQUEST_WAITING && exec_is_blocked(request);
     sums->blocked++;
     if (is_forwarded)
@@ -136,14 +137,15 @@ static const struct metric client_rows[] = {
  * here, but would cost time in every request. */
 static void collect_clients(void *context, struct metric_output *out)
 {
-    const struct server *server = context;
-    struct client_sums sums = {.connected = server->client_count,
-                               .tracking = server->tracking.clients,
-                               .clients_max = server->config->maxclients};
+    const struct connections *connections = context;
+    struct client_sums sums = {.connected = connections->sessions->count,
+                               .tracking = connections->requests->tracking->clients,
+                               .clients_max = connections->sessions->config->maxclients};
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->clients)
+    LIST_FOR_EACH(node, after, &connections->sessions->all)
     add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
-    sums.blocked_requests = exec_blocked_count(server->exec) + waits_count_blocked(&server->waits);
+    sums.blocked_requests = exec_blocked_count(connections->sessions->exec) +
+                            waits_count_blocked(&connections->sessions->waits);
     sums.key_count = count_distinct_hashes(&sums.keys);
     sums.key_on_none_count = count_distinct_hashes(&sums.keys_on_none);
     metrics_put(out, &sums);
@@ -151,11 +153,11 @@ static void collect_clients(void *context, struct metric_output *out)
     buf_free(&sums.keys_on_none);
 }
 
-uint64_t server_clients_memory(const struct server *server)
+uint64_t server_metrics_clients_memory(const struct connections *connections)
 {
     uint64_t memory = 0;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->clients)
+    LIST_FOR_EACH(node, after, &connections->sessions->all)
     memory += session_memory(CONTAINER_OF(node, struct session, all_link));
     return memory;
 }
@@ -172,25 +174,25 @@ static const struct metric clients_memory_rows[] = {
 };
 #undef AT
 
-static void collect_clients_memory(void *server, struct metric_output *out)
+static void collect_clients_memory(void *context, struct metric_output *out)
 {
-    metrics_put(out, &(struct clients_memory){server_clients_memory(server)});
+    metrics_put(out, &(struct clients_memory){server_metrics_clients_memory(context)});
 }
 
 /* ---- counters ---- */
 
 static void collect_stats(void *context, struct metric_output *out)
 {
-    struct server *server = context;
-    server_collect_io_counters(server);
-    metrics_put(out, &server->stats);
+    struct connections *connections = context;
+    connections_collect_io_counters(connections);
+    metrics_put(out, connections->sessions->stats);
 }
 
 static void reset_stats(void *context)
 {
-    struct server *server = context;
-    server_collect_io_counters(server); /* earlier reads and writes do not count */
-    stats_reset(&server->stats);
+    struct connections *connections = context;
+    connections_collect_io_counters(connections); /* earlier reads and writes do not count */
+    stats_reset(connections->sessions->stats);
 }
 
 static void collect_rates(void *stats, struct metric_output *out)
@@ -260,7 +262,7 @@ static const struct metric command_rows[] = {
 static const char *name_command(const struct command_stats *entry, struct buf *name)
 {
     buf_clear(name);
-    refusal_append_command_name(entry->command, entry->container, name);
+    command_append_name(entry->command, entry->container, name);
     buf_append_u8(name, 0);
     return (const char *)name->data;
 }
@@ -293,11 +295,11 @@ static const struct metric percentile_rows[] = {
 
 static void collect_percentiles(void *context, struct metric_output *out)
 {
-    const struct server *server = context;
-    const struct config_list *percentiles = &server->config->latency_percentiles;
+    const struct connections *connections = context;
+    const struct config_list *percentiles = &connections->sessions->config->latency_percentiles;
     struct buf name = {0};
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->stats.commands_used)
+    LIST_FOR_EACH(node, after, &connections->sessions->stats->commands_used)
     {
         const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         for (size_t i = 0; entry->latency != NULL && i < percentiles->count; i++) {
@@ -353,11 +355,11 @@ static const struct metric_table pubsub_table = {.section = SECTION_STATS, .rows
 static const struct metric_table denial_table = {.section = SECTION_STATS, .rows = denial_rows};
 static const struct metric_table tracking_table = {.section = SECTION_STATS, .rows = tracking_rows};
 
-void server_add_metrics(struct server *server, struct metrics *metrics)
+void server_metrics_add(struct metrics *metrics, struct connections *connections)
 {
-    metrics_add_all(metrics, server_tables, COUNT_OF(server_tables), server);
-    metrics_add_all(metrics, stats_tables, COUNT_OF(stats_tables), &server->stats);
-    metrics_add(metrics, &pubsub_table, &server->pubsub);
-    metrics_add(metrics, &denial_table, &server->users);
-    metrics_add(metrics, &tracking_table, &server->tracking);
+    metrics_add_all(metrics, server_tables, COUNT_OF(server_tables), connections);
+    metrics_add_all(metrics, stats_tables, COUNT_OF(stats_tables), connections->sessions->stats);
+    metrics_add(metrics, &pubsub_table, connections->requests->pubsub);
+    metrics_add(metrics, &denial_table, &connections->sessions->users);
+    metrics_add(metrics, &tracking_table, connections->requests->tracking);
 }

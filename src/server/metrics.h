@@ -3,10 +3,10 @@
 
 #include <stdint.h>
 
+struct connections;
 struct metrics;
-struct server;
 
-void server_add_metrics(struct server *server, struct metrics *metrics);
+void server_metrics_add(struct metrics *metrics, struct connections *connections);
 
 /* Returns the memory of all clients in bytes. O(clients). */
-uint64_t server_clients_memory(const struct server *server);
+uint64_t server_metrics_clients_memory(const struct connections *connections);

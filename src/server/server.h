@@ -24,26 +24,18 @@
 #include "net/loop.h"
 #include "rpc/rpc.h"
 #include "server/stats/latency_monitor.h"
+#include "server/resp/socketless.h"
+#include "server/session/server_owner.h"
 
 struct metrics;
+struct requests;
 struct server;
 struct session;
 
 enum {
-    /* When a client has more unsent output than this, the server stops reading from it and
-     * executing its requests. It continues when at most half of this size is unsent. */
-    SERVER_OUTPUT_STALL_BYTES = 1024 * 1024,
-    SERVER_OUTPUT_RESUME_BYTES = SERVER_OUTPUT_STALL_BYTES / 2,
-
     /* Event sources with a smaller `kind` belong to the server. server_receive ignores all
      * others. */
     SERVER_SOURCE_KINDS = 16,
-};
-
-/* What the server needs from the node that owns it. A function may be NULL in unit tests. */
-struct server_owner {
-    void *context;
-    bool (*is_replica)(void *context); /* the role that HELLO reports */
 };
 
 struct server_options {
@@ -61,15 +53,18 @@ struct server_options {
     struct server_owner owner;
 };
 
-/* Borrows everything in options until server_free. */
-struct server *server_new(const struct server_options *options);
+/* server_new adds the commands of the server to the table, and does nothing else. server_open is
+ * called when the table is complete. It borrows everything in options until server_free. */
+struct server *server_new(struct command_table *table);
+void server_open(struct server *server, const struct server_options *options);
+bool server_is_open(const struct server *server);
+
+/* Returns what another front end needs to open sessions (server/request/lifetime.h). */
+struct requests *server_requests(struct server *server);
 
 /* Closes all clients and frees the server. Must be called before exec is freed; exec must execute
  * nothing afterwards. NULL is legal. */
 void server_free(struct server *server);
-
-/* Adds the commands of server/ to the table. To be called before the table is used. */
-void server_register_commands(struct command_table *table);
 
 /* Reads the ACL users of the configuration and of the aclfile. If a line is invalid, returns false,
  * and *error has the line and the reason. Called once, before clients connect. */
@@ -116,28 +111,6 @@ int64_t server_max_sleep_us(const struct server *server);
 /* Creates a client without a socket for the simulator and tests. Its requests are executed like
  * those of connections. The caller owns the client, and frees it with server_client_free. */
 struct session *server_client_new(struct server *server);
-void server_client_free(struct session *session);
-
-/* For simulators that check what this node itself replies: no request of the client is forwarded.
- */
-void server_client_disable_forwarding(struct session *session);
-
-/* Copies bytes to the client's input. Returns false and copies nothing while the server would not
- * read from a socket: the client has a waiting request or too much unsent output. */
-MUST_USE bool server_client_add_input(struct session *session, struct bytes bytes);
-
-/* Ends the input. Complete requests are still executed, then the client is closed. */
-void server_client_end_input(struct session *session);
-
-/* Removes the output that may be sent now from the client, and appends it to `out`. Returns its
- * size. */
-size_t server_client_read_output(struct session *session, struct buf *out);
-
-/* Returns whether the server has closed the client (QUIT, protocol error, CLIENT KILL). */
-bool server_client_is_closed(const struct session *session);
-
-/* Returns the bytes of unsent output, including replies that wait at gates. */
-size_t server_client_unsent_size(const struct session *session);
 
 /* Sets where the requests come from that other nodes forward to this node (forward/serving.h). To
  * be called once; without it, there are none. Borrows it until server_free. */
@@ -149,21 +122,11 @@ void server_set_serving(struct server *server, struct serving *serving);
 struct home;
 void server_set_home(struct server *server, struct home *home);
 
-/* Registers a function that is called after each successful CONFIG SET. Called once. */
-typedef void server_config_fn(void *ctx);
-void server_register_config_set_function(struct server *server, server_config_fn *fn, void *ctx);
+/* Adds the metrics of the clients and their commands. */
+void server_add_metrics(struct server *server, struct metrics *metrics);
 
-/* Registers a function that loads the certificates for links between nodes. Called once. CONFIG SET
- * calls the function when a directive for TLS is set. If the function returns false, the links must
- * continue to use the old certificates; error has one line with the reason, for the client. */
-typedef bool server_certificates_fn(void *ctx, struct buf *error);
-void server_register_certificate_loader(struct server *server, server_certificates_fn *fn,
-                                        void *ctx);
-
-/* Registers a function that returns on which port clients with TLS connect to the leader of a
- * shard; 0: unknown. Called once. Clients with TLS are redirected to this port. */
-typedef uint16_t server_tls_port_fn(void *ctx, uint32_t shard);
-void server_register_tls_port_function(struct server *server, server_tls_port_fn *fn, void *ctx);
+/* Returns the memory of all clients in bytes. O(clients). */
+uint64_t server_clients_memory(const struct server *server);
 
 /* To be called after each turn of a node that stops. Closes the listening sockets, begins no more
  * requests, and closes each connection when its requests are answered. Blocked clients are closed

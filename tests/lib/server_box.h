@@ -15,7 +15,7 @@
 #include "config/config.h"
 #include "fake_exec.h"
 #include "metrics/metrics.h"
-#include "server/metrics.h"
+#include "server/server.h"
 #include "server/resp/connection.h"
 #include "server/server.h"
 
@@ -28,8 +28,14 @@ struct box {
     struct metrics *metrics;
     struct shutdown_request shutdown;
     struct turn_time now;
-    struct buf taken; /* the last result of box_take, with a terminator */
+    int config_changes; /* calls of server_owner.apply_config */
+    struct buf taken;   /* the last result of box_take, with a terminator */
 };
+
+static inline void box_count_config_change(void *box)
+{
+    ((struct box *)box)->config_changes++;
+}
 
 /* Starts the server. If measure_us is NULL, all commands take no time. If loop is NULL, there are
  * no sockets. */
@@ -40,20 +46,22 @@ static inline void box_open_on(struct box *box, uint64_t (*measure_us)(void), st
     assert_true(log_init(&box->log, LOG_LEVEL_NOTHING, NULL));
     box->exec = fake_exec_new();
     box->table = command_table_new();
-    server_register_commands(box->table);
+    box->server = server_new(box->table);
     box->metrics = metrics_new();
     command_table_add(box->table, info_commands, box->metrics);
     command_table_add(box->table, shutdown_commands, &box->shutdown);
     command_table_add(box->table, fake_commands, NULL);
-    struct server_options options = {.config = &box->config,
-                                     .table = box->table,
-                                     .exec = box->exec,
-                                     .log = &box->log,
-                                     .loop = loop,
-                                     .measure_us = measure_us,
-                                     .metrics = box->metrics,
-                                     .seed = 1};
-    box->server = server_new(&options);
+    struct server_options options = {
+        .config = &box->config,
+        .table = box->table,
+        .exec = box->exec,
+        .log = &box->log,
+        .loop = loop,
+        .measure_us = measure_us,
+        .metrics = box->metrics,
+        .owner = {.context = box, .apply_config = box_count_config_change},
+        .seed = 1};
+    server_open(box->server, &options);
     server_add_metrics(box->server, box->metrics);
 }
 

@@ -28,7 +28,7 @@ static struct command_table *all_commands(void)
     struct command_table *table = command_table_new();
     command_table_add_all(table);
     exec_register_commands(table);
-    server_register_commands(table);
+    server_free(server_new(table));
     admin_free(admin_new(table, NULL)); /* No command is executed. */
     return table;
 }

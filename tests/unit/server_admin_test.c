@@ -95,26 +95,19 @@ static void config_get_takes_patterns(void **state)
     EXPECT(f, "config get port\r\n", "%1\r\n$4\r\nport\r\n$4\r\n6379\r\n");
 }
 
-static void count_call(void *ctx)
-{
-    ++*(int *)ctx;
-}
-
 static void config_set_changes_all_or_nothing_and_notifies_the_node(void **state)
 {
     struct fixture *f = *state;
-    int calls = 0;
-    server_register_config_set_function(f->box.server, count_call, &calls);
     EXPECT(f, "config set maxclients 77 timeout 5\r\n", "+OK\r\n");
     assert_int_equal(f->box.config.maxclients, 77);
     assert_int_equal(f->box.config.timeout, 5);
-    assert_int_equal(calls, 1);
+    assert_int_equal(f->box.config_changes, 1);
     HAS(box_ask(&f->box, f->client, "config set maxclients 88 timeout x\r\n"),
         "-ERR CONFIG SET failed");
     assert_int_equal(f->box.config.maxclients, 77);
     HAS(box_ask(&f->box, f->client, "config set nonsense 1\r\n"), "-ERR Unknown option");
     EXPECT(f, "config set maxclients 1 timeout\r\n", "-ERR syntax error\r\n");
-    assert_int_equal(calls, 1);
+    assert_int_equal(f->box.config_changes, 1);
 }
 
 static void config_rewrite_needs_a_file(void **state)

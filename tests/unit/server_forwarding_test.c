@@ -3,7 +3,7 @@
 #include "server_box.h"
 
 #include "server/session/session.h"
-#include "server/push/pubsub.h"
+#include "server/request/requests.h"
 
 struct remote {
     struct box box;
@@ -79,13 +79,13 @@ static void no_replica_may_answer_a_read_while_an_earlier_write_may_be_lost(void
 {
     struct remote *r = *state;
     r->box.exec->elsewhere = NULL;
-    r->client->is_readonly = true;
+    session_set_option(r->client, SESSION_READONLY, true);
     feed(r, "SET a 1\r\nGET a\r\n");
-    assert_false(r->client->request.accepts_stale);
+    assert_false(r->client->request->accepts_stale);
     fake_exec_commit(r->box.exec);
     expect_replies(r, "+OK\r\n$1\r\n1\r\n");
     feed(r, "GET a\r\n");
-    assert_true(r->client->request.accepts_stale);
+    assert_true(r->client->request->accepts_stale);
 }
 
 static void a_command_of_this_node_waits_for_earlier_replies(void **state)
@@ -152,19 +152,19 @@ static void connection_commands_of_a_transaction_run_on_this_node(void **state)
     feed(r, "MULTI\r\nSET a 1\r\nCLIENT SETNAME me\r\nGET a\r\nCLIENT GETNAME\r\nEXEC\r\n");
     EXPECT_SENT(r, &from, "SET a 1; GET a");
     expect_replies(r, "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n");
-    assert_null(r->client->name);
+    assert_null(r->client->labels[LABEL_NAME]);
     (void)fake_home_answer(r->home, "*2\r\n+OK\r\n$1\r\n1\r\n");
     expect_replies(r, "*4\r\n+OK\r\n+OK\r\n$1\r\n1\r\n$2\r\nme\r\n");
     feed(r, "MULTI\r\nSET a 1\r\nCLIENT SETNAME you\r\nEXEC\r\n");
     (void)fake_home_answer(r->home, "-EXECABORT refused\r\n");
     expect_replies(r, "+OK\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT refused\r\n");
-    assert_string_equal(r->client->name, "me");
+    assert_string_equal(r->client->labels[LABEL_NAME], "me");
 }
 
 static void a_command_for_all_shards_is_sent_to_each_of_them(void **state)
 {
     struct remote *r = *state;
-    struct request *request = &r->client->request;
+    struct request *request = r->client->request;
     r->box.exec->is_spanning = true;
     feed(r, "DEL a\r\n"); /* any command can play the role of DBSIZE */
     for (int i = 0; i < FAKE_SHARDS; i++) {
@@ -427,7 +427,7 @@ static void a_held_request_runs_once_although_the_client_was_stalled(void **stat
     struct session *other = server_client_new(r->box.server);
     struct session *third = server_client_new(r->box.server);
     struct buf message = {0};
-    memset(buf_extend(&message, SERVER_OUTPUT_STALL_BYTES + 1), 'm', SERVER_OUTPUT_STALL_BYTES + 1);
+    memset(buf_extend(&message, OUTPUT_STALL_BYTES + 1), 'm', OUTPUT_STALL_BYTES + 1);
     feed(r, "GET a\r\n");
     r->home->refuses = true;
     box_feed(third, "GET b\r\n");
@@ -476,9 +476,9 @@ static void an_aborted_request_of_a_disconnected_client_publishes_nothing(void *
     box_feed(other, "WAITSET a 1\r\n");
     box_turn(&r->box);
     struct exec_message message = {TOPIC_CHANNEL, BYTES_LITERAL("news"), BYTES_LITERAL("1")};
-    assert_int_equal(pubsub_publish_in_order(other, &message, true), 1);
+    assert_int_equal(order_publish(other, &message, true), 1);
     server_client_free(other);
-    other->request.result.redirect.reason = EXEC_REDIRECT_LEADER;
+    other->request->result.redirect.reason = EXEC_REDIRECT_LEADER;
     r->box.exec->lets_go = true;
     box_turn(&r->box);
     fake_exec_commit(r->box.exec);
@@ -490,7 +490,7 @@ static void large_replies_reduce_the_number_of_requests_under_way(void **state)
 {
     struct remote *r = *state;
     struct buf large = {0};
-    memset(buf_extend(&large, SERVER_OUTPUT_STALL_BYTES / 2), 'x', SERVER_OUTPUT_STALL_BYTES / 2);
+    memset(buf_extend(&large, OUTPUT_STALL_BYTES / 2), 'x', OUTPUT_STALL_BYTES / 2);
     buf_append_u8(&large, 0);
     for (int i = 0; i < 10; i++)
         box_feed(r->client, "GET a\r\n");

@@ -65,19 +65,19 @@ static void take_all(struct fixture *f, size_t size_min)
 static void a_client_with_more_than_1_mib_unsent_is_stalled(void **state)
 {
     struct fixture *f = *state;
-    ask_big(f, SERVER_OUTPUT_STALL_BYTES - 1);
+    ask_big(f, OUTPUT_STALL_BYTES - 1);
     box_feed(f->client, "ping\r\n"); /* 7 bytes: now it is above */
     box_turn(&f->box);
-    assert_int_equal(server_client_unsent_size(f->client), SERVER_OUTPUT_STALL_BYTES - 1 + 7);
+    assert_int_equal(server_client_unsent_size(f->client), OUTPUT_STALL_BYTES - 1 + 7);
     assert_false(server_client_add_input(f->client, BYTES_LITERAL("ping\r\n")));
-    take_all(f, SERVER_OUTPUT_STALL_BYTES);
+    take_all(f, OUTPUT_STALL_BYTES);
     EXPECT(f, "ping\r\n", "+PONG\r\n");
 }
 
 static void exactly_1_mib_unsent_does_not_stall(void **state)
 {
     struct fixture *f = *state;
-    ask_big(f, SERVER_OUTPUT_STALL_BYTES);
+    ask_big(f, OUTPUT_STALL_BYTES);
     box_feed(f->client, "set a 1\r\n");
     box_turn(&f->box);
     assert_int_equal(f->box.exec->runs, 2);

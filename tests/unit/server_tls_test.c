@@ -1,13 +1,14 @@
 /* Tests for clients with TLS: the limits of handshakes, and connections that are blocked in one
  * direction. tests/protocol/tls_clients.py tests what clients see. */
 #include "net_box.h"
+#include "server/request/requests.h"
+#include "server/resp/handshakes.h"
 
 #include <openssl/ssl.h>
 #include <signal.h>
 
 #include "certificates.h"
 #include "os/descriptors.h"
-#include "server/state.h"
 
 enum { PATH_SIZE = 96 };
 
@@ -200,9 +201,10 @@ static enum conn_err write_needs_read(struct conn *conn, const void *data, size_
     return CONN_AGAIN;
 }
 
-static struct conn *conn_of_last_client(const struct server *server)
+static struct conn *conn_of_last_client(struct server *server)
 {
-    return &connection_of(CONTAINER_OF(server->clients.prev, struct session, all_link))->conn;
+    const struct list *all = &server_requests(server)->sessions->all;
+    return &connection_of(CONTAINER_OF(all->prev, struct session, all_link))->conn;
 }
 
 /* The socket has input, but the stream cannot read it before it has written. If the server still

@@ -10,7 +10,7 @@
 #include "commands/help.h"
 #include "keyspace/hot.h"
 #include "script/engine.h"
-#include "server/metrics.h"
+#include "server/server.h"
 
 typedef unsigned long long ull; /* the type for %llu in printf */
 

@@ -191,7 +191,7 @@ static void collect_scripts(void *context, struct metric_output *out)
     metrics_put(out,
                 &(struct script_values){.memory = script_engine_memory(exec_script_engine(exec)),
                                         .scripts = stored_scripts_count(exec_stored_scripts(exec)),
-                                        .counts = function_count_all(report->server)});
+                                        .counts = function_count_all(report->cluster->exec)});
 }
 
 void memory_report_add_metrics(struct memory_report *report, struct metrics *metrics)

@@ -2,8 +2,8 @@
 
 #include "commands/call.h"
 #include "commands/command_rows.h"
-#include "server/request/run.h"
-#include "server/state.h"
+#include "server/request/finish.h"
+#include "server/session/session.h"
 
 struct shutdown_words {
     bool is_save, is_nosave, is_now, is_abort;
@@ -56,7 +56,7 @@ static void shutdown_command(struct call *c)
             return;
         }
         *request = (struct shutdown_request){0};
-        waits_end_all(&c->session->server->waits, &shutdown_wait);
+        waits_end_all(&c->session->sessions->waits, &shutdown_wait);
         reply_ok(&c->reply);
         return;
     }

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
-#include "server/request/run.h"
+#include "server/request/finish.h"
 #include "server/session/session.h"
 
 struct save_wait {

@@ -14,7 +14,7 @@
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "server/request/forwarding.h"
-#include "server/request/run.h"
+#include "server/request/finish.h"
 #include "server/session/session.h"
 
 struct copies_wait {
@@ -106,7 +106,7 @@ static void resume_wait(struct session *session, void *state)
     uint32_t shard;
     if (!wait->has_moved) {
         end_wait(session, wait, NULL);
-    } else if (session->home == NULL || !forwarding_find_written_shard(session, &shard)) {
+    } else if (!session_is_forwarded(session) || !forwarding_find_written_shard(session, &shard)) {
         end_wait(session, wait, MOVED_TEXT);
     } else {
         (void)free_wait(session, wait);
@@ -128,7 +128,7 @@ static bool parse_timeout(struct call *c, int position, struct copies_wait *wait
     if (!call_parse_timeout_ms(c, position, &timeout_ms))
         return false;
     /* The client may have waited at another leader before. */
-    uint64_t now_us = cluster->now->boot_us, waited_us = c->session->request.waited_us;
+    uint64_t now_us = cluster->now->boot_us, waited_us = c->session->request->waited_us;
     now_us -= waited_us < now_us ? waited_us : now_us;
     if (timeout_ms == 0 || (uint64_t)timeout_ms >= (UINT64_MAX - now_us) / 1000)
         wait->deadline_us = UINT64_MAX;
@@ -146,7 +146,7 @@ static void begin_wait(struct call *c, struct copies_wait wait)
 {
     const struct cluster_state *cluster = wait.owner->cluster;
     uint32_t shard;
-    if (!c->in_transaction && c->session->home != NULL &&
+    if (!c->in_transaction && session_is_forwarded(c->session) &&
         forwarding_find_written_shard(c->session, &shard)) {
         forwarding_send_local_command(c->session, shard);
         return;

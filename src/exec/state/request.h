@@ -40,6 +40,12 @@ struct watch_set {
     bool is_dirty; /* A watched key has changed, so EXEC will fail. */
 };
 
+/* Makes EXEC fail, as if a watched key had changed. */
+static inline void watch_set_mark_dirty(struct watch_set *set)
+{
+    set->is_dirty = true;
+}
+
 /* State of a request that waits until a key changes (exec/state/block.h). */
 struct request_block {
     struct waiter waiter;

@@ -1,22 +1,7 @@
 /* CLIENT LIST has the fields and units of Redis, because monitoring tools parse them. */
+
+#include "server/push/tracking.h"
 #include "server/access/client_line.h"
-
-#include "server/request/refusal.h"
-#include "server/state.h"
-
-void session_format_peer_address(const struct session *session,
-                                 char text[static NET_ADDRESS_TEXT_SIZE])
-{
-    memcpy(text, "?:0", sizeof("?:0"));
-    session->front_end->functions->format_address(session, false, text);
-}
-
-void session_format_local_address(const struct session *session,
-                                  char text[static NET_ADDRESS_TEXT_SIZE])
-{
-    memcpy(text, "?:0", sizeof("?:0"));
-    session->front_end->functions->format_address(session, true, text);
-}
 
 /* Appends the field "flags" of CLIENT LIST, with the letters of Redis:
  *
@@ -36,7 +21,7 @@ void client_append_flags(const struct session *session, struct buf *out)
         bool is_set;
     } flags[] = {
         {'O', !list_is_empty(&session->monitor_link)},
-        {'P', pubsub_is_subscribed(session)},
+        {'P', session_is_subscribed(session)},
         {'x', session->transaction != NULL},
         {'b', session_is_blocked(session)},
         {'t', tracking != NULL},
@@ -45,9 +30,9 @@ void client_append_flags(const struct session *session, struct buf *out)
         {'d', session->watches.is_dirty},
         {'c', session->is_closing},
         {'U', session->peer.has_unix_socket},
-        {'r', session->is_readonly},
-        {'e', session->is_no_evict},
-        {'T', session->request.keeps_access},
+        {'r', session_has_option(session, SESSION_READONLY)},
+        {'e', session_has_option(session, SESSION_NO_EVICT)},
+        {'T', session->request->keeps_access},
     };
     size_t before = out->size;
     for (size_t i = 0; i < COUNT_OF(flags); i++) {
@@ -60,7 +45,7 @@ void client_append_flags(const struct session *session, struct buf *out)
 
 uint64_t client_seconds_since(const struct session *session, uint64_t then_us)
 {
-    uint64_t now_us = session->server->now.boot_us;
+    uint64_t now_us = session->sessions->now.boot_us;
     return then_us == 0 || then_us > now_us ? 0 : (now_us - then_us) / 1000000;
 }
 
@@ -77,7 +62,7 @@ static void append_identity(const struct session *session, const struct connecti
     session_format_local_address(session, local);
     buf_printf(out, "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=",
                (unsigned long long)session->id, peer, local, figures->fd,
-               text_or_empty(session->name),
+               text_or_empty(session->labels[LABEL_NAME]),
                (unsigned long long)client_seconds_since(session, session->created_us),
                (unsigned long long)client_seconds_since(session, figures->last_active_us));
     client_append_flags(session, out);
@@ -98,21 +83,13 @@ static void append_buffers(const struct session *session, const struct connectio
         out,
         " db=%d sub=%u psub=%u ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu"
         " rbs=%zu rbp=%zu obl=%zu oll=%d omem=%zu tot-mem=%zu",
-        session->database, pubsub_subscription_count(session, TOPIC_CHANNEL),
-        pubsub_subscription_count(session, TOPIC_PATTERN),
-        pubsub_subscription_count(session, TOPIC_SHARD_CHANNEL),
+        session->database, session_subscription_count(session, TOPIC_CHANNEL),
+        session_subscription_count(session, TOPIC_PATTERN),
+        session_subscription_count(session, TOPIC_SHARD_CHANNEL),
         session->transaction == NULL ? -1 : session->transaction->count, figures->input_size,
         query_free, figures->argument_size, queued, fixed, is_long ? fixed : unsent,
         is_long ? fixed : unsent, is_long, is_long ? session_output_memory(session) - fixed : 0,
         session_memory(session));
-}
-
-void session_log_close_reason(const struct session *session, enum log_level level, const char *why)
-{
-    char peer[NET_ADDRESS_TEXT_SIZE];
-    session_format_peer_address(session, peer);
-    log_write(session->server->log, level, "Closed client %llu at %s: %s",
-              (unsigned long long)session->id, peer, why);
 }
 
 void client_append_line(const struct session *session, struct buf *out)
@@ -125,11 +102,11 @@ void client_append_line(const struct session *session, struct buf *out)
     if (session->last_command == NULL)
         buf_append_string(out, "NULL");
     else
-        refusal_append_command_name(session->last_command, session->last_container, out);
+        command_append_name(session->last_command, session->last_container, out);
     buf_append_string(out, " user=");
-    buf_append(out, buf_bytes(&session->account->name));
+    buf_append(out, buf_bytes(&session->login.account->name));
     buf_printf(out, " redir=%lld resp=%u lib-name=%s lib-ver=%s",
                session->tracking == NULL ? -1LL : (long long)session->tracking->redirect,
-               session->protocol, text_or_empty(session->lib_name),
-               text_or_empty(session->lib_version));
+               session->protocol, text_or_empty(session->labels[LABEL_LIB_NAME]),
+               text_or_empty(session->labels[LABEL_LIB_VERSION]));
 }

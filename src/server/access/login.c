@@ -1,16 +1,18 @@
 #include "server/access/login.h"
 
-#include "server/resp/accept.h"
+#include "server/access/protected_mode.h"
 #include "server/push/monitor.h"
-#include "server/commands/pubsub_commands.h"
-#include "server/state.h"
+#include "server/session/session.h"
+#include "exec/records/owner.h"
+#include "server/push/pubsub.h"
 
-void login_begin(struct session *session)
+void login_begin(struct logins *logins, struct session *session)
 {
-    struct server *server = session->server;
-    users_set_client_account(session, server->users.standard);
-    session->is_login_unconfirmed = stale_users_doubt_login(server);
-    session->is_authenticated = !server->stale_users.are_stale && users_is_login_optional(server);
+    session_set_login(session, (struct login){.account = logins->sessions->users.standard,
+                                              .is_authenticated =
+                                                  !logins->stale_users.are_stale &&
+                                                  users_is_login_optional(&logins->sessions->users),
+                                              .is_unconfirmed = stale_users_doubt_login(logins)});
 }
 
 static bool has_forbidden_monitor(const struct session *session)
@@ -18,7 +20,7 @@ static bool has_forbidden_monitor(const struct session *session)
     if (list_is_empty(&session->monitor_link))
         return false;
     const struct bytes name = BYTES_LITERAL("monitor");
-    const struct command_table *table = command_table_before_renames(session->server->table);
+    const struct command_table *table = command_table_before_renames(session->sessions->table);
     struct acl_request request = {command_table_find(table, name), NULL, &name, 1};
     int position;
     return users_check_permission(session, &request, &position) != ACL_PERMITTED;
@@ -31,28 +33,26 @@ static bool may_subscribe(const struct account *account, const struct topic *top
                                     topic->kind == TOPIC_PATTERN);
 }
 
-static void end_forbidden_subscriptions(struct session *session)
+static void end_forbidden_subscriptions(struct logins *logins, struct session *session)
 {
     struct list *at, *after;
     for (int kind = 0; kind < TOPIC_KINDS && session->subscriber != NULL; kind++) {
         LIST_FOR_EACH(at, after, &session->subscriber->topics[kind])
         {
             struct subscription *one = CONTAINER_OF(at, struct subscription, by_subscriber);
-            if (!may_subscribe(session->account, one->topic))
-                pubsub_end_subscription(session, one);
+            if (!may_subscribe(session->login.account, one->topic))
+                pubsub_end_subscription(logins->pubsub, session, one);
         }
     }
 }
 
-void sessions_log_in(struct session *session, struct account *account)
+void login_accept(struct logins *logins, struct session *session, struct account *account)
 {
     ASSERT(account->exists);
-    users_set_client_account(session, account);
-    session->is_authenticated = true;
-    session->is_login_unconfirmed = stale_users_doubt_login(session->server);
+    session_set_login(session, (struct login){account, true, stale_users_doubt_login(logins)});
     if (has_forbidden_monitor(session))
         monitor_stop(session);
-    end_forbidden_subscriptions(session);
+    end_forbidden_subscriptions(logins, session);
 }
 
 /* ---- changed users ---- */
@@ -70,7 +70,7 @@ static bool has_lost_subscription(const struct session *session)
         const struct list *own = &session->subscriber->topics[kind];
         for (const struct list *at = own->next; at != own; at = at->next) {
             const struct subscription *one = CONTAINER_OF(at, struct subscription, by_subscriber);
-            if (has_lost_topic(session->account, one->topic) ||
+            if (has_lost_topic(session->login.account, one->topic) ||
                 has_lost_topic(one->creator, one->topic))
                 return true;
         }
@@ -82,9 +82,9 @@ static bool has_lost_subscription(const struct session *session)
  * unconfirmed login does not, because the change may have been made before the login. */
 static bool has_lost_login(const struct session *session)
 {
-    const struct account_change *change = &session->account->change;
-    return change->is_deleted || (change->has_lost_password && session->is_login_unconfirmed &&
-                                  session->is_authenticated);
+    const struct account_change *change = &session->login.account->change;
+    return change->is_deleted || (change->has_lost_password && session->login.is_unconfirmed &&
+                                  session->login.is_authenticated);
 }
 
 /* The client may wait for the reply to this very change, as after ACL DELUSER of its own user. It
@@ -93,51 +93,67 @@ static void end_connection(struct session *session)
 {
     bool awaits_change =
         session->request_state == REQUEST_WAITING &&
-        (session->wait.kind->outlives_user || exec_request_changes_records(&session->request));
+        (session->wait.kind->outlives_user || exec_request_changes_records(session->request));
     if (awaits_change)
-        session->is_closing = true;
+        session_close_after_output(session);
     else
         session_close_soon(session);
 }
 
-void sessions_apply_user_changes(struct server *server)
+static void apply_user_changes(void *context)
 {
+    struct logins *logins = context;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->clients)
+    LIST_FOR_EACH(at, after, &logins->sessions->all)
     {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (has_lost_login(session) || has_forbidden_monitor(session) ||
             has_lost_subscription(session))
             end_connection(session);
     }
-    for (size_t i = 0; i < server->users.count; i++)
-        server->users.accounts[i]->change = (struct account_change){0};
+    users_forget_changes(&logins->sessions->users);
+}
+
+static void apply_user_record(void *context, const struct record *record)
+{
+    struct logins *logins = context;
+    users_apply_record(&logins->sessions->users, record);
+}
+
+void logins_init(struct logins *logins, struct sessions *sessions, struct pubsub *pubsub)
+{
+    *logins = (struct logins){.sessions = sessions, .pubsub = pubsub};
+    record_owner_set_handler(
+        exec_record_owner(sessions->exec), RECORD_USER,
+        (struct record_handler){apply_user_record, apply_user_changes, logins});
 }
 
 /* ---- stale users ---- */
 
-void sessions_doubt_new_logins(struct server *server)
+void logins_doubt_new(struct logins *logins)
 {
-    ASSERT(server->stale_users.are_stale);
-    for (struct list *at = server->clients.prev; at != &server->clients; at = at->prev) {
+    ASSERT(logins->stale_users.are_stale);
+    for (struct list *at = logins->sessions->all.prev; at != &logins->sessions->all;
+         at = at->prev) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->created_us != 0)
             return;
-        login_begin(session);
+        login_begin(logins, session);
     }
 }
 
-void sessions_confirm_logins(struct server *server)
+void logins_confirm(struct logins *logins)
 {
-    ASSERT(!server->stale_users.are_stale);
+    ASSERT(!logins->stale_users.are_stale);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->clients)
+    LIST_FOR_EACH(at, after, &logins->sessions->all)
     {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
-        if (!session->is_login_unconfirmed || session->is_closing_soon)
+        if (!session->login.is_unconfirmed || session->is_closing_soon)
             continue;
-        session->is_login_unconfirmed = false;
-        session->is_authenticated |= users_is_login_optional(server);
-        admission_apply_protected_mode(session);
+        bool is_authenticated =
+            session->login.is_authenticated || users_is_login_optional(&logins->sessions->users);
+        session_set_login(session, (struct login){session->login.account, is_authenticated, false});
+        protected_mode_apply(session);
     }
 }

@@ -3,8 +3,7 @@
 #include "base/mutants.h"
 #include "keyspace/records.h"
 #include "server/access/login.h"
-#include "server/state.h"
-#include "server/commands/transaction_commands.h"
+#include "server/session/session.h"
 
 enum {
     /* Users that were last confirmed this long ago are stale. An election takes much less time. */
@@ -22,112 +21,110 @@ enum {
 
 /* ---- whether the users are stale ---- */
 
-void server_doubt_users(struct server *server, struct records *unapplied)
+void stale_users_doubt(struct logins *logins, struct records *unapplied)
 {
-    ASSERT(server->client_count == 0);
-    server->stale_users.are_stale = !NODE_MUTANT(replicas_answer_at_once);
-    exec_apply_records(server->exec);
+    ASSERT(logins->sessions->count == 0);
+    logins->stale_users.are_stale = !NODE_MUTANT(replicas_answer_at_once);
+    exec_apply_records(logins->sessions->exec);
     const struct record *record;
     while ((record = records_take_next_change(unapplied)) != NULL) {
-        struct account *account = record_kind(record) == RECORD_USER
-                                      ? users_find(server, buf_bytes(&record->name))
-                                      : NULL;
-        if (account != NULL)
-            account->has_unapplied_record = true;
+        if (record_kind(record) == RECORD_USER)
+            users_doubt_account(&logins->sessions->users, buf_bytes(&record->name));
     }
 }
 
-void server_confirm_users(struct server *server, uint64_t time_us, bool has_leader)
+void stale_users_confirm(struct logins *logins, uint64_t time_us, bool has_leader)
 {
-    struct stale_users *stale = &server->stale_users;
+    struct stale_users *stale = &logins->stale_users;
     if (time_us > stale->confirmed_us)
         stale->confirmed_us = time_us;
     if (!stale->are_stale || !stale->has_leader)
-        stale->leader_since_us = server->now.boot_us;
+        stale->leader_since_us = logins->sessions->now.boot_us;
     stale->has_leader = has_leader;
 }
 
 /* An operator who accepts older data from replicas also accepts older users. */
-static bool are_stale_at(const struct server *server, uint64_t time_us)
+static bool are_stale_at(const struct logins *logins, uint64_t time_us)
 {
-    const struct stale_users *stale = &server->stale_users;
-    uint64_t replica_us = (uint64_t)server->config->replica_staleness_max_ms * 1000;
+    const struct stale_users *stale = &logins->stale_users;
+    uint64_t replica_us = (uint64_t)logins->sessions->config->replica_staleness_max_ms * 1000;
     uint64_t age_max_us = replica_us > AGE_MAX_US ? replica_us : AGE_MAX_US;
     return stale->confirmed_us == 0 ? stale->are_stale : time_us > stale->confirmed_us + age_max_us;
 }
 
-bool server_has_old_users(const struct server *server)
+bool stale_users_are_old(const struct logins *logins)
 {
-    return are_stale_at(server, server->now.boot_us + WARNING_US);
+    return are_stale_at(logins, logins->sessions->now.boot_us + WARNING_US);
 }
 
-static bool has_timeout_passed(const struct server *server, uint64_t since_us)
+static bool has_timeout_passed(const struct logins *logins, uint64_t since_us)
 {
-    return server->now.boot_us >= since_us + (uint64_t)server->config->forward_timeout_ms * 1000;
+    return logins->sessions->now.boot_us >=
+           since_us + (uint64_t)logins->sessions->config->forward_timeout_ms * 1000;
 }
 
 static const struct wait_kind users_wait = {0};
 
-static void retry_waiting_requests(struct server *server)
+static void retry_waiting_requests(struct logins *logins)
 {
-    struct stale_users *stale = &server->stale_users;
-    stale->retry_us = server->now.boot_us + RETRY_EVERY_US;
-    waits_end_all(&server->waits, &users_wait);
+    struct stale_users *stale = &logins->stale_users;
+    stale->retry_us = logins->sessions->now.boot_us + RETRY_EVERY_US;
+    waits_end_all(&logins->sessions->waits, &users_wait);
 }
 
-static void end_staleness(struct server *server)
+static void end_staleness(struct logins *logins)
 {
-    struct stale_users *stale = &server->stale_users;
+    struct stale_users *stale = &logins->stale_users;
     if (stale->is_logged)
-        log_write(server->log, LOG_LEVEL_NOTICE,
+        log_write(logins->sessions->log, LOG_LEVEL_NOTICE,
                   "ACL: the users of this node are up to date again");
     stale->are_stale = stale->is_logged = false;
     stale->since_us = 0;
-    for (size_t i = 0; i < server->users.count; i++)
-        server->users.accounts[i]->has_unapplied_record = false;
-    retry_waiting_requests(server);
-    sessions_confirm_logins(server);
+    users_end_doubts(&logins->sessions->users);
+    retry_waiting_requests(logins);
+    logins_confirm(logins);
 }
 
-static void continue_staleness(struct server *server)
+static void continue_staleness(struct logins *logins)
 {
-    struct stale_users *stale = &server->stale_users;
+    struct stale_users *stale = &logins->stale_users;
     if (stale->since_us == 0) {
         stale->are_stale = true;
-        stale->since_us = stale->leader_since_us = server->now.boot_us;
-        sessions_doubt_new_logins(server);
+        stale->since_us = stale->leader_since_us = logins->sessions->now.boot_us;
+        logins_doubt_new(logins);
     }
-    if (server->now.boot_us >= stale->retry_us)
-        retry_waiting_requests(server);
-    if (stale->is_logged || !has_timeout_passed(server, stale->since_us))
+    if (logins->sessions->now.boot_us >= stale->retry_us)
+        retry_waiting_requests(logins);
+    if (stale->is_logged || !has_timeout_passed(logins, stale->since_us))
         return;
     stale->is_logged = true;
-    log_write(server->log, LOG_LEVEL_WARNING,
+    log_write(logins->sessions->log, LOG_LEVEL_WARNING,
               "ACL: this node is not up to date with shard 0, so its users may be stale. Until it "
               "has caught up, only users of the configuration can log in, to examine the node");
 }
 
-void stale_users_update(struct server *server)
+void stale_users_update(struct logins *logins)
 {
-    struct stale_users *stale = &server->stale_users;
-    if (are_stale_at(server, server->now.boot_us)) {
-        continue_staleness(server);
+    struct stale_users *stale = &logins->stale_users;
+    if (are_stale_at(logins, logins->sessions->now.boot_us)) {
+        continue_staleness(logins);
     } else if (stale->are_stale) {
-        end_staleness(server);
+        end_staleness(logins);
     } else if (stale->doubted_us != 0 && stale->confirmed_us >= stale->doubted_us) {
         stale->doubted_us = 0;
-        sessions_confirm_logins(server);
+        logins_confirm(logins);
     }
 }
 
-bool stale_users_doubt_login(struct server *server)
+bool stale_users_doubt_login(struct logins *logins)
 {
-    struct stale_users *stale = &server->stale_users;
+    struct stale_users *stale = &logins->stale_users;
     if (stale->are_stale)
         return true;
-    if (stale->confirmed_us == 0 || server->now.boot_us <= stale->confirmed_us + OVERDUE_US)
+    if (stale->confirmed_us == 0 ||
+        logins->sessions->now.boot_us <= stale->confirmed_us + OVERDUE_US)
         return false;
-    stale->doubted_us = server->now.boot_us;
+    stale->doubted_us = logins->sessions->now.boot_us;
     return true;
 }
 
@@ -135,20 +132,20 @@ bool stale_users_doubt_login(struct server *server)
 
 /* Requests wait at the beginning of the time with stale users. Later they wait only while there is
  * a leader with which this node may catch up. */
-static bool may_wait(const struct session *session)
+static bool may_wait(const struct logins *logins, const struct session *session)
 {
-    const struct server *server = session->server;
-    return !has_timeout_passed(server, server->stale_users.since_us) ||
-           (server->stale_users.has_leader && !has_timeout_passed(server, session->arrived_us));
+    return !has_timeout_passed(logins, logins->stale_users.since_us) ||
+           (logins->stale_users.has_leader && !has_timeout_passed(logins, session->arrived_us));
 }
 
 /* Returns whether the requests of a READONLY client wait, because the replica can probably answer
  * them in a moment. A client that is redirected might not use this replica again for long. */
-static bool expects_replica_read(const struct session *session)
+static bool expects_replica_read(const struct logins *logins, const struct session *session)
 {
-    const struct stale_users *stale = &session->server->stale_users;
-    return session->is_readonly && stale->has_leader && may_wait(session) &&
-           session->server->now.boot_us < stale->leader_since_us + CONFIRM_MAX_US;
+    const struct stale_users *stale = &logins->stale_users;
+    return session_has_option(session, SESSION_READONLY) && stale->has_leader &&
+           may_wait(logins, session) &&
+           session->sessions->now.boot_us < stale->leader_since_us + CONFIRM_MAX_US;
 }
 
 static bool is_only_configured(const struct account *account)
@@ -159,7 +156,7 @@ static bool is_only_configured(const struct account *account)
 static bool is_login(const struct session *session, const struct command *command)
 {
     return command_has_trait(command, TRAIT_LOGS_IN) ||
-           (command_has_trait(command, TRAIT_OPTIONS_LOG_IN) && session->request.argc > 2);
+           (command_has_trait(command, TRAIT_OPTIONS_LOG_IN) && session->request->argc > 2);
 }
 
 /* Returns whether the command shows users, or what other clients do with keys. */
@@ -185,16 +182,17 @@ static bool is_local_administration(const struct session *session, const struct 
 {
     return (command->flags & CMD_ADMIN) != 0 &&
            !shows_users_or_keys(command, session->last_container) &&
-           is_only_configured(session->account) && session->peer.is_on_this_machine;
+           is_only_configured(session->login.account) && session->peer.is_on_this_machine;
 }
 
 /* The home executes the local commands of a forwarded transaction itself. */
-static bool are_local_commands_harmless(const struct server *server, const struct request *request)
+static bool are_local_commands_harmless(const struct sessions *sessions,
+                                        const struct request *request)
 {
     for (int i = 0; i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
         const struct command *container;
-        (void)command_table_resolve(server->table, queued->argv, queued->argc, &container);
+        (void)command_table_resolve(sessions->table, queued->argv, queued->argc, &container);
         if ((queued->command->runs & RUN_LOCAL) != 0 && !is_harmless(queued->command, container))
             return false;
     }
@@ -213,9 +211,9 @@ static bool leads_any_shard(const struct exec *exec)
 /* Returns whether exec returns the request at once, because another node must execute it. */
 static bool is_for_other_node(const struct session *session, const struct command *command)
 {
-    const struct server *server = session->server;
+    const struct sessions *sessions = session->sessions;
     struct request request = {
-        .command = command, .argv = session->request.argv, .argc = session->request.argc};
+        .command = command, .argv = session->request->argv, .argc = session->request->argc};
     uint32_t shard;
     if ((command->runs & RUN_QUEUE) != 0) {
         request.queue = transaction_finish_queue(session->transaction);
@@ -225,26 +223,28 @@ static bool is_for_other_node(const struct session *session, const struct comman
      */
     if (request.queue != NULL && !list_is_empty(&session->watches.watches))
         return false;
-    if ((command->runs & RUN_LOCAL) != 0 || !are_local_commands_harmless(server, &request))
+    if ((command->runs & RUN_LOCAL) != 0 ||
+        !are_local_commands_harmless(session->sessions, &request))
         return false;
-    if (!exec_find_shard(server->exec, &request, &shard))
-        return (command->runs & RUN_ALL_SHARDS) != 0 && session->home != NULL &&
-               !leads_any_shard(server->exec);
-    return !exec_leads_shard(server->exec, shard) &&
-           (session->home != NULL || !exec_shard_waits_for_leader(server->exec, shard));
+    if (!exec_find_shard(sessions->exec, &request, &shard))
+        return (command->runs & RUN_ALL_SHARDS) != 0 && session_is_forwarded(session) &&
+               !leads_any_shard(sessions->exec);
+    return !exec_leads_shard(sessions->exec, shard) &&
+           (session_is_forwarded(session) || !exec_shard_waits_for_leader(sessions->exec, shard));
 }
 
 /* Returns whether the command is queued, or is an EXEC that only returns an error. */
 static bool executes_nothing(const struct session *session, const struct command *command)
 {
     if ((command->runs & RUN_QUEUE) != 0)
-        return !transaction_can_run(session);
+        return !session_can_run_transaction(session);
     return session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0;
 }
 
-bool stale_users_prevent_request(const struct session *session, const struct command *command)
+bool stale_users_prevent_request(const struct logins *logins, const struct session *session,
+                                 const struct command *command)
 {
-    ASSERT(session->server->stale_users.are_stale);
+    ASSERT(logins->stale_users.are_stale);
     if (executes_nothing(session, command))
         return false;
     /* The users of the home may be stale, too, and it cannot check the commands of a script.
@@ -252,35 +252,35 @@ bool stale_users_prevent_request(const struct session *session, const struct com
     if (session->front_end->has_remote_clients)
         return !is_harmless(command, session->last_container);
     if (is_login(session, command))
-        return may_wait(session);
-    if (!session->is_authenticated && session->account->has_unapplied_record)
+        return may_wait(logins, session);
+    if (!session->login.is_authenticated && session->login.account->has_unapplied_record)
         return !command_has_trait(command, TRAIT_QUITS);
-    if (!session->is_authenticated && !users_is_login_optional(session->server))
+    if (!session->login.is_authenticated && !users_is_login_optional(&session->sessions->users))
         return false; /* The request gets the error NOAUTH. */
-    bool has_unconfirmed_password = session->is_login_unconfirmed && session->is_authenticated;
+    bool has_unconfirmed_password =
+        session->login.is_unconfirmed && session->login.is_authenticated;
     if (is_harmless(command, session->last_container))
         return false;
     if (!has_unconfirmed_password && is_for_other_node(session, command))
-        return expects_replica_read(session);
-    return !is_local_administration(session, command) || may_wait(session);
+        return expects_replica_read(logins, session);
+    return !is_local_administration(session, command) || may_wait(logins, session);
 }
 
-bool stale_users_delay_request(struct session *session)
+bool stale_users_delay_request(const struct logins *logins, struct session *session)
 {
     ASSERT(session->request_state == REQUEST_READY);
-    struct server *server = session->server;
     /* A single node only has to replay its log, and requests for its shards always wait for this.
      */
-    bool waits_for_replay =
-        (session->last_command->runs & RUN_LOCAL) == 0 && exec_is_single_node(server->exec);
-    if (!may_wait(session) && !waits_for_replay)
+    bool waits_for_replay = (session->last_command->runs & RUN_LOCAL) == 0 &&
+                            exec_is_single_node(logins->sessions->exec);
+    if (!may_wait(logins, session) && !waits_for_replay)
         return false;
     session_delay(session, &users_wait, WAIT_NO_DEADLINE);
     return true;
 }
 
-bool stale_users_prevent_login(const struct server *server, struct bytes name)
+bool stale_users_prevent_login(const struct logins *logins, struct bytes name)
 {
-    const struct account *account = users_find(server, name);
-    return server->stale_users.are_stale && (account == NULL || !is_only_configured(account));
+    const struct account *account = users_find(&logins->sessions->users, name);
+    return logins->stale_users.are_stale && (account == NULL || !is_only_configured(account));
 }

@@ -13,11 +13,13 @@
  *     Requests that other nodes have forwarded wait, too. This is rare, because a node transfers
  *     its shards before its users become stale (health/sickness.c).
  *
- * A login in this time is *unconfirmed* (sessions.h). If it needed no password, the leader of a
+ * A login in this time is *unconfirmed* (login.h). If it needed no password, the leader of a
  * forwarded request checks whether this is still true. If it needed one, nothing is forwarded. */
 #pragma once
 
-#include "server/server.h"
+#include "server/session/session.h"
+
+struct logins;
 
 #define STALE_USERS_ERROR                                                                          \
     "CLUSTERDOWN This node cannot confirm with a leader that its users are up to date"
@@ -35,20 +37,26 @@ struct stale_users {
     uint64_t retry_us;   /* when the waiting requests are checked again */
 };
 
+/* See server_doubt_users, server_confirm_users and server_has_old_users in server/server.h. */
+void stale_users_doubt(struct logins *logins, struct records *unapplied);
+void stale_users_confirm(struct logins *logins, uint64_t time_us, bool has_leader);
+bool stale_users_are_old(const struct logins *logins);
+
 /* Decides whether the users are stale. To be called in each turn, after the records were applied
  * and before requests are executed. */
-void stale_users_update(struct server *server);
+void stale_users_update(struct logins *logins);
 
 /* Returns whether a login that is made now is unconfirmed. This is also the case before the users
  * are stale, as soon as their confirmation is overdue. Otherwise a password that was removed in
  * this time would give access for as long as the connection lasts. */
-bool stale_users_doubt_login(struct server *server);
+bool stale_users_doubt_login(struct logins *logins);
 
 /* Returns whether the client's request must not be executed now. REQUIRES: are_stale. */
-bool stale_users_prevent_request(const struct session *session, const struct command *command);
+bool stale_users_prevent_request(const struct logins *logins, const struct session *session,
+                                 const struct command *command);
 
 /* Lets a prevented request wait. Returns false if it must be refused instead. */
-bool stale_users_delay_request(struct session *session);
+bool stale_users_delay_request(const struct logins *logins, struct session *session);
 
 /* Returns whether AUTH for this user must be refused, whatever the password is. */
-bool stale_users_prevent_login(const struct server *server, struct bytes name);
+bool stale_users_prevent_login(const struct logins *logins, struct bytes name);

@@ -8,11 +8,11 @@
 #include "commands/help.h"
 #include "os/random.h"
 #include "server/request/refusal.h"
-#include "server/state.h"
+#include "server/session/session.h"
 
 static void acl_whoami(struct call *c)
 {
-    reply_bulk(&c->reply, buf_bytes(&c->session->account->name));
+    reply_bulk(&c->reply, buf_bytes(&c->session->login.account->name));
 }
 
 static void reply_categories(struct call *c)
@@ -37,7 +37,7 @@ static size_t reply_names_in_category(struct call *c, const struct command *comm
         if ((acl_command_categories(sub) & category) == 0)
             continue;
         struct buf name = {0};
-        refusal_append_command_name(sub, command, &name);
+        command_append_name(sub, command, &name);
         reply_bulk(&c->reply, buf_bytes(&name));
         buf_free(&name);
         count++;
@@ -47,7 +47,7 @@ static size_t reply_names_in_category(struct call *c, const struct command *comm
 
 static void acl_cat(struct call *c)
 {
-    const struct command_table *table = command_table_before_renames(c->session->server->table);
+    const struct command_table *table = command_table_before_renames(c->session->sessions->table);
     if (c->argc == 2) {
         reply_categories(c);
         return;
@@ -104,7 +104,7 @@ static void acl_genpass(struct call *c)
 static void reply_acl_log_entry(struct call *c, const struct acl_entry *entry)
 {
     static const char *const reasons[] = {"", "command", "key", "auth", "channel"};
-    uint64_t now_ms = c->session->server->now.wall_us / 1000;
+    uint64_t now_ms = c->session->sessions->now.wall_us / 1000;
     struct buf age = {0};
     ASSERT((size_t)entry->denial < COUNT_OF(reasons));
     buf_printf(&age, "%.3f", (double)(now_ms - entry->created_ms) / 1000);
@@ -135,7 +135,7 @@ static void reply_acl_log_entry(struct call *c, const struct acl_entry *entry)
 static void acl_log(struct call *c)
 {
     enum { SHOWN = 10 };
-    struct acl_log *log = c->session->server->users.log;
+    struct acl_log *log = c->session->sessions->users.log;
     int64_t shown = SHOWN;
     if (c->argc == 3 && call_is_word(c, 2, "reset")) {
         acl_log_clear(log);

@@ -8,7 +8,7 @@
 #include "keyspace/records.h"
 #include "os/text_file.h"
 #include "server/commands/acl_commands.h"
-#include "server/state.h"
+#include "server/session/session.h"
 
 /* ---- SETUSER ---- */
 
@@ -37,8 +37,8 @@ static bool copy_next_rule(const struct call *c, int *at, struct buf *rule)
  * error reply and returns false. The rules before it have been applied then. */
 static bool apply_rules(struct call *c, struct acl_user *user)
 {
-    const struct server *server = c->session->server;
-    bool has_all_channels = server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
+    const struct sessions *sessions = c->session->sessions;
+    bool has_all_channels = sessions->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
     struct buf rule = {0};
     bool is_good = true;
     for (int at = 3; at < c->argc && is_good; at++) {
@@ -48,8 +48,8 @@ static bool apply_rules(struct call *c, struct acl_user *user)
                        (int)c->argv[at].size, (const char *)c->argv[at].data);
             break;
         }
-        enum acl_err err =
-            acl_user_apply_rule(user, server->users.catalogue, buf_bytes(&rule), has_all_channels);
+        enum acl_err err = acl_user_apply_rule(user, sessions->users.catalogue, buf_bytes(&rule),
+                                               has_all_channels);
         is_good = err == ACL_OK;
         if (!is_good)
             call_error(c, "ERR Error in ACL SETUSER modifier '%.*s': %s", (int)rule.size,
@@ -68,18 +68,19 @@ static bool is_valid_user_name(struct bytes name)
 /* Sets *user to the newest rules of this user in the log, even if they are not applied yet. So if a
  * client sends several ACL SETUSER commands at once, all their rules take effect. If the user does
  * not exist, *user becomes a new user. */
-static void load_newest_rules(const struct server *server, struct bytes name, struct acl_user *user)
+static void load_newest_rules(const struct sessions *sessions, struct bytes name,
+                              struct acl_user *user)
 {
     struct buf rules = {0};
     struct bytes bad;
     enum acl_err err;
-    acl_user_init(user, server->users.catalogue,
-                  server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL);
-    if (users_append_newest_rules(server, name, &rules)) {
+    acl_user_init(user, sessions->users.catalogue,
+                  sessions->config->acl_pubsub_default == CONFIG_CHANNELS_ALL);
+    if (users_append_newest_rules(&sessions->users, name, &rules)) {
         acl_user_fini(user);
-        acl_user_init(user, server->users.catalogue, false);
-        bool is_good = acl_user_apply_rules(user, server->users.catalogue, buf_bytes(&rules), false,
-                                            &bad, &err);
+        acl_user_init(user, sessions->users.catalogue, false);
+        bool is_good = acl_user_apply_rules(user, sessions->users.catalogue, buf_bytes(&rules),
+                                            false, &bad, &err);
         (void)is_good; /* Unknown rules are omitted. */
     }
     buf_free(&rules);
@@ -93,7 +94,7 @@ void acl_setuser(struct call *c)
         call_error(c, "ERR Usernames can't contain spaces or null characters");
         return;
     }
-    load_newest_rules(c->session->server, c->argv[2], &user);
+    load_newest_rules(c->session->sessions, c->argv[2], &user);
     bool is_good = apply_rules(c, &user);
     if (is_good) {
         acl_user_append_rules(&user, true, &rules);
@@ -112,16 +113,16 @@ void acl_setuser(struct call *c)
 static bool delete_user(struct call *c, struct bytes name)
 {
     ASSERT(!c->has_failed);
-    const struct server *server = c->session->server;
+    const struct sessions *sessions = c->session->sessions;
     struct buf rules = {0};
     struct bytes data;
-    bool exists = users_append_newest_rules(server, name, &rules);
+    bool exists = users_append_newest_rules(&sessions->users, name, &rules);
     buf_free(&rules);
     if (!exists)
         return false;
-    if (users_is_configured(server, name))
+    if (users_is_configured(&sessions->users, name))
         return call_put_record(c, RECORD_USER, name, bytes_of_string(users_deleted));
-    if (records_find(exec_records(server->exec), RECORD_USER, name, &data))
+    if (records_find(exec_records(sessions->exec), RECORD_USER, name, &data))
         call_delete_record(c, RECORD_USER, name);
     return true;
 }
@@ -164,7 +165,7 @@ static void reply_selector(struct call *c, const struct acl_selector *selector)
 
 void acl_getuser(struct call *c)
 {
-    const struct account *account = users_find(c->session->server, c->argv[2]);
+    const struct account *account = users_find(&c->session->sessions->users, c->argv[2]);
     if (account == NULL) {
         reply_null(&c->reply);
         return;
@@ -204,7 +205,7 @@ static void append_user_line(const struct account *account, struct buf *out)
 
 static void reply_users(struct call *c, bool has_rules)
 {
-    const struct users *users = &c->session->server->users;
+    const struct users *users = &c->session->sessions->users;
     size_t mark = reply_defer(&c->reply), count = 0;
     for (size_t i = 0; i < users->count; i++) {
         const struct account *account = users->accounts[i];
@@ -237,9 +238,9 @@ void acl_users(struct call *c)
 static bool check_dry_run(struct call *c, const struct account *account,
                           struct acl_request *request)
 {
-    const struct server *server = c->session->server;
+    const struct sessions *sessions = c->session->sessions;
     request->command =
-        command_table_resolve(server->table, request->argv, request->argc, &request->container);
+        command_table_resolve(sessions->table, request->argv, request->argc, &request->container);
     if (request->command == NULL) {
         call_error(c, "ERR Command '%.*s' not found", (int)request->argv[0].size,
                    (const char *)request->argv[0].data);
@@ -251,7 +252,7 @@ static bool check_dry_run(struct call *c, const struct account *account,
     }
     int position;
     enum acl_denial denial =
-        acl_user_check_request(&account->user, server->users.catalogue, request, &position);
+        acl_user_check_request(&account->user, sessions->users.catalogue, request, &position);
     if (denial == ACL_PERMITTED)
         return true;
     struct buf text = {0};
@@ -263,7 +264,7 @@ static bool check_dry_run(struct call *c, const struct account *account,
 
 void acl_dryrun(struct call *c)
 {
-    const struct account *account = users_find(c->session->server, c->argv[2]);
+    const struct account *account = users_find(&c->session->sessions->users, c->argv[2]);
     struct acl_request request = {.argv = c->argv + 3, .argc = c->argc - 3};
     if (account == NULL) {
         call_error(c, "ERR User '%.*s' not found", (int)c->argv[2].size,
@@ -286,7 +287,7 @@ void acl_dryrun(struct call *c)
 /* Returns whether the configuration has an aclfile. If not, writes the error reply. */
 static bool require_acl_file(struct call *c)
 {
-    if (c->session->server->config->aclfile[0] != '\0')
+    if (c->session->sessions->config->aclfile[0] != '\0')
         return true;
     call_error(c, "ERR This Redis instance is not configured to use an ACL file. You may want to "
                   "specify users via the ACL SETUSER command and then issue a CONFIG REWRITE "
@@ -323,8 +324,8 @@ static bool is_user_in_file(const struct file_users *found, struct bytes name)
 
 /* Parses the text of an ACL file and adds its users to `found`. Their names point into the text. If
  * a line is invalid, returns false with the reason in *error. */
-static bool parse_acl_file(const struct server *server, struct bytes text, struct file_users *found,
-                           struct buf *error)
+static bool parse_acl_file(const struct sessions *sessions, struct bytes text,
+                           struct file_users *found, struct buf *error)
 {
     struct bytes line, bad;
     enum acl_err err;
@@ -337,13 +338,13 @@ static bool parse_acl_file(const struct server *server, struct bytes text, struc
         bool is_double = is_user_in_file(found, name);
         found->all = mem_realloc(found->all, (found->count + 1) * sizeof(*found->all));
         struct file_user *added = &found->all[found->count++];
-        bool has_all_channels = server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
+        bool has_all_channels = sessions->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
         added->name = name;
-        acl_user_init(&added->user, server->users.catalogue, has_all_channels);
-        if (!is_double && acl_user_apply_rules(&added->user, server->users.catalogue, rules,
+        acl_user_init(&added->user, sessions->users.catalogue, has_all_channels);
+        if (!is_double && acl_user_apply_rules(&added->user, sessions->users.catalogue, rules,
                                                has_all_channels, &bad, &err))
             continue;
-        buf_printf(error, "%s:%d: ", server->config->aclfile, number);
+        buf_printf(error, "%s:%d: ", sessions->config->aclfile, number);
         if (is_double)
             buf_printf(error, "user '%.*s' is defined twice", (int)name.size,
                        (const char *)name.data);
@@ -368,14 +369,14 @@ static void write_user_record(struct call *c, struct bytes name, const struct ac
  * user, this user gets its initial rules. */
 static void replace_all_users(struct call *c, const struct file_users *found)
 {
-    const struct users *users = &c->session->server->users;
+    const struct users *users = &c->session->sessions->users;
     for (size_t i = 0; i < users->count && !c->has_failed; i++) {
         const struct account *account = users->accounts[i];
         if (account != users->standard && !is_user_in_file(found, buf_bytes(&account->name)))
             (void)delete_user(c, buf_bytes(&account->name));
     }
     /* A user whose record is not applied yet has no account. */
-    const struct records *records = exec_records(c->session->server->exec);
+    const struct records *records = exec_records(c->session->sessions->exec);
     const struct record *record = NULL;
     while (!c->has_failed && (record = records_next(records, RECORD_USER, record)) != NULL) {
         struct bytes name = buf_bytes(&record->name);
@@ -399,15 +400,15 @@ static void replace_all_users(struct call *c, const struct file_users *found)
 
 void acl_load(struct call *c)
 {
-    const struct server *server = c->session->server;
+    const struct sessions *sessions = c->session->sessions;
     struct buf text = {0}, error = {0};
     struct file_users found = {0};
     if (!require_acl_file(c))
         return;
-    bool is_good = text_file_read(server->config->aclfile, &text);
+    bool is_good = text_file_read(sessions->config->aclfile, &text);
     if (!is_good)
-        buf_printf(&error, "%s: %s", server->config->aclfile, strerror(errno));
-    is_good = is_good && parse_acl_file(server, buf_bytes(&text), &found, &error);
+        buf_printf(&error, "%s: %s", sessions->config->aclfile, strerror(errno));
+    is_good = is_good && parse_acl_file(sessions, buf_bytes(&text), &found, &error);
     if (is_good)
         replace_all_users(c, &found);
     else
@@ -424,20 +425,20 @@ void acl_load(struct call *c)
 
 void acl_save(struct call *c)
 {
-    const struct server *server = c->session->server;
+    const struct sessions *sessions = c->session->sessions;
     struct buf text = {0};
     if (!require_acl_file(c))
         return;
-    for (size_t i = 0; i < server->users.count; i++) {
-        if (!server->users.accounts[i]->exists)
+    for (size_t i = 0; i < sessions->users.count; i++) {
+        if (!sessions->users.accounts[i]->exists)
             continue;
-        append_user_line(server->users.accounts[i], &text);
+        append_user_line(sessions->users.accounts[i], &text);
         buf_append_u8(&text, '\n');
     }
-    if (text_file_replace(server->config->aclfile, buf_bytes(&text)))
+    if (text_file_replace(sessions->config->aclfile, buf_bytes(&text)))
         reply_ok(&c->reply);
     else
         call_error(c, "ERR There was an error trying to save the ACLs. %s: %s",
-                   server->config->aclfile, strerror(errno));
+                   sessions->config->aclfile, strerror(errno));
     buf_free(&text);
 }

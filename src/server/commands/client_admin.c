@@ -1,11 +1,10 @@
 /* The subcommands of CLIENT that concern other connections: LIST, KILL, PAUSE, UNPAUSE, UNBLOCK. */
 #include "commands/call.h"
-#include "forward/home.h"
 #include "server/commands/client_commands.h"
 #include "server/commands/client_filter.h"
-#include "server/access/client_line.h"
 #include "server/request/pause.h"
-#include "server/state.h"
+#include "server/request/requests.h"
+#include "server/access/client_line.h"
 
 static void append_client(const struct session *session, struct buf *out)
 {
@@ -19,7 +18,7 @@ static bool append_clients_by_id(struct call *c, struct buf *out)
         int64_t id;
         if (!call_parse_int_range(c, i, INT64_MIN, INT64_MAX, &id, "ERR Invalid client ID"))
             return false;
-        const struct session *session = session_find(c->session->server, (uint64_t)id);
+        const struct session *session = session_find(c->session->sessions, (uint64_t)id);
         if (session != NULL)
             append_client(session, out);
     }
@@ -42,7 +41,7 @@ static bool append_matching_clients(struct call *c, struct buf *out)
     if (filter == NULL)
         return false;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->session->server->clients)
+    LIST_FOR_EACH(node, after, &c->session->sessions->all)
     {
         const struct session *session = CONTAINER_OF(node, struct session, all_link);
         if (client_filter_matches(filter, session))
@@ -83,7 +82,7 @@ void client_admin_kill(struct call *c)
     int64_t killed = 0;
     struct session *caller = NULL;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->session->server->clients)
+    LIST_FOR_EACH(node, after, &c->session->sessions->all)
     {
         struct session *session = CONTAINER_OF(node, struct session, all_link);
         if (!client_filter_matches(filter, session))
@@ -107,7 +106,7 @@ void client_admin_kill(struct call *c)
 
 void client_admin_pause(struct call *c)
 {
-    struct server *server = c->session->server;
+    struct requests *requests = requests_of(c->session);
     bool is_all = true;
     int64_t timeout_ms;
     if (c->argc > 4) {
@@ -124,20 +123,20 @@ void client_admin_pause(struct call *c)
     if (!call_parse_timeout_ms(c, 2, &timeout_ms))
         return;
     uint64_t wait_us = timeout_ms > INT64_MAX / 2000 ? INT64_MAX / 2 : (uint64_t)timeout_ms * 1000;
-    pause_execute_begin(&server->pause, c, server->now.boot_us, wait_us, is_all);
+    pause_execute_begin(&requests->pause, c, requests->sessions->now.boot_us, wait_us, is_all);
 }
 
 void client_admin_unpause(struct call *c)
 {
-    pause_execute_end(&c->session->server->pause, c);
+    pause_execute_end(&requests_of(c->session)->pause, c);
 }
 
-static bool unblock_client(struct server *server, int64_t id, const char *error)
+static bool unblock_client(const struct sessions *sessions, int64_t id, const char *error)
 {
-    struct session *session = session_find(server, (uint64_t)id);
+    struct session *session = session_find(sessions, (uint64_t)id);
     /* A blocking command whose element was lost with the leadership waits at the next leader. */
     if (session != NULL && output_awaits_repeated_replies(&session->output))
-        return home_unblock(session->home, session->id, error != NULL);
+        return forwarding_unblock_repeated(session, error != NULL);
     return session != NULL && session_unblock(session, error);
 }
 
@@ -156,5 +155,5 @@ void client_admin_unblock(struct call *c)
         return;
     bool is_error = c->argc == 4 && call_is_word(c, 3, "error");
     const char *error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
-    reply_int(&c->reply, unblock_client(c->session->server, id, error));
+    reply_int(&c->reply, unblock_client(c->session->sessions, id, error));
 }

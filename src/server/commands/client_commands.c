@@ -6,8 +6,9 @@
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "server/commands/client_names.h"
-#include "server/access/client_line.h"
 #include "server/session/session.h"
+#include "server/access/client_line.h"
+#include "server/request/run.h"
 
 static void client_id(struct call *c)
 {
@@ -16,10 +17,10 @@ static void client_id(struct call *c)
 
 static void client_getname(struct call *c)
 {
-    if (c->session->name == NULL)
+    if (c->session->labels[LABEL_NAME] == NULL)
         reply_null(&c->reply);
     else
-        reply_bulk_string(&c->reply, c->session->name);
+        reply_bulk_string(&c->reply, c->session->labels[LABEL_NAME]);
 }
 
 static void client_setname(struct call *c)
@@ -42,7 +43,7 @@ static void client_setinfo(struct call *c)
                    (int)c->argv[2].size, (const char *)c->argv[2].data);
         return;
     }
-    session_set_text(is_name ? &session->lib_name : &session->lib_version, c->argv[3]);
+    session_set_label(session, is_name ? LABEL_LIB_NAME : LABEL_LIB_VERSION, c->argv[3]);
     reply_ok(&c->reply);
 }
 
@@ -52,7 +53,7 @@ static void client_capa(struct call *c)
 {
     for (int i = 2; i < c->argc; i++) {
         if (call_is_word(c, i, "redirect"))
-            c->session->follows_redirects = true;
+            session_set_option(c->session, SESSION_FOLLOWS_REDIRECTS, true);
     }
     reply_ok(&c->reply);
 }
@@ -74,12 +75,12 @@ static void client_reply(struct call *c)
     struct session *session = c->session;
     bool is_on = call_is_word(c, 2, "on");
     if (is_on) {
-        session->reply_mode = REPLY_ON;
+        session_set_reply_mode(session, REPLY_ON);
     } else if (call_is_word(c, 2, "off")) {
-        session->reply_mode = REPLY_OFF;
+        session_set_reply_mode(session, REPLY_OFF);
     } else if (call_is_word(c, 2, "skip")) {
         if (session->reply_mode != REPLY_OFF)
-            session->reply_mode = REPLY_SKIP_NEXT;
+            session_set_reply_mode(session, REPLY_SKIP_NEXT);
     } else {
         call_error_syntax(c);
     }
@@ -87,26 +88,32 @@ static void client_reply(struct call *c)
         reply_ok(&c->reply);
 }
 
-static void set_flag_from_argument(struct call *c, bool *is_on)
+/* Parses ON or OFF, and replies. Returns false after an error. */
+static bool parse_switch(struct call *c, bool *is_on)
 {
-    if (!call_is_word(c, 2, "on") && !call_is_word(c, 2, "off")) {
-        call_error_syntax(c);
-        return;
-    }
     *is_on = call_is_word(c, 2, "on");
+    if (!*is_on && !call_is_word(c, 2, "off")) {
+        call_error_syntax(c);
+        return false;
+    }
     reply_ok(&c->reply);
+    return true;
 }
 
 static void client_no_evict(struct call *c)
 {
-    set_flag_from_argument(c, &c->session->is_no_evict);
+    bool is_on;
+    if (parse_switch(c, &is_on))
+        session_set_option(c->session, SESSION_NO_EVICT, is_on);
 }
 
 static void client_no_touch(struct call *c)
 {
-    set_flag_from_argument(c, &c->session->request.keeps_access);
-    /* Commands that follow in the same transaction read this copy of the flag. */
-    call_set_keeps_access(c, c->session->request.keeps_access);
+    bool is_on;
+    if (!parse_switch(c, &is_on))
+        return;
+    session_set_no_touch(c->session, is_on);
+    call_set_keeps_access(c, is_on); /* for the next commands of the same transaction */
 }
 
 static void client_help(struct call *c)
@@ -370,7 +377,7 @@ static const struct command client_subcommands[] = {
      .arguments = enabled_arguments},
     {UNORDERED_ROW("caching", "6.0.0", 3, SELF_FLAGS, client_caching, "O(1)",
                    "Tracks or does not track the keys of the next command."),
-     .arguments = caching_arguments},
+     .traits = TRAIT_SETS_CACHING, .arguments = caching_arguments},
     {CLIENT_ROW("capa", "8.0.0", -3, CMD_NOSCRIPT | CMD_LOADING | CMD_STALE, client_capa, "O(1)",
                 "Declares what the client supports."),
      .arguments = capa_arguments},

@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "server/session/session.h"
 #include "server/access/client_line.h"
-#include "server/state.h"
 
 /* The filters before FILTER_MAXAGE also exist with the prefix "NOT-". */
 enum filter_kind {
@@ -111,7 +111,7 @@ static void check_type(struct call *c, struct bytes text)
 
 static void parse_database(struct call *c, const char *name, struct condition *condition)
 {
-    int64_t count = c->session->server->config->databases;
+    int64_t count = c->session->sessions->config->databases;
     if (!number_parse_i64(condition->text, &condition->number))
         call_error(c, "ERR %s is not an integer or out of range", name);
     else if (condition->number < 0 || condition->number >= count)
@@ -151,7 +151,7 @@ static void parse_condition(struct call *c, int *at, struct client_filter *filte
         parse_ids(c, at, condition);
     else if (kind == FILTER_TYPE)
         check_type(c, text);
-    else if (kind == FILTER_USER && users_find(c->session->server, text) == NULL)
+    else if (kind == FILTER_USER && users_find(&c->session->sessions->users, text) == NULL)
         call_error(c, "ERR No such user '%.*s'", (int)text.size, (const char *)text.data);
     else if (kind == FILTER_DB)
         parse_database(c, is_negated ? "NOT-DB" : "DB", condition);
@@ -245,25 +245,25 @@ static bool meets_condition(const struct client_filter *filter, const struct ses
         return bsearch(&session->id, condition->ids.data, condition->ids.size / sizeof(uint64_t),
                        sizeof(uint64_t), compare_ids) != NULL;
     case FILTER_TYPE: /* No client is a master or replica: other nodes connect to another port. */
-        return bytes_is_word(text, pubsub_is_subscribed(session) ? "pubsub" : "normal");
+        return bytes_is_word(text, session_is_subscribed(session) ? "pubsub" : "normal");
     case FILTER_USER:
-        return bytes_equal(buf_bytes(&session->account->name), text);
+        return bytes_equal(buf_bytes(&session->login.account->name), text);
     case FILTER_ADDR:
     case FILTER_LADDR:
     case FILTER_IP:
         return has_address(session, kind, text);
     case FILTER_NAME:
-        return is_text(session->name, text);
+        return is_text(session->labels[LABEL_NAME], text);
     case FILTER_LIB_NAME:
-        return is_text(session->lib_name, text);
+        return is_text(session->labels[LABEL_LIB_NAME], text);
     case FILTER_LIB_VER:
-        return is_text(session->lib_version, text);
+        return is_text(session->labels[LABEL_LIB_VERSION], text);
     case FILTER_DB:
         return session->database == condition->number;
     case FILTER_FLAGS:
         return has_flags(session, text);
     case FILTER_CAPA:
-        return text.size == 0 || session->follows_redirects;
+        return text.size == 0 || session_has_option(session, SESSION_FOLLOWS_REDIRECTS);
     case FILTER_MAXAGE:
         return client_seconds_since(session, session->created_us) >= (uint64_t)condition->number;
     case FILTER_IDLE:

@@ -24,6 +24,6 @@ bool client_names_set(struct call *c, struct bytes name)
 {
     if (!client_names_check(c, name))
         return false;
-    session_set_text(&c->session->name, name);
+    session_set_label(c->session, LABEL_NAME, name);
     return true;
 }

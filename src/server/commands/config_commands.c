@@ -11,12 +11,13 @@
 #include "metrics/metrics.h"
 #include "server/request/record_wait.h"
 #include "server/request/settings.h"
-#include "server/state.h"
+#include "server/session/session.h"
 #include "server/resp/tls_settings.h"
+#include "server/resp/accept.h"
 
 static void config_get_matching(struct call *c)
 {
-    const struct config *config = c->session->server->config;
+    const struct config *config = c->session->sessions->config;
     size_t cursor = 0, count = 0;
     const char *name;
     struct buf value = {0};
@@ -33,7 +34,7 @@ static void config_get_matching(struct call *c)
 
 /* The directives that CONFIG SET changes on this node. Names and values alternate in `pairs`. */
 struct change {
-    struct server *server;
+    struct config_context *context;
     const struct bytes *pairs;
     size_t count;
 };
@@ -72,7 +73,7 @@ static int find_tls_directive(const struct change *change)
  * change. With port 0, the log has the number of tls-port. */
 static bool may_set_port(const struct change *change, struct buf *error)
 {
-    const struct config *config = change->server->config;
+    const struct config *config = change->context->sessions->config;
     const char *name =
         config->port == 0 && find_directive(change, "tls-port") >= 0 ? "tls-port" : "port";
     if (config->cluster_secret[0] == '\0' || find_directive(change, name) < 0)
@@ -89,7 +90,8 @@ static bool may_set_port(const struct change *change, struct buf *error)
  * passwords would be valid again. */
 static bool may_set_password(const struct change *change, struct buf *error)
 {
-    if (find_directive(change, "requirepass") < 0 || !users_is_standard_user_stored(change->server))
+    if (find_directive(change, "requirepass") < 0 ||
+        !users_is_standard_user_stored(&change->context->sessions->users))
         return true;
     write_config_set_error(
         error, "requirepass",
@@ -104,7 +106,7 @@ static bool load_certificates(const struct change *change, struct buf *error)
 {
     int at = find_tls_directive(change);
     struct buf why = {0};
-    bool is_loaded = at < 0 || tls_settings_load(change->server, &why);
+    bool is_loaded = at < 0 || tls_settings_load(change->context->acceptor, true, &why);
     if (!is_loaded)
         buf_printf(error, SET_FAILED "Unable to update TLS configuration: %.*s",
                    (int)change->pairs[at].size, (const char *)change->pairs[at].data, (int)why.size,
@@ -117,13 +119,16 @@ static bool load_certificates(const struct change *change, struct buf *error)
 static bool reopen_listeners(const struct change *change, struct buf *error)
 {
     static const char *const names[] = {"port", "tls-port", "bind"};
-    struct server *server = change->server;
+    struct config_context *context = change->context;
     const char *why, *name = NULL;
     for (size_t i = 0; i < COUNT_OF(names) && name == NULL; i++)
         name = find_directive(change, names[i]) >= 0 ? names[i] : NULL;
-    if (server->loop == NULL || name == NULL || server_reopen_listeners(server, &why))
+    if (context->acceptor->loop == NULL || name == NULL)
         return true;
-    log_write(server->log, LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
+    acceptor_close(context->acceptor);
+    if (acceptor_listen(context->acceptor, &why))
+        return true;
+    log_write(context->sessions->log, LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
     write_config_set_error(error, name,
                            strcmp(name, "bind") == 0
                                ? "Failed to bind to specified addresses."
@@ -134,25 +139,25 @@ static bool reopen_listeners(const struct change *change, struct buf *error)
 /* Restores the configuration after new values could not be applied. */
 static void restore_config(const struct change *change, const struct config *before)
 {
-    struct server *server = change->server;
+    struct config_context *context = change->context;
     const char *why;
-    config_copy_directives(server->config, before, change->pairs, change->count);
-    if (server->is_listening || server->loop == NULL)
+    config_copy_directives(context->sessions->config, before, change->pairs, change->count);
+    if (context->acceptor->is_listening || context->acceptor->loop == NULL)
         return;
     struct buf error = {0};
-    if (!tls_settings_load(server, &error))
-        log_write(server->log, LOG_LEVEL_WARNING, "CONFIG SET: %.*s", (int)error.size,
+    if (!tls_settings_load(context->acceptor, true, &error))
+        log_write(context->sessions->log, LOG_LEVEL_WARNING, "CONFIG SET: %.*s", (int)error.size,
                   (const char *)error.data);
     buf_free(&error);
-    if (!server_listen(server, &why))
-        log_write(server->log, LOG_LEVEL_WARNING,
+    if (!acceptor_listen(context->acceptor, &why))
+        log_write(context->sessions->log, LOG_LEVEL_WARNING,
                   "The server accepts no new connections: %s. Change port or bind with CONFIG SET",
                   why);
 }
 
 static bool set_directives(const struct change *change, struct buf *error)
 {
-    struct config *config = change->server->config;
+    struct config *config = change->context->sessions->config;
     const struct bytes *pairs = change->pairs;
     size_t count = change->count;
     struct config before;
@@ -172,32 +177,40 @@ static bool set_directives(const struct change *change, struct buf *error)
  * already logged. */
 static void log_ignored_directives(const struct change *change)
 {
-    struct server *server = change->server;
+    struct config_context *context = change->context;
     struct buf notes = {0};
-    config_append_ignored_notes(server->config, change->pairs, change->count, &notes);
+    config_append_ignored_notes(context->sessions->config, change->pairs, change->count, &notes);
     for (struct bytes rest = buf_bytes(&notes); rest.size > 0;) {
         const uint8_t *end = memchr(rest.data, '\n', rest.size);
         ASSERT(end != NULL);
         size_t size = (size_t)(end - rest.data);
-        log_write(server->log, LOG_LEVEL_NOTICE, "CONFIG SET %.*s", (int)size,
+        log_write(context->sessions->log, LOG_LEVEL_NOTICE, "CONFIG SET %.*s", (int)size,
                   (const char *)rest.data);
         rest = bytes_of(end + 1, rest.size - size - 1);
     }
     buf_free(&notes);
 }
 
+void config_context_apply(void *context)
+{
+    const struct config_context *own = context;
+    users_apply_requirepass(&own->sessions->users);
+    if (own->owner->apply_config != NULL)
+        own->owner->apply_config(own->owner->context);
+}
+
 /* Changes all directives or none. */
 static bool change_this_node(const struct change *change, struct buf *error)
 {
-    struct server *server = change->server;
-    int64_t keepalive = server->config->tcp_keepalive;
+    struct config_context *context = change->context;
+    int64_t keepalive = context->sessions->config->tcp_keepalive;
     if (!set_directives(change, error))
         return false;
     log_ignored_directives(change);
-    settings_note_local_change(server->settings, change->pairs, change->count);
-    server_apply_changed_config(server);
-    if (server->config->tcp_keepalive != keepalive)
-        connections_apply_keepalive(&server->connections);
+    settings_note_local_change(context->settings, change->pairs, change->count);
+    config_context_apply(context);
+    if (context->sessions->config->tcp_keepalive != keepalive)
+        connections_apply_keepalive(context->acceptor->connections);
     return true;
 }
 
@@ -205,12 +218,12 @@ static bool change_this_node(const struct change *change, struct buf *error)
  * checked by using them. The records cannot be refused for their values any more. */
 static void change_cluster(struct call *c, const struct change *all, struct buf *error)
 {
-    struct server *server = all->server;
-    if (config_check(server->config, all->pairs, all->count, error) != CONFIG_OK ||
+    struct config_context *context = all->context;
+    if (config_check(context->sessions->config, all->pairs, all->count, error) != CONFIG_OK ||
         !record_wait_may_change_cluster(c, "CONFIG SET of a directive of the whole cluster"))
         return;
     struct bytes *pairs = mem_alloc(2 * all->count * sizeof(*pairs));
-    struct change own = {server, pairs, 0};
+    struct change own = {context, pairs, 0};
     for (size_t i = 0; i < all->count; i++) {
         if (!config_is_of_cluster(all->pairs[2 * i]))
             memcpy(&pairs[2 * own.count++], &all->pairs[2 * i], 2 * sizeof(*pairs));
@@ -220,19 +233,19 @@ static void change_cluster(struct call *c, const struct change *all, struct buf 
     struct write_wait_options options = {
         .note = own.count == 0 ? NULL : ". But the directives of this node were set"};
     if (is_changed)
-        record_wait_for_write(c, settings_submit(server->settings, all->pairs, all->count),
+        record_wait_for_write(c, settings_submit(context->settings, all->pairs, all->count),
                               options);
 }
 
 static void config_set_pairs(struct call *c)
 {
-    struct server *server = c->session->server;
-    struct change all = {server, c->argv + 2, (size_t)(c->argc - 2) / 2};
+    struct config_context *context = call_context(c);
+    struct change all = {context, c->argv + 2, (size_t)(c->argc - 2) / 2};
     struct buf error = {0};
     if (c->argc % 2 != 0)
         call_error_syntax(c);
-    else if (settings_need_records(server->settings, all.pairs, all.count,
-                                   exec_is_single_node(server->exec)))
+    else if (settings_need_records(context->settings, all.pairs, all.count,
+                                   exec_is_single_node(context->sessions->exec)))
         change_cluster(c, &all, &error);
     else if (change_this_node(&all, &error))
         reply_ok(&c->reply);
@@ -243,14 +256,14 @@ static void config_set_pairs(struct call *c)
 
 static void config_resetstat(struct call *c)
 {
-    metrics_reset(c->session->server->metrics);
+    metrics_reset(((struct config_context *)call_context(c))->metrics);
     reply_ok(&c->reply);
 }
 
 static void config_rewrite_file(struct call *c)
 {
     struct buf error = {0};
-    if (config_rewrite(c->session->server->config, &error) == CONFIG_OK)
+    if (config_rewrite(c->session->sessions->config, &error) == CONFIG_OK)
         reply_ok(&c->reply);
     else
         call_error(c, "%.*s", (int)error.size, (const char *)error.data);

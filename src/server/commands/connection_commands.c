@@ -9,13 +9,15 @@
 #include "server/request/lifetime.h"
 #include "server/commands/client_names.h"
 #include "server/access/login.h"
-#include "server/state.h"
+#include "server/request/requests.h"
+#include "server/access/denials.h"
+#include "server/session/server_owner.h"
 
 static void connection_ping(struct call *c)
 {
     if (c->argc > 2) {
         call_error(c, "ERR wrong number of arguments for 'ping' command");
-    } else if (pubsub_is_subscribed(c->session) && c->session->protocol == 2) {
+    } else if (session_is_subscribed(c->session) && c->session->protocol == 2) {
         pubsub_reply_pong(c);
     } else if (c->argc == 2) {
         reply_bulk(&c->reply, c->argv[1]);
@@ -38,7 +40,7 @@ static void connection_select(struct call *c)
         call_error(c, "ERR value is out of range, value must between -2147483648 and 2147483647");
         return;
     }
-    if (database < 0 || database >= c->session->server->config->databases) {
+    if (database < 0 || database >= c->session->sessions->config->databases) {
         call_error(c, "ERR DB index is out of range");
         return;
     }
@@ -63,16 +65,16 @@ void connection_reset(struct call *c)
 static bool authenticate(struct call *c, struct bytes user, struct bytes password)
 {
     struct session *session = c->session;
-    if (stale_users_prevent_login(session->server, user)) {
+    if (stale_users_prevent_login(requests_of(session)->logins, user)) {
         call_error(c, STALE_USERS_ERROR);
         return false;
     }
-    struct account *account = users_authenticate(session, user, password);
+    struct account *account = denials_check_password(session, user, password);
     if (account == NULL) {
         call_error(c, "WRONGPASS invalid username-password pair or user is disabled.");
         return false;
     }
-    sessions_log_in(session, account);
+    login_accept(requests_of(session)->logins, session, account);
     return true;
 }
 
@@ -82,7 +84,7 @@ static void connection_auth(struct call *c)
         call_error_syntax(c);
         return;
     }
-    if (c->argc == 2 && c->session->server->users.standard->user.has_no_password) {
+    if (c->argc == 2 && c->session->sessions->users.standard->user.has_no_password) {
         call_error(c, "ERR AUTH <password> called without any password configured for the default "
                       "user. Are you sure your configuration is correct?");
         return;
@@ -135,7 +137,7 @@ static bool parse_hello(struct call *c, struct hello_options *options)
 
 static void reply_hello(struct call *c)
 {
-    const struct server_owner *owner = &c->session->server->owner;
+    const struct server_owner *owner = call_context(c);
     bool is_replica = owner->is_replica != NULL && owner->is_replica(owner->context);
     reply_map(&c->reply, 7);
     reply_bulk_string(&c->reply, "server");
@@ -148,7 +150,7 @@ static void reply_hello(struct call *c)
     reply_int(&c->reply, (int64_t)c->session->id);
     reply_bulk_string(&c->reply, "mode");
     reply_bulk_string(&c->reply,
-                      c->session->server->config->cluster_enabled ? "cluster" : "standalone");
+                      c->session->sessions->config->cluster_enabled ? "cluster" : "standalone");
     reply_bulk_string(&c->reply, "role");
     reply_bulk_string(&c->reply, is_replica ? "replica" : "master");
     reply_bulk_string(&c->reply, "modules");
@@ -164,7 +166,7 @@ static void connection_hello(struct call *c)
     if (options.auth_at > 0 &&
         !authenticate(c, c->argv[options.auth_at], c->argv[options.auth_at + 1]))
         return;
-    if (!session->is_authenticated && !users_is_login_optional(session->server)) {
+    if (!session->login.is_authenticated && !users_is_login_optional(&session->sessions->users)) {
         call_error(c,
                    "NOAUTH HELLO must be called with the client already authenticated, otherwise "
                    "the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the "
@@ -174,7 +176,7 @@ static void connection_hello(struct call *c)
     if (options.name_at > 0 && !client_names_set(c, c->argv[options.name_at]))
         return;
     if (options.protocol > 0)
-        session->protocol = (uint8_t)options.protocol;
+        session_set_protocol(session, (uint8_t)options.protocol);
     call_set_protocol(c, session->protocol);
     reply_hello(c);
 }

@@ -14,7 +14,7 @@
 #include "keyspace/records.h"
 #include "script/library.h"
 #include "server/request/script_kill.h"
-#include "server/state.h"
+#include "server/session/session.h"
 
 enum {
     RDB_OPCODE_FUNCTION = 245,
@@ -24,7 +24,7 @@ enum {
 
 static struct exec *exec_of(const struct call *c)
 {
-    return c->session->server->exec;
+    return c->session->sessions->exec;
 }
 
 static const struct records *records_of(const struct call *c)
@@ -422,10 +422,10 @@ static void reply_running_function(struct call *c)
     reply_int(&c->reply, (int64_t)(running.busy_us / 1000));
 }
 
-struct function_counts function_count_all(const struct server *server)
+struct function_counts function_count_all(struct exec *exec)
 {
     struct function_counts counts = {0};
-    const struct records *records = server->exec == NULL ? NULL : exec_records(server->exec);
+    const struct records *records = exec_records(exec);
     const struct record *record = NULL;
     while (records != NULL &&
            (record = records_next_applied(records, RECORD_LIBRARY, record)) != NULL) {
@@ -438,7 +438,7 @@ struct function_counts function_count_all(const struct server *server)
 
 static void function_stats(struct call *c)
 {
-    struct function_counts counts = function_count_all(c->session->server);
+    struct function_counts counts = function_count_all(c->session->sessions->exec);
     reply_map(&c->reply, 2);
     reply_bulk_string(&c->reply, "running_script");
     reply_running_function(c);

@@ -5,10 +5,10 @@
 
 extern const struct command function_commands[];
 
-struct server;
+struct exec;
 
 /* The libraries that this node has applied. */
 struct function_counts {
     uint64_t libraries, functions;
 };
-struct function_counts function_count_all(const struct server *server);
+struct function_counts function_count_all(struct exec *exec);

@@ -1,22 +1,23 @@
 /* The command LATENCY. latency_monitor.c stores the delays and writes the texts; the histograms are
  * those of the statistics (stats.h). */
-#include "server/commands/latency_commands.h"
+#include "server/commands/register.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "server/request/refusal.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 static struct latency_monitor *monitor_of(const struct call *c)
 {
-    return &c->session->server->latency;
+    struct command_logs *logs = call_context(c);
+    return &logs->latency;
 }
 
 static void latency_doctor(struct call *c)
 {
     struct buf text = {0};
-    latency_append_report(monitor_of(c), c->session->server->config->latency_monitor_threshold_ms,
+    latency_append_report(monitor_of(c), c->session->sessions->config->latency_monitor_threshold_ms,
                           &text);
     reply_verbatim(&c->reply, "txt", buf_bytes(&text));
     buf_free(&text);
@@ -95,7 +96,7 @@ static void reply_histogram(struct reply *reply, const struct command_stats *ent
     struct latency_step steps[LATENCY_STEPS_MAX];
     size_t count = latency_compute_distribution(entry->latency, steps);
     struct buf name = {0};
-    refusal_append_command_name(entry->command, entry->container, &name);
+    command_append_name(entry->command, entry->container, &name);
     reply_bulk(reply, buf_bytes(&name));
     buf_free(&name);
     reply_map(reply, 2);
@@ -114,7 +115,7 @@ static void reply_histogram(struct reply *reply, const struct command_stats *ent
 static bool is_name_of_command(struct bytes name, const struct command_stats *entry)
 {
     struct buf full_name = {0};
-    refusal_append_command_name(entry->command, entry->container, &full_name);
+    command_append_name(entry->command, entry->container, &full_name);
     bool is_same = bytes_equal_nocase(name, buf_bytes(&full_name));
     buf_free(&full_name);
     return is_same || (entry->container != NULL && bytes_is_word(name, entry->container->name));
@@ -125,7 +126,7 @@ static size_t reply_histograms(struct call *c, const struct bytes *name)
 {
     size_t count = 0;
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &c->session->server->stats.commands_used)
+    LIST_FOR_EACH(node, after, &c->session->sessions->stats->commands_used)
     {
         const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         if (entry->latency == NULL || (name != NULL && !is_name_of_command(*name, entry)))

@@ -7,47 +7,18 @@
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "keyspace/slot.h"
-#include "server/request/run.h"
-#include "server/state.h"
+#include "server/request/finish.h"
+#include "server/request/requests.h"
 
 /* ---- SUBSCRIBE and UNSUBSCRIBE ---- */
-
-/* The names of the commands that begin and end subscriptions, for each kind of topic. They are also
- * the first words of the replies. */
-static const struct {
-    const char *subscribe, *unsubscribe;
-} words[TOPIC_KINDS] = {
-    [TOPIC_CHANNEL] = {"subscribe", "unsubscribe"},
-    [TOPIC_PATTERN] = {"psubscribe", "punsubscribe"},
-    [TOPIC_SHARD_CHANNEL] = {"ssubscribe", "sunsubscribe"},
-};
-
-/* Replies that a subscription has begun or ended. The reply contains the number of subscriptions
- * that the client has now: to channels and patterns together, or to shard channels. name NULL: the
- * client had no subscription to end. */
-static void reply_subscription(struct call *c, const char *word, enum topic_kind kind,
-                               const struct bytes *name)
-{
-    uint32_t count = kind == TOPIC_SHARD_CHANNEL
-                         ? pubsub_subscription_count(c->session, kind)
-                         : pubsub_subscription_count(c->session, TOPIC_CHANNEL) +
-                               pubsub_subscription_count(c->session, TOPIC_PATTERN);
-    reply_push(&c->reply, 3);
-    reply_bulk_string(&c->reply, word);
-    if (name == NULL)
-        reply_null(&c->reply);
-    else
-        reply_bulk(&c->reply, *name);
-    reply_int(&c->reply, count);
-}
 
 /* Activates the subscriptions that the request has created. */
 static void activate_subscriptions(struct session *session, enum topic_kind kind)
 {
-    const struct topics *topics = &session->server->pubsub.topics;
-    for (int i = 1; i < session->request.argc; i++) {
+    const struct topics *topics = &requests_of(session)->pubsub->topics;
+    for (int i = 1; i < session->request->argc; i++) {
         struct subscription *own = subscriber_find_subscription(
-            topics, pubsub_find_or_add_subscriber(session), kind, session->request.argv[i]);
+            topics, session_find_or_add_subscriber(session), kind, session->request->argv[i]);
         if (own != NULL)
             subscription_activate(own);
     }
@@ -82,55 +53,40 @@ static void subscribe(struct call *c, enum topic_kind kind)
         [TOPIC_SHARD_CHANNEL] = complete_ssubscribe,
     };
     struct session *session = c->session;
-    struct topics *topics = &session->server->pubsub.topics;
+    struct topics *topics = &requests_of(session)->pubsub->topics;
     bool is_new = false;
     for (int i = 1; i < c->argc; i++) {
         struct subscription *own =
-            topics_subscribe(topics, pubsub_find_or_add_subscriber(session), kind, c->argv[i]);
-        subscription_set_creator(own, session->account);
+            topics_subscribe(topics, session_find_or_add_subscriber(session), kind, c->argv[i]);
+        subscription_set_creator(own, session->login.account);
         is_new |= !own->is_active;
         if (c->in_transaction)
             subscription_activate(own);
-        reply_subscription(c, words[kind].subscribe, kind, &c->argv[i]);
+        pubsub_reply_subscription(&c->reply, c->session, true, kind, &c->argv[i]);
     }
     if (c->in_transaction)
         return;
-    session->is_reply_push = true;
-    if (!is_new || !pubsub_wait_for_nodes(session, ends[kind]))
+    session_make_reply_push(session);
+    if (!is_new || !pubsub_wait_for_nodes(requests_of(session)->pubsub, session, ends[kind]))
         activate_subscriptions(session, kind);
 }
 
 static void unsubscribe_one(struct call *c, enum topic_kind kind, struct bytes name)
 {
-    struct topics *topics = &c->session->server->pubsub.topics;
-    struct subscription *own =
-        subscriber_find_subscription(topics, pubsub_find_or_add_subscriber(c->session), kind, name);
+    struct topics *topics = &requests_of(c->session)->pubsub->topics;
+    struct subscription *own = subscriber_find_subscription(
+        topics, session_find_or_add_subscriber(c->session), kind, name);
     if (own != NULL)
         topics_unsubscribe(topics, own);
-    reply_subscription(c, words[kind].unsubscribe, kind, &name);
-}
-
-void pubsub_end_subscription(struct session *session, struct subscription *subscription)
-{
-    enum topic_kind kind = subscription->topic->kind;
-    struct buf name = {0}, message = {0};
-    const struct call_setup setup = {.session = session,
-                                     .reply = {.out = &message, .protocol = session->protocol}};
-    struct call c;
-    call_init(&c, &setup);
-    buf_append(&name, topic_name(subscription->topic)); /* The topic may be freed. */
-    unsubscribe_one(&c, kind, buf_bytes(&name));
-    output_push(&session->output, buf_bytes(&message), NULL);
-    buf_free(&name);
-    buf_free(&message);
+    pubsub_reply_subscription(&c->reply, c->session, false, kind, &name);
 }
 
 static void unsubscribe_all(struct call *c, enum topic_kind kind)
 {
-    struct topics *topics = &c->session->server->pubsub.topics;
-    struct list *own = &pubsub_find_or_add_subscriber(c->session)->topics[kind];
+    struct topics *topics = &requests_of(c->session)->pubsub->topics;
+    struct list *own = &session_find_or_add_subscriber(c->session)->topics[kind];
     if (list_is_empty(own))
-        reply_subscription(c, words[kind].unsubscribe, kind, NULL);
+        pubsub_reply_subscription(&c->reply, c->session, false, kind, NULL);
     struct buf name = {0};
     while (!list_is_empty(own)) {
         struct subscription *first = CONTAINER_OF(own->next, struct subscription, by_subscriber);
@@ -138,7 +94,7 @@ static void unsubscribe_all(struct call *c, enum topic_kind kind)
         buf_append(&name, topic_name(first->topic));
         topics_unsubscribe(topics, first);
         struct bytes bytes = buf_bytes(&name);
-        reply_subscription(c, words[kind].unsubscribe, kind, &bytes);
+        pubsub_reply_subscription(&c->reply, c->session, false, kind, &bytes);
     }
     buf_free(&name);
 }
@@ -148,16 +104,17 @@ static void unsubscribe_all(struct call *c, enum topic_kind kind)
  * does not count this client on any node. */
 static void unsubscribe(struct call *c, enum topic_kind kind)
 {
-    uint64_t before = pubsub_find_or_add_subscriber(c->session)->by_name.count;
+    uint64_t before = session_find_or_add_subscriber(c->session)->by_name.count;
     for (int i = 1; i < c->argc; i++)
         unsubscribe_one(c, kind, c->argv[i]);
     if (c->argc == 1)
         unsubscribe_all(c, kind);
     if (c->in_transaction)
         return;
-    c->session->is_reply_push = true;
-    if (pubsub_find_or_add_subscriber(c->session)->by_name.count < before)
-        (void)pubsub_wait_for_nodes(c->session, session_finish_delayed_reply);
+    session_make_reply_push(c->session);
+    if (session_find_or_add_subscriber(c->session)->by_name.count < before)
+        (void)pubsub_wait_for_nodes(requests_of(c->session)->pubsub, c->session,
+                                    session_finish_delayed_reply);
 }
 
 static void subscribe_channels(struct call *c)
@@ -178,7 +135,7 @@ static void subscribe_shard_channels(struct call *c)
         call_error(c, "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
         return;
     }
-    for (int i = 2; i < c->argc && c->session->server->config->cluster_enabled; i++) {
+    for (int i = 2; i < c->argc && c->session->sessions->config->cluster_enabled; i++) {
         if (slot_of_key(c->argv[i]) != slot_of_key(c->argv[1])) {
             call_error(c, CALL_CROSS_SLOT);
             return;
@@ -214,11 +171,11 @@ void pubsub_reply_pong(struct call *c)
 static void publish(struct call *c, enum topic_kind kind)
 {
     struct exec_message message = {(int)kind, c->argv[1], c->argv[2]};
-    if (!c->in_transaction && c->session->order.has_failed_write)
+    if (!c->in_transaction && pipeline_of(c->session)->order.has_failed_write)
         call_error(c, "TRYAGAIN An earlier request of this pipeline has failed for lack of a "
                       "leader; the message was not published");
     else
-        reply_int(&c->reply, pubsub_publish_in_order(c->session, &message, c->in_transaction));
+        reply_int(&c->reply, order_publish(c->session, &message, c->in_transaction));
 }
 
 static void publish_to_channel(struct call *c)
@@ -236,24 +193,25 @@ static void publish_to_shard_channel(struct call *c)
 /* Returns the number of subscribers that PUBSUB reports. With cluster-enabled, this is the number
  * on this node, because clients of the cluster protocol add up the numbers of all nodes. Otherwise
  * it is the total of all nodes. */
-static int64_t subscriber_count(const struct server *server, const struct topic *topic)
+static int64_t subscriber_count(const struct requests *requests, const struct topic *topic)
 {
     if (topic == NULL)
         return 0;
     int64_t count = topic->active_count;
-    for (uint32_t i = 0; i < topic->remote_count && !server->config->cluster_enabled; i++)
+    for (uint32_t i = 0; i < topic->remote_count && !requests->sessions->config->cluster_enabled;
+         i++)
         count += topic->remotes[i].count;
     return count;
 }
 
 static void reply_channels(struct call *c, enum topic_kind kind)
 {
-    const struct server *server = c->session->server;
-    const struct list *all = &server->pubsub.topics.all[kind];
+    const struct requests *requests = requests_of(c->session);
+    const struct list *all = &requests->pubsub->topics.all[kind];
     size_t mark = reply_defer(&c->reply), count = 0;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct topic *topic = CONTAINER_OF(at, struct topic, link);
-        if (subscriber_count(server, topic) == 0 ||
+        if (subscriber_count(requests, topic) == 0 ||
             (c->argc == 3 && !glob_match(c->argv[2], topic_name(topic), false)))
             continue;
         reply_bulk(&c->reply, topic_name(topic));
@@ -265,12 +223,12 @@ static void reply_channels(struct call *c, enum topic_kind kind)
 /* Replies with names and numbers in one array. RESP3 has maps, but Redis does not use one here. */
 static void reply_subscriber_counts(struct call *c, enum topic_kind kind)
 {
-    const struct server *server = c->session->server;
+    const struct requests *requests = requests_of(c->session);
     reply_array(&c->reply, 2 * ((size_t)c->argc - 2));
     for (int i = 2; i < c->argc; i++) {
         reply_bulk(&c->reply, c->argv[i]);
-        reply_int(&c->reply,
-                  subscriber_count(server, topics_find(&server->pubsub.topics, kind, c->argv[i])));
+        reply_int(&c->reply, subscriber_count(requests, topics_find(&requests->pubsub->topics, kind,
+                                                                    c->argv[i])));
     }
 }
 
@@ -309,11 +267,11 @@ static void pubsub_shardnumsub(struct call *c)
 /* PUBSUB NUMPAT. As in Redis, returns the number of distinct patterns, not of their subscribers. */
 static void pubsub_numpat(struct call *c)
 {
-    const struct server *server = c->session->server;
-    const struct list *all = &server->pubsub.topics.all[TOPIC_PATTERN];
+    const struct requests *requests = requests_of(c->session);
+    const struct list *all = &requests->pubsub->topics.all[TOPIC_PATTERN];
     int64_t count = 0;
     for (const struct list *at = all->next; at != all; at = at->next)
-        count += subscriber_count(server, CONTAINER_OF(at, struct topic, link)) > 0;
+        count += subscriber_count(requests, CONTAINER_OF(at, struct topic, link)) > 0;
     reply_int(&c->reply, count);
 }
 

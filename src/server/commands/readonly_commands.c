@@ -1,19 +1,21 @@
-#include "server/commands/readonly_commands.h"
+/* READONLY, READWRITE and ASKING, with which clients of Redis Cluster configure their connection.
+ */
+#include "server/commands/register.h"
 
 #include "commands/call.h"
-#include "server/state.h"
+#include "server/session/session.h"
 
 /* READONLY and READWRITE: sets whether a node that does not lead a shard may answer reads of this
  * client. exec/request/replica.c executes these reads. READONLY works in every cluster. On a single
  * node without cluster-enabled, it returns the error of Redis. */
 static void set_readonly(struct call *c, bool is_readonly)
 {
-    const struct server *server = c->session->server;
-    if (!server->config->cluster_enabled && exec_is_single_node(server->exec)) {
+    const struct sessions *sessions = c->session->sessions;
+    if (!sessions->config->cluster_enabled && exec_is_single_node(sessions->exec)) {
         call_error(c, "ERR This instance has cluster support disabled");
         return;
     }
-    c->session->is_readonly = is_readonly;
+    session_set_option(c->session, SESSION_READONLY, is_readonly);
     reply_ok(&c->reply);
 }
 

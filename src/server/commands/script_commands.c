@@ -1,7 +1,7 @@
 /* The command SCRIPT. Scripts belong to the whole cluster (exec/records/stored_scripts.h). Clients
  * may send SCRIPT LOAD and SCRIPT FLUSH to any node. In a transaction, these commands reply before
  * the other nodes have received the change. */
-#include "server/commands/script_commands.h"
+#include "server/commands/register.h"
 
 #include "commands/call.h"
 #include "commands/help.h"
@@ -9,21 +9,22 @@
 #include "script/engine.h"
 #include "server/request/record_wait.h"
 #include "server/request/script_kill.h"
-#include "server/state.h"
+#include "server/session/session.h"
 
 /* Applications load many scripts one after the other. */
 static const struct write_wait_options wait_options = {.skips_late_nodes = true};
 
 static struct stored_scripts *scripts_of(const struct session *session)
 {
-    return exec_stored_scripts(session->server->exec);
+    return exec_stored_scripts(session->sessions->exec);
 }
 
 /* A command of a transaction cannot report a later failure of its write. So it is refused if this
  * node refuses writes. */
 static bool may_submit_write(struct call *c)
 {
-    const char *error = c->in_transaction ? exec_get_write_refusal(c->session->server->exec) : NULL;
+    const char *error =
+        c->in_transaction ? exec_get_write_refusal(c->session->sessions->exec) : NULL;
     if (error != NULL)
         call_error(c, "%s", error);
     return error == NULL;
@@ -34,7 +35,7 @@ static void script_load(struct call *c)
     struct buf error = {0};
     struct stored_scripts *scripts = scripts_of(c->session);
     const struct script *script =
-        script_find_or_compile(exec_script_engine(c->session->server->exec), c->argv[2], &error);
+        script_find_or_compile(exec_script_engine(c->session->sessions->exec), c->argv[2], &error);
     if (script == NULL)
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
     else if (stored_scripts_is_loaded(scripts, bytes_of_string(script_sha(script))))

@@ -1,5 +1,5 @@
 /* The commands TIME, LOLWUT, MODULE and MONITOR. */
-#include "server/commands/server_commands.h"
+#include "server/commands/register.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"
@@ -7,7 +7,7 @@
 #include "codec/redis_version.h"
 #include "server/push/monitor.h"
 #include "server/request/run.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 /* TIME. All commands of a transaction or script return the same time. The expiry of keys is
  * compared with this time, too. */
@@ -27,6 +27,16 @@ static void lolwut_command(struct call *c)
                                "    |_|\n"
                                "Quoin ver. " QUOIN_VERSION ", Redis ver. " REDIS_VERSION "\n";
     reply_verbatim(&c->reply, "txt", bytes_of_string(text));
+}
+
+static void monitor_command(struct call *c)
+{
+    if (c->in_transaction) {
+        call_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
+        return;
+    }
+    monitor_start(requests_of(c->session)->monitors, c->session);
+    reply_ok(&c->reply);
 }
 
 static const struct argument lolwut_arguments[] = {

@@ -1,13 +1,18 @@
 /* SLOWLOG, and COMMANDLOG of Valkey, which also shows large requests and replies. account.c adds
  * the entries. */
-#include "server/commands/slowlog_commands.h"
+#include "server/commands/register.h"
 
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 enum { SLOWLOG_GET_DEFAULT = 10 };
+
+static struct command_logs *logs_of(const struct call *c)
+{
+    return call_context(c);
+}
 
 static void slowlog_get(struct call *c)
 {
@@ -22,8 +27,7 @@ static void slowlog_get(struct call *c)
     if (c->argc == 3 && !call_parse_int_range(c, 2, -1, INT64_MAX, &max,
                                               "ERR count should be greater than or equal to -1"))
         return;
-    slowlog_reply_entries(&c->session->server->slowlog, &c->reply,
-                          max < 0 ? SIZE_MAX : (size_t)max);
+    slowlog_reply_entries(&logs_of(c)->slow, &c->reply, max < 0 ? SIZE_MAX : (size_t)max);
 }
 
 /* ---- COMMANDLOG ---- */
@@ -31,13 +35,13 @@ static void slowlog_get(struct call *c)
 /* Returns the log that the argument names. Replies an error and returns NULL if there is none. */
 static struct slowlog *find_log(struct call *c, int at)
 {
-    struct server *server = c->session->server;
+    struct command_logs *logs = logs_of(c);
     if (call_is_word(c, at, "slow"))
-        return &server->slowlog;
+        return &logs->slow;
     if (call_is_word(c, at, "large-request"))
-        return &server->large_requests;
+        return &logs->large_requests;
     if (call_is_word(c, at, "large-reply"))
-        return &server->large_replies;
+        return &logs->large_replies;
     call_error(c, "ERR type should be one of the following: slow, large-request, large-reply");
     return NULL;
 }
@@ -89,12 +93,12 @@ static void commandlog_help(struct call *c)
 
 static void slowlog_len(struct call *c)
 {
-    reply_int(&c->reply, (int64_t)c->session->server->slowlog.count);
+    reply_int(&c->reply, (int64_t)logs_of(c)->slow.count);
 }
 
 static void slowlog_reset_all(struct call *c)
 {
-    slowlog_reset(&c->session->server->slowlog);
+    slowlog_reset(&logs_of(c)->slow);
     reply_ok(&c->reply);
 }
 

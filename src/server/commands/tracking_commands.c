@@ -1,16 +1,17 @@
 /* CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. */
 #include "server/session/session.h"
-#include "server/state.h"
+#include "server/request/requests.h"
+#include "server/commands/client_commands.h"
 
 enum { PREFIXES_MAX = 256 }; /* maximum number of prefixes of one client */
 
 struct tracking_options {
-    struct client_tracking wanted;
+    struct tracking_mode wanted;
     int prefixes[PREFIXES_MAX]; /* positions of the PREFIX values in the arguments */
     int prefix_count;
 };
 
-static bool parse_redirect(struct call *c, int position, struct client_tracking *wanted)
+static bool parse_redirect(struct call *c, int position, struct tracking_mode *wanted)
 {
     int64_t id;
     if (wanted->redirect != 0) {
@@ -20,7 +21,7 @@ static bool parse_redirect(struct call *c, int position, struct client_tracking 
     if (!call_parse_int(c, position, &id))
         return false;
     wanted->redirect = (uint64_t)id;
-    if (tracking_find_receiver(c->session->server, wanted->redirect) != NULL)
+    if (tracking_find_receiver(c->session->sessions, wanted->redirect) != NULL)
         return true;
     call_error(c, "ERR The client ID you want redirect to does not exist");
     return false;
@@ -28,7 +29,7 @@ static bool parse_redirect(struct call *c, int position, struct client_tracking 
 
 static bool parse_options(struct call *c, struct tracking_options *options)
 {
-    struct client_tracking *wanted = &options->wanted;
+    struct tracking_mode *wanted = &options->wanted;
     for (int i = 3; i < c->argc; i++) {
         bool has_value = i + 1 < c->argc;
         if (call_is_word(c, i, "redirect") && has_value) {
@@ -59,7 +60,8 @@ static bool parse_options(struct call *c, struct tracking_options *options)
  * client. If not, writes the error reply. */
 static bool check_options(struct call *c, const struct tracking_options *options)
 {
-    const struct client_tracking *wanted = &options->wanted, *now = c->session->tracking;
+    const struct tracking_mode *wanted = &options->wanted;
+    const struct client_tracking *now = c->session->tracking;
     const char *error = NULL;
     if (options->prefix_count + (now == NULL ? 0 : now->prefix_count) > PREFIXES_MAX)
         error = "ERR a client can have at most 256 prefixes";
@@ -134,7 +136,7 @@ void client_tracking(struct call *c)
     }
     if (!check_options(c, &options) || !check_prefixes(c, &options))
         return;
-    tracking_start(c->session, &options.wanted);
+    tracking_start(requests_of(c->session)->tracking, c->session, &options.wanted);
     for (int i = 0; i < options.prefix_count; i++)
         tracking_add_prefix(c->session, c->argv[options.prefixes[i]]);
     if (options.wanted.is_broadcast && options.prefix_count == 0)
@@ -158,7 +160,7 @@ void client_caching(struct call *c)
         call_error(c, "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT "
                       "mode.");
     } else {
-        tracking->is_caching_set = true;
+        tracking_set_caching(c->session);
         reply_ok(&c->reply);
     }
 }

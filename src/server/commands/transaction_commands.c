@@ -1,10 +1,10 @@
 /* The commands that begin and end a transaction. run.c executes a valid EXEC, so transaction_exec
  * only returns errors. */
-#include "server/commands/transaction_commands.h"
+#include "server/commands/register.h"
 
 #include "commands/call.h"
 #include "server/request/redirect.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 static void transaction_multi(struct call *c)
 {
@@ -16,20 +16,15 @@ static void transaction_multi(struct call *c)
     reply_ok(&c->reply);
 }
 
-bool transaction_can_run(const struct session *session)
-{
-    return session->transaction != NULL && !session->transaction->is_aborted;
-}
-
 static void transaction_exec(struct call *c)
 {
-    ASSERT(!transaction_can_run(c->session));
+    ASSERT(!session_can_run_transaction(c->session));
     if (c->session->transaction == NULL) {
         call_error(c, "ERR EXEC without MULTI");
         return;
     }
     call_error(c, "EXECABORT Transaction discarded because of previous errors.");
-    session_discard_transaction(c->session);
+    pipeline_end_transaction(c->session);
 }
 
 static void transaction_discard(struct call *c)
@@ -38,7 +33,7 @@ static void transaction_discard(struct call *c)
         call_error(c, "ERR DISCARD without MULTI");
         return;
     }
-    session_discard_transaction(c->session);
+    pipeline_end_transaction(c->session);
     reply_ok(&c->reply);
 }
 
@@ -49,12 +44,13 @@ static void transaction_discard(struct call *c)
 static void watch_at_leader(struct call *c, const struct exec_redirect *redirect)
 {
     struct session *session = c->session;
-    bool has_one_shard = exec_shard_count(session->server->exec) == 1;
+    bool has_one_shard = exec_shard_count(session->sessions->exec) == 1;
     if (!list_is_empty(&session->watches.watches) && (has_one_shard || session->watches.is_dirty)) {
-        session->watches.is_dirty = true;
+        session_spoil_watches(session);
         reply_ok(&c->reply);
     } else if (!list_is_empty(&session->watches.watches) ||
-               (session->watch != 0 && redirect->shard != session->watch_shard)) {
+               (pipeline_of(session)->forwarded.watch != 0 &&
+                redirect->shard != pipeline_of(session)->forwarded.watch_shard)) {
         call_error(c, CALL_CROSS_SLOT);
     } else {
         forwarding_send_local_command(session, redirect->shard);
@@ -71,12 +67,13 @@ static void transaction_watch(struct call *c)
     }
     /* Only a leader compares its changes with the watched keys. Without forwarding, a READONLY
      * client may watch keys on a replica, because it cannot write there. */
-    bool accepts_replica = session->is_readonly && session->home == NULL;
+    bool accepts_replica =
+        session_has_option(session, SESSION_READONLY) && !session_is_forwarded(session);
     struct exec_redirect redirect =
-        exec_find_redirect(session->server->exec, c->command, c->argv, c->argc, accepts_replica);
+        exec_find_redirect(session->sessions->exec, c->command, c->argv, c->argc, accepts_replica);
     bool is_forwarded =
         redirect.reason != EXEC_REDIRECT_NONE && forwarding_applies(session, &redirect);
-    if (is_forwarded || session->watch != 0) {
+    if (is_forwarded || pipeline_of(session)->forwarded.watch != 0) {
         watch_at_leader(c, &redirect);
         return;
     }
@@ -86,7 +83,7 @@ static void transaction_watch(struct call *c)
         return;
     }
     for (int i = 1; i < c->argc; i++)
-        exec_watch_key(session->server->exec, &session->watches, c->database, c->argv[i]);
+        exec_watch_key(session->sessions->exec, &session->watches, c->database, c->argv[i]);
     reply_ok(&c->reply);
 }
 
@@ -94,9 +91,9 @@ static void transaction_watch(struct call *c)
  * it executes the first command. */
 static void transaction_unwatch(struct call *c)
 {
-    exec_unwatch_all(c->session->server->exec, &c->session->watches);
+    exec_unwatch_all(c->session->sessions->exec, &c->session->watches);
     if (!c->in_transaction)
-        c->session->watch = 0;
+        forwarding_end_watches(c->session);
     reply_ok(&c->reply);
 }
 

@@ -6,11 +6,12 @@
 #include "forward/serving.h"
 #include "server/request/lifetime.h"
 #include "server/request/run.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 enum { BYTES_KEPT_MAX = 16 * 1024 }; /* A larger buffer is freed after its request. */
 
 struct proxy {
+    struct proxies *proxies;
     struct list gated_link; /* proxies->gated */
     /* On proxies->unblocking: CLIENT UNBLOCK has named the running request, which may not be
      * blocked yet. */
@@ -44,6 +45,7 @@ struct gated_result {
 };
 
 static void end_request(struct session *session, const struct exec_gate *gates, int gate_count);
+static void handle_block(struct session *session, const struct exec_gate *gate);
 
 /* The replies leave the output at once, in end_request. Messages for the session are dropped. */
 static void handle_output(struct session *session)
@@ -72,40 +74,43 @@ static void describe(const struct session *session, struct connection_figures *f
     figures->memory = sizeof(*proxy) + proxy->bytes.capacity + proxy->args.capacity;
 }
 
-void proxies_init(struct server *server)
+void proxies_init(struct proxies *proxies, struct requests *requests)
 {
     static const struct front_end_functions functions = {.end_request = end_request,
                                                          .handle_output = handle_output,
+                                                         .handle_block = handle_block,
                                                          .unwritten_size = unwritten_size,
                                                          .format_address = format_address,
                                                          .describe = describe};
-    front_end_init(&server->proxies.front_end, &functions, true);
-    list_init(&server->proxies.gated);
-    list_init(&server->proxies.unblocking);
-    list_init(&server->proxies.blocked);
+    proxies->requests = requests;
+    proxies->sessions = requests->sessions;
+    front_end_init(&proxies->front_end, &functions, true);
+    list_init(&proxies->gated);
+    list_init(&proxies->unblocking);
+    list_init(&proxies->blocked);
 }
 
-void server_set_serving(struct server *server, struct serving *serving)
+void proxies_set_serving(struct proxies *proxies, struct serving *serving)
 {
-    ASSERT(server->proxies.serving == NULL);
-    server->proxies.serving = serving;
+    ASSERT(proxies->serving == NULL);
+    proxies->serving = serving;
 }
 
 /* ---- proxies ---- */
 
-static struct proxy *proxy_new(struct server *server, struct serving_client *served)
+static struct proxy *proxy_new(struct proxies *proxies, struct serving_client *served)
 {
     struct proxy *proxy = mem_zero(sizeof(*proxy));
-    struct session *session = session_open(server, &server->proxies.front_end, proxy,
+    struct session *session = session_open(proxies->requests, &proxies->front_end, proxy,
                                            (struct session_peer){.is_on_this_machine = true});
     session_note_first_turn(session);
     list_init(&proxy->gated_link);
     list_init(&proxy->unblock_link);
     list_init(&proxy->blocked_link);
     list_init(&proxy->results);
+    proxy->proxies = proxies;
     proxy->session = session;
     proxy->served = served;
-    session->request.origin = &proxy->origin;
     *serving_executor_data(served) = proxy;
     return proxy;
 }
@@ -119,7 +124,7 @@ static void free_result(struct gated_result *gated)
 }
 
 /* Disconnects the session, and frees the proxy unless its request still runs. */
-static void end_proxy(struct server *server, struct proxy *proxy)
+static void end_proxy(struct proxies *proxies, struct proxy *proxy)
 {
     list_remove(&proxy->gated_link);
     list_remove(&proxy->unblock_link);
@@ -129,7 +134,7 @@ static void end_proxy(struct server *server, struct proxy *proxy)
     if (!session_disconnect(proxy->session))
         return;
     *serving_executor_data(proxy->served) = NULL;
-    serving_release_client(server->proxies.serving, proxy->served);
+    serving_release_client(proxies->serving, proxy->served);
     session_close(proxy->session);
     buf_free(&proxy->bytes);
     buf_free(&proxy->args);
@@ -137,27 +142,26 @@ static void end_proxy(struct server *server, struct proxy *proxy)
     mem_free(proxy);
 }
 
-void proxies_end_dropped(struct server *server)
+void proxies_end_dropped(struct proxies *proxies)
 {
-    struct serving *serving = server->proxies.serving;
-    const struct list *closing = &server->proxies.front_end.closing;
+    struct serving *serving = proxies->serving;
+    const struct list *closing = &proxies->front_end.closing;
     struct serving_client *served;
     while (serving != NULL && (served = serving_next_dropped_client(serving)) != NULL)
-        end_proxy(server, *serving_executor_data(served));
+        end_proxy(proxies, *serving_executor_data(served));
     while (!list_is_empty(closing))
-        end_proxy(server, CONTAINER_OF(closing->next, struct session, closing_link)->owner);
+        end_proxy(proxies, CONTAINER_OF(closing->next, struct session, closing_link)->owner);
 }
 
 /* exec executes nothing any more, so no request is running. */
-void proxies_free(struct server *server)
+void proxies_free(struct proxies *proxies)
 {
-    struct proxies *proxies = &server->proxies;
     if (proxies->serving == NULL)
         return;
     serving_drop_all(proxies->serving);
-    proxies_end_dropped(server);
+    proxies_end_dropped(proxies);
     sessions_abandon_orphans(&proxies->front_end);
-    proxies_end_dropped(server);
+    proxies_end_dropped(proxies);
 }
 
 /* ---- starting a request ---- */
@@ -167,31 +171,29 @@ void proxies_free(struct server *server)
 static bool set_session(struct proxy *proxy, const struct forward_received *request)
 {
     struct session *session = proxy->session;
-    session->protocol = request->protocol;
-    session->is_authenticated = (request->flags & FORWARD_HAS_NO_LOGIN) == 0;
-    session->database = (int)request->database;
-    session->request.keeps_access = (request->flags & FORWARD_KEEPS_ACCESS) != 0;
-    session->request.waited_us = request->waited_us;
-    buf_clear(&session->request.block_state);
-    buf_append(&session->request.block_state, request->block_state);
+    session_set_protocol(session, request->protocol);
+    session_set_database(session, (int)request->database);
+    session_set_origin(session, &proxy->origin, request);
     size_t address_size = request->address.size < sizeof(proxy->address)
                               ? request->address.size
                               : sizeof(proxy->address) - 1;
     memcpy(proxy->address, request->address.data, address_size);
     proxy->address[address_size] = 0;
-    if (!bytes_equal(bytes_of_string(session->name == NULL ? "" : session->name), request->name))
-        session_set_text(&session->name, request->name);
-    if (!session->account->exists ||
-        !bytes_equal(buf_bytes(&session->account->name), request->user)) {
-        struct account *account = users_find(session->server, request->user);
-        if (account == NULL)
-            return false;
-        users_set_client_account(session, account);
-    }
+    if (!bytes_equal(
+            bytes_of_string(session->labels[LABEL_NAME] == NULL ? "" : session->labels[LABEL_NAME]),
+            request->name))
+        session_set_label(session, LABEL_NAME, request->name);
+    struct login login = session->login;
+    if (!login.account->exists || !bytes_equal(buf_bytes(&login.account->name), request->user))
+        login.account = users_find(&session->sessions->users, request->user);
+    if (login.account == NULL)
+        return false;
+    login.is_authenticated = (request->flags & FORWARD_HAS_NO_LOGIN) == 0;
+    session_set_login(session, login);
     return true;
 }
 
-static void refuse_request(struct server *server, const struct serving_task *task,
+static void refuse_request(struct proxies *proxies, const struct serving_task *task,
                            const char *error)
 {
     struct serving_result result = {
@@ -200,8 +202,8 @@ static void refuse_request(struct server *server, const struct serving_task *tas
         .has_failed = true,
         .database = task->request.database,
     };
-    serving_finish_request(server->proxies.serving, task->client, &result);
-    serving_answer(server->proxies.serving, task->client, task->number, &result);
+    serving_finish_request(proxies->serving, task->client, &result);
+    serving_answer(proxies->serving, task->client, task->number, &result);
 }
 
 /* Reads the next command, and looks it up. Its arguments point into *rest. */
@@ -231,7 +233,7 @@ static bool read_commands(struct proxy *proxy, const struct forward_received *re
     bool keeps_watches = (request->flags & FORWARD_HAS_WATCHES) != 0;
     if ((request->flags & FORWARD_IS_TRANSACTION) != 0) {
         if (!keeps_watches)
-            session_discard_transaction(session);
+            pipeline_end_transaction(session);
         session_begin_transaction(session);
     }
     for (uint32_t i = 1; i < request->command_count; i++) {
@@ -246,18 +248,18 @@ static bool read_commands(struct proxy *proxy, const struct forward_received *re
         return false;
     const struct command *command = proxy->parsed.command;
     if (!keeps_watches && command != NULL && command_has_trait(command, TRAIT_WATCHES))
-        session_discard_transaction(session);
+        pipeline_end_transaction(session);
     return true;
 }
 
-static void start_request(struct server *server, const struct serving_task *task)
+static void start_request(struct proxies *proxies, const struct serving_task *task)
 {
     struct proxy *proxy = *serving_executor_data(task->client);
     if (proxy == NULL)
-        proxy = proxy_new(server, task->client);
-    if (task->request.database >= (uint32_t)server->config->databases ||
+        proxy = proxy_new(proxies, task->client);
+    if (task->request.database >= (uint32_t)proxies->sessions->config->databases ||
         !set_session(proxy, &task->request)) {
-        refuse_request(server, task,
+        refuse_request(proxies, task,
                        "-NOPERM The user does not exist on the leader of this shard\r\n");
         return;
     }
@@ -278,15 +280,15 @@ static void start_request(struct server *server, const struct serving_task *task
         session_execute(proxy->session, command.argv, command.argc, &proxy->parsed);
         return;
     }
-    session_discard_transaction(proxy->session);
-    refuse_request(server, task, "-ERR Protocol error: the forwarded request is invalid\r\n");
+    pipeline_end_transaction(proxy->session);
+    refuse_request(proxies, task, "-ERR Protocol error: the forwarded request is invalid\r\n");
 }
 
 /* Executes the requests again that were delayed, for instance by CLIENT PAUSE. */
-static void continue_delayed_requests(struct server *server)
+static void continue_delayed_requests(struct proxies *proxies)
 {
     struct list batch;
-    list_move_all(&server->proxies.front_end.runnable, &batch);
+    list_move_all(&proxies->front_end.runnable, &batch);
     while (!list_is_empty(&batch)) {
         struct session *session = CONTAINER_OF(batch.next, struct session, run_link);
         list_remove(&session->run_link);
@@ -297,10 +299,10 @@ static void continue_delayed_requests(struct server *server)
 
 /* Unblocks the requests that CLIENT UNBLOCK has named. Those that are not blocked yet, for instance
  * because a script uses their shard, are unblocked in a later turn. */
-static void unblock_requests(struct server *server)
+static void unblock_requests(struct proxies *proxies)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->proxies.unblocking)
+    LIST_FOR_EACH(at, after, &proxies->unblocking)
     {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, unblock_link);
         struct session *session = proxy->session;
@@ -311,49 +313,49 @@ static void unblock_requests(struct server *server)
     }
 }
 
-void proxies_execute_requests(struct server *server)
+void proxies_execute_requests(struct proxies *proxies)
 {
     struct serving_task task;
-    continue_delayed_requests(server);
-    while (server->proxies.serving != NULL && serving_next_task(server->proxies.serving, &task)) {
+    continue_delayed_requests(proxies);
+    while (proxies->serving != NULL && serving_next_task(proxies->serving, &task)) {
         struct proxy *proxy = *serving_executor_data(task.client);
         if (!task.is_unblock) {
-            start_request(server, &task);
+            start_request(proxies, &task);
         } else if (proxy != NULL) {
             list_remove(&proxy->unblock_link);
-            list_push_back(&server->proxies.unblocking, &proxy->unblock_link);
+            list_push_back(&proxies->unblocking, &proxy->unblock_link);
             proxy->unblocks_with_error = task.with_error;
         }
     }
-    unblock_requests(server);
+    unblock_requests(proxies);
 }
 
 /* ---- blocked requests ---- */
 
-void proxy_handle_block(struct session *session, const struct exec_gate *gate)
+static void handle_block(struct session *session, const struct exec_gate *gate)
 {
     struct proxy *proxy = session->owner;
-    ASSERT(session->request_state == REQUEST_WAITING && session->request.block_state.size > 0);
+    ASSERT(session->request_state == REQUEST_WAITING && session->request->block_state.size > 0);
     proxy->block_gate = *gate;
     list_remove(&proxy->blocked_link);
-    list_push_back(&session->server->proxies.blocked, &proxy->blocked_link);
+    list_push_back(&proxy->proxies->blocked, &proxy->blocked_link);
 }
 
 /* Sends the states of the blocked requests to their homes. A state that depends on changes which
  * are not committed must wait: it would be wrong behind a leader that does not have them. */
-static void report_blocked_requests(struct server *server)
+static void report_blocked_requests(struct proxies *proxies)
 {
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->proxies.blocked)
+    LIST_FOR_EACH(at, after, &proxies->blocked)
     {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, blocked_link);
-        if (proxy->block_gate.index != 0 && !exec_gate_is_open(server->exec, proxy->block_gate))
+        if (proxy->block_gate.index != 0 &&
+            !exec_gate_is_open(proxies->sessions->exec, proxy->block_gate))
             continue;
         /* Without a state, the request is complete already. */
-        struct bytes state = buf_bytes(&proxy->session->request.block_state);
+        struct bytes state = buf_bytes(&proxy->session->request->block_state);
         if (state.size > 0)
-            serving_report_block(server->proxies.serving, proxy->served, proxy->origin.number,
-                                 state);
+            serving_report_block(proxies->serving, proxy->served, proxy->origin.number, state);
         list_remove(at);
     }
 }
@@ -364,10 +366,9 @@ static void report_blocked_requests(struct server *server)
  * belong to the connection of the client, not to the proxy. */
 static void end_session(struct session *session)
 {
-    pubsub_unsubscribe_all(session);
-    tracking_stop(session);
-    session->reply_mode = REPLY_ON;
-    session->is_readonly = false;
+    session_stop_pushes(session);
+    session_set_reply_mode(session, REPLY_ON);
+    session_set_option(session, SESSION_READONLY, false);
 }
 
 /* Keeps the result until its gates are open, and until all earlier results are sent. */
@@ -382,20 +383,19 @@ static void keep_result(struct proxy *proxy, const struct serving_result *result
     buf_append(&gated->commands, result->report.commands);
     gated->result.report.commands = buf_bytes(&gated->commands);
     gated->has_messages =
-        proxy->session->order.has_sent_messages && !NODE_MUTANT(results_overtake_messages);
-    proxy->session->order.has_sent_messages = false;
+        order_take_sent_messages(proxy->session) && !NODE_MUTANT(results_overtake_messages);
     gated->gate_count = gate_count;
     if (gate_count > 0)
         memcpy(gated->gates, gates, (size_t)gate_count * sizeof(gates[0]));
     list_push_back(&proxy->results, &gated->link);
     if (list_is_empty(&proxy->gated_link))
-        list_push_back(&proxy->session->server->proxies.gated, &proxy->gated_link);
+        list_push_back(&proxy->proxies->gated, &proxy->gated_link);
 }
 
 static void end_request(struct session *session, const struct exec_gate *gates, int gate_count)
 {
     struct proxy *proxy = session->owner;
-    struct serving *serving = session->server->proxies.serving;
+    struct serving *serving = proxy->proxies->serving;
     struct bytes reply = output_get_unfinished_reply(&session->output);
     if (output_is_truncated(&session->output))
         reply = bytes_of_string(SERVING_LARGE_REPLY);
@@ -405,7 +405,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
         .report = report_writer_finish(&proxy->report),
         .has_failed = reply.size > 0 && reply.data[0] == '-',
         .database = (uint32_t)session->database,
-        .is_recorded = session->request.result.is_recorded,
+        .is_recorded = session->request->result.is_recorded,
     };
     uint32_t shard = serving_identity(proxy->served).shard;
     for (int i = 0; i < gate_count; i++) {
@@ -416,7 +416,8 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
         }
     }
     serving_finish_request(serving, proxy->served, &result);
-    if (gate_count > 0 || session->order.has_sent_messages || !list_is_empty(&proxy->results))
+    if (gate_count > 0 || pipeline_of(session)->order.has_sent_messages ||
+        !list_is_empty(&proxy->results))
         keep_result(proxy, &result, gates, gate_count);
     else
         serving_answer(serving, proxy->served, proxy->origin.number, &result);
@@ -438,7 +439,7 @@ static const char *const LOST_REPLY =
 
 /* Sets the epoch of all results whose messages were sent. So the results of a pipeline wait for the
  * other nodes together, and not one after the other. */
-static void note_sent_messages(const struct server *server, struct proxy *proxy)
+static void note_sent_messages(const struct proxies *proxies, struct proxy *proxy)
 {
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &proxy->results)
@@ -447,20 +448,20 @@ static void note_sent_messages(const struct server *server, struct proxy *proxy)
         if (gated->message_epoch != 0)
             continue;
         for (int i = 0; i < gated->gate_count; i++) {
-            if (exec_gate_state(server->exec, gated->gates[i]) == EXEC_GATE_CLOSED)
+            if (exec_gate_state(proxies->sessions->exec, gated->gates[i]) == EXEC_GATE_CLOSED)
                 return;
         }
-        gated->message_epoch = server->pubsub.exchange.epoch;
+        gated->message_epoch = proxies->requests->pubsub->exchange.epoch;
     }
 }
 
 /* Replaces the result by an error if no majority stores the entry of this gate. The result then
  * names no log position, because the home takes such a position for committed. */
-static bool replace_stalled_result(const struct server *server, struct gated_result *gated,
+static bool replace_stalled_result(const struct proxies *proxies, struct gated_result *gated,
                                    struct exec_gate gate)
 {
     struct buf error = {0};
-    if (!exec_append_stall_error(server->exec, gate, &error))
+    if (!exec_append_stall_error(proxies->sessions->exec, gate, &error))
         return false;
     buf_free(&gated->reply);
     gated->reply = error;
@@ -472,16 +473,16 @@ static bool replace_stalled_result(const struct server *server, struct gated_res
 
 /* Sends the first result of the proxy if its gates are open. Returns false if it must still wait.
  * If the leadership of the proxy's own shard was lost, the proxy ends in the next turn. */
-static bool send_first_result(struct server *server, struct proxy *proxy)
+static bool send_first_result(struct proxies *proxies, struct proxy *proxy)
 {
     struct gated_result *first = CONTAINER_OF(proxy->results.next, struct gated_result, link);
     const char *error = NULL;
     for (int i = 0; i < first->gate_count; i++) {
-        enum exec_gate_state state = exec_gate_state(server->exec, first->gates[i]);
+        enum exec_gate_state state = exec_gate_state(proxies->sessions->exec, first->gates[i]);
         bool is_own = first->gates[i].shard == serving_identity(proxy->served).shard;
         if (NODE_MUTANT(forwarded_results_ignore_gates))
             continue;
-        if (state == EXEC_GATE_UNKNOWN && replace_stalled_result(server, first, first->gates[i])) {
+        if (state == EXEC_GATE_UNKNOWN && replace_stalled_result(proxies, first, first->gates[i])) {
             error = NULL;
             break;
         }
@@ -491,26 +492,26 @@ static bool send_first_result(struct server *server, struct proxy *proxy)
             error = first->gates[i].is_read ? LOST_READ : LOST_REPLY;
     }
     if (first->has_messages &&
-        !exchange_messages_have_arrived(&server->pubsub.exchange, first->message_epoch))
+        !exchange_messages_have_arrived(&proxies->requests->pubsub->exchange, first->message_epoch))
         return false;
     first->result.reply = error == NULL ? buf_bytes(&first->reply) : bytes_of_string(error);
     first->result.has_failed |= error != NULL;
     if (error != NULL)
         report_drop_commands(&first->result.report);
-    serving_answer(server->proxies.serving, proxy->served, first->number, &first->result);
+    serving_answer(proxies->serving, proxy->served, first->number, &first->result);
     free_result(first);
     return true;
 }
 
-void proxies_send_results(struct server *server)
+void proxies_send_results(struct proxies *proxies)
 {
     struct list *at, *after;
-    report_blocked_requests(server);
-    LIST_FOR_EACH(at, after, &server->proxies.gated)
+    report_blocked_requests(proxies);
+    LIST_FOR_EACH(at, after, &proxies->gated)
     {
         struct proxy *proxy = CONTAINER_OF(at, struct proxy, gated_link);
-        note_sent_messages(server, proxy);
-        while (!list_is_empty(&proxy->results) && send_first_result(server, proxy))
+        note_sent_messages(proxies, proxy);
+        while (!list_is_empty(&proxy->results) && send_first_result(proxies, proxy))
             continue;
         if (list_is_empty(&proxy->results))
             list_remove(&proxy->gated_link);

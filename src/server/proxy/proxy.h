@@ -12,7 +12,11 @@
 struct serving;
 struct serving_client;
 
+struct requests;
+
 struct proxies {
+    struct sessions *sessions;
+    struct requests *requests;
     struct front_end front_end;
     struct serving *serving; /* NULL: there are no other nodes */
     struct list gated;       /* proxies with results that wait at a gate */
@@ -20,19 +24,14 @@ struct proxies {
     struct list blocked;     /* proxies whose home does not have the state of the blocked request */
 };
 
-struct proxy;
-
-void proxies_init(struct server *server);
-void proxies_free(struct server *server); /* frees all proxies */
+void proxies_init(struct proxies *proxies, struct requests *requests);
+void proxies_set_serving(struct proxies *proxies, struct serving *serving); /* borrows it */
+void proxies_free(struct proxies *proxies);                                 /* frees all proxies */
 
 /* Ends the proxies whose requests must not be answered any more. To be called in each turn before
  * any request is executed or completed. */
-void proxies_end_dropped(struct server *server);
+void proxies_end_dropped(struct proxies *proxies);
 /* Executes the received requests. */
-void proxies_execute_requests(struct server *server);
+void proxies_execute_requests(struct proxies *proxies);
 /* Sends the results whose log entries are applied, and the states of blocked requests. */
-void proxies_send_results(struct server *server);
-
-/* To be called when the request of the proxy is blocked, and its home must have the state of the
- * request (request.block_state). The state depends on the log entry `gate`; index 0: on none. */
-void proxy_handle_block(struct session *session, const struct exec_gate *gate);
+void proxies_send_results(struct proxies *proxies);

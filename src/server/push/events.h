@@ -4,6 +4,8 @@
 
 #include "base/bytes.h"
 
+struct pubsub;
+
 /* Publishes an event, such as "set" or "expired", of a key. The directive notify-keyspace-events
- * determines which of the two channels receive it. `context` is the struct server. */
-void events_publish(void *context, int database, const char *event, struct bytes key);
+ * determines which of the two channels receive it. */
+void events_publish(struct pubsub *pubsub, int database, const char *event, struct bytes key);

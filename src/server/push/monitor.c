@@ -1,16 +1,16 @@
 #include "server/push/monitor.h"
 
 #include "base/words.h"
-#include "server/access/client_line.h"
-#include "server/state.h"
+#include "server/session/session.h"
 
-void monitor_show_command(struct server *server, const struct exec_inner *shown)
+void monitor_show_command(struct monitors *monitors, const struct exec_inner *shown)
 {
     struct buf line = {0};
     char peer[NET_ADDRESS_TEXT_SIZE];
     session_format_peer_address(shown->session, peer);
-    buf_printf(&line, "+%llu.%06llu [%d %s]", (unsigned long long)(server->now.wall_us / 1000000),
-               (unsigned long long)(server->now.wall_us % 1000000), shown->database,
+    buf_printf(&line, "+%llu.%06llu [%d %s]",
+               (unsigned long long)(monitors->sessions->now.wall_us / 1000000),
+               (unsigned long long)(monitors->sessions->now.wall_us % 1000000), shown->database,
                shown->in_script ? "lua" : peer);
     for (int i = 0; i < shown->argc; i++) {
         buf_append_u8(&line, ' ');
@@ -18,7 +18,7 @@ void monitor_show_command(struct server *server, const struct exec_inner *shown)
     }
     buf_append_string(&line, "\r\n");
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->monitors)
+    LIST_FOR_EACH(at, after, &monitors->all)
     {
         struct session *monitor = CONTAINER_OF(at, struct session, monitor_link);
         bool is_muted = monitor->reply_mode == REPLY_OFF || monitor->reply_mode == REPLY_SKIP;
@@ -34,13 +34,14 @@ void monitor_stop(struct session *session)
     list_remove(&session->monitor_link);
 }
 
-void monitor_command(struct call *c)
+void monitor_start(struct monitors *monitors, struct session *session)
 {
-    if (c->in_transaction) {
-        call_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
-        return;
-    }
-    if (list_is_empty(&c->session->monitor_link))
-        list_push_back(&c->session->server->monitors, &c->session->monitor_link);
-    reply_ok(&c->reply);
+    if (list_is_empty(&session->monitor_link))
+        list_push_back(&monitors->all, &session->monitor_link);
+}
+
+void monitors_init(struct monitors *monitors, struct sessions *sessions)
+{
+    monitors->sessions = sessions;
+    list_init(&monitors->all);
 }

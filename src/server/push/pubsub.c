@@ -9,8 +9,6 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "server/session/session.h"
-#include "server/request/run.h"
-#include "server/state.h"
 
 enum {
     /* If another node does not answer, a subscription is delayed by at most this time. The new
@@ -19,8 +17,8 @@ enum {
 };
 
 struct confirmation {
-    /* The epoch (pubsub/exchange.h) that all nodes must receive. */
-    uint64_t epoch;
+    const struct exchange *exchange;
+    uint64_t epoch; /* all nodes must receive the changes up to this epoch */
     confirmation_fn *complete;
 };
 
@@ -100,10 +98,10 @@ static void add_topic_subscribers(struct receivers *receivers, const struct topi
 
 /* Finds all receivers of a message and counts them. If `delivers` is true, also sends the message
  * to the receivers on this node. */
-static void find_receivers(struct server *server, enum topic_kind kind, struct bytes channel,
+static void find_receivers(struct pubsub *pubsub, enum topic_kind kind, struct bytes channel,
                            struct bytes message, struct receivers *receivers, bool delivers)
 {
-    const struct topics *topics = &server->pubsub.topics;
+    const struct topics *topics = &pubsub->topics;
     const struct topic *topic = topics_find(topics, kind, channel);
     struct item item = {.kind = kind == TOPIC_SHARD_CHANNEL ? "smessage" : "message",
                         .channel = channel,
@@ -128,14 +126,13 @@ static void find_receivers(struct server *server, enum topic_kind kind, struct b
     }
 }
 
-int64_t pubsub_publish(struct server *server, enum topic_kind kind, struct bytes channel,
+int64_t pubsub_publish(struct pubsub *pubsub, enum topic_kind kind, struct bytes channel,
                        struct bytes message)
 {
     struct receivers receivers = {0};
-    find_receivers(server, kind, channel, message, &receivers, true);
+    find_receivers(pubsub, kind, channel, message, &receivers, true);
     for (size_t i = 0; i < receivers.node_count; i++)
-        exchange_queue_message(&server->pubsub.exchange, receivers.nodes[i], kind, channel,
-                               message);
+        exchange_queue_message(&pubsub->exchange, receivers.nodes[i], kind, channel, message);
     return receivers.count;
 }
 
@@ -146,34 +143,11 @@ static void deliver_message_from_node(void *ctx, enum topic_kind kind, struct by
     find_receivers(ctx, kind, channel, message, &receivers, true);
 }
 
-/* ---- messages that wait for a log entry ---- */
-
-int64_t pubsub_publish_in_order(struct session *session, const struct exec_message *message,
-                                bool in_transaction)
+int64_t pubsub_count_receivers(struct pubsub *pubsub, enum topic_kind kind, struct bytes channel)
 {
-    struct server *server = session->server;
-    enum topic_kind kind = (enum topic_kind)message->kind;
-    if (!in_transaction)
-        order_note_messages(session);
-    if (!in_transaction &&
-        (!output_is_gated(&session->output) || NODE_MUTANT(messages_overtake_writes)))
-        return pubsub_publish(server, kind, message->channel, message->text);
     struct receivers receivers = {0};
-    find_receivers(server, kind, message->channel, message->text, &receivers, false);
-    /* Requests are not held for the order of messages while nobody has subscribed (order.h). So a
-     * client that subscribes before the commit must not receive such a message. */
-    if (receivers.count == 0)
-        return 0;
-    if (in_transaction)
-        exec_store_message(&session->request, message);
-    else
-        exec_queue_message(server->exec, session->order.newest, message);
+    find_receivers(pubsub, kind, channel, (struct bytes){0}, &receivers, false);
     return receivers.count;
-}
-
-void pubsub_publish_committed(void *context, const struct exec_message *message)
-{
-    (void)pubsub_publish(context, (enum topic_kind)message->kind, message->channel, message->text);
 }
 
 /* ---- requests that wait for other nodes ---- */
@@ -185,18 +159,11 @@ static bool cancel_confirmation(struct session *session, void *state)
     return true;
 }
 
-static void begin_confirmation(struct session *session, const struct wait_kind *kind,
-                               struct confirmation confirmation)
-{
-    struct confirmation *copy = mem_alloc(sizeof(*copy));
-    *copy = confirmation;
-    session_wait(session, kind, copy, session->server->now.boot_us + CONFIRM_MAX_US);
-}
-
 static bool are_subscriptions_confirmed(struct session *session, void *state)
 {
     const struct confirmation *confirmation = state;
-    return exchange_epoch_is_confirmed(&session->server->pubsub.exchange, confirmation->epoch);
+    (void)session;
+    return exchange_epoch_is_confirmed(confirmation->exchange, confirmation->epoch);
 }
 
 static void complete_subscriptions(struct session *session, void *state)
@@ -206,77 +173,87 @@ static void complete_subscriptions(struct session *session, void *state)
     mem_free(state);
 }
 
-bool pubsub_wait_for_nodes(struct session *session, confirmation_fn *complete)
+bool pubsub_wait_for_nodes(struct pubsub *pubsub, struct session *session,
+                           confirmation_fn *complete)
 {
     static const struct wait_kind kind = {.is_over = are_subscriptions_confirmed,
                                           .resume = complete_subscriptions,
                                           .cancel = cancel_confirmation};
-    const struct exchange *exchange = &session->server->pubsub.exchange;
+    const struct exchange *exchange = &pubsub->exchange;
     if (exchange_epoch_is_confirmed(exchange, exchange->epoch))
         return false;
-    begin_confirmation(session, &kind,
-                       (struct confirmation){.epoch = exchange->epoch, .complete = complete});
+    struct confirmation *confirmation = mem_alloc(sizeof(*confirmation));
+    *confirmation = (struct confirmation){exchange, exchange->epoch, complete};
+    session_wait(session, &kind, confirmation, pubsub->sessions->now.boot_us + CONFIRM_MAX_US);
     return true;
 }
 
 /* ---- functions that are called once per turn ---- */
 
-void pubsub_send_to_nodes(struct server *server)
+void pubsub_begin_turn(struct pubsub *pubsub)
 {
-    struct pubsub *pubsub = &server->pubsub;
+    exchange_set_time(&pubsub->exchange, pubsub->sessions->now.boot_us);
+}
+
+void pubsub_send_to_nodes(struct pubsub *pubsub)
+{
     if (pubsub->exchange.link_count > 0 || !list_is_empty(&pubsub->topics.changed))
         exchange_flush(&pubsub->exchange);
 }
 
-void pubsub_handle_applied_entries(struct server *server)
+void pubsub_handle_applied_entries(struct pubsub *pubsub)
 {
     /* Send the messages of committed transactions and the keyspace events of this turn at once. */
-    if (server->pubsub.exchange.link_count > 0)
-        pubsub_send_to_nodes(server);
+    if (pubsub->exchange.link_count > 0)
+        pubsub_send_to_nodes(pubsub);
 }
 
 /* ---- subscriptions of a client ---- */
 
-struct subscriber *pubsub_find_or_add_subscriber(struct session *session)
+/* The names of the commands that begin and end subscriptions, for each kind of topic. They are also
+ * the first words of the replies. */
+static const struct {
+    const char *subscribe, *unsubscribe;
+} words[TOPIC_KINDS] = {
+    [TOPIC_CHANNEL] = {"subscribe", "unsubscribe"},
+    [TOPIC_PATTERN] = {"psubscribe", "punsubscribe"},
+    [TOPIC_SHARD_CHANNEL] = {"ssubscribe", "sunsubscribe"},
+};
+
+void pubsub_reply_subscription(struct reply *reply, const struct session *session, bool is_begun,
+                               enum topic_kind kind, const struct bytes *name)
 {
-    if (session->subscriber == NULL) {
-        session->subscriber = mem_alloc(sizeof(*session->subscriber));
-        subscriber_init(session->subscriber, session);
-    }
-    return session->subscriber;
+    uint32_t count = kind == TOPIC_SHARD_CHANNEL
+                         ? session_subscription_count(session, kind)
+                         : session_subscription_count(session, TOPIC_CHANNEL) +
+                               session_subscription_count(session, TOPIC_PATTERN);
+    reply_push(reply, 3);
+    reply_bulk_string(reply, is_begun ? words[kind].subscribe : words[kind].unsubscribe);
+    if (name == NULL)
+        reply_null(reply);
+    else
+        reply_bulk(reply, *name);
+    reply_int(reply, count);
 }
 
-void pubsub_free_subscriber(struct session *session)
+void pubsub_end_subscription(struct pubsub *pubsub, struct session *session,
+                             struct subscription *subscription)
 {
-    if (session->subscriber == NULL)
-        return;
-    subscriber_fini(session->subscriber);
-    mem_free(session->subscriber);
-    session->subscriber = NULL;
+    enum topic_kind kind = subscription->topic->kind;
+    struct buf copy = {0}, message = {0};
+    struct reply reply = {.out = &message, .protocol = session->protocol};
+    buf_append(&copy, topic_name(subscription->topic)); /* The topic may be freed. */
+    topics_unsubscribe(&pubsub->topics, subscription);
+    struct bytes name = buf_bytes(&copy);
+    pubsub_reply_subscription(&reply, session, false, kind, &name);
+    output_push(&session->output, buf_bytes(&message), NULL);
+    buf_free(&copy);
+    buf_free(&message);
 }
 
-bool pubsub_is_subscribed(const struct session *session)
+void pubsub_unsubscribe_all(struct pubsub *pubsub, struct session *session)
 {
-    return session->subscriber != NULL && session->subscriber->by_name.count > 0;
-}
-
-uint32_t pubsub_subscription_count(const struct session *session, enum topic_kind kind)
-{
-    return session->subscriber == NULL ? 0 : session->subscriber->counts[kind];
-}
-
-size_t pubsub_memory(const struct session *session)
-{
-    size_t size = session->request.result.unpublished.capacity;
-    if (session->subscriber != NULL)
-        size += sizeof(*session->subscriber) +
-                session->subscriber->by_name.count * sizeof(struct subscription);
-    return size;
-}
-
-void pubsub_unsubscribe_all(struct session *session)
-{
-    struct topics *topics = &session->server->pubsub.topics;
+    struct topics *topics = &pubsub->topics;
     for (int kind = 0; kind < TOPIC_KINDS && session->subscriber != NULL; kind++) {
         struct list *own = &session->subscriber->topics[kind];
         while (!list_is_empty(own))
@@ -286,16 +263,15 @@ void pubsub_unsubscribe_all(struct session *session)
 
 /* ---- start and end of the server ---- */
 
-void pubsub_init(struct server *server, struct rpc *rpc, uint64_t seed)
+void pubsub_init(struct pubsub *pubsub, struct sessions *sessions, struct rpc *rpc, uint64_t seed)
 {
-    struct pubsub *pubsub = &server->pubsub;
+    pubsub->sessions = sessions;
     topics_init(&pubsub->topics, seed);
-    exchange_init(&pubsub->exchange, &pubsub->topics, rpc, deliver_message_from_node, server);
+    exchange_init(&pubsub->exchange, &pubsub->topics, rpc, deliver_message_from_node, pubsub);
 }
 
-void pubsub_fini(struct server *server)
+void pubsub_fini(struct pubsub *pubsub)
 {
-    struct pubsub *pubsub = &server->pubsub;
     exchange_fini(&pubsub->exchange);
     topics_fini(&pubsub->topics);
 }

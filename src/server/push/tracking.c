@@ -7,7 +7,6 @@
 #include "base/mutants.h"
 #include "forward/home.h"
 #include "server/session/session.h"
-#include "server/state.h"
 
 enum {
     KEYS_FREED_PER_TURN = 10000, /* maximum number of old or surplus keys that a turn frees */
@@ -119,9 +118,9 @@ static void remove_id(struct client_ids *clients, uint64_t id)
 
 /* ---- messages ---- */
 
-struct session *tracking_find_receiver(const struct server *server, uint64_t id)
+struct session *tracking_find_receiver(const struct sessions *sessions, uint64_t id)
 {
-    struct session *session = session_find(server, id);
+    struct session *session = session_find(sessions, id);
     return session == NULL || session->is_closing ? NULL : session;
 }
 
@@ -160,7 +159,7 @@ static bool may_name_key(const struct session *session, struct bytes key)
 {
     uint64_t redirect = session->tracking->redirect;
     const struct session *receiver =
-        redirect == 0 ? NULL : tracking_find_receiver(session->server, redirect);
+        redirect == 0 ? NULL : tracking_find_receiver(session->sessions, redirect);
     return users_may_read_key(session, key) &&
            (receiver == NULL || users_may_read_key(receiver, key));
 }
@@ -175,7 +174,7 @@ static void send_invalidation(struct session *session,
 {
     struct session *receiver = session;
     if (session->tracking->redirect != 0) {
-        receiver = tracking_find_receiver(session->server, session->tracking->redirect);
+        receiver = tracking_find_receiver(session->sessions, session->tracking->redirect);
         if (receiver == NULL) {
             report_broken_redirect(session);
             return;
@@ -186,7 +185,7 @@ static void send_invalidation(struct session *session,
     if (receiver->protocol == 3) {
         reply_push(&reply, 2);
         reply_bulk_string(&reply, "invalidate");
-    } else if (session->tracking->redirect != 0 && pubsub_is_subscribed(receiver)) {
+    } else if (session->tracking->redirect != 0 && session_is_subscribed(receiver)) {
         reply_push(&reply, 3);
         reply_bulk_string(&reply, "message");
         reply_bulk_string(&reply, "__redis__:invalidate");
@@ -260,13 +259,13 @@ static void free_old_keys(struct tracking *tracking)
  *
  * If the message must not name the key, it invalidates all keys. Without any message, the client
  * would keep an old value in its cache. */
-static void invalidate_key(struct server *server, struct tracked_key *key, uint64_t writer)
+static void invalidate_key(struct tracking *tracking, struct tracked_key *key, uint64_t writer)
 {
-    ASSERT(key->epoch == server->tracking.epoch);
+    ASSERT(key->epoch == tracking->epoch);
     struct bytes name = bytes_of(key->name, key->name_size);
     bool keeps_writer = false;
     for (size_t i = 0; i < key->clients.count; i++) {
-        struct session *session = tracking_find_receiver(server, key->clients.ids[i]);
+        struct session *session = tracking_find_receiver(tracking->sessions, key->clients.ids[i]);
         if (session == NULL || session->tracking == NULL || session->tracking->is_broadcast)
             continue;
         if (session->tracking->is_noloop && session->id == writer)
@@ -276,35 +275,35 @@ static void invalidate_key(struct server *server, struct tracked_key *key, uint6
                               &name);
     }
     if (!keeps_writer) {
-        free_tracked_key(&server->tracking, key);
+        free_tracked_key(tracking, key);
         return;
     }
-    server->tracking.items -= key->clients.count - 1;
+    tracking->items -= key->clients.count - 1;
     key->clients.ids[0] = writer;
     key->clients.count = 1;
 }
 
 /* Removes the disconnected clients from the clients that have read the key. Without this, a key
  * that is read often and never changes would collect the ids of all clients of the past. */
-static void remove_closed_clients(struct server *server, struct tracked_key *key)
+static void remove_closed_clients(struct tracking *tracking, struct tracked_key *key)
 {
     size_t kept = 0;
     for (size_t i = 0; i < key->clients.count; i++) {
-        const struct session *session = tracking_find_receiver(server, key->clients.ids[i]);
+        const struct session *session =
+            tracking_find_receiver(tracking->sessions, key->clients.ids[i]);
         if (session != NULL && session->tracking != NULL)
             key->clients.ids[kept++] = session->id;
     }
-    server->tracking.items -= key->clients.count - kept;
+    tracking->items -= key->clients.count - kept;
     key->clients.count = kept;
 }
 
 /* Removes at most count_max of the oldest keys if there are more than tracking-table-max-keys.
  * Their readers would receive no message about a later change, so they receive the invalidation
  * message now. Returns whether the limit is met. */
-static bool remove_keys_above_limit(struct server *server, int count_max)
+static bool remove_keys_above_limit(struct tracking *tracking, int count_max)
 {
-    struct tracking *tracking = &server->tracking;
-    uint64_t keys_max = (uint64_t)server->config->tracking_table_max_keys;
+    uint64_t keys_max = (uint64_t)tracking->sessions->config->tracking_table_max_keys;
     for (int i = 0; keys_max > 0 && tracking->keys.count > keys_max; i++) {
         struct tracked_key *oldest = find_oldest_key(tracking);
         if (i == count_max)
@@ -312,7 +311,7 @@ static bool remove_keys_above_limit(struct server *server, int count_max)
         if (oldest->epoch < tracking->epoch)
             free_tracked_key(tracking, oldest);
         else
-            invalidate_key(server, oldest, 0);
+            invalidate_key(tracking, oldest, 0);
     }
     return true;
 }
@@ -322,8 +321,7 @@ static bool remove_keys_above_limit(struct server *server, int count_max)
 static void record_reader_of_key(struct session *session, struct bytes name, uint64_t seen)
 {
     ASSERT(session->tracking != NULL && !session->tracking->is_broadcast);
-    struct server *server = session->server;
-    struct tracking *tracking = &server->tracking;
+    struct tracking *tracking = session->tracking->table;
     uint64_t hash = hash_bytes(name, tracking->seed);
     struct tracked_key *key = find_tracked_key(tracking, name, hash);
     if (key == NULL) {
@@ -339,9 +337,9 @@ static void record_reader_of_key(struct session *session, struct bytes name, uin
     if (seen < key->seen)
         key->seen = seen;
     if (key->clients.count > 2 * tracking->clients)
-        remove_closed_clients(server, key);
+        remove_closed_clients(tracking, key);
     tracking->items += add_id(&key->clients, session->id);
-    (void)remove_keys_above_limit(server, 1);
+    (void)remove_keys_above_limit(tracking, 1);
 }
 
 /* ---- the clients that have changed keys (NOLOOP) ---- */
@@ -361,11 +359,10 @@ static struct tracked_write *find_tracked_write(const struct tracking *tracking,
 
 /* Records that the client has changed the key by the log entry of the gate. If another key has the
  * same hash, the writer becomes unknown, so that no client misses a message. */
-static void record_writer_of_key(struct session *session, struct exec_gate gate, struct bytes key,
-                                 bool in_script)
+static void record_writer_of_key(struct tracking *tracking, struct session *session,
+                                 struct exec_gate gate, struct bytes key, bool in_script)
 {
     ASSERT(gate.index > 0);
-    struct tracking *tracking = &session->server->tracking;
     uint64_t hash = hash_tracked_write(tracking, gate.shard, gate.index, key);
     struct tracked_write *write = find_tracked_write(tracking, hash);
     if (write != NULL) {
@@ -394,15 +391,14 @@ static void free_tracked_write(struct tracking *tracking, struct tracked_write *
  * writes of the list, but more than were added since the last turn. Writes that are not complete
  * are moved to the end of the list. So every write is checked again and again, and the cost of a
  * turn does not grow with the length of the list. */
-static void free_completed_writes(struct server *server)
+static void free_completed_writes(struct tracking *tracking)
 {
-    struct tracking *tracking = &server->tracking;
     uint64_t left = 2 * tracking->new_writes + 64;
     tracking->new_writes = 0;
     for (; left > 0 && !list_is_empty(&tracking->write_list); left--) {
         struct tracked_write *write =
             CONTAINER_OF(tracking->write_list.next, struct tracked_write, link);
-        if (exec_gate_state(server->exec, write->gate) != EXEC_GATE_CLOSED) {
+        if (exec_gate_state(tracking->sessions->exec, write->gate) != EXEC_GATE_CLOSED) {
             free_tracked_write(tracking, write);
             continue;
         }
@@ -429,13 +425,12 @@ static bool must_record_read_keys(const struct session *session, const struct co
            tracking_records_reads(session);
 }
 
-static void record_command(struct session *session, const struct command *command,
-                           const struct bytes *argv, int argc, const struct exec_gate *gate,
-                           bool in_script)
+static void record_command(struct tracking *tracking, struct session *session,
+                           const struct command *command, const struct bytes *argv, int argc,
+                           const struct exec_gate *gate, bool in_script)
 {
     bool reads = must_record_read_keys(session, command);
-    bool writes = session->server->tracking.noloop_clients > 0 && gate != NULL &&
-                  (command->flags & CMD_WRITE) != 0;
+    bool writes = tracking->noloop_clients > 0 && gate != NULL && (command->flags & CMD_WRITE) != 0;
     if (!reads && !writes)
         return;
     struct command_key_list list;
@@ -448,27 +443,28 @@ static void record_command(struct session *session, const struct command *comman
         if (reads)
             record_reader_of_key(session, argv[list.keys[i].position], 0);
         if (writes)
-            record_writer_of_key(session, *gate, argv[list.keys[i].position], in_script);
+            record_writer_of_key(tracking, session, *gate, argv[list.keys[i].position], in_script);
     }
     command_key_list_fini(&list);
 }
 
-void tracking_record_command(struct session *session, const struct command *command,
-                             const struct bytes *argv, int argc, const struct exec_gate *gate)
+void tracking_record_command(struct tracking *tracking, struct session *session,
+                             const struct command *command, const struct bytes *argv, int argc,
+                             const struct exec_gate *gate)
 {
-    record_command(session, command, argv, argc, gate, false);
+    record_command(tracking, session, command, argv, argc, gate, false);
 }
 
-void tracking_record_inner_command(const struct exec_inner *inner)
+void tracking_record_inner_command(struct tracking *tracking, const struct exec_inner *inner)
 {
-    record_command(inner->session, inner->command, inner->argv, inner->argc,
+    record_command(tracking, inner->session, inner->command, inner->argv, inner->argc,
                    inner->gate.index == 0 ? NULL : &inner->gate, inner->in_script);
 }
 
 void tracking_end_request(struct session *session)
 {
-    const struct command *command = session->request.command;
-    bool is_caching = command != NULL && command->function == client_caching;
+    const struct command *command = session->request->command;
+    bool is_caching = command != NULL && command_has_trait(command, TRAIT_SETS_CACHING);
     struct client_tracking *tracking = session->tracking;
     if (session->transaction == NULL && !is_caching)
         tracking->is_caching_set = false;
@@ -483,12 +479,12 @@ void tracking_end_request(struct session *session)
 
 /* ---- reads at other nodes ---- */
 
-static void note_change(struct server *server, uint32_t shard, struct recent_change change,
+static void note_change(struct tracking *tracking, uint32_t shard, struct recent_change change,
                         bool is_of_all_keys)
 {
-    struct tracking *tracking = &server->tracking;
     if (tracking->recent == NULL)
-        tracking->recent = mem_zero(exec_shard_count(server->exec) * sizeof(*tracking->recent));
+        tracking->recent =
+            mem_zero(exec_shard_count(tracking->sessions->exec) * sizeof(*tracking->recent));
     struct recent_changes *recent = &tracking->recent[shard];
     if (is_of_all_keys) {
         if (recent->all_index < change.index)
@@ -508,7 +504,7 @@ static void note_change(struct server *server, uint32_t shard, struct recent_cha
 static bool may_have_changed(const struct session *session, struct bytes key, uint32_t shard,
                              uint64_t seen)
 {
-    const struct tracking *tracking = &session->server->tracking;
+    const struct tracking *tracking = session->tracking->table;
     const struct recent_changes *recent =
         tracking->recent == NULL ? NULL : &tracking->recent[shard];
     if (seen == 0 || (recent != NULL && recent->all_index > seen))
@@ -575,12 +571,11 @@ static void add_changed_key_to_prefixes(struct tracking *tracking, uint64_t writ
 
 /* Sends a message to all clients with CLIENT TRACKING, which means that all keys may have
  * changed. */
-static void invalidate_all(struct server *server)
+static void invalidate_all(struct tracking *tracking)
 {
-    struct tracking *tracking = &server->tracking;
     struct list *at, *after;
     tracking->epoch++;
-    LIST_FOR_EACH(at, after, &server->clients)
+    LIST_FOR_EACH(at, after, &tracking->sessions->all)
     {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->tracking != NULL && !session->is_closing_soon && !session->is_closing)
@@ -589,11 +584,10 @@ static void invalidate_all(struct server *server)
 }
 
 /* Returns the id of the only client that has changed the key by the log entry; 0: unknown. */
-static uint64_t find_writer(const struct server *server, uint32_t shard, uint64_t index,
+static uint64_t find_writer(const struct tracking *tracking, uint32_t shard, uint64_t index,
                             struct bytes key, bool *is_by_script)
 {
-    const struct tracking *tracking = &server->tracking;
-    const struct home *home = server->forwarding.home;
+    const struct home *home = tracking->home;
     uint64_t writer = home == NULL ? 0 : home_find_writer(home, shard, index, is_by_script);
     if (writer != 0)
         return writer;
@@ -603,11 +597,9 @@ static uint64_t find_writer(const struct server *server, uint32_t shard, uint64_
     return write == NULL ? 0 : write->writer;
 }
 
-void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
+void tracking_handle_changed_key(struct tracking *tracking, uint32_t shard, uint64_t index,
                                  const struct bytes *key)
 {
-    struct server *server = context;
-    struct tracking *tracking = &server->tracking;
     struct recent_change change = {.index = index};
     bool is_by_script = false;
     if (tracking->clients == 0)
@@ -615,16 +607,16 @@ void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
     if (key != NULL)
         change.hash = hash_bytes(*key, tracking->seed);
     if (key != NULL && tracking->noloop_clients > 0)
-        change.writer = find_writer(server, shard, index, *key, &is_by_script);
-    if (server->forwarding.home != NULL)
-        note_change(server, shard, change, key == NULL);
+        change.writer = find_writer(tracking, shard, index, *key, &is_by_script);
+    if (tracking->home != NULL)
+        note_change(tracking, shard, change, key == NULL);
     if (key == NULL) {
-        invalidate_all(server);
+        invalidate_all(tracking);
         return;
     }
     struct tracked_key *found = find_tracked_key(tracking, *key, change.hash);
     if (found != NULL && index > found->seen)
-        invalidate_key(server, found, change.writer);
+        invalidate_key(tracking, found, change.writer);
     add_changed_key_to_prefixes(tracking, is_by_script ? 0 : change.writer, *key);
 }
 
@@ -709,26 +701,27 @@ static void merge_changed_keys(struct tracked_prefix *prefix)
     prefix->changed = merged;
 }
 
-void tracking_send_broadcasts(struct server *server)
+bool tracking_send_broadcasts(struct tracking *tracking)
 {
-    free_completed_writes(server);
-    free_old_keys(&server->tracking);
+    free_completed_writes(tracking);
+    free_old_keys(tracking);
     /* CONFIG SET may have lowered the limit. */
-    if (!remove_keys_above_limit(server, KEYS_FREED_PER_TURN))
-        server->needs_turn = true;
+    bool is_done = remove_keys_above_limit(tracking, KEYS_FREED_PER_TURN);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->tracking.prefixes)
+    LIST_FOR_EACH(at, after, &tracking->prefixes)
     {
         struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
         merge_changed_keys(prefix);
         for (size_t i = 0; i < prefix->clients.count && prefix->changed_count > 0; i++) {
-            struct session *session = tracking_find_receiver(server, prefix->clients.ids[i]);
+            struct session *session =
+                tracking_find_receiver(tracking->sessions, prefix->clients.ids[i]);
             if (session != NULL && session->tracking != NULL)
                 send_broadcast(session, prefix);
         }
         buf_free(&prefix->changed);
         prefix->changed_count = 0;
     }
+    return is_done;
 }
 
 /* ---- prefixes ---- */
@@ -747,7 +740,7 @@ static struct tracked_prefix *find_prefix(const struct tracking *tracking, struc
 void tracking_add_prefix(struct session *session, struct bytes text)
 {
     ASSERT(session->tracking != NULL && session->tracking->is_broadcast);
-    struct tracking *tracking = &session->server->tracking;
+    struct tracking *tracking = session->tracking->table;
     struct tracked_prefix *prefix = find_prefix(tracking, text);
     if (prefix == NULL) {
         prefix = mem_zero(sizeof(*prefix));
@@ -761,7 +754,9 @@ void tracking_add_prefix(struct session *session, struct bytes text)
 
 bool tracking_next_prefix(const struct session *session, const struct list **at, struct bytes *text)
 {
-    const struct list *all = &session->server->tracking.prefixes;
+    if (session->tracking == NULL)
+        return false;
+    const struct list *all = &session->tracking->table->prefixes;
     for (*at = *at == NULL ? all->next : (*at)->next; *at != all; *at = (*at)->next) {
         const struct tracked_prefix *prefix = CONTAINER_OF(*at, struct tracked_prefix, link);
         *text = buf_bytes(&prefix->text);
@@ -784,7 +779,7 @@ static void free_prefix(struct tracking *tracking, struct tracked_prefix *prefix
 
 static void remove_client_from_prefixes(struct session *session)
 {
-    struct tracking *tracking = &session->server->tracking;
+    struct tracking *tracking = session->tracking->table;
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &tracking->prefixes)
     {
@@ -799,9 +794,9 @@ static void remove_client_from_prefixes(struct session *session)
 
 void tracking_stop(struct session *session)
 {
-    struct tracking *tracking = &session->server->tracking;
     if (session->tracking == NULL)
         return;
+    struct tracking *tracking = session->tracking->table;
     remove_client_from_prefixes(session);
     ASSERT(tracking->clients > 0);
     ASSERT(tracking->noloop_clients >= session->tracking->is_noloop);
@@ -809,21 +804,23 @@ void tracking_stop(struct session *session)
     tracking->noloop_clients -= session->tracking->is_noloop;
     buf_free(&session->tracking->held);
     mem_free(session->tracking);
-    session->tracking = NULL;
+    session_set_tracking(session, NULL);
     if (tracking->clients > 0)
         return;
     tracking->epoch++; /* No client needs the recorded keys any more. */
-    exec_track_changes(session->server->exec, false);
+    exec_track_changes(session->sessions->exec, false);
 }
 
-void tracking_start(struct session *session, const struct client_tracking *wanted)
+void tracking_start(struct tracking *tracking, struct session *session,
+                    const struct tracking_mode *wanted)
 {
     ASSERT(!wanted->is_optin || !wanted->is_optout);
-    struct tracking *tracking = &session->server->tracking;
     if (session->tracking == NULL) {
-        session->tracking = mem_zero(sizeof(*session->tracking));
+        struct client_tracking *state = mem_zero(sizeof(*state));
+        state->table = tracking;
+        session_set_tracking(session, state);
         tracking->clients++;
-        exec_track_changes(session->server->exec, true);
+        exec_track_changes(session->sessions->exec, true);
     }
     tracking->noloop_clients += wanted->is_noloop;
     tracking->noloop_clients -= session->tracking->is_noloop;
@@ -836,18 +833,27 @@ void tracking_start(struct session *session, const struct client_tracking *wante
     now->redirect = wanted->redirect;
 }
 
-void tracking_init(struct server *server, uint64_t seed)
+void tracking_set_caching(struct session *session)
 {
-    struct tracking *tracking = &server->tracking;
+    session->tracking->is_caching_set = true;
+}
+
+void tracking_set_home(struct tracking *tracking, const struct home *home)
+{
+    tracking->home = home;
+}
+
+void tracking_init(struct tracking *tracking, struct sessions *sessions, uint64_t seed)
+{
     list_init(&tracking->by_age);
     list_init(&tracking->prefixes);
     list_init(&tracking->write_list);
     tracking->seed = seed;
+    tracking->sessions = sessions;
 }
 
-void tracking_fini(struct server *server)
+void tracking_fini(struct tracking *tracking)
 {
-    struct tracking *tracking = &server->tracking;
     ASSERT(tracking->clients == 0 && list_is_empty(&tracking->prefixes));
     tracking->epoch++;
     while (!list_is_empty(&tracking->by_age))
@@ -856,7 +862,8 @@ void tracking_fini(struct server *server)
         free_tracked_write(tracking,
                            CONTAINER_OF(tracking->write_list.next, struct tracked_write, link));
     ASSERT(tracking->items == 0 && tracking->keys.count == 0);
-    for (uint32_t id = 0; tracking->recent != NULL && id < exec_shard_count(server->exec); id++)
+    for (uint32_t id = 0;
+         tracking->recent != NULL && id < exec_shard_count(tracking->sessions->exec); id++)
         mem_free(tracking->recent[id].slots);
     mem_free(tracking->recent);
     hash_index_fini(&tracking->keys);

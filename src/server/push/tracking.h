@@ -22,11 +22,15 @@
 
 #include "base/hash_index.h"
 #include "commands/command.h"
-#include "server/server.h"
+#include "server/session/session.h"
 
 struct recent_changes;
 
+struct home;
+
 struct tracking {
+    struct sessions *sessions;
+    const struct home *home; /* NULL: no requests are forwarded */
     uint64_t clients;        /* number of clients with CLIENT TRACKING */
     uint64_t noloop_clients; /* number of clients with the option NOLOOP */
     struct hash_index keys;  /* struct tracked_key: the keys that clients have read */
@@ -44,8 +48,15 @@ struct tracking {
     uint64_t seed;                 /* seed of the hash functions */
 };
 
+/* The options of CLIENT TRACKING ON. Plain data: the caller of tracking_start fills it in. */
+struct tracking_mode {
+    bool is_broadcast, is_optin, is_optout, is_noloop;
+    uint64_t redirect; /* id of the client that receives the messages; 0: the client itself */
+};
+
 /* The options and the state of CLIENT TRACKING for one client. */
 struct client_tracking {
+    struct tracking *table;
     bool is_broadcast, is_optin, is_optout, is_noloop;
     bool is_caching_set;     /* CLIENT CACHING applies to the next command or transaction. */
     bool is_redirect_broken; /* The client of the option REDIRECT has disconnected. */
@@ -58,15 +69,17 @@ struct client_tracking {
     struct buf held;
 };
 
-void tracking_init(struct server *server, uint64_t seed);
-void tracking_fini(struct server *server);
+void tracking_init(struct tracking *tracking, struct sessions *sessions, uint64_t seed);
+void tracking_fini(struct tracking *tracking);
+void tracking_set_home(struct tracking *tracking, const struct home *home);
 
 /* These functions record which keys a command has read or changed. They are called after each
  * command; the second one after those of transactions and scripts. `gate` is the log entry with the
  * changes; NULL: there are none. */
-void tracking_record_command(struct session *session, const struct command *command,
-                             const struct bytes *argv, int argc, const struct exec_gate *gate);
-void tracking_record_inner_command(const struct exec_inner *inner);
+void tracking_record_command(struct tracking *tracking, struct session *session,
+                             const struct command *command, const struct bytes *argv, int argc,
+                             const struct exec_gate *gate);
+void tracking_record_inner_command(struct tracking *tracking, const struct exec_inner *inner);
 
 /* Returns whether the keys that the session's current request reads are recorded. */
 bool tracking_records_reads(const struct session *session);
@@ -84,14 +97,15 @@ void tracking_invalidate_cache(struct session *session);
 void tracking_end_request(struct session *session);
 
 /* Sends a message to the clients that have read the key, because an applied log entry has changed
- * it. exec calls this function (exec_callbacks.changed). `context` is the struct server. key NULL:
+ * it. exec calls this function (exec_callbacks.changed). key NULL:
  * any key may have changed. */
-void tracking_handle_changed_key(void *context, uint32_t shard, uint64_t index,
+void tracking_handle_changed_key(struct tracking *tracking, uint32_t shard, uint64_t index,
                                  const struct bytes *key);
 
 /* Sends the changed keys to the clients with the option BCAST, and applies a lowered
- * tracking-table-max-keys. To be called once per turn, after log entries were applied. */
-void tracking_send_broadcasts(struct server *server);
+ * tracking-table-max-keys. To be called once per turn, after log entries were applied. Returns
+ * false if the next turn must continue with this. */
+bool tracking_send_broadcasts(struct tracking *tracking);
 
 /* Turns CLIENT TRACKING off for the client. No effect if it is already off. */
 void tracking_stop(struct session *session);
@@ -99,19 +113,17 @@ void tracking_stop(struct session *session);
 /* ---- for tracking_commands.c ---- */
 
 /* Returns the client with this id, or NULL if it does not exist or is being closed. */
-struct session *tracking_find_receiver(const struct server *server, uint64_t id);
+struct session *tracking_find_receiver(const struct sessions *sessions, uint64_t id);
 
 /* Turns on tracking with the wanted options, or changes the options if it is already on. */
-void tracking_start(struct session *session, const struct client_tracking *wanted);
+void tracking_start(struct tracking *tracking, struct session *session,
+                    const struct tracking_mode *wanted);
+
+/* CLIENT CACHING: applies to the next command or transaction. */
+void tracking_set_caching(struct session *session);
 
 void tracking_add_prefix(struct session *session, struct bytes text); /* only with BCAST */
 
 /* Finds the next prefix of the client. *at is NULL for the first one. Returns false at the end. */
 bool tracking_next_prefix(const struct session *session, const struct list **at,
                           struct bytes *text);
-
-/* The subcommands TRACKING, TRACKINGINFO, CACHING and GETREDIR of CLIENT. */
-void client_tracking(struct call *c);
-void client_trackinginfo(struct call *c);
-void client_caching(struct call *c);
-void client_getredir(struct call *c);

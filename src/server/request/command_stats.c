@@ -7,12 +7,8 @@
 #include "base/mem.h"
 #include "commands/call.h"
 #include "forward/report.h"
-#include "server/access/client_line.h"
-#include "server/push/events.h"
 #include "server/push/monitor.h"
-#include "server/request/permissions.h"
-#include "server/proxy/proxy.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 /* With these numbers of characters, a command fits into a line of the log. */
 enum { FORMATTED_ARGUMENT_MAX = 200, FORMATTED_COMMAND_MAX = 600 };
@@ -146,20 +142,20 @@ static void log_if_above(const struct session *session, struct log_limit limit,
     char peer[NET_ADDRESS_TEXT_SIZE];
     session_format_peer_address(session, peer);
     struct slowlog_event event = {
-        .wall_us = session->server->now.wall_us,
+        .wall_us = session->sessions->now.wall_us,
         .amount = amount,
         .argv = shown,
         .argc = argc,
         .peer = peer,
-        .client_name = session->name,
+        .client_name = session->labels[LABEL_NAME],
     };
     slowlog_add(limit.log, &event, (size_t)limit.max_len);
 }
 
 static void show_to_monitors(const struct exec_inner *inner)
 {
-    struct server *server = inner->session->server;
-    if (list_is_empty(&server->monitors))
+    struct requests *requests = requests_of(inner->session);
+    if (!monitors_exist(requests->monitors))
         return;
     struct exec_inner shown = *inner;
     size_t size = (size_t)inner->argc * sizeof(*inner->argv);
@@ -167,13 +163,13 @@ static void show_to_monitors(const struct exec_inner *inner)
     memcpy(argv, inner->argv, size);
     redact_secrets(inner->command, argv, inner->argc);
     shown.argv = argv;
-    monitor_show_command(server, &shown);
+    monitor_show_command(requests->monitors, &shown);
     mem_free(argv);
 }
 
-static bool is_shown_to_monitors(const struct server *server, const struct command *command)
+static bool is_shown_to_monitors(const struct requests *requests, const struct command *command)
 {
-    return !list_is_empty(&server->monitors) &&
+    return monitors_exist(requests->monitors) &&
            (command->flags & (CMD_SKIP_MONITOR | CMD_ADMIN)) == 0;
 }
 
@@ -182,7 +178,7 @@ static bool is_shown_to_monitors(const struct server *server, const struct comma
 /* Returns NULL if the client is connected to this node. */
 static struct report_writer *find_report(const struct session *session)
 {
-    return session->request.origin == NULL ? NULL : session->request.origin->report;
+    return session->request->origin == NULL ? NULL : session->request->origin->report;
 }
 
 /* Adds the command to the report for the home of the request. Returns false if this node is the
@@ -215,127 +211,131 @@ bool command_stats_report_denial(const struct exec_inner *inner)
 /* ---- statistics of each command ---- */
 
 /* Counts executions of a command that have taken busy_us together. */
-static void count_calls(struct server *server, struct command_stats *entry, uint64_t count,
+static void count_calls(struct requests *requests, struct command_stats *entry, uint64_t count,
                         uint64_t busy_us)
 {
-    server->stats.commands += count;
-    entry->calls += count;
-    if (server->stopwatch.measure_us == NULL)
-        return;
-    entry->usec += busy_us;
-    if (server->config->latency_tracking)
+    stats_count_calls(requests->sessions->stats, entry, count, busy_us);
+    if (requests->stopwatch.measure_us != NULL && requests->sessions->config->latency_tracking)
         stats_add_latency(entry, count == 1 ? busy_us : busy_us / count, count);
 }
 
-static struct log_limit slow_limit(struct server *server)
+static struct log_limit slow_limit(struct requests *requests)
 {
-    return (struct log_limit){&server->slowlog, server->config->slowlog_log_slower_than_us,
-                              server->config->slowlog_max_len};
+    return (struct log_limit){&requests->logs->slow,
+                              requests->sessions->config->slowlog_log_slower_than_us,
+                              requests->sessions->config->slowlog_max_len};
 }
 
-static struct log_limit request_limit(struct server *server)
+static struct log_limit request_limit(struct requests *requests)
 {
-    return (struct log_limit){&server->large_requests, server->config->large_request_bytes,
-                              server->config->large_request_max_len};
+    return (struct log_limit){&requests->logs->large_requests,
+                              requests->sessions->config->large_request_bytes,
+                              requests->sessions->config->large_request_max_len};
 }
 
-static struct log_limit reply_limit(struct server *server)
+static struct log_limit reply_limit(struct requests *requests)
 {
-    return (struct log_limit){&server->large_replies, server->config->large_reply_bytes,
-                              server->config->large_reply_max_len};
+    return (struct log_limit){&requests->logs->large_replies,
+                              requests->sessions->config->large_reply_bytes,
+                              requests->sessions->config->large_reply_max_len};
 }
 
-uint32_t command_stats_slow_us(const struct server *server)
+uint32_t command_stats_slow_us(const struct requests *requests)
 {
-    int64_t slow_us = server->config->slowlog_log_slower_than_us;
-    int64_t latency_ms = server->config->latency_monitor_threshold_ms;
+    int64_t slow_us = requests->sessions->config->slowlog_log_slower_than_us;
+    int64_t latency_ms = requests->sessions->config->latency_monitor_threshold_ms;
     if (slow_us < 0 || slow_us > UINT32_MAX)
         slow_us = UINT32_MAX;
     return (uint32_t)(latency_ms > 0 && latency_ms <= slow_us / 1000 ? latency_ms * 1000 : slow_us);
 }
 
-bool command_stats_needs_arguments(struct server *server, const struct request_record *record)
+bool command_stats_needs_arguments(struct requests *requests, const struct request_record *record)
 {
-    return !list_is_empty(&server->monitors) || reaches(slow_limit(server), record->busy_us) ||
-           reaches(request_limit(server), record->request_size) ||
-           reaches(reply_limit(server), record->reply_size);
+    return monitors_exist(requests->monitors) || reaches(slow_limit(requests), record->busy_us) ||
+           reaches(request_limit(requests), record->request_size) ||
+           reaches(reply_limit(requests), record->reply_size);
 }
 
 static void record_execution(const struct session *session, struct command_stats *entry,
                              const struct bytes *argv, int argc, uint64_t busy_us)
 {
-    struct server *server = session->server;
-    count_calls(server, entry, 1, busy_us);
-    if (server->stopwatch.measure_us == NULL)
+    struct requests *requests = requests_of(session);
+    count_calls(requests, entry, 1, busy_us);
+    if (requests->stopwatch.measure_us == NULL)
         return;
     bool is_fast = (entry->command->flags & CMD_FAST) != 0;
-    server_record_delay(server, is_fast ? LATENCY_FAST_COMMAND : LATENCY_COMMAND, busy_us);
-    log_if_above(session, slow_limit(server), entry->command, argv, argc, busy_us);
+    if (requests->sessions->config->latency_monitor_threshold_ms > 0)
+        command_logs_add_delay(requests->logs, requests->sessions->config,
+                               is_fast ? LATENCY_FAST_COMMAND : LATENCY_COMMAND, busy_us,
+                               requests->sessions->now.wall_us);
+    log_if_above(session, slow_limit(requests), entry->command, argv, argc, busy_us);
 }
 
 /* ---- requests ---- */
 
 void command_stats_record(struct session *session, const struct request_record *record)
 {
-    struct server *server = session->server;
+    struct requests *requests = requests_of(session);
     const struct command *command = record->stats->command;
-    if (!record->is_shown && record->argc > 0 && is_shown_to_monitors(server, command))
+    if (!record->is_shown && record->argc > 0 && is_shown_to_monitors(requests, command))
         show_to_monitors(&(struct exec_inner){.session = session,
                                               .command = command,
                                               .argv = record->argv,
                                               .argc = record->argc,
                                               .database = record->database});
     record_execution(session, record->stats, record->argv, record->argc, record->busy_us);
-    log_if_above(session, request_limit(server), command, record->argv, record->argc,
+    log_if_above(session, request_limit(requests), command, record->argv, record->argc,
                  record->request_size);
-    log_if_above(session, reply_limit(server), command, record->argv, record->argc,
+    log_if_above(session, reply_limit(requests), command, record->argv, record->argc,
                  record->reply_size);
 }
 
 void command_stats_record_request(struct session *session)
 {
-    const struct request *request = &session->request;
+    struct pipeline *pipeline = pipeline_of(session);
+    const struct request *request = session->request;
     struct report_writer *report = find_report(session);
     if (report != NULL) {
         report_set_outcome(report, request->result.busy_us,
                            request->result.is_error_counted ? REPORT_IS_ERROR_COUNTED : 0);
         return;
     }
-    if (session->request_stats == NULL)
+    if (pipeline->stats == NULL)
         return; /* The leader has refused the request. */
     struct request_record record = {
-        .stats = session->request_stats,
+        .stats = pipeline->stats,
         .argv = request->argv,
         .argc = request->argc,
         .database = session->database,
         .busy_us = request->result.busy_us,
-        .request_size = session->parsed->size,
+        .request_size = pipeline->parsed->size,
         .reply_size = session->is_closed ? 0 : output_get_unfinished_reply(&session->output).size,
-        .is_shown = session->is_request_shown,
+        .is_shown = pipeline->is_shown,
     };
     command_stats_record(session, &record);
 }
 
 void command_stats_show_request(struct session *session, const struct command *command)
 {
-    if (find_report(session) != NULL || session->is_request_shown)
+    if (find_report(session) != NULL || pipeline_of(session)->is_shown)
         return;
     show_to_monitors(&(struct exec_inner){.session = session,
                                           .command = command,
-                                          .argv = session->request.argv,
-                                          .argc = session->request.argc,
+                                          .argv = session->request->argv,
+                                          .argc = session->request->argc,
                                           .database = session->database});
-    session->is_request_shown = true;
+    pipeline_of(session)->is_shown = true;
 }
 
 void command_stats_record_refusal(struct session *session)
 {
+    struct pipeline *pipeline = pipeline_of(session);
     struct report_writer *report = find_report(session);
     if (report != NULL)
         report_set_outcome(report, 0, REPORT_IS_REFUSED);
-    else if (session->request_stats != NULL)
-        session->request_stats->rejected++;
-    session->request_stats = NULL;
+    else if (pipeline->stats != NULL)
+        stats_count_rejections(pipeline->stats, 1);
+    pipeline->stats = NULL;
 }
 
 void command_stats_count_failure(struct session *session, struct command_stats *entry,
@@ -344,9 +344,9 @@ void command_stats_count_failure(struct session *session, struct command_stats *
     if (find_report(session) != NULL)
         return;
     if (!is_error_counted)
-        stats_count_error(&session->server->stats, bytes_of(reply.data + 1, reply.size - 1));
+        stats_count_error(session->sessions->stats, bytes_of(reply.data + 1, reply.size - 1));
     if (entry != NULL)
-        entry->failed++;
+        stats_count_failures(entry, 1);
 }
 
 /* ---- commands inside transactions and scripts ---- */
@@ -362,7 +362,7 @@ static size_t size_of_arguments(const struct bytes *argv, int argc)
 /* Counts the errors of `count` equal commands. Returns their statistics if they were executed. */
 static struct command_stats *count_outcomes(const struct exec_inner *inner, uint64_t count)
 {
-    struct stats *stats = &inner->session->server->stats;
+    struct stats *stats = inner->session->sessions->stats;
     if (inner->error.size > 0)
         stats_count_errors(stats, inner->error, count);
     if (inner->command == NULL)
@@ -370,10 +370,10 @@ static struct command_stats *count_outcomes(const struct exec_inner *inner, uint
     struct command_stats *entry =
         stats_find_or_add_command(stats, inner->command, inner->container);
     if (inner->is_refused) {
-        entry->rejected += count;
+        stats_count_rejections(entry, count);
         return NULL;
     }
-    entry->failed += inner->has_failed ? count : 0;
+    stats_count_failures(entry, inner->has_failed ? count : 0);
     return entry;
 }
 
@@ -381,20 +381,20 @@ void command_stats_record_sum(const struct exec_inner *inner, uint64_t count)
 {
     struct command_stats *entry = count_outcomes(inner, count);
     if (entry != NULL)
-        count_calls(inner->session->server, entry, count, inner->busy_us);
+        count_calls(requests_of(inner->session), entry, count, inner->busy_us);
 }
 
 void command_stats_record_inner(const struct exec_inner *inner)
 {
-    struct server *server = inner->session->server;
+    struct requests *requests = requests_of(inner->session);
     struct command_stats *entry = add_to_report(inner, 0) ? NULL : count_outcomes(inner, 1);
     if (entry == NULL)
         return;
-    if (is_shown_to_monitors(server, inner->command))
+    if (is_shown_to_monitors(requests, inner->command))
         show_to_monitors(inner);
     record_execution(inner->session, entry, inner->argv, inner->argc, inner->busy_us);
     if (!inner->in_script)
-        log_if_above(inner->session, request_limit(server), inner->command, inner->argv,
+        log_if_above(inner->session, request_limit(requests), inner->command, inner->argv,
                      inner->argc, size_of_arguments(inner->argv, inner->argc));
 }
 
@@ -402,44 +402,4 @@ void command_stats_show_script(const struct exec_inner *inner)
 {
     if (!add_to_report(inner, REPORT_BEGINS))
         show_to_monitors(inner);
-}
-
-/* ---- the callbacks of exec ---- */
-
-static void handle_inner_command(void *context, const struct exec_inner *inner)
-{
-    const struct server *server = context;
-    if (server->tracking.clients > 0 && !inner->is_refused)
-        tracking_record_inner_command(inner);
-    command_stats_record_inner(inner);
-}
-
-static void handle_script(void *context, const struct exec_inner *inner)
-{
-    (void)context;
-    command_stats_show_script(inner);
-}
-
-static void report_blocked_request(void *context, struct session *session,
-                                   const struct exec_gate *gate)
-{
-    (void)context;
-    proxy_handle_block(session, gate);
-}
-
-void command_stats_init(struct server *server)
-{
-    struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
-                                       .check_again = permissions_check_waiting_request,
-                                       .refuse_queued = permissions_refuse_queued_command,
-                                       .permissions_digest = permissions_digest,
-                                       .event = events_publish,
-                                       .message = pubsub_publish_committed,
-                                       .changed = tracking_handle_changed_key,
-                                       .stopwatch = &server->stopwatch,
-                                       .inner = handle_inner_command,
-                                       .script = handle_script,
-                                       .blocked = report_blocked_request,
-                                       .context = server};
-    exec_set_callbacks(server->exec, &callbacks);
 }

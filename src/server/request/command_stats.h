@@ -14,11 +14,7 @@ struct command_stats;
 struct exec_inner;
 struct session;
 struct queued;
-struct server;
-
-/* Registers the functions that exec calls while it executes requests: for permissions of scripts,
- * keyspace events, CLIENT TRACKING and statistics. Called once. */
-void command_stats_init(struct server *server);
+struct requests;
 
 /* Plain data: a complete request, as its front end or results.c describes it. */
 struct request_record {
@@ -31,14 +27,14 @@ struct request_record {
     bool is_shown; /* MONITOR has shown the request already. */
 };
 
-bool command_stats_needs_arguments(struct server *server, const struct request_record *record);
+bool command_stats_needs_arguments(struct requests *requests, const struct request_record *record);
 void command_stats_record(struct session *session, const struct request_record *record);
 
 /* Records the session's current request, which is complete. Must be called before
  * output_finish_reply. */
 void command_stats_record_request(struct session *session);
 
-/* To be called instead if the request is refused. Sets session->request_stats to NULL. */
+/* To be called instead if the request is refused. Sets pipeline_of(session)->stats to NULL. */
 void command_stats_record_refusal(struct session *session);
 
 /* Counts the error reply of a request. entry NULL: the request was not executed. is_error_counted:
@@ -62,7 +58,7 @@ void command_stats_record_sum(const struct exec_inner *inner, uint64_t count);
 bool command_stats_report_denial(const struct exec_inner *inner);
 
 /* Returns the duration from which on SLOWLOG or LATENCY record a command; UINT32_MAX: never. */
-uint32_t command_stats_slow_us(const struct server *server);
+uint32_t command_stats_slow_us(const struct requests *requests);
 
 /* Writes a command for the log: shortened, in printable characters, and without passwords. Of an
  * unknown command (command->command NULL), only the name is written. Allocates no memory, so a

@@ -6,9 +6,8 @@
 #include "forward/home.h"
 #include "server/request/refusal.h"
 #include "server/request/results.h"
-#include "server/request/run.h"
-#include "server/access/client_line.h"
-#include "server/state.h"
+#include "server/request/finish.h"
+#include "server/request/requests.h"
 
 enum {
     /* How many requests of a client may be under way. The number begins low and grows with each
@@ -24,19 +23,45 @@ static const char *const NO_LEADER =
 static const char *const UNKNOWN =
     "-INDETERMINATE This node could not find out whether the write was committed\r\n";
 
-void server_set_home(struct server *server, struct home *home)
+void forwarding_set_home(struct requests *requests, struct home *home)
 {
-    ASSERT(server->forwarding.home == NULL && server->client_count == 0);
-    server->forwarding.home = home;
-    if (!server->config->cluster_enabled) /* Clients of Redis Cluster are redirected. */
-        exec_enable_forwarding(server->exec);
+    ASSERT(requests->forwarding.home == NULL && requests->sessions->count == 0);
+    requests->forwarding.home = home;
+    if (!requests->sessions->config->cluster_enabled) /* Clients of Redis Cluster are redirected. */
+        exec_enable_forwarding(requests->sessions->exec);
+}
+
+void forwarding_enable(struct session *session, bool is_on)
+{
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    ASSERT(forwarded->count == 0 && forwarded->awaited_number == 0);
+    bool is_forwarded = is_on && !session->sessions->config->cluster_enabled;
+    forwarded->home = is_forwarded ? requests_of(session)->forwarding.home : NULL;
+    session_set_forwarded(session, forwarded->home != NULL);
+}
+
+void forwarding_stop(struct requests *requests)
+{
+    requests->forwarding.is_stopping = true;
+}
+
+void forwarding_end_watches(struct session *session)
+{
+    pipeline_of(session)->forwarded.watch = 0;
+}
+
+bool forwarding_unblock_repeated(struct session *session, bool with_error)
+{
+    return output_awaits_repeated_replies(&session->output) &&
+           home_unblock(pipeline_of(session)->forwarded.home, session->id, with_error);
 }
 
 bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect)
 {
-    if (session->home == NULL || redirect->reason != EXEC_REDIRECT_LEADER)
+    if (pipeline_of(session)->forwarded.home == NULL || redirect->reason != EXEC_REDIRECT_LEADER)
         return false;
-    return !session->follows_redirects || redirect->leader[0] == 0 || redirect->shard == SHARD_ALL;
+    return !session_has_option(session, SESSION_FOLLOWS_REDIRECTS) || redirect->leader[0] == 0 ||
+           redirect->shard == SHARD_ALL;
 }
 
 /* ---- holding requests ---- */
@@ -48,20 +73,22 @@ static bool is_independent(const struct session *session, const struct command *
     const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_RECORDS | RUN_EXTERNAL;
     return session->transaction == NULL && (command->runs & special) == 0 &&
            (command->flags & CMD_BLOCKING) == 0 && session->reply_mode == REPLY_ON &&
-           !session->is_readonly && !results_must_be_awaited(session, command);
+           !session_has_option(session, SESSION_READONLY) &&
+           !results_must_be_awaited(session, command);
 }
 
 /* Returns whether the request can be sent behind other forwarded requests. */
 static bool can_follow(const struct session *session, const struct command *command)
 {
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
     struct refusal refusal = {.command = command, .container = session->last_container};
-    struct request request = session->request;
+    struct request request = *session->request;
     uint32_t shard;
     request.command = command;
     return command != NULL && is_independent(session, command) &&
            !refusal_is_needed(&refusal, session) &&
-           exec_find_shard(session->server->exec, &request, &shard) &&
-           session->forwarded < session->forward_window && home_accepts(session->home, session->id);
+           exec_find_shard(session->sessions->exec, &request, &shard) &&
+           forwarded->count < forwarded->window && home_accepts(forwarded->home, session->id);
 }
 
 /* Returns whether a reply still waits for its log entry. If the entry was lost with the leadership,
@@ -73,20 +100,21 @@ static bool may_have_lost_replies(const struct session *session)
 
 bool forwarding_must_hold(const struct session *session, const struct command *command)
 {
-    const struct server *server = session->server;
-    ASSERT(session->home != NULL && session->request_state == REQUEST_READY);
-    if (session->forwarded > 0)
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    const struct requests *requests = requests_of(session);
+    ASSERT(forwarded->home != NULL && session->request_state == REQUEST_READY);
+    if (forwarded->count > 0)
         return !can_follow(session, command);
-    if (server->forwarding.is_full)
+    if (requests->forwarding.is_full)
         return true;
     return may_have_lost_replies(session) &&
-           session->lost_leaderships != exec_lost_leaderships(server->exec);
+           forwarded->lost_leaderships != exec_lost_leaderships(requests->sessions->exec);
 }
 
 static bool have_messages_arrived(struct session *session, void *state)
 {
     (void)state;
-    return session->order.message_epoch != 0 && !order_awaits_messages(session);
+    return pipeline_of(session)->order.message_epoch != 0 && !order_awaits_messages(session);
 }
 
 static const struct wait_kind held = {.is_over = have_messages_arrived};
@@ -98,7 +126,7 @@ void forwarding_hold(struct session *session)
         output_clear_unfinished_reply(&session->output);
         output_finish_reply(&session->output, NULL, 0);
     }
-    session->request.queue = NULL;
+    session->request->queue = NULL;
     session_delay(session, &held, WAIT_NO_DEADLINE);
 }
 
@@ -143,13 +171,16 @@ static struct forward_command *describe_queue(const struct request *request, int
 static uint64_t send_for_client(struct session *session, uint32_t shard,
                                 struct forward_request *request)
 {
-    if (session->forward_address == NULL) { /* a system call returns the address */
-        session->forward_address = mem_alloc(NET_ADDRESS_TEXT_SIZE);
-        session_format_peer_address(session, session->forward_address);
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    if (forwarded->address == NULL) { /* a system call returns the address */
+        forwarded->address = mem_alloc(NET_ADDRESS_TEXT_SIZE);
+        session_format_peer_address(session, forwarded->address);
     }
-    request->address = bytes_of_string(session->forward_address);
-    request->name = session->name == NULL ? (struct bytes){0} : bytes_of_string(session->name);
-    return home_send(session->home, shard, session->id, request);
+    request->address = bytes_of_string(forwarded->address);
+    request->name = session->labels[LABEL_NAME] == NULL
+                        ? (struct bytes){0}
+                        : bytes_of_string(session->labels[LABEL_NAME]);
+    return home_send(forwarded->home, shard, session->id, request);
 }
 
 /* MIGRATE is not allowed in transactions. */
@@ -181,28 +212,29 @@ static bool runs_script(const struct request *request)
 /* Sends the client's request. Returns its number. */
 static uint64_t send_request(struct session *session, uint32_t shard)
 {
-    const struct request *request = &session->request;
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    const struct request *request = session->request;
     struct forward_command only = {request->argv, request->argc};
     bool is_transaction = request->queue != NULL;
     int count = 1;
     struct forward_command *commands = is_transaction ? describe_queue(request, &count) : &only;
     bool only_reads = (request->command->runs & RUN_LOCAL) == 0 &&
-                      exec_request_only_reads(session->server->exec, request);
+                      exec_request_only_reads(session->sessions->exec, request);
     struct forward_request out = {
         .flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                            (is_transaction ? FORWARD_IS_TRANSACTION : 0) |
                            (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
-                           (session->watch != 0 ? FORWARD_HAS_WATCHES : 0) |
-                           (session->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
-                           (session->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
+                           (forwarded->watch != 0 ? FORWARD_HAS_WATCHES : 0) |
+                           (forwarded->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
+                           (session->login.is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                            (changes_other_servers(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
         .runs_script = runs_script(request),
         .protocol = session->protocol,
         .database = (uint32_t)session->database,
-        .watch = session->watch,
+        .watch = forwarded->watch,
         .may_block = may_block(request->command),
-        .waited_us = session->server->now.boot_us - session->arrived_us,
-        .user = buf_bytes(&session->account->name),
+        .waited_us = session->sessions->now.boot_us - session->arrived_us,
+        .user = buf_bytes(&session->login.account->name),
         .block_state = buf_bytes(&request->block_state),
         .token = request->token == NULL ? (struct bytes){0} : *request->token,
         .commands = commands,
@@ -218,23 +250,24 @@ static uint64_t send_request(struct session *session, uint32_t shard)
 /* Sends the request, and lets the client continue with the next one. */
 static void send_without_waiting(struct session *session, uint32_t shard)
 {
-    if (session->forwarded == 0 && session->forward_window == 0)
-        session->forward_window = WINDOW_START;
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    if (forwarded->count == 0 && forwarded->window == 0)
+        forwarded->window = WINDOW_START;
     (void)send_request(session, shard);
-    session->forwarded++;
+    forwarded->count++;
     session_finish_forwarded_request(session);
 }
 
 static bool is_blocked_at_leader(const struct session *session)
 {
-    return may_block(session->request.command);
+    return may_block(session->request->command);
 }
 
 static bool unblock_at_leader(struct session *session, void *state, const char *error)
 {
     (void)state;
     if (is_blocked_at_leader(session))
-        home_unblock(session->home, session->id, error != NULL);
+        home_unblock(pipeline_of(session)->forwarded.home, session->id, error != NULL);
     return is_blocked_at_leader(session);
 }
 
@@ -244,27 +277,28 @@ static const struct wait_kind answer_wait = {.is_blocked = is_blocked_at_leader,
 /* Sends the request. The client waits for the answer. */
 static void send_and_wait(struct session *session, uint32_t shard)
 {
-    ASSERT(session->forwarded == 0 && session->awaited_number == 0);
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    ASSERT(forwarded->count == 0 && forwarded->awaited_number == 0);
     session_wait_for(session, &answer_wait);
-    session->forward_shard = shard;
-    session->awaited_number = send_request(session, shard);
+    forwarded->shard = shard;
+    forwarded->awaited_number = send_request(session, shard);
 }
 
 /* Returns whether the home accepts a request of the client. If not, all clients of this node wait
  * until it does. */
 static bool has_room(struct session *session)
 {
-    if (home_accepts(session->home, session->id))
+    if (home_accepts(pipeline_of(session)->forwarded.home, session->id))
         return true;
-    session->server->forwarding.is_full = true;
+    requests_of(session)->forwarding.is_full = true;
     return false;
 }
 
 void forwarding_send_next(struct session *session)
 {
     uint32_t shard;
-    bool has_shard = exec_find_shard(session->server->exec, &session->request, &shard);
-    ASSERT(has_shard && session->forwarded > 0);
+    bool has_shard = exec_find_shard(session->sessions->exec, session->request, &shard);
+    ASSERT(has_shard && pipeline_of(session)->forwarded.count > 0);
     send_without_waiting(session, shard);
 }
 
@@ -272,11 +306,11 @@ void forwarding_send_next(struct session *session)
  * leader executes it only for that shard. SCAN reads only the shard of its cursor. */
 static void begin_gathering(struct session *session)
 {
-    const struct request *request = &session->request;
-    const struct exec *exec = session->server->exec;
+    const struct request *request = session->request;
+    const struct exec *exec = session->sessions->exec;
     bool is_scan = command_has_trait(request->command, TRAIT_CURSOR);
     uint32_t first = is_scan ? exec_shard_of_cursor(exec, request->argv[1]) : 0;
-    session->gather_end = is_scan ? first + 1 : exec_shard_count(exec);
+    pipeline_of(session)->forwarded.gather_end = is_scan ? first + 1 : exec_shard_count(exec);
     send_and_wait(session, first);
 }
 
@@ -284,11 +318,12 @@ static void begin_gathering(struct session *session)
  * complete. */
 static bool continue_gathering(struct session *session, const struct home_answer *answer)
 {
-    bool is_complete = gather_add(&session->gather, reply_of_answer(answer)) ||
-                       session->forward_shard + 1 == session->gather_end;
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    bool is_complete = gather_add(&forwarded->gather, reply_of_answer(answer)) ||
+                       forwarded->shard + 1 == forwarded->gather_end;
     if (is_complete)
         return false;
-    send_and_wait(session, session->forward_shard + 1);
+    send_and_wait(session, forwarded->shard + 1);
     return true;
 }
 
@@ -297,7 +332,7 @@ static bool continue_gathering(struct session *session, const struct home_answer
  * ended, but request->watches is still set. */
 static bool has_lost_watches(const struct session *session)
 {
-    return session->request.queue != NULL && session->request.watches != NULL &&
+    return session->request->queue != NULL && session->request->watches != NULL &&
            !NODE_MUTANT(returned_transactions_ignore_watches);
 }
 
@@ -305,16 +340,16 @@ static void fail_transaction(struct session *session)
 {
     struct reply reply = session_begin_reply(session);
     reply_null_array(&reply);
-    session_discard_transaction(session);
-    session->request.queue = NULL;
+    pipeline_end_transaction(session);
+    session->request->queue = NULL;
     session_finish_delayed_reply(session);
 }
 
 void forwarding_send_returned(struct session *session)
 {
-    struct request *request = &session->request;
+    struct request *request = session->request;
     uint32_t shard = request->result.redirect.shard;
-    ASSERT(session->request_state == REQUEST_READY && session->forwarded == 0);
+    ASSERT(session->request_state == REQUEST_READY && pipeline_of(session)->forwarded.count == 0);
     output_clear_unfinished_reply(&session->output);
     if (has_lost_watches(session)) {
         fail_transaction(session);
@@ -343,7 +378,7 @@ void forwarding_send_local_command(struct session *session, uint32_t shard)
 
 bool forwarding_find_written_shard(const struct session *session, uint32_t *shard)
 {
-    const struct exec *exec = session->server->exec;
+    const struct exec *exec = session->sessions->exec;
     uint32_t count = exec_shard_count(exec);
     for (*shard = 0; *shard < count; (*shard)++) {
         if ((session->written_shards >> (*shard % 64) & 1) != 0 &&
@@ -360,24 +395,24 @@ bool forwarding_find_written_shard(const struct session *session, uint32_t *shar
  * request would stop the loop, and take the same memory again. */
 static struct buf *find_large_arguments(struct session *session, struct buf *taken)
 {
-    const struct request *request = &session->request;
+    const struct request *request = session->request;
     if (request->queue != NULL)
         return session->transaction->bytes.size >= COPIED_MAX ? &session->transaction->bytes : NULL;
     const struct front_end_functions *front_end = session->front_end->functions;
-    bool is_taken = session->parsed->size >= COPIED_MAX && front_end->take_arguments != NULL &&
-                    front_end->take_arguments(session, taken);
+    bool is_taken = pipeline_of(session)->parsed->size >= COPIED_MAX &&
+                    front_end->take_arguments != NULL && front_end->take_arguments(session, taken);
     return is_taken ? taken : NULL;
 }
 
 void forwarding_order_behind_writes(struct session *session)
 {
     struct exec_gate gate;
-    struct request *request = &session->request;
+    struct request *request = session->request;
     const struct exec_gate *own =
         request->result.gate_count == 0 ? NULL : &request->result.gates[0];
     uint32_t shard = own == NULL ? 0 : own->shard;
     if (!output_is_gated(&session->output) || request->result.gate_count > 1 ||
-        (own == NULL && !exec_find_shard(session->server->exec, request, &shard)) ||
+        (own == NULL && !exec_find_shard(session->sessions->exec, request, &shard)) ||
         !output_find_gate(&session->output, shard, &gate))
         return;
     if (own != NULL && (own->term != gate.term || own->index >= gate.index))
@@ -400,7 +435,7 @@ static bool has_changed_this_node(const struct request *request)
 
 void forwarding_keep_request(struct session *session, int database)
 {
-    const struct request *request = &session->request;
+    const struct request *request = session->request;
     const struct exec_gate *gate = &request->result.gates[0];
     ASSERT(session->output.keeps_requests && request->result.gate_count > 0);
     /* FORWARD_HAS_WATCHES without a number: EXEC replies nil, because nobody knows whether the
@@ -410,11 +445,11 @@ void forwarding_keep_request(struct session *session, int database)
     /* A write that has changed nothing can have an effect when it is executed again. */
     bool is_sent_once = has_changed_this_node(request);
     bool only_reads =
-        gate->is_read && !is_sent_once && exec_request_only_reads(session->server->exec, request);
+        gate->is_read && !is_sent_once && exec_request_only_reads(session->sessions->exec, request);
     uint8_t flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                               (request->queue != NULL ? FORWARD_IS_TRANSACTION : 0) |
                               (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
-                              (session->is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
+                              (session->login.is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                               (has_watches ? FORWARD_HAS_WATCHES : 0) |
                               (is_sent_once ? FORWARD_IS_SENT_ONCE : 0));
     struct buf taken = {0};
@@ -422,40 +457,41 @@ void forwarding_keep_request(struct session *session, int database)
                                    .arrived_us = session->arrived_us,
                                    .shard = gate->shard,
                                    .flags = flags,
-                                   .user = &session->account->name,
+                                   .user = &session->login.account->name,
                                    .arguments = find_large_arguments(session, &taken)};
     kept_requests_add(&session->output.kept, request, &options);
-    session->output.begins_barrier = (request->command->flags & CMD_BLOCKING) != 0;
-    session->lost_leaderships = exec_lost_leaderships(session->server->exec);
+    output_separate_next_reply(&session->output, (request->command->flags & CMD_BLOCKING) != 0);
+    pipeline_of(session)->forwarded.lost_leaderships =
+        exec_lost_leaderships(session->sessions->exec);
 }
 
-static void set_properties_of_repeat(const struct server *server, struct kept_request *kept)
+static void set_properties_of_repeat(const struct requests *requests, struct kept_request *kept)
 {
     struct forward_request *request = &kept->request;
     struct bytes name =
         request->command_count > 0 ? request->commands[0].argv[0] : (struct bytes){0};
-    const struct command *command = command_table_find(server->table, name);
+    const struct command *command = command_table_find(requests->sessions->table, name);
     if (changes_other_servers(command))
         request->flags |= FORWARD_IS_SENT_ONCE;
     request->may_block = may_block(command);
     for (int i = 0; i < request->command_count; i++)
         request->runs_script |=
-            is_script(command_table_find(server->table, request->commands[i].argv[0]));
+            is_script(command_table_find(requests->sessions->table, request->commands[i].argv[0]));
     request->was_executed = true;
-    request->waited_us = server->now.boot_us - kept->arrived_us;
+    request->waited_us = requests->sessions->now.boot_us - kept->arrived_us;
 }
 
 void forwarding_repeat_requests(struct session *session)
 {
     struct output *output = &session->output;
-    while (output->unsent_repeats > 0 && home_accepts(session->home, session->id)) {
+    while (output->unsent_repeats > 0 &&
+           home_accepts(pipeline_of(session)->forwarded.home, session->id)) {
         struct kept_request kept;
         kept_requests_read_first(&output->kept, &kept);
-        set_properties_of_repeat(session->server, &kept);
+        set_properties_of_repeat(requests_of(session), &kept);
         (void)send_for_client(session, kept.shard, &kept.request);
         kept_request_free(&kept);
-        kept_requests_remove(&output->kept, 1);
-        output->unsent_repeats--;
+        output_remove_repeated_request(output);
     }
 }
 
@@ -464,21 +500,22 @@ void forwarding_repeat_requests(struct session *session)
 /* Adapts the number of requests that may be under way to the size of the replies. */
 static void adapt_window(struct session *session, size_t reply_size)
 {
-    size_t fitting = SERVER_OUTPUT_STALL_BYTES / (reply_size + 1) + 1;
-    if (session->forward_window < WINDOW_MAX)
-        session->forward_window++;
-    if (session->forward_window > fitting)
-        session->forward_window = (uint32_t)fitting;
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    size_t fitting = OUTPUT_STALL_BYTES / (reply_size + 1) + 1;
+    if (forwarded->window < WINDOW_MAX)
+        forwarded->window++;
+    if (forwarded->window > fitting)
+        forwarded->window = (uint32_t)fitting;
 }
 
 static void append_reply(struct session *session, const struct home_answer *answer)
 {
     struct bytes reply = reply_of_answer(answer);
-    ASSERT(session->forwarded > 0 && !session->output.is_reply_open);
+    ASSERT(pipeline_of(session)->forwarded.count > 0 && !session->output.is_reply_open);
     results_record_pipelined(session, answer, reply);
     buf_append(output_begin_raw_reply(&session->output), reply);
     output_finish_reply(&session->output, NULL, 0);
-    session->forwarded--;
+    pipeline_of(session)->forwarded.count--;
     adapt_window(session, reply.size);
 }
 
@@ -487,36 +524,47 @@ static bool is_watch(const struct command *command)
     return command_has_trait(command, TRAIT_WATCHES);
 }
 
+/* Returns whether this reply of a leader only confirms that a blocked request has ended because
+ * this node stops. */
+static bool is_withheld(const struct session *session, struct bytes reply)
+{
+    struct bytes code = BYTES_LITERAL("-UNBLOCKED ");
+    return requests_of(session)->forwarding.is_stopping && reply.size > code.size &&
+           memcmp(reply.data, code.data, code.size) == 0;
+}
+
 /* Completes the request for which the client waits. */
 static void complete_request(struct session *session, const struct home_answer *answer)
 {
-    struct request *request = &session->request;
-    ASSERT(session->request_state == REQUEST_WAITING && session->awaited_number == answer->number);
-    session->awaited_number = 0;
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct request *request = session->request;
+    ASSERT(session->request_state == REQUEST_WAITING &&
+           forwarded->awaited_number == answer->number);
+    forwarded->awaited_number = 0;
     session_end_wait(session);
     if (request->queue == NULL)
         results_record_awaited(session, answer);
-    if (session->gather_end != 0 && continue_gathering(session, answer))
+    if (forwarded->gather_end != 0 && continue_gathering(session, answer))
         return;
     struct reply reply = session_begin_reply(session);
-    if (session->gather_end != 0) {
-        session->gather_end = 0;
-        gather_finish(&session->gather, &reply);
+    if (forwarded->gather_end != 0) {
+        forwarded->gather_end = 0;
+        gather_finish(&forwarded->gather, &reply);
         session_finish_delayed_reply(session);
         return;
     }
     bool is_merged =
         request->queue != NULL && results_complete_transaction(session, answer, &reply);
-    if (!is_merged && !server_stop_withholds_reply(session, answer->reply))
+    if (!is_merged && !is_withheld(session, answer->reply))
         buf_append(reply.out, reply_of_answer(answer));
     if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
-        session->database = (int)answer->database;
+        session_set_database(session, (int)answer->database);
     if (request->queue != NULL) {
-        session_discard_transaction(session);
+        pipeline_end_transaction(session);
         request->queue = NULL;
-    } else if (is_watch(request->command) && !answer->has_failed && session->watch == 0) {
-        session->watch = answer->watch;
-        session->watch_shard = session->forward_shard;
+    } else if (is_watch(request->command) && !answer->has_failed && forwarded->watch == 0) {
+        forwarded->watch = answer->watch;
+        forwarded->watch_shard = forwarded->shard;
     }
     session_finish_delayed_reply(session);
 }
@@ -524,10 +572,10 @@ static void complete_request(struct session *session, const struct home_answer *
 static void handle_answer(struct session *session, const struct home_answer *answer)
 {
     if (!NODE_MUTANT(replicas_ignore_leader_replies))
-        session->request.leader_reply_us = session->server->now.boot_us;
+        session->request->leader_reply_us = session->sessions->now.boot_us;
     if (answer->index != 0)
-        session->written_shards |= 1ULL << (answer->shard % 64);
-    if (answer->number == session->awaited_number) {
+        session_note_write(session, answer->shard);
+    if (answer->number == pipeline_of(session)->forwarded.awaited_number) {
         complete_request(session, answer);
         return;
     }
@@ -546,30 +594,35 @@ static void handle_answer(struct session *session, const struct home_answer *ans
         forwarding_release(session);
 }
 
-void forwarding_handle_answers(struct server *server)
+void forwarding_handle_answers(struct requests *requests)
 {
-    struct forwarding *forwarding = &server->forwarding;
+    struct forwarding *forwarding = &requests->forwarding;
     struct home_answer answer;
     bool has_answers = false;
     while (forwarding->home != NULL && home_next_answer(forwarding->home, &answer)) {
-        struct session *session = session_find(server, answer.client);
+        struct session *session = session_find(requests->sessions, answer.client);
         has_answers = true;
         if (answer.client == RECORD_WRITER_CLIENT)
-            record_writer_handle_answer(record_owner_writer(exec_record_owner(server->exec)),
-                                        &answer);
+            record_writer_handle_answer(
+                record_owner_writer(exec_record_owner(requests->sessions->exec)), &answer);
         else if (session != NULL)
             handle_answer(session, &answer);
     }
     if (has_answers && forwarding->is_full) {
         forwarding->is_full = false;
-        waits_end_all(&server->waits, &held);
+        waits_end_all(&requests->sessions->waits, &held);
     }
 }
 
 void forwarding_forget_client(struct session *session)
 {
-    if (session->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
-        home_forget_client(session->home, session->id);
-    session->forwarded = 0;
-    session->awaited_number = 0;
+    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    if (forwarded->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
+        home_forget_client(forwarded->home, session->id);
+    forwarded->count = 0;
+    forwarded->awaited_number = 0;
+    buf_free(&forwarded->gather.elements);
+    buf_free(&forwarded->gather.last);
+    mem_free(forwarded->address);
+    forwarded->address = NULL;
 }

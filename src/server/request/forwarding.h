@@ -6,18 +6,19 @@
  * one of two ways:
  *
  *   - Simple commands are sent without waiting for earlier replies, so that a pipeline needs one
- *     round trip. client->forwarded counts them. The home returns their answers in order.
+ *     round trip. forwarded.count counts them. The home returns their answers in order.
  *   - For all other requests (transactions, blocking commands, WATCH …) the client waits, as for a
  *     command that exec has suspended.
  *
- * Replies to a client are sent in the order of its requests. So while client->forwarded is not 0,
+ * Replies to a client are sent in the order of its requests. So while forwarded.count is not 0,
  * any request that is not sent in the first way is *held*: it stays parsed, but is not executed. A
  * request is also held if replies of earlier requests wait at the gate of a lost leadership. These
  * requests may have to be executed again, and must then come first. server/request/order.h has
  * further reasons to hold a request. */
 #pragma once
 
-#include "server/server.h"
+#include "server/request/gather.h"
+#include "server/session/session.h"
 
 /* The error for a culprit (forward/notice.h). Clients repeat no request with this code. */
 #define FORWARDING_ABORTED                                                                         \
@@ -25,12 +26,52 @@
     "nothing was changed"
 
 struct home;
+struct requests;
 
 struct forwarding {
     struct home *home; /* NULL: requests are not forwarded */
     /* The home accepts no requests. All held clients try again when it has returned an answer. */
     bool is_full;
+    bool is_stopping; /* see forwarding_stop */
 };
+
+/* The requests of one session that other nodes execute. Only forwarding.c changes this struct. All
+ * zero is valid. */
+struct forwarded {
+    struct home *home;       /* NULL: the requests of this client are not forwarded */
+    char *address;           /* the client's address as text; NULL: nothing was forwarded yet */
+    uint32_t count;          /* unanswered requests for which the client does not wait */
+    uint32_t window;         /* maximum of `count`; 0: not set yet */
+    uint64_t awaited_number; /* the request for which the client waits; 0: none */
+    uint32_t shard;          /* the shard of that request */
+    /* A command for the whole database is sent to one shard after the other, up to this id. 0: the
+     * client waits for no such command. */
+    uint32_t gather_end;
+    struct gather gather; /* the replies of these shards */
+    /* exec_lost_leaderships at the time of the last reply with a gate. */
+    uint64_t lost_leaderships;
+    uint64_t watch;       /* The client watches keys at another node under this number; 0: none. */
+    uint32_t watch_shard; /* the shard of these keys */
+};
+
+/* Sets the home of this node. To be called once, before clients connect. With `cluster-enabled
+ * yes`, it sends only the writes of records, and clients are redirected. */
+void forwarding_set_home(struct requests *requests, struct home *home);
+
+/* Turns forwarding on or off for a session that has no request under way. It is never on if this
+ * node redirects its clients. */
+void forwarding_enable(struct session *session, bool is_on);
+
+/* To be called when the node begins to stop. A blocked request that its leader then ends gets no
+ * reply, like one that is blocked on this node. */
+void forwarding_stop(struct requests *requests);
+
+/* Ends the watches at another node. That node learns this with the next WATCH or EXEC. */
+void forwarding_end_watches(struct session *session);
+
+/* CLIENT UNBLOCK for a request that was lost with the leadership, and is now blocked at the next
+ * leader. Returns false if the session has no such request. */
+bool forwarding_unblock_repeated(struct session *session, bool with_error);
 
 /* Returns whether a request with this redirect is forwarded. Otherwise the client receives an error
  * with the redirect: if there is no home, or if the client has declared that it follows redirects
@@ -47,7 +88,7 @@ void forwarding_hold(struct session *session);
 /* Lets a held client continue. No effect on other clients. */
 void forwarding_release(struct session *session);
 
-/* Sends the request behind other forwarded requests of the client (client->forwarded > 0).
+/* Sends the request behind other forwarded requests of the client (forwarded.count > 0).
  * forwarding_must_hold has returned false for it. */
 void forwarding_send_next(struct session *session);
 
@@ -78,7 +119,7 @@ void forwarding_keep_request(struct session *session, int database);
 void forwarding_repeat_requests(struct session *session);
 
 /* Passes the answers of the home to the clients. */
-void forwarding_handle_answers(struct server *server);
+void forwarding_handle_answers(struct requests *requests);
 
 /* To be called when the client disconnects. */
 void forwarding_forget_client(struct session *session);

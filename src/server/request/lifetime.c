@@ -2,22 +2,25 @@
 
 #include "server/push/monitor.h"
 #include "server/access/login.h"
-#include "server/state.h"
+#include "server/request/requests.h"
+#include "base/mem.h"
 
-struct session *session_open(struct server *server, struct front_end *front_end, void *owner,
+struct session *session_open(struct requests *requests, struct front_end *front_end, void *owner,
                              struct session_peer peer)
 {
-    struct session *session = session_new(server, front_end, owner, peer);
-    login_begin(session);
-    if (!front_end->has_remote_clients && !server->config->cluster_enabled)
-        session->home = server->forwarding.home;
-    session->output.keeps_requests = session->home != NULL;
+    struct pipeline *pipeline = mem_zero(sizeof(*pipeline));
+    struct session *session = &pipeline->session;
+    pipeline->requests = requests;
+    pipeline->request.session = session;
+    session_init(session, requests->sessions, &pipeline->request, front_end, owner, peer);
+    login_begin(requests->logins, session);
+    forwarding_enable(session, !front_end->has_remote_clients);
     return session;
 }
 
-static void stop_pushes(struct session *session)
+void session_stop_pushes(struct session *session)
 {
-    pubsub_unsubscribe_all(session);
+    pubsub_unsubscribe_all(requests_of(session)->pubsub, session);
     tracking_stop(session);
     monitor_stop(session);
 }
@@ -26,19 +29,22 @@ static void stop_pushes(struct session *session)
  * SUBSCRIBE or CLIENT TRACKING. */
 bool session_disconnect(struct session *session)
 {
-    stop_pushes(session);
+    session_stop_pushes(session);
     if (!session->is_closed)
         forwarding_forget_client(session);
     if (!session_detach(session))
         return false;
-    session_discard_transaction(session);
+    pipeline_end_transaction(session);
     return true;
 }
 
 void session_close(struct session *session)
 {
-    pubsub_free_subscriber(session);
-    session_free(session);
+    struct pipeline *pipeline = pipeline_of(session);
+    session_fini(session);
+    buf_free(&pipeline->request.result.unpublished);
+    buf_free(&pipeline->request.block_state);
+    mem_free(pipeline);
 }
 
 void sessions_abandon_orphans(struct front_end *front_end)
@@ -53,14 +59,9 @@ void sessions_abandon_orphans(struct front_end *front_end)
 void session_reset(struct session *session)
 {
     ASSERT(session->request_state == REQUEST_READY);
-    session_discard_transaction(session);
-    stop_pushes(session);
-    session->protocol = 2;
-    session->database = 0;
-    /* As in Redis, the request after CLIENT REPLY SKIP has no reply, also if it is RESET. */
-    if (session->reply_mode != REPLY_SKIP)
-        session->reply_mode = REPLY_ON;
-    session->is_no_evict = session->is_readonly = session->request.keeps_access = false;
-    login_begin(session);
-    session_set_text(&session->name, (struct bytes){0});
+    pipeline_end_transaction(session);
+    session_stop_pushes(session);
+    session_reset_settings(session);
+    session->request->keeps_access = false;
+    login_begin(requests_of(session)->logins, session);
 }

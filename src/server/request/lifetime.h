@@ -3,8 +3,10 @@
 
 #include "server/session/session.h"
 
+struct requests;
+
 /* Creates a session with the user "default". `owner` is stored for the front end. */
-struct session *session_open(struct server *server, struct front_end *front_end, void *owner,
+struct session *session_open(struct requests *requests, struct front_end *front_end, void *owner,
                              struct session_peer peer);
 
 /* Cancels the request of the session, and ends its watches and subscriptions. Returns false if the
@@ -18,6 +20,9 @@ void session_close(struct session *session);
 
 /* Treats the requests of all orphans as complete. REQUIRES: exec executes nothing any more. */
 void sessions_abandon_orphans(struct front_end *front_end);
+
+/* Ends the subscriptions, CLIENT TRACKING and MONITOR. */
+void session_stop_pushes(struct session *session);
 
 /* RESET: restores the state of a new session, except for the id. */
 void session_reset(struct session *session);

@@ -1,6 +1,6 @@
 #include "server/request/lookup.h"
 
-#include "server/state.h"
+#include "server/request/requests.h"
 #include "keyspace/object.h"
 
 void parsed_request_init(struct parsed_request *parsed, const struct bytes *argv, int argc,
@@ -17,8 +17,8 @@ void lookup_command(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed)
 {
     ASSERT(argc > 0);
-    struct server *server = session->server;
-    struct command_cache *cache = &session->cache;
+    struct sessions *sessions = session->sessions;
+    struct command_cache *cache = &pipeline_of(session)->cache;
     struct bytes name = argv[0];
     parsed->is_looked_up = true;
     parsed->container = NULL;
@@ -26,11 +26,11 @@ void lookup_command(struct session *session, const struct bytes *argv, int argc,
     parsed->stats = cache->stats;
     if (name.size == cache->name_size && memcmp(name.data, cache->name, name.size) == 0)
         return;
-    parsed->command = command_table_resolve(server->table, argv, argc, &parsed->container);
+    parsed->command = command_table_resolve(sessions->table, argv, argc, &parsed->container);
     parsed->stats = NULL;
     if (parsed->command == NULL)
         return;
-    parsed->stats = stats_find_or_add_command(&server->stats, parsed->command, parsed->container);
+    parsed->stats = stats_find_or_add_command(sessions->stats, parsed->command, parsed->container);
     if (parsed->container == NULL && parsed->command->subcommands == NULL && name.size > 0 &&
         name.size <= COMMAND_CACHE_NAME_SIZE) {
         memcpy(cache->name, name.data, name.size);
@@ -69,11 +69,11 @@ void lookup_request(struct session *session, const struct bytes *argv, int argc,
     lookup_command(session, argv, argc, parsed);
     const struct bytes *key = find_first_key(parsed, argv, argc);
     if (key != NULL)
-        exec_prefetch_table(session->server->exec, session->database, *key, &parsed->hashed);
+        exec_prefetch_table(session->sessions->exec, session->database, *key, &parsed->hashed);
 }
 
 void lookup_fetch_object(const struct session *session, const struct parsed_request *parsed)
 {
     if (parsed->hashed.key.data != NULL)
-        exec_prefetch_object(session->server->exec, session->database, &parsed->hashed);
+        exec_prefetch_object(session->sessions->exec, session->database, &parsed->hashed);
 }

@@ -1,8 +1,7 @@
 #include "server/request/order.h"
 
 #include "base/mutants.h"
-#include "server/access/client_line.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 /* ---- kinds of requests ---- */
 
@@ -33,10 +32,10 @@ static bool has_command(const struct request *request, bool (*matches)(const str
     return request->queue == NULL && matches(request->command);
 }
 
-static bool publishes_events(const struct server *server)
+static bool publishes_events(const struct requests *requests)
 {
-    return config_has_event_class(server->config, 'K') ||
-           config_has_event_class(server->config, 'E');
+    return config_has_event_class(requests->sessions->config, 'K') ||
+           config_has_event_class(requests->sessions->config, 'E');
 }
 
 /* ---- holding requests ---- */
@@ -45,9 +44,10 @@ static bool publishes_events(const struct server *server)
  * writes and messages needs only one commit. Only a single node cannot lose the entry. */
 static bool can_queue_message(const struct session *session)
 {
-    const struct exec *exec = session->server->exec;
-    return session->order.newest.index != 0 && !session->order.has_other_shards &&
-           exec_is_single_node(exec) && exec_can_queue_message(exec, session->order.newest);
+    struct pipeline *pipeline = pipeline_of(session);
+    const struct exec *exec = session->sessions->exec;
+    return pipeline->order.newest.index != 0 && !pipeline->order.has_other_shards &&
+           exec_is_single_node(exec) && exec_can_queue_message(exec, pipeline->order.newest);
 }
 
 bool order_holds_local_command(const struct session *session, const struct command *command)
@@ -60,39 +60,39 @@ bool order_holds_local_command(const struct session *session, const struct comma
 
 static bool could_reorder_messages(const struct session *session)
 {
-    const struct server *server = session->server;
-    return !topics_is_empty(&server->pubsub.topics) && !NODE_MUTANT(shards_reorder_messages) &&
-           (session->order.has_queued_messages || publishes_events(server) ||
-            has_command(&session->request, may_publish));
+    const struct requests *requests = requests_of(session);
+    return !topics_is_empty(&requests->pubsub->topics) && !NODE_MUTANT(shards_reorder_messages) &&
+           (pipeline_of(session)->order.has_queued_messages || publishes_events(requests) ||
+            has_command(session->request, may_publish));
 }
 
 /* Without forwarding nothing is executed again: the client gets an error for a lost write. */
 static bool could_repeat_requests(const struct session *session)
 {
-    return session->home != NULL && !exec_is_single_node(session->server->exec) &&
+    return session_is_forwarded(session) && !exec_is_single_node(session->sessions->exec) &&
            !NODE_MUTANT(shards_reorder_writes);
 }
 
 bool order_holds_request(const struct session *session)
 {
-    const struct order *order = &session->order;
-    const struct exec *exec = session->server->exec;
+    const struct order *order = &pipeline_of(session)->order;
+    const struct exec *exec = session->sessions->exec;
     uint32_t shard;
     ASSERT(output_is_gated(&session->output));
     if (order->newest.index == 0)
         return false;
-    if (has_command(&session->request, acts_at_once))
+    if (has_command(session->request, acts_at_once))
         return true;
     if (!could_repeat_requests(session) && !could_reorder_messages(session))
         return false;
-    return order->has_other_shards || !exec_find_shard(exec, &session->request, &shard) ||
+    return order->has_other_shards || !exec_find_shard(exec, session->request, &shard) ||
            shard != order->newest.shard;
 }
 
 bool order_awaits_messages(struct session *session)
 {
-    struct order *order = &session->order;
-    const struct exchange *exchange = &session->server->pubsub.exchange;
+    struct order *order = &pipeline_of(session)->order;
+    const struct exchange *exchange = &requests_of(session)->pubsub->exchange;
     if (!order->has_sent_messages || NODE_MUTANT(forwarded_requests_overtake_messages))
         return false;
     if (order->message_epoch == 0)
@@ -105,7 +105,7 @@ bool order_awaits_messages(struct session *session)
 
 void order_end_pipeline(struct session *session)
 {
-    session->order.has_failed_write = false;
+    pipeline_of(session)->order.has_failed_write = false;
 }
 
 /* ---- completed requests ---- */
@@ -118,7 +118,7 @@ static void note_sent_messages(struct order *order)
 
 void order_note_gates(struct session *session, const struct exec_gate *gates, int gate_count)
 {
-    struct order *order = &session->order;
+    struct order *order = &pipeline_of(session)->order;
     if (!output_is_gated(&session->output)) {
         order->newest.index = 0;
         order->has_other_shards = order->has_queued_messages = false;
@@ -130,14 +130,15 @@ void order_note_gates(struct session *session, const struct exec_gate *gates, in
             gate->index > newest->index)
             order->newest = *gate;
     }
-    if (session->server->pubsub.exchange.link_count > 0 && publishes_events(session->server))
+    if (requests_of(session)->pubsub->exchange.link_count > 0 &&
+        publishes_events(requests_of(session)))
         note_sent_messages(order);
 }
 
 void order_note_messages(struct session *session)
 {
-    session->order.has_queued_messages = true;
-    note_sent_messages(&session->order);
+    pipeline_of(session)->order.has_queued_messages = true;
+    note_sent_messages(&pipeline_of(session)->order);
 }
 
 static bool has_code(struct bytes reply, const char *code)
@@ -161,8 +162,9 @@ void order_note_failed_write(struct session *session, bool is_muted)
     if (session->front_end->has_remote_clients || session->is_closing_soon)
         return; /* The node with the connection receives the error. */
     if (!is_muted) {
-        session->order.has_failed_write = session_describe_connection(session).input_size > 0 &&
-                                          !NODE_MUTANT(messages_follow_failed_writes);
+        pipeline_of(session)->order.has_failed_write =
+            session_describe_connection(session).input_size > 0 &&
+            !NODE_MUTANT(messages_follow_failed_writes);
         return;
     }
     if (NODE_MUTANT(failed_muted_writes_are_hidden))
@@ -171,4 +173,33 @@ void order_note_failed_write(struct session *session, bool is_muted)
                              "a write without a reply (CLIENT REPLY) may not have taken effect, "
                              "because the leader of its shard has changed or is missing");
     session_close_soon(session);
+}
+
+int64_t order_publish(struct session *session, const struct exec_message *message,
+                      bool in_transaction)
+{
+    struct pubsub *pubsub = requests_of(session)->pubsub;
+    enum topic_kind kind = (enum topic_kind)message->kind;
+    if (!in_transaction)
+        order_note_messages(session);
+    if (!in_transaction &&
+        (!output_is_gated(&session->output) || NODE_MUTANT(messages_overtake_writes)))
+        return pubsub_publish(pubsub, kind, message->channel, message->text);
+    int64_t count = pubsub_count_receivers(pubsub, kind, message->channel);
+    /* Requests are not held for the order of messages while nobody has subscribed. So a
+     * client that subscribes before the commit must not receive such a message. */
+    if (count == 0)
+        return 0;
+    if (in_transaction)
+        exec_store_message(session->request, message);
+    else
+        exec_queue_message(session->sessions->exec, pipeline_of(session)->order.newest, message);
+    return count;
+}
+
+bool order_take_sent_messages(struct session *session)
+{
+    bool has_sent = pipeline_of(session)->order.has_sent_messages;
+    pipeline_of(session)->order.has_sent_messages = false;
+    return has_sent;
 }

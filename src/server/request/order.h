@@ -24,8 +24,6 @@
 
 #include "exec/exec.h"
 
-struct server;
-
 /* The state of one client. All zero is valid. */
 struct order {
     /* The next three fields describe the replies that wait at gates, if there are any. */
@@ -69,3 +67,11 @@ void order_note_error(struct session *session, struct bytes reply, bool is_muted
  * If its reply is muted, closes the connection: the client would take the next reply as a proof
  * that the write has taken effect. Otherwise sets has_failed_write. */
 void order_note_failed_write(struct session *session, bool is_muted);
+
+/* Like pubsub_publish, for the client's PUBLISH or SPUBLISH. The message waits for the changes of
+ * its transaction or script, and for the earlier writes of the client (L1). */
+int64_t order_publish(struct session *session, const struct exec_message *message,
+                      bool in_transaction);
+
+/* Returns has_sent_messages, and resets it: the caller waits for these messages itself. */
+bool order_take_sent_messages(struct session *session);

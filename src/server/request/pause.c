@@ -4,7 +4,6 @@
 
 #include "server/request/record_wait.h"
 #include "server/session/session.h"
-#include "server/commands/transaction_commands.h"
 
 static bool may_change_data(struct exec *exec, const struct command *command,
                             const struct bytes *argv)
@@ -32,8 +31,9 @@ bool pause_delay_if_needed(const struct pause *pause, struct session *session,
                            const struct command *command)
 {
     ASSERT(pause_is_active(pause) && session->request_state == REQUEST_READY);
-    bool runs_transaction = (command->runs & RUN_QUEUE) != 0 && transaction_can_run(session);
-    const struct request *request = &session->request;
+    bool runs_transaction =
+        (command->runs & RUN_QUEUE) != 0 && session_can_run_transaction(session);
+    const struct request *request = session->request;
     if ((command->runs & RUN_INTERNAL) != 0)
         return false;
     if (!pause->is_all && request->token == NULL &&

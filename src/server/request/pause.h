@@ -8,7 +8,7 @@
 
 #include "commands/call.h"
 #include "exec/records/changes.h"
-#include "server/server.h"
+#include "server/session/session.h"
 
 struct waits;
 

@@ -2,11 +2,12 @@
 
 #include "server/request/command_stats.h"
 #include "server/request/refusal.h"
-#include "server/state.h"
+#include "server/request/requests.h"
+#include "server/access/denials.h"
 
 const char *permissions_check_waiting_request(void *context, struct session *session)
 {
-    struct buf *text = &((struct server *)context)->users.denial_text;
+    struct buf *text = &((struct requests *)context)->denial_text;
     buf_clear(text);
     if (!refusal_append_lost_permission(session, text))
         return NULL;
@@ -20,8 +21,8 @@ static void append_queued_denial(const struct session *session, const struct acl
 {
     if (denial >= ACL_DENIED_SORT_BY) {
         buf_append_string(out, "ERR ");
-        users_append_denial_text(buf_bytes(&session->account->name), request, denial, 0, false,
-                                 out);
+        users_append_denial_text(buf_bytes(&session->login.account->name), request, denial, 0,
+                                 false, out);
         return;
     }
     buf_printf(out,
@@ -41,10 +42,10 @@ void permissions_record_denial(const struct exec_inner *inner)
     if (command_stats_report_denial(inner))
         return;
     if (inner->error.size > 0)
-        stats_count_error(&session->server->stats, inner->error);
+        stats_count_error(session->sessions->stats, inner->error);
     enum acl_denial denial = users_check_permission(session, &request, &position);
     if (denial != ACL_PERMITTED)
-        users_log_denial(session, &request, denial, position, inner->in_script ? "lua" : "multi");
+        denials_log(session, &request, denial, position, inner->in_script ? "lua" : "multi");
 }
 
 bool permissions_refuse_queued_command(void *context, struct session *session,
@@ -74,17 +75,16 @@ const char *permissions_check_script_command(void *context, struct session *sess
                                              const struct command *container,
                                              const struct bytes *argv, int argc, bool is_question)
 {
-    struct server *server = context;
     struct acl_request request = {command, container, argv, argc};
     int position;
     enum acl_denial denial = users_check_permission(session, &request, &position);
     if (denial == ACL_PERMITTED)
         return NULL;
-    struct buf *text = &server->users.denial_text;
+    struct buf *text = &((struct requests *)context)->denial_text;
     buf_clear(text);
     buf_append_string(text, "ERR ACL failure in script: ");
-    users_append_denial_text(buf_bytes(&session->account->name), &request, denial, position, false,
-                             text);
+    users_append_denial_text(buf_bytes(&session->login.account->name), &request, denial, position,
+                             false, text);
     buf_append_u8(text, 0);
     if (!is_question)
         permissions_record_denial(&(struct exec_inner){.session = session,
@@ -99,5 +99,5 @@ const char *permissions_check_script_command(void *context, struct session *sess
 uint64_t permissions_digest(void *context, const struct session *session)
 {
     (void)context;
-    return session->account->digest;
+    return session->login.account->digest;
 }

@@ -1,7 +1,7 @@
 /* Permissions are checked when a command runs. refusal.c checks each request when it arrives, but
  * the rules of its user may change before the request runs: while it is queued by MULTI, or waits
  * for a key, a load or its shard. So exec calls the functions below (struct exec_callbacks, which
- * has their contracts). `context` is the struct server.
+ * has their contracts). `context` is the struct requests.
  *
  * A forwarded request is checked again by the leader that executes it, because its proxy has the
  * same user. */

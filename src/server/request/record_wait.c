@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "exec/records/owner.h"
-#include "server/request/run.h"
-#include "server/state.h"
+#include "server/request/finish.h"
+#include "server/request/requests.h"
 
 enum {
     CONFIRM_MAX_US = 1000 * 1000,
@@ -20,7 +20,7 @@ enum {
 
 static struct record_owner *owner_of(const struct session *session)
 {
-    return exec_record_owner(session->server->exec);
+    return exec_record_owner(session->sessions->exec);
 }
 
 static struct record_confirmation *confirmation_of(const struct session *session)
@@ -30,7 +30,7 @@ static struct record_confirmation *confirmation_of(const struct session *session
 
 static uint64_t time_after(const struct session *session, uint64_t duration_us)
 {
-    return session->server->now.boot_us + duration_us;
+    return session->sessions->now.boot_us + duration_us;
 }
 
 static bool free_state(struct session *session, void *state)
@@ -45,7 +45,7 @@ static bool free_state(struct session *session, void *state)
 static bool is_entry_confirmed(struct session *session, void *state)
 {
     const struct exec_gate *gate = state;
-    return exec_gate_is_open(session->server->exec, *gate) &&
+    return exec_gate_is_open(session->sessions->exec, *gate) &&
            record_confirmation_is_applied(confirmation_of(session), gate->index, false);
 }
 
@@ -76,7 +76,7 @@ struct write_wait {
 
 bool record_wait_may_change_cluster(struct call *c, const char *what)
 {
-    bool is_stale = c->session->server->stale_users.are_stale;
+    bool is_stale = requests_of(c->session)->logins->stale_users.are_stale;
     if (c->in_transaction)
         call_error(c, "ERR %s is not allowed inside MULTI, because it waits for all nodes", what);
     else if (is_stale)
@@ -167,7 +167,7 @@ void record_wait_for_write(struct call *c, struct record_write *write,
     }
     struct write_wait *wait = mem_alloc(sizeof(*wait));
     *wait = (struct write_wait){write, options};
-    uint64_t timeout_us = (uint64_t)c->session->server->config->forward_timeout_ms * 1000;
+    uint64_t timeout_us = (uint64_t)c->session->sessions->config->forward_timeout_ms * 1000;
     session_wait(c->session, &kind, wait, time_after(c->session, timeout_us + ANSWER_MARGIN_US));
 }
 
@@ -188,7 +188,7 @@ static bool is_round_over(struct session *session, void *state)
     if (!wait->is_answered)
         wait->is_answered =
             record_confirmation_is_answered(confirmation_of(session), wait->round, &wait->index);
-    return wait->kind->is_known(session, session->request.argv, session->request.argc) ||
+    return wait->kind->is_known(session, session->request->argv, session->request->argc) ||
            (wait->is_answered && record_owner_applied_index(owner) >= wait->index &&
             record_writer_ended_number(record_owner_writer(owner)) >= wait->last_write);
 }
@@ -199,7 +199,7 @@ static void complete_round(struct session *session, void *state)
     if (!is_round_over(session, state))
         record_confirmation_mark_late_nodes(confirmation_of(session), 0, wait->round);
     struct reply reply = session_begin_reply(session);
-    wait->kind->reply(session, session->request.argv, session->request.argc, &reply);
+    wait->kind->reply(session, session->request->argv, session->request->argc, &reply);
     mem_free(state);
     session_finish_delayed_reply(session);
 }

@@ -4,22 +4,22 @@
 
 #include "commands/call.h"
 #include "keyspace/slot.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 /* Returns true if the client is redirected by MOVED, which contains a slot, and false if by
  * REDIRECT. */
 static bool uses_slots(const struct session *session)
 {
-    return session == NULL || session->server->config->cluster_enabled ||
-           !session->follows_redirects;
+    return session == NULL || session->sessions->config->cluster_enabled ||
+           !session_has_option(session, SESSION_FOLLOWS_REDIRECTS);
 }
 
 static void write_redirect_to_leader(const struct exec_redirect *redirect,
                                      const struct session *session, struct reply *reply)
 {
     uint16_t port = 0;
-    if (session != NULL && session->peer.has_tls && session->server->tls_port_fn != NULL)
-        port = session->server->tls_port_fn(session->server->tls_port_ctx, redirect->shard);
+    if (session != NULL && session->peer.has_tls && requests_of(session)->find_tls_port != NULL)
+        port = requests_of(session)->find_tls_port(requests_of(session)->context, redirect->shard);
     const char *colon = strrchr(redirect->leader, ':');
     char code[sizeof("MOVED 16383")] = "REDIRECT";
     if (uses_slots(session))

@@ -5,16 +5,16 @@
 
 #include "commands/call_run.h"
 #include "exec/request/once.h"
-#include "server/commands/once_commands.h"
-#include "server/commands/transaction_commands.h"
-#include "server/state.h"
+#include "server/request/once.h"
+#include "server/request/requests.h"
 #include "keyspace/object.h"
+#include "server/access/denials.h"
 
 enum { SHOWN_MAX = 128 }; /* maximum number of bytes of the request that an error repeats */
 
 static bool may_use_debug(const struct session *session)
 {
-    switch ((enum config_debug_command)session->server->config->enable_debug_command) {
+    switch ((enum config_debug_command)session->sessions->config->enable_debug_command) {
     case CONFIG_DEBUG_NO:
         return false;
     case CONFIG_DEBUG_YES:
@@ -27,8 +27,8 @@ static bool may_use_debug(const struct session *session)
 
 static bool lacks_login(const struct session *session, const struct command *command)
 {
-    return !session->is_authenticated && (command->flags & CMD_NO_AUTH) == 0 &&
-           !users_is_login_optional(session->server);
+    return !session->login.is_authenticated && (command->flags & CMD_NO_AUTH) == 0 &&
+           !users_is_login_optional(&session->sessions->users);
 }
 
 static bool is_denied(struct refusal *refusal, const struct session *session,
@@ -43,7 +43,7 @@ static bool is_denied(struct refusal *refusal, const struct session *session,
  * permitted to run all of them. */
 static bool is_queued_command_denied(struct refusal *refusal, const struct session *session)
 {
-    if ((refusal->command->runs & RUN_QUEUE) == 0 || !transaction_can_run(session))
+    if ((refusal->command->runs & RUN_QUEUE) == 0 || !session_can_run_transaction(session))
         return false;
     const struct queued *queue = transaction_finish_queue(session->transaction);
     for (int i = 0; i < session->transaction->count && refusal->denial == ACL_PERMITTED; i++)
@@ -54,13 +54,14 @@ static bool is_queued_command_denied(struct refusal *refusal, const struct sessi
 
 static bool is_denied_by_acl(struct refusal *refusal, const struct session *session)
 {
-    if (session->account->is_unrestricted)
+    if (session->login.account->is_unrestricted)
         return false;
-    const struct request *request = &session->request;
+    const struct request *request = session->request;
     struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
     if (request->token == NULL)
         return is_denied(refusal, session, own);
-    struct acl_request once = {&once_commands[0], NULL, request->argv - ONCE_ARGUMENTS,
+    const struct bytes *argv = request->argv - ONCE_ARGUMENTS;
+    struct acl_request once = {command_table_find(session->sessions->table, argv[0]), NULL, argv,
                                request->argc + ONCE_ARGUMENTS};
     return is_denied(refusal, session, once) || is_denied(refusal, session, own) ||
            is_queued_command_denied(refusal, session);
@@ -69,9 +70,9 @@ static bool is_denied_by_acl(struct refusal *refusal, const struct session *sess
 static enum refusal_reason find_once_refusal(const struct command *command,
                                              const struct session *session)
 {
-    if (session->request.token->size == 0)
+    if (session->request->token->size == 0)
         return REFUSAL_EMPTY_TOKEN;
-    if (session->request.token->size > ONCE_TOKEN_MAX)
+    if (session->request->token->size > ONCE_TOKEN_MAX)
         return REFUSAL_LONG_TOKEN;
     if (!once_accepts_command(command))
         return REFUSAL_ONCE;
@@ -96,11 +97,11 @@ static bool uses_keyspace(const struct session *session, const struct command *c
 /* Returns whether a write is refused when it is queued. */
 static bool lacks_replicas(const struct session *session, const struct command *command)
 {
-    const struct config *config = session->server->config;
+    const struct config *config = session->sessions->config;
     if (config->min_replicas_to_write == 0 || config->min_replicas_max_lag_s == 0 ||
         (command->flags & CMD_WRITE) == 0 || (command->runs & RUN_UNQUEUED) != 0)
         return false;
-    int count = exec_count_good_replicas(session->server->exec);
+    int count = exec_count_good_replicas(session->sessions->exec);
     return count >= 0 && count < config->min_replicas_to_write;
 }
 
@@ -115,7 +116,7 @@ static bool is_blocked_by_script(const struct refusal *refusal, const struct ses
         return false;
     /* Of ONCE, only the inner command is refused: if that is EXEC, the transaction must end. */
     if ((command->flags & CMD_ALLOW_BUSY) != 0 || (command->runs & RUN_WRAPS) != 0 ||
-        exec_get_busy_error(session->server->exec) == NULL)
+        exec_get_busy_error(session->sessions->exec) == NULL)
         return false;
     return session->transaction != NULL || command->group == GROUP_SCRIPTING ||
            command_publishes(command) || command_has_trait(command, TRAIT_PROBES);
@@ -127,36 +128,37 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
     const struct command *command = refusal->command;
     if (__builtin_expect(command == NULL, 0))
         return refusal->container != NULL ? REFUSAL_UNKNOWN_SUBCOMMAND : REFUSAL_UNKNOWN_COMMAND;
-    if (!command_arity_fits(command, session->request.argc) || command->function == NULL)
+    if (!command_arity_fits(command, session->request->argc) || command->function == NULL)
         return REFUSAL_ARITY;
     if ((command->flags & CMD_PROTECTED) != 0 && !may_use_debug(session))
         return REFUSAL_DEBUG;
-    if (session->server->stale_users.are_stale && stale_users_prevent_request(session, command))
+    if (requests_of(session)->logins->stale_users.are_stale &&
+        stale_users_prevent_request(requests_of(session)->logins, session, command))
         return REFUSAL_STALE_USERS;
     if (lacks_login(session, command))
         return REFUSAL_AUTH;
-    if ((command->runs & RUN_IN_CLUSTER) != 0 && !session->server->config->cluster_enabled)
+    if ((command->runs & RUN_IN_CLUSTER) != 0 && !session->sessions->config->cluster_enabled)
         return REFUSAL_NO_CLUSTER;
     if (session->transaction != NULL && (command->flags & CMD_NO_MULTI) != 0)
         return REFUSAL_NO_MULTI;
     if (is_denied_by_acl(refusal, session))
         return REFUSAL_ACL;
     if (session->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
-        exec_is_full(session->server->exec))
+        exec_is_full(session->sessions->exec))
         return REFUSAL_MEMORY;
     if (session->transaction != NULL && lacks_replicas(session, command))
         return REFUSAL_REPLICAS;
-    if (session->parsed->has_large_argument &&
-        call_has_long_key(command, session->request.argv, session->request.argc))
+    if (pipeline_of(session)->parsed->has_large_argument &&
+        call_has_long_key(command, session->request->argv, session->request->argc))
         return REFUSAL_LONG_KEY;
-    if (pubsub_is_subscribed(session) && session->protocol == 2 &&
+    if (session_is_subscribed(session) && session->protocol == 2 &&
         !command_has_trait(command, TRAIT_WHILE_SUBSCRIBED))
         return REFUSAL_SUBSCRIBED;
     if (is_blocked_by_script(refusal, session))
         return REFUSAL_BUSY;
     if (!list_is_empty(&session->monitor_link) && uses_keyspace(session, command))
         return REFUSAL_MONITOR;
-    return session->request.token == NULL ? REFUSAL_NONE : find_once_refusal(command, session);
+    return session->request->token == NULL ? REFUSAL_NONE : find_once_refusal(command, session);
 }
 
 bool refusal_is_needed(struct refusal *refusal, const struct session *session)
@@ -172,7 +174,7 @@ bool refusal_permits_queueing(const struct session *session, const struct bytes 
     return command != NULL && command_arity_fits(command, argc) && command->function != NULL &&
            (command->runs & RUN_UNQUEUED) == 0 && (command->flags & CMD_NO_MULTI) == 0 &&
            ((command->flags & CMD_PROTECTED) == 0 || may_use_debug(session)) &&
-           ((command->runs & RUN_IN_CLUSTER) == 0 || session->server->config->cluster_enabled) &&
+           ((command->runs & RUN_IN_CLUSTER) == 0 || session->sessions->config->cluster_enabled) &&
            !(parsed->has_large_argument && call_has_long_key(command, argv, argc));
 }
 
@@ -187,13 +189,13 @@ static void append_truncated(struct buf *out, struct bytes text, size_t max)
 static void append_unknown_command(struct buf *out, const struct session *session)
 {
     buf_append_string(out, "unknown command '");
-    append_truncated(out, session->request.argv[0], SHOWN_MAX);
+    append_truncated(out, session->request->argv[0], SHOWN_MAX);
     buf_append_string(out, "', with args beginning with: ");
     size_t begin = out->size;
-    for (int i = 1; i < session->request.argc && out->size - begin < SHOWN_MAX; i++) {
+    for (int i = 1; i < session->request->argc && out->size - begin < SHOWN_MAX; i++) {
         size_t room = SHOWN_MAX - (out->size - begin);
         buf_append_u8(out, '\'');
-        append_truncated(out, session->request.argv[i], room);
+        append_truncated(out, session->request->argv[i], room);
         buf_append_string(out, "' ");
     }
 }
@@ -201,30 +203,20 @@ static void append_unknown_command(struct buf *out, const struct session *sessio
 static void append_unknown_subcommand(struct buf *out, const struct refusal *refusal,
                                       const struct session *session)
 {
-    ASSERT(refusal->container != NULL && session->request.argc > 1);
+    ASSERT(refusal->container != NULL && session->request->argc > 1);
     buf_append_string(out, "unknown subcommand '");
-    append_truncated(out, session->request.argv[1], SHOWN_MAX);
+    append_truncated(out, session->request->argv[1], SHOWN_MAX);
     buf_append_string(out, "'. Try ");
-    struct bytes name = session->request.argv[0]; /* the container may have been renamed */
+    struct bytes name = session->request->argv[0]; /* the container may have been renamed */
     for (size_t i = 0; i < name.size; i++)
         buf_append_u8(out, (uint8_t)toupper(name.data[i]));
     buf_append_string(out, " HELP.");
 }
 
-void refusal_append_command_name(const struct command *command, const struct command *container,
-                                 struct buf *out)
-{
-    if (container != NULL) {
-        buf_append_string(out, container->name);
-        buf_append_u8(out, '|');
-    }
-    buf_append_string(out, command->name);
-}
-
 static void append_arity_error(struct buf *out, const struct refusal *refusal)
 {
     buf_append_string(out, "wrong number of arguments for '");
-    refusal_append_command_name(refusal->command, refusal->container, out);
+    command_append_name(refusal->command, refusal->container, out);
     buf_append_string(out, "' command");
 }
 
@@ -240,7 +232,7 @@ static void append_once_error(struct buf *out, const struct refusal *refusal,
                    once_find_refused_command(session->transaction)->name);
     } else {
         buf_append_string(out, "ONCE cannot execute '");
-        refusal_append_command_name(refusal->command, refusal->container, out);
+        command_append_name(refusal->command, refusal->container, out);
         buf_append_string(out, "': the command does not use the keys of one shard");
     }
 }
@@ -301,7 +293,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
     case REFUSAL_ACL:
         if (refusal->denial < ACL_DENIED_SORT_BY)
             *code = "NOPERM ";
-        users_append_denial_text(buf_bytes(&session->account->name), &refusal->denied,
+        users_append_denial_text(buf_bytes(&session->login.account->name), &refusal->denied,
                                  refusal->denial, refusal->position, false, out);
         break;
     case REFUSAL_MEMORY:
@@ -311,11 +303,11 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         append_error_with_code(out, EXEC_NO_REPLICAS, code);
         break;
     case REFUSAL_BUSY:
-        append_error_with_code(out, exec_get_busy_error(session->server->exec), code);
+        append_error_with_code(out, exec_get_busy_error(session->sessions->exec), code);
         break;
     case REFUSAL_SUBSCRIBED:
         buf_append_string(out, "Can't execute '");
-        refusal_append_command_name(refusal->command, refusal->container, out);
+        command_append_name(refusal->command, refusal->container, out);
         buf_append_string(out, "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "
                                "are allowed in this context");
         break;
@@ -328,14 +320,14 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
 static void log_denial(const struct refusal *refusal, struct session *session)
 {
     if (refusal->reason == REFUSAL_ACL)
-        users_log_denial(session, &refusal->denied, refusal->denial, refusal->position,
-                         session->transaction != NULL ? "multi" : "toplevel");
+        denials_log(session, &refusal->denied, refusal->denial, refusal->position,
+                    session->transaction != NULL ? "multi" : "toplevel");
 }
 
 bool refusal_append_lost_permission(struct session *session, struct buf *out)
 {
-    ASSERT(session->request.command != NULL);
-    struct refusal refusal = {.command = session->request.command,
+    ASSERT(session->request->command != NULL);
+    struct refusal refusal = {.command = session->request->command,
                               .container = session->last_container};
     if (lacks_login(session, refusal.command))
         refusal.reason = REFUSAL_AUTH;
@@ -364,7 +356,6 @@ void refusal_reply(const struct refusal *refusal, struct session *session, struc
             (refusal->reason == REFUSAL_AUTH || refusal->reason == REFUSAL_ACL) ? code : "";
         reply_error(reply, "EXECABORT Transaction discarded because of: %s%.*s", shown_code,
                     (int)text.size, (const char *)text.data);
-        session_discard_transaction(session);
     } else {
         reply_error(reply, "%s%.*s", code, (int)text.size, (const char *)text.data);
         if (session->transaction != NULL)

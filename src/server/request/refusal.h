@@ -44,16 +44,12 @@ struct refusal {
 bool refusal_is_needed(struct refusal *refusal, const struct session *session);
 
 /* Writes the error reply. If the client has an open transaction, aborts it, so that EXEC will
- * return an error. If the refused command is EXEC itself, the transaction ends. */
+ * return an error. If the refused command is EXEC itself, the caller ends the transaction. */
 void refusal_reply(const struct refusal *refusal, struct session *session, struct reply *reply);
 
 /* Checks the login and the permissions for a request that has waited in exec. If the request is not
  * permitted any more, logs the denial, appends the error with its code, and returns true. */
 bool refusal_append_lost_permission(struct session *session, struct buf *out);
-
-/* Appends the full name of a command, such as "config|get", or just "get" if container is NULL. */
-void refusal_append_command_name(const struct command *command, const struct command *container,
-                                 struct buf *out);
 
 /* Returns whether the command is valid inside a transaction, whatever the state of the node is. */
 struct parsed_request;

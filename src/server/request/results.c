@@ -5,7 +5,7 @@
 #include "commands/call_run.h"
 #include "server/request/command_stats.h"
 #include "server/request/permissions.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 bool results_command_runs_here(const struct request *request, const struct command *command)
 {
@@ -20,9 +20,9 @@ bool results_must_be_awaited(const struct session *session, const struct command
 {
     if (session->tracking != NULL)
         return true;
-    if (!pubsub_is_subscribed(session))
+    if (!session_is_subscribed(session))
         return false;
-    const struct config *config = session->server->config;
+    const struct config *config = session->sessions->config;
     return (command->runs & RUN_SCRIPT) != 0 || config_has_event_class(config, 'K') ||
            config_has_event_class(config, 'E');
 }
@@ -37,11 +37,12 @@ static uint8_t find_tracking_wishes(const struct session *session, bool only_rea
 
 void results_prepare_request(struct session *session, struct forward_request *out)
 {
-    const struct server *server = session->server;
-    out->note = (struct forward_note){session->request_stats, session->parsed->size};
+    const struct requests *requests = requests_of(session);
+    out->note =
+        (struct forward_note){pipeline_of(session)->stats, pipeline_of(session)->parsed->size};
     if (out->runs_script) {
-        out->wishes.slow_us = command_stats_slow_us(server);
-        out->wishes.flags = list_is_empty(&server->monitors) ? 0 : REPORT_WISH_ALL;
+        out->wishes.slow_us = command_stats_slow_us(requests);
+        out->wishes.flags = !monitors_exist(requests->monitors) ? 0 : REPORT_WISH_ALL;
     }
     if (session->request_state != REQUEST_WAITING)
         return;
@@ -49,8 +50,8 @@ void results_prepare_request(struct session *session, struct forward_request *ou
         out->wishes.flags |= find_tracking_wishes(session, (out->flags & FORWARD_IS_READ) != 0);
     /* The messages of the request arrive before its answer, and so may the invalidation of a value
      * in its reply. */
-    bool may_cause_pushes = results_must_be_awaited(session, session->request.command) ||
-                            (session->request.queue != NULL && pubsub_is_subscribed(session));
+    bool may_cause_pushes = results_must_be_awaited(session, session->request->command) ||
+                            (session->request->queue != NULL && session_is_subscribed(session));
     if (may_cause_pushes && !out->may_block && !NODE_MUTANT(invalidations_overtake_replies))
         output_delay_pushes(&session->output);
 }
@@ -93,8 +94,8 @@ static void record_command(const struct replay *replay, const struct report_comm
         inner.argc = own->argc;
     }
     if (inner.argc > 0)
-        inner.command =
-            command_table_resolve(session->server->table, inner.argv, inner.argc, &inner.container);
+        inner.command = command_table_resolve(session->sessions->table, inner.argv, inner.argc,
+                                              &inner.container);
     if ((reported->flags & REPORT_IS_SUM) != 0) {
         if ((reported->flags & REPORT_WAS_DENIED) != 0)
             inner.command = NULL; /* Only its error counts. */
@@ -129,7 +130,7 @@ static struct replay begin_replay(struct session *session, const struct home_ans
 {
     const struct forward_report *report = &answer->report;
     if ((report->hits | report->misses) != 0)
-        exec_count_lookups(session->server->exec, report->hits, report->misses);
+        exec_count_lookups(session->sessions->exec, report->hits, report->misses);
     return (struct replay){.session = session, .answer = answer, .rest = report->commands};
 }
 
@@ -170,7 +171,7 @@ void results_record_pipelined(struct session *session, const struct home_answer 
                                     .reply_size = reply.size};
     bool is_refused = (report->flags & REPORT_IS_REFUSED) != 0;
     struct buf arguments = {0};
-    if (report->commands.size > 0 || command_stats_needs_arguments(session->server, &record)) {
+    if (report->commands.size > 0 || command_stats_needs_arguments(requests_of(session), &record)) {
         struct queued own = {.command = record.stats->command};
         bool is_found = find_arguments(answer, &arguments, &record);
         own.argv = record.argv;
@@ -178,7 +179,7 @@ void results_record_pipelined(struct session *session, const struct home_answer 
         end_replay(&replay, is_found ? &own : NULL);
     }
     if (is_refused)
-        record.stats->rejected++;
+        stats_count_rejections(record.stats, 1);
     else
         command_stats_record(session, &record);
     if (reply.size > 0 && reply.data[0] == '-')
@@ -196,16 +197,16 @@ static bool may_miss_invalidations(const struct session *session, const struct h
 {
     if ((answer->report.flags & REPORT_IS_INCOMPLETE) != 0 && tracking_records_reads(session))
         return true;
-    return answer->index > exec_reported_index(session->server->exec, answer->shard) &&
+    return answer->index > exec_reported_index(session->sessions->exec, answer->shard) &&
            !NODE_MUTANT(forwarded_writes_invalidate_late);
 }
 
 static void record_outcome(struct session *session, const struct home_answer *answer)
 {
     const struct forward_report *report = &answer->report;
-    request_add_busy_time(&session->request, report->busy_us);
+    request_add_busy_time(session->request, report->busy_us);
     if ((report->flags & REPORT_IS_ERROR_COUNTED) != 0)
-        request_set_error_counted(&session->request);
+        request_set_error_counted(session->request);
     if ((report->flags & REPORT_IS_REFUSED) != 0)
         command_stats_record_refusal(session);
     if (session->tracking != NULL && may_miss_invalidations(session, answer))
@@ -214,7 +215,7 @@ static void record_outcome(struct session *session, const struct home_answer *an
 
 void results_record_awaited(struct session *session, const struct home_answer *answer)
 {
-    const struct request *request = &session->request;
+    const struct request *request = session->request;
     struct queued own = {request->command, request->argv, request->argc};
     struct replay replay = begin_replay(session, answer);
     end_replay(&replay, &own);
@@ -227,17 +228,17 @@ void results_record_awaited(struct session *session, const struct home_answer *a
 static void run_queued_command(struct session *session, const struct queued *queued,
                                struct reply *reply)
 {
-    struct server *server = session->server;
-    if (permissions_refuse_queued_command(server, session, queued, reply))
+    struct requests *requests = requests_of(session);
+    if (permissions_refuse_queued_command(requests, session, queued, reply))
         return;
     const struct call_setup setup = {
         .argv = queued->argv,
         .argc = queued->argc,
         .command = queued->command,
-        .table = server->table,
+        .table = requests->sessions->table,
         .reply = *reply,
         .database = session->database,
-        .now_us = server->now.wall_us,
+        .now_us = requests->sessions->now.wall_us,
         .session = session,
         .in_transaction = true,
     };
@@ -245,18 +246,18 @@ static void run_queued_command(struct session *session, const struct queued *que
     call_init(&call, &setup);
     const struct buf *out = reply->out;
     size_t begin = out->size;
-    (void)stopwatch_lap_us(&server->stopwatch);
+    (void)stopwatch_lap_us(&requests->stopwatch);
     queued->command->function(&call);
     struct exec_inner inner = {.session = session,
                                .command = queued->command,
                                .argv = queued->argv,
                                .argc = queued->argc,
                                .database = session->database,
-                               .busy_us = stopwatch_lap_us(&server->stopwatch),
+                               .busy_us = stopwatch_lap_us(&requests->stopwatch),
                                .has_failed = out->size > begin && out->data[begin] == '-'};
     if (inner.has_failed)
         inner.error = bytes_of(out->data + begin + 1, out->size - begin - 1);
-    request_add_busy_time(&session->request, inner.busy_us);
+    request_add_busy_time(session->request, inner.busy_us);
     command_stats_record_inner(&inner);
 }
 
@@ -265,7 +266,7 @@ static void run_queued_command(struct session *session, const struct queued *que
 bool results_complete_transaction(struct session *session, const struct home_answer *answer,
                                   struct reply *reply)
 {
-    const struct request *request = &session->request;
+    const struct request *request = session->request;
     struct bytes from_leader = answer->reply;
     struct replay replay = begin_replay(session, answer);
     size_t count, at = resp_array_head_size(from_leader, &count);

@@ -11,6 +11,14 @@ void session_execute(struct session *session, const struct bytes *argv, int argc
                      struct parsed_request *parsed);
 void session_continue(struct session *session);
 
+/* For a request that another node has forwarded, before session_execute. Borrows `origin`. */
+struct forward_received;
+void session_set_origin(struct session *session, struct exec_origin *origin,
+                        const struct forward_received *received);
+
+/* CLIENT NO-TOUCH. */
+void session_set_no_touch(struct session *session, bool is_on);
+
 /* Adds a command to the open transaction without a reply, for a front end that receives whole
  * transactions. Copies the arguments. An invalid command makes EXEC fail. Permissions are checked
  * by EXEC. */
@@ -20,15 +28,3 @@ void session_queue_command(struct session *session, const struct bytes *argv, in
 /* Completes a request that exec_next_finished_request has returned. Its reply is in the output
  * buffer. */
 void session_complete_request(struct session *session);
-
-/* For wait_kind.resume: completes the request with the reply that the caller has written after
- * session_begin_reply, or with an error ("ERR …"). */
-void session_finish_delayed_reply(struct session *session);
-void session_fail_waiting_request(struct session *session, const char *error);
-
-/* Completes a request that was delayed by record_wait_for_entry. */
-void session_complete_confirmed_request(struct session *session, struct exec_gate gate);
-
-/* Completes a request that was forwarded to another node and for which the client does not wait.
- * Its reply is added to the output later. */
-void session_finish_forwarded_request(struct session *session);

@@ -3,8 +3,8 @@
 #include "base/mem.h"
 #include "codec/fields.h"
 #include "forward/home.h"
-#include "server/request/run.h"
-#include "server/state.h"
+#include "server/request/finish.h"
+#include "server/request/requests.h"
 
 enum {
     WAIT_MAX_US = 5 * 1000 * 1000,    /* for the answers of the other nodes */
@@ -23,16 +23,16 @@ struct script_kill {
 
 /* A leader may fail after it has ended a script, and before the home has received the error. So
  * each home also makes sure that it does not send its scripts to the next leader. */
-static enum exec_kill kill_on_this_node(struct server *server, bool is_function)
+static enum exec_kill kill_on_this_node(struct requests *requests, bool is_function)
 {
-    if (server->forwarding.home != NULL)
-        home_stop_repeating_scripts(server->forwarding.home);
-    return exec_kill_script(server->exec, is_function);
+    if (requests->forwarding.home != NULL)
+        home_stop_repeating_scripts(requests->forwarding.home);
+    return exec_kill_script(requests->sessions->exec, is_function);
 }
 
-static void send_to_nodes(struct server *server, struct script_kill *kill)
+static void send_to_nodes(struct requests *requests, struct script_kill *kill)
 {
-    struct rpc *rpc = server->script_kills.rpc;
+    struct rpc *rpc = requests->script_kills.rpc;
     struct buf message = {0};
     put_u64(&message, kill->number);
     put_u8(&message, kill->is_function);
@@ -46,23 +46,23 @@ static void send_to_nodes(struct server *server, struct script_kill *kill)
 }
 
 /* Returns whether all nodes that are still linked have answered. */
-static bool is_answered(const struct server *server, const struct script_kill *kill)
+static bool is_answered(const struct requests *requests, const struct script_kill *kill)
 {
     for (size_t i = 0; i < kill->node_count; i++) {
-        if (rpc_is_linked(server->script_kills.rpc, kill->nodes[i]))
+        if (rpc_is_linked(requests->script_kills.rpc, kill->nodes[i]))
             return false;
     }
     return true;
 }
 
 /* Returns the error for the client, according to the answers so far; NULL: the reply is OK. */
-static const char *find_error(const struct server *server, const struct script_kill *kill)
+static const char *find_error(const struct requests *requests, const struct script_kill *kill)
 {
     switch (kill->result) {
     case EXEC_KILL_DONE:
         return NULL;
     case EXEC_KILL_NONE:
-        return is_answered(server, kill)
+        return is_answered(requests, kill)
                    ? "NOTBUSY No scripts in execution right now."
                    : "TRYAGAIN A node has not answered; the other nodes execute no script";
     case EXEC_KILL_REFUSED:
@@ -87,16 +87,16 @@ static bool free_kill(struct session *session, void *state)
 static bool is_over(struct session *session, void *state)
 {
     const struct script_kill *kill = state;
-    uint64_t deadline_us = session->server->now.boot_us + WAIT_AFTER_KILL_US;
+    uint64_t deadline_us = session->sessions->now.boot_us + WAIT_AFTER_KILL_US;
     if (kill->result == EXEC_KILL_DONE && deadline_us < session->wait.deadline_us)
         session_set_deadline(session, deadline_us);
-    return is_answered(session->server, kill);
+    return is_answered(requests_of(session), kill);
 }
 
 static void resume(struct session *session, void *state)
 {
     struct reply reply = session_begin_reply(session);
-    const char *error = find_error(session->server, state);
+    const char *error = find_error(requests_of(session), state);
     if (error != NULL)
         reply_error(&reply, "%s", error);
     else
@@ -110,20 +110,20 @@ static const struct wait_kind kill_wait = {
 
 void script_kill_execute(struct call *c, bool is_function)
 {
-    struct server *server = c->session->server;
+    struct requests *requests = requests_of(c->session);
     struct script_kill *kill = mem_zero(sizeof(*kill));
-    kill->number = ++server->script_kills.last_number;
+    kill->number = ++requests->script_kills.last_number;
     kill->is_function = is_function;
-    kill->result = kill_on_this_node(server, is_function);
+    kill->result = kill_on_this_node(requests, is_function);
     list_init(&kill->link);
-    send_to_nodes(server, kill);
+    send_to_nodes(requests, kill);
     if (kill->node_count > 0 && !c->in_transaction) {
-        list_push_back(&server->script_kills.waiting, &kill->link);
-        session_wait(c->session, &kill_wait, kill, server->now.boot_us + WAIT_MAX_US);
+        list_push_back(&requests->script_kills.waiting, &kill->link);
+        session_wait(c->session, &kill_wait, kill, requests->sessions->now.boot_us + WAIT_MAX_US);
         return;
     }
     kill->node_count = 0;
-    const char *error = find_error(server, kill);
+    const char *error = find_error(requests, kill);
     if (error != NULL)
         call_error(c, "%s", error);
     else
@@ -131,14 +131,14 @@ void script_kill_execute(struct call *c, bool is_function)
     (void)free_kill(c->session, kill);
 }
 
-static enum rpc_outcome receive_kill(void *server, const struct rpc_message *request,
+static enum rpc_outcome receive_kill(void *context, const struct rpc_message *request,
                                      struct buf *answer)
 {
     struct fields fields = fields_of(request->payload);
     put_u64(answer, read_u64(&fields));
     uint8_t is_function = read_u8(&fields);
     bool is_valid = !fields.is_short && fields.rest.size == 0 && is_function <= 1;
-    put_u8(answer, (uint8_t)(is_valid ? kill_on_this_node(server, is_function) : EXEC_KILL_NONE));
+    put_u8(answer, (uint8_t)(is_valid ? kill_on_this_node(context, is_function) : EXEC_KILL_NONE));
     return is_valid ? RPC_ANSWERED : RPC_MALFORMED;
 }
 
@@ -153,14 +153,14 @@ static void add_answer(struct script_kill *kill, uint64_t node, enum exec_kill r
 
 static void receive_answer(void *ctx, const struct rpc_message *answer)
 {
-    struct server *server = ctx;
+    struct requests *requests = ctx;
     struct fields fields = fields_of(answer->payload);
     uint64_t number = read_u64(&fields);
     uint8_t result = read_u8(&fields);
     if (fields.is_short || fields.rest.size > 0 || result > EXEC_KILL_DONE)
         return;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->script_kills.waiting)
+    LIST_FOR_EACH(at, after, &requests->script_kills.waiting)
     {
         struct script_kill *kill = CONTAINER_OF(at, struct script_kill, link);
         if (kill->number == number)
@@ -168,11 +168,11 @@ static void receive_answer(void *ctx, const struct rpc_message *answer)
     }
 }
 
-void script_kills_init(struct server *server, struct rpc *rpc)
+void script_kills_init(struct requests *requests, struct rpc *rpc)
 {
     static const struct rpc_handler handler = {
         .name = "Scripts", .on_request = receive_kill, .on_answer = receive_answer};
-    server->script_kills.rpc = rpc;
-    list_init(&server->script_kills.waiting);
-    rpc_register(rpc, RPC_KILL, &handler, server);
+    requests->script_kills.rpc = rpc;
+    list_init(&requests->script_kills.waiting);
+    rpc_register(rpc, RPC_KILL, &handler, requests);
 }

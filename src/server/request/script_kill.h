@@ -5,7 +5,9 @@
 
 #include "base/list.h"
 #include "commands/call.h"
-#include "server/server.h"
+#include "rpc/rpc.h"
+
+struct requests;
 
 struct script_kills {
     struct rpc *rpc;
@@ -14,7 +16,7 @@ struct script_kills {
 };
 
 /* Registers RPC_KILL. */
-void script_kills_init(struct server *server, struct rpc *rpc);
+void script_kills_init(struct requests *requests, struct rpc *rpc);
 
 /* Implements both commands. In a transaction, the reply has only the result of this node. */
 void script_kill_execute(struct call *c, bool is_function);

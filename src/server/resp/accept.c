@@ -4,99 +4,219 @@
 
 #include <string.h>
 
-#include "server/state.h"
+#include "server/session/session.h"
+#include "server/access/protected_mode.h"
+
+enum { ACCEPTS_PER_TURN = 128 };
 
 static const char full_text[] = "-ERR max number of clients reached\r\n";
 
 static const char full_reason[] = "the limit maxclients is reached";
 
-static const char protected_text[] =
-    "-DENIED Quoin is running in protected mode because the user 'default' needs no password. In "
-    "this mode it accepts connections from the same machine only. To connect from other machines: "
-    "1) set a password with 'requirepass' or 'ACL SETUSER default' (recommended), or 2) disable "
-    "protected mode with 'CONFIG SET protected-mode no' on the server itself or 'protected-mode "
-    "no' "
-    "in its configuration file, if only trusted machines can reach the server.\r\n";
-
-static const char protected_reason[] =
-    "it comes from another machine, and protected-mode is on without a password";
-
-void admission_report_refused_connection(struct server *server, const char *why)
-{
-    server->stats.rejected_connections++;
-    log_write(server->log, LOG_LEVEL_VERBOSE, "Refused a client connection: %s", why);
-}
-
 /* Sends the error and closes the connection. A failed write is ignored: the text fits into the
  * empty send buffer of a new socket, so the write fails only if the client has already closed the
  * connection. */
-static void refuse_connection(struct server *server, struct conn *conn, const char *text,
+static void refuse_connection(struct acceptor *acceptor, struct conn *conn, const char *text,
                               const char *why)
 {
     size_t put;
     enum conn_err err = conn_write(conn, text, strlen(text), &put);
     (void)err;
     conn_close(conn);
-    admission_report_refused_connection(server, why);
-}
-
-/* If the log has a change of the user "default" that is not applied yet, the decision is made later
- * (admission_apply_protected_mode). Until then, the requests of the connection wait. */
-static bool is_refused_by_protected_mode(const struct server *server, bool is_on_this_machine)
-{
-    const struct account *standard = server->users.standard;
-    return server->config->protected_mode && standard->user.has_no_password &&
-           !standard->has_unapplied_record && !is_on_this_machine;
-}
-
-void admission_apply_protected_mode(struct session *session)
-{
-    if (!is_refused_by_protected_mode(session->server, session->peer.is_on_this_machine))
-        return;
-    admission_report_refused_connection(session->server, protected_reason);
-    output_push(&session->output, bytes_of_string(protected_text), NULL);
-    session_close_after_output(session);
+    sessions_report_refused_connection(acceptor->sessions, why);
 }
 
 /* An unfinished handshake needs a descriptor like a client, so it counts as one. */
-static bool has_too_many_clients(const struct server *server)
+static bool has_too_many_clients(const struct acceptor *acceptor)
 {
-    return server->client_count + server->handshakes.count >= (size_t)server->config->maxclients;
+    return acceptor->sessions->count + acceptor->handshakes.count >=
+           (size_t)acceptor->sessions->config->maxclients;
 }
 
-void admission_accept(struct server *server, int fd)
+static void admit(struct acceptor *acceptor, int fd)
 {
     ASSERT(fd >= 0);
     struct conn conn;
-    conn_init(&conn, fd, SOURCE_CLIENT, (uint32_t)server->config->tcp_keepalive);
-    admission_accept_after_handshake(server, &conn);
+    conn_init(&conn, fd, SOURCE_CLIENT, (uint32_t)acceptor->sessions->config->tcp_keepalive);
+    acceptor_add_connection(acceptor, &conn);
 }
 
-void admission_accept_tls(struct server *server, int fd)
+static void admit_tls(struct acceptor *acceptor, int fd)
 {
     ASSERT(fd >= 0);
-    if (!has_too_many_clients(server)) {
-        handshakes_begin(server, fd);
+    if (!has_too_many_clients(acceptor)) {
+        handshakes_begin(acceptor, fd);
         return;
     }
     struct conn conn;
     conn_init(&conn, fd, SOURCE_HANDSHAKE, 0);
     conn_close(&conn);
-    admission_report_refused_connection(server, full_reason);
+    sessions_report_refused_connection(acceptor->sessions, full_reason);
 }
 
-void admission_accept_after_handshake(struct server *server, struct conn *conn)
+void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn)
 {
-    ASSERT(server->loop != NULL && conn->source.kind == SOURCE_CLIENT);
-    if (has_too_many_clients(server)) {
-        refuse_connection(server, conn, full_text, full_reason);
+    ASSERT(acceptor->loop != NULL && conn->source.kind == SOURCE_CLIENT);
+    if (has_too_many_clients(acceptor)) {
+        refuse_connection(acceptor, conn, full_text, full_reason);
         return;
     }
-    if (is_refused_by_protected_mode(server, conn->is_loopback)) {
-        refuse_connection(server, conn, protected_text, protected_reason);
+    if (protected_mode_refuses(acceptor->sessions, conn->is_loopback)) {
+        refuse_connection(acceptor, conn, protected_mode_error, protected_mode_reason);
         return;
     }
-    if (connection_new(&server->connections, conn) == NULL)
-        admission_report_refused_connection(server,
-                                            "epoll cannot register another file descriptor");
+    if (connection_new(acceptor->connections, conn) == NULL)
+        sessions_report_refused_connection(acceptor->sessions,
+                                           "epoll cannot register another file descriptor");
+}
+
+/* ---- listening ---- */
+
+static void close_listeners(struct acceptor *acceptor, struct listeners *listeners)
+{
+    for (size_t i = 0; i < listeners->count; i++)
+        loop_remove(acceptor->loop, &listeners->all[i].source);
+    listeners_close(listeners);
+}
+
+void acceptor_close(struct acceptor *acceptor)
+{
+    if (!acceptor->is_listening)
+        return;
+    close_listeners(acceptor, &acceptor->listeners);
+    close_listeners(acceptor, &acceptor->tls_listeners);
+    acceptor->is_listening = false;
+}
+
+/* Opens and watches a group of listeners. On failure returns false, and *error has the reason. */
+static bool open_listeners(struct acceptor *acceptor, struct listeners *listeners,
+                           const struct listen_options *options, const char **error)
+{
+    *error = listeners->error;
+    if (!listeners_open(listeners, options))
+        return false;
+    for (size_t i = 0; i < listeners->count; i++) {
+        bool is_watched = loop_add(acceptor->loop, &listeners->all[i].source);
+        /* This cannot fail: the sockets are new, and the configuration limits their number. */
+        ASSERT(is_watched);
+    }
+    return true;
+}
+
+bool acceptor_listen(struct acceptor *acceptor, const char **error)
+{
+    ASSERT(acceptor->loop != NULL && !acceptor->is_listening);
+    const struct config *config = acceptor->sessions->config;
+    struct listen_options options = {
+        .addresses = (const char *const *)config->bind.items,
+        .address_count = config->bind.count,
+        .port = (uint16_t)config->port,
+        .backlog = (int)config->tcp_backlog,
+        .unix_path = config->unixsocket,
+        .unix_mode = (uint32_t)config->unixsocketperm,
+        .kind = SOURCE_LISTENER,
+    };
+    struct listen_options tls_options = options;
+    tls_options.port = (uint16_t)config->tls_port;
+    tls_options.unix_path = NULL;
+    tls_options.kind = SOURCE_TLS_LISTENER;
+    ASSERT(config->tls_port == 0 || acceptor->tls != NULL);
+    if (config->port == 0 && config->tls_port == 0 && config->unixsocket[0] == '\0') {
+        *error = "port, tls-port and unixsocket are not set, so no client could connect";
+        return false;
+    }
+    if (!connections_start_io_threads(acceptor->connections, error) ||
+        !open_listeners(acceptor, &acceptor->listeners, &options, error))
+        return false;
+    acceptor->is_listening =
+        open_listeners(acceptor, &acceptor->tls_listeners, &tls_options, error);
+    if (!acceptor->is_listening)
+        close_listeners(acceptor, &acceptor->listeners);
+    return acceptor->is_listening;
+}
+
+/* Accepts the next connection. Returns false if none is waiting, or if accepting has failed. */
+static bool accept_connection(struct acceptor *acceptor, struct listeners *listeners,
+                              struct listener *listener, int *fd)
+{
+    enum listener_err err = listeners_accept(listeners, listener, fd);
+    if (err == LISTENER_NO_FDS)
+        sessions_report_refused_connection(acceptor->sessions,
+                                           "the process has no free file descriptor; increase the "
+                                           "limit of open files (ulimit -n)");
+    return err == LISTENER_OK;
+}
+
+static void accept_connections(struct acceptor *acceptor, struct listener *listener)
+{
+    int fd;
+    for (int i = 0;
+         i < ACCEPTS_PER_TURN && accept_connection(acceptor, &acceptor->listeners, listener, &fd);
+         i++)
+        admit(acceptor, fd);
+}
+
+static void accept_tls_connections(struct acceptor *acceptor, struct listener *listener)
+{
+    int fd;
+    int limit = handshakes_accept_limit(acceptor);
+    for (int i = 0;
+         i < limit && accept_connection(acceptor, &acceptor->tls_listeners, listener, &fd); i++)
+        admit_tls(acceptor, fd);
+    handshakes_update_listeners(acceptor);
+}
+
+/* Reads from the clients, frees closed clients, and then accepts new connections. In this order,
+ * closed connections do not count for maxclients. The events of listeners are collected first,
+ * because freeing a client also frees its event source, and `events` must not be read after
+ * that. */
+void acceptor_receive(struct acceptor *acceptor, struct net_events events)
+{
+    struct listener *callers[2 * LISTENERS_MAX];
+    size_t caller_count = 0;
+    bool has_reports = false;
+    for (size_t i = 0; i < events.count; i++) {
+        struct net_source *source = events.events[i].source;
+        if (source->kind == SOURCE_CLIENT)
+            connection_handle_event(CONTAINER_OF(source, struct connection, conn.source),
+                                    events.events[i].what);
+        else if (source->kind == SOURCE_HANDSHAKE)
+            handshakes_handle_event(acceptor, source);
+        else if (source->kind == SOURCE_IO_THREADS)
+            has_reports = true;
+        else if (source->kind == SOURCE_LISTENER || source->kind == SOURCE_TLS_LISTENER)
+            callers[caller_count++] = CONTAINER_OF(source, struct listener, source);
+    }
+    if (has_reports)
+        connections_handle_reports(acceptor->connections);
+    handshakes_continue(acceptor);
+    connections_close_marked(acceptor->connections);
+    for (size_t i = 0; i < caller_count; i++) {
+        if (callers[i]->source.kind == SOURCE_TLS_LISTENER)
+            accept_tls_connections(acceptor, callers[i]);
+        else
+            accept_connections(acceptor, callers[i]);
+    }
+    connections_close_marked(acceptor->connections);
+}
+
+void acceptor_init(struct acceptor *acceptor, struct connections *connections,
+                   const struct server_owner *owner)
+{
+    *acceptor = (struct acceptor){.sessions = connections->sessions,
+                                  .connections = connections,
+                                  .loop = connections->loop,
+                                  .owner = owner};
+    listeners_init_empty(&acceptor->listeners);
+    listeners_init_empty(&acceptor->tls_listeners);
+    list_init(&acceptor->handshakes.all);
+    list_init(&acceptor->handshakes.ready_to_begin);
+    list_init(&acceptor->handshakes.ready_to_continue);
+}
+
+void acceptor_fini(struct acceptor *acceptor)
+{
+    acceptor_close(acceptor);
+    handshakes_close_all(acceptor);
+    tls_free(acceptor->tls);
 }

@@ -1,26 +1,42 @@
-/* Accepts new connections, or refuses them because of maxclients or protected mode. */
+/* Listens for clients, and accepts their connections or refuses them because of maxclients or
+ * protected mode. */
 #pragma once
 
-#include "net/conn.h"
+#include "net/listener.h"
+#include "net/tls.h"
+#include "server/resp/connection.h"
+#include "server/resp/handshakes.h"
+#include "server/session/server_owner.h"
 
-struct session;
-struct server;
+struct acceptor {
+    struct sessions *sessions;
+    struct connections *connections;
+    struct loop *loop; /* NULL: there are no sockets */
+    const struct server_owner *owner;
+    struct listeners listeners;     /* for plain connections and the Unix socket */
+    struct listeners tls_listeners; /* for connections with TLS */
+    bool is_listening;
+    struct tls *tls; /* certificates and settings of tls-port; NULL: tls-port was always 0 */
+    struct handshakes handshakes;
+    uint64_t stopping_us; /* the first acceptor_stop_clients, in microseconds since boot; 0: none */
+};
 
-/* Creates a client for an accepted connection, or sends an error and closes the connection. Takes
- * ownership of fd. */
-void admission_accept(struct server *server, int fd);
+/* Borrows both arguments. */
+void acceptor_init(struct acceptor *acceptor, struct connections *connections,
+                   const struct server_owner *owner);
+void acceptor_fini(struct acceptor *acceptor);
 
-/* Begins the TLS handshake of an accepted connection. Takes ownership of fd. At the limit
- * maxclients, closes the connection without an error text, because there is no session yet. */
-void admission_accept_tls(struct server *server, int fd);
+/* Opens the listening sockets of the configuration. On failure returns false, and no socket is
+ * open; *error has the address and the reason, and is valid as long as the acceptor. */
+MUST_USE bool acceptor_listen(struct acceptor *acceptor, const char **error);
+void acceptor_close(struct acceptor *acceptor); /* closes the listening sockets, if any */
 
-/* Like admission_accept, for a connection whose handshake is complete. Copies *conn and takes
- * ownership of its session. REQUIRES: the loop does not watch the connection. */
-void admission_accept_after_handshake(struct server *server, struct conn *conn);
+/* Handles the events of all sockets of clients, and accepts new connections. */
+void acceptor_receive(struct acceptor *acceptor, struct net_events events);
 
-/* Counts and logs a refused connection. */
-void admission_report_refused_connection(struct server *server, const char *why);
+/* Creates a client, or sends an error and closes the connection. Copies *conn, and takes its socket
+ * and its TLS session. REQUIRES: the loop does not watch the connection. */
+void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn);
 
-/* Closes a connection that was accepted while the users were stale, if protected-mode forbids it.
- */
-void admission_apply_protected_mode(struct session *session);
+/* For server_close_connections (stopping.c). The caller then writes the output. */
+bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait);

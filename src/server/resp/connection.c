@@ -5,8 +5,7 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "server/request/lifetime.h"
-#include "server/access/client_line.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 enum {
     WRITE_MAX = 4 * 1024 * 1024, /* maximum bytes that are written to a client per turn */
@@ -48,16 +47,16 @@ static void check_output_limits(struct connection *connection)
 {
     struct session *session = connection->session;
     ASSERT(!session->is_closing_soon);
-    struct server *server = session->server;
+    struct sessions *sessions = session->sessions;
     const struct config_output_limit *limit = session_output_limit(session);
     size_t unsent = unsent_size(connection);
     /* The limit for messages of channels also applies to invalidation messages. Replies are not
      * counted. */
-    uint64_t messages_max = server->config->client_output_buffer_limit[CONFIG_CLIENT_PUBSUB].hard;
+    uint64_t messages_max = sessions->config->client_output_buffer_limit[CONFIG_CLIENT_PUBSUB].hard;
     bool ignores_messages = is_above_limit(session->unread_messages, messages_max);
     if (output_is_truncated(&session->output) || is_above_limit(unsent, limit->hard) ||
         ignores_messages) {
-        server->stats.output_limit_closes++;
+        stats_count(sessions->stats, STAT_OUTPUT_LIMIT_CLOSES, 1);
         session_log_close_reason(session, LOG_LEVEL_WARNING,
                                  "its unsent replies exceed client-output-buffer-limit");
         session_close_soon(session);
@@ -68,7 +67,7 @@ static void check_output_limits(struct connection *connection)
         list_remove(&connection->soft_link);
     if (!is_over || !list_is_empty(&connection->soft_link))
         return;
-    connection->over_soft_us = server->now.boot_us;
+    connection->over_soft_us = sessions->now.boot_us;
     list_push_back(&connection->connections->over_soft, &connection->soft_link);
 }
 
@@ -84,13 +83,13 @@ static void set_list_membership(struct list *link, struct list *list, bool belon
 
 static bool must_stall(const struct connection *connection)
 {
-    return unsent_size(connection) > SERVER_OUTPUT_STALL_BYTES ||
+    return unsent_size(connection) > OUTPUT_STALL_BYTES ||
            connection->session->output.barrier_count >= OUTPUT_BARRIERS_FULL;
 }
 
 static bool may_resume(const struct connection *connection)
 {
-    return unsent_size(connection) <= SERVER_OUTPUT_RESUME_BYTES &&
+    return unsent_size(connection) <= OUTPUT_RESUME_BYTES &&
            connection->session->output.barrier_count <= OUTPUT_BARRIERS_FULL / 2;
 }
 
@@ -141,7 +140,8 @@ static void handle_output_change(struct connection *connection)
     set_list_membership(&session->write_link, &session->front_end->writable, can_write);
     if (connection->link != NULL)
         request_written_report(connection, has_output && !can_write);
-    bool awaits_reply = session->request_state == REQUEST_WAITING || session->forwarded > 0;
+    bool awaits_reply =
+        session->request_state == REQUEST_WAITING || pipeline_of(session)->forwarded.count > 0;
     /* Muted and lost replies have no bytes, but their requests may have to be executed again. */
     bool is_decided = !output_is_gated(&session->output) || NODE_MUTANT(closing_drops_lost_writes);
     if (session->is_closing && !awaits_reply && unsent_size(connection) == 0 && is_decided)
@@ -164,7 +164,7 @@ static bool is_in_blocking_command(const struct connection *connection)
 {
     const struct session *session = connection->session;
     return session->request_state == REQUEST_WAITING &&
-           ((session->request.command->flags & CMD_BLOCKING) != 0 || session_is_blocked(session));
+           ((session->request->command->flags & CMD_BLOCKING) != 0 || session_is_blocked(session));
 }
 
 /* Passes the input on to the I/O thread if the client can execute its next request. */
@@ -172,7 +172,7 @@ static void update_link(struct connection *connection)
 {
     if (connection->is_reading)
         return;
-    uint64_t limit = connection->session->server->config->client_query_buffer_limit;
+    uint64_t limit = connection->session->sessions->config->client_query_buffer_limit;
     size_t used = query_size(connection) - input_size(&connection->input);
     if (accepts_input(connection)) {
         connection->is_reading = true;
@@ -206,11 +206,11 @@ void connection_update_events(struct connection *connection)
 bool connection_close_if_query_too_big(struct connection *connection)
 {
     struct session *session = connection->session;
-    struct server *server = session->server;
-    uint64_t limit = server->config->client_query_buffer_limit;
+    struct sessions *sessions = session->sessions;
+    uint64_t limit = sessions->config->client_query_buffer_limit;
     if (query_size(connection) + input_positions_size(&connection->input) <= limit)
         return false;
-    server->stats.query_limit_closes++;
+    stats_count(sessions->stats, STAT_QUERY_LIMIT_CLOSES, 1);
     session_log_close_reason(session, LOG_LEVEL_WARNING,
                              "its request exceeds client-query-buffer-limit");
     session_close_soon(session);
@@ -235,10 +235,11 @@ static void close_socket(struct connection *connection)
 static bool has_unfinished_requests(const struct connection *connection)
 {
     const struct session *session = connection->session;
-    bool waits_here = session->request_state == REQUEST_WAITING && session->awaited_number == 0;
+    bool waits_here = session->request_state == REQUEST_WAITING &&
+                      pipeline_of(session)->forwarded.awaited_number == 0;
     size_t waiting_size = waits_here ? input_current(&connection->input)->parsed.size : 0;
-    return input_size(&connection->input) > waiting_size || session->forwarded > 0 ||
-           output_is_gated(&session->output);
+    return input_size(&connection->input) > waiting_size ||
+           pipeline_of(session)->forwarded.count > 0 || output_is_gated(&session->output);
 }
 
 static void handle_broken_socket(struct connection *connection)
@@ -290,11 +291,11 @@ static void read_input(struct connection *connection)
         connection_update_events(connection);
         return;
     }
-    struct server *server = connection->session->server;
+    struct sessions *sessions = connection->session->sessions;
     uint32_t awaited = conn_read_event(&connection->conn);
-    struct input_read read = input_read(&connection->input, &connection->conn, &server->pool);
-    server->stats.reads += read.calls;
-    server->stats.bytes_in += read.size;
+    struct input_read read = input_read(&connection->input, &connection->conn, &sessions->pool);
+    stats_count(sessions->stats, STAT_READS, read.calls);
+    stats_count(sessions->stats, STAT_BYTES_IN, read.size);
     if (conn_read_event(&connection->conn) != awaited)
         connection_update_events(connection);
     handle_input(connection, read.size, read.err);
@@ -368,7 +369,7 @@ void connection_write(struct connection *connection)
             break;
         size_t put;
         enum conn_err err = conn_write(&connection->conn, bytes.data, bytes.size, &put);
-        session->server->stats.writes += err == CONN_OK;
+        stats_count(session->sessions->stats, STAT_WRITES, err == CONN_OK);
         if (err == CONN_BROKEN) {
             handle_broken_socket(connection);
             return;
@@ -381,15 +382,15 @@ void connection_write(struct connection *connection)
         output_remove_sent(&session->output, put);
         total += put;
     }
-    session->server->stats.bytes_out += total;
+    stats_count(session->sessions->stats, STAT_BYTES_OUT, total);
     handle_output_change(connection);
 }
 
 void connection_free_idle_buffers(struct connection *connection)
 {
     struct session *session = connection->session;
-    if (!pubsub_is_subscribed(session))
-        pubsub_free_subscriber(session);
+    if (!session_is_subscribed(session))
+        session_free_subscriber(session);
     output_free_if_empty(&session->output);
     if (session->request_state == REQUEST_NONE)
         input_shrink(&connection->input);
@@ -426,7 +427,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
     (void)gates;
     (void)gate_count;
     if (session->transaction != NULL &&
-        query_size(connection) > session->server->config->client_query_buffer_limit)
+        query_size(connection) > session->sessions->config->client_query_buffer_limit)
         session_close_soon(session);
     input_finish_request(&connection->input);
 }
@@ -434,7 +435,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
 static void handle_output(struct session *session)
 {
     struct connection *connection = connection_of(session);
-    if (connection->awaits_answers && session->forwarded == 0) {
+    if (connection->awaits_answers && pipeline_of(session)->forwarded.count == 0) {
         connection->awaits_answers = false;
         session_make_runnable(session);
     }
@@ -519,7 +520,7 @@ struct connection *connection_new(struct connections *connections, struct conn *
     list_init(&connection->age_link);
     list_init(&connection->soft_link);
     connection->session =
-        session_open(connections->server, &connections->front_end, connection, peer);
+        session_open(connections->requests, &connections->front_end, connection, peer);
     session_make_runnable(connection->session);
     return conn == NULL || attach_socket(connection, conn) ? connection : NULL;
 }
@@ -547,9 +548,10 @@ void connection_release(struct connection *connection)
 
 /* ---- all connections ---- */
 
-void connections_init(struct connections *connections, struct server *server, struct loop *loop)
+void connections_init(struct connections *connections, struct requests *requests, struct loop *loop)
 {
-    *connections = (struct connections){.server = server, .loop = loop};
+    *connections =
+        (struct connections){.sessions = requests->sessions, .requests = requests, .loop = loop};
     front_end_init(&connections->front_end, &functions, false);
     list_init(&connections->active);
     list_init(&connections->idle);
@@ -558,7 +560,7 @@ void connections_init(struct connections *connections, struct server *server, st
 
 void connections_fini(struct connections *connections)
 {
-    const struct list *all = &connections->server->clients;
+    const struct list *all = &connections->sessions->all;
     while (!list_is_empty(all)) {
         struct session *session = CONTAINER_OF(all->next, struct session, all_link);
         ASSERT(!connection_of(session)->is_owned); /* server_client_free must be called before */
@@ -589,10 +591,31 @@ void connections_close_marked(struct connections *connections)
 
 void connections_apply_keepalive(struct connections *connections)
 {
-    const struct server *server = connections->server;
-    for (const struct list *at = server->clients.next; at != &server->clients; at = at->next) {
+    const struct sessions *sessions = connections->sessions;
+    for (const struct list *at = sessions->all.next; at != &sessions->all; at = at->next) {
         struct connection *connection = connection_of(CONTAINER_OF(at, struct session, all_link));
         if (connection->has_socket)
-            conn_set_keepalive(&connection->conn, (uint32_t)server->config->tcp_keepalive);
+            conn_set_keepalive(&connection->conn, (uint32_t)sessions->config->tcp_keepalive);
     }
+}
+
+/* The loop is one of the threads, so no other is needed for 1. */
+bool connections_start_io_threads(struct connections *connections, const char **error)
+{
+    int count = (int)connections->sessions->config->io_threads - 1;
+    if (count == 0 || connections->io != NULL)
+        return true;
+    connections->io = io_threads_new(count);
+    if (connections->io != NULL &&
+        loop_add(connections->loop, io_threads_wake_source(connections->io, SOURCE_IO_THREADS)))
+        return true;
+    *error = "io-threads: the process has too few file descriptors (ulimit -n)";
+    return false;
+}
+
+void connections_handle_reports(struct connections *connections)
+{
+    struct io_report report;
+    while (io_threads_next_report(connections->io, &report))
+        connection_handle_report(report.connection, report.events);
 }

@@ -10,7 +10,18 @@
 #include "server/resp/io_threads.h"
 #include "server/session/session.h"
 
+struct requests;
+
 enum { CONNECTION_REQUESTS_PER_TURN = 1024 };
+
+/* net_source.kind of the sockets for clients. */
+enum connection_source_kind {
+    SOURCE_LISTENER = 1,
+    SOURCE_CLIENT = 2,
+    SOURCE_TLS_LISTENER = 3,
+    SOURCE_HANDSHAKE = 4, /* a client whose TLS handshake is not complete */
+    SOURCE_IO_THREADS = 5,
+};
 
 struct connection {
     struct connections *connections;
@@ -44,7 +55,8 @@ struct connection {
  * connections that have none. */
 struct connections {
     struct front_end front_end;
-    struct server *server;
+    struct sessions *sessions;
+    struct requests *requests;
     struct loop *loop;     /* NULL: there are no sockets */
     struct io_threads *io; /* NULL: the loop reads and writes all connections */
     struct list active;    /* recently active connections, ordered by last activity */
@@ -57,7 +69,8 @@ struct connections {
     uint64_t foreign_logged_us;
 };
 
-void connections_init(struct connections *connections, struct server *server, struct loop *loop);
+void connections_init(struct connections *connections, struct requests *requests,
+                      struct loop *loop);
 
 /* Closes and frees all connections. exec must execute nothing afterwards. */
 void connections_fini(struct connections *connections);
@@ -68,6 +81,20 @@ void connections_write(struct connections *connections);
 /* Disconnects the sessions of session_close_soon, and frees them unless they are owned or orphaned.
  * The callers must not use these sessions afterwards. */
 void connections_close_marked(struct connections *connections);
+
+/* Starts the threads of io-threads, unless they run. On failure returns false with the reason. */
+MUST_USE bool connections_start_io_threads(struct connections *connections, const char **error);
+
+/* Handles what the I/O threads have reported. */
+void connections_handle_reports(struct connections *connections);
+
+/* Adds what the I/O threads have read and written to the statistics. */
+void connections_collect_io_counters(struct connections *connections);
+
+/* Every 100 ms, frees the buffers of idle connections, and closes those that have timed out
+ * (maintenance.c). connections_need_maintenance returns whether the loop must wake up for this. */
+void connections_maintain(struct connections *connections);
+bool connections_need_maintenance(const struct connections *connections);
 
 /* Sets the present value of tcp-keepalive on all sockets. O(connections). */
 void connections_apply_keepalive(struct connections *connections);

@@ -14,7 +14,7 @@
 #include "base/list.h"
 #include "net/loop.h"
 
-struct server;
+struct acceptor;
 
 enum {
     HANDSHAKES_MAX = 1024,
@@ -41,24 +41,24 @@ struct handshakes {
 };
 
 /* Returns how many connections to tls-port may be accepted now. */
-int handshakes_accept_limit(const struct server *server);
+int handshakes_accept_limit(const struct acceptor *acceptor);
 
 /* Begins the handshake of a connection. Takes ownership of fd. REQUIRES: the limit is not 0. */
-void handshakes_begin(struct server *server, int fd);
+void handshakes_begin(struct acceptor *acceptor, int fd);
 
 /* To be called after connections were accepted. If the limit is 0, the loop stops watching the
  * listening sockets of tls-port until a handshake has ended. Otherwise it would report the waiting
  * connections without a pause. */
-void handshakes_update_listeners(struct server *server);
+void handshakes_update_listeners(struct acceptor *acceptor);
 
 /* Records an event of the socket of a handshake. */
-void handshakes_handle_event(struct server *server, struct net_source *source);
+void handshakes_handle_event(struct acceptor *acceptor, struct net_source *source);
 
 /* Continues handshakes whose sockets had events. If a handshake is complete, the connection becomes
  * a client. To be called after all events of a turn. */
-void handshakes_continue(struct server *server);
+void handshakes_continue(struct acceptor *acceptor);
 
-/* Closes the handshakes that have taken too long. To be called once per turn, when server->now has
- * its new value. */
-void handshakes_close_overdue(struct server *server);
-void handshakes_close_all(struct server *server);
+/* Closes the handshakes that have taken too long. To be called once per turn, when
+ * acceptor->sessions->now has its new value. */
+void handshakes_close_overdue(struct acceptor *acceptor);
+void handshakes_close_all(struct acceptor *acceptor);

@@ -2,8 +2,14 @@
  * have timed out, and samples the statistics. The lists of clients are ordered by time. So only
  * clients whose time has come are visited, and the cost does not depend on the number of clients.
  */
-#include "server/access/client_line.h"
-#include "server/state.h"
+#include "server/request/requests.h"
+#include "server/resp/connection.h"
+
+enum {
+    MAINTENANCE_EVERY_US = 100 * 1000,
+    IDLE_AFTER_US = 2 * 1000 * 1000, /* an idle client's buffers are freed after this time */
+    VISITS_MAX = 500,                /* connections of each list that are handled at once */
+};
 
 static struct connection *first_connection(struct list *list)
 {
@@ -14,7 +20,7 @@ static struct connection *first_connection(struct list *list)
 static bool waits_for_reply(const struct session *session)
 {
     return session->request_state != REQUEST_NONE || session_unsent_size(session) > 0 ||
-           session->forwarded > 0 || output_is_gated(&session->output);
+           pipeline_of(session)->forwarded.count > 0 || output_is_gated(&session->output);
 }
 
 static void move_to_list(struct list *list, struct connection *connection)
@@ -23,49 +29,52 @@ static void move_to_list(struct list *list, struct connection *connection)
     list_push_back(list, &connection->age_link);
 }
 
-static void free_idle_buffers(struct server *server)
+static void free_idle_buffers(struct connections *connections)
 {
-    for (int i = 0; i < SWEEP_CLIENTS_MAX; i++) {
-        struct connection *connection = first_connection(&server->connections.active);
-        if (connection == NULL || connection->last_active_us + IDLE_AFTER_US > server->now.boot_us)
+    for (int i = 0; i < VISITS_MAX; i++) {
+        struct connection *connection = first_connection(&connections->active);
+        if (connection == NULL ||
+            connection->last_active_us + IDLE_AFTER_US > connections->sessions->now.boot_us)
             return;
         if (waits_for_reply(connection->session)) {
-            connection->last_active_us = server->now.boot_us;
-            move_to_list(&server->connections.active, connection);
+            connection->last_active_us = connections->sessions->now.boot_us;
+            move_to_list(&connections->active, connection);
             continue;
         }
         connection_free_idle_buffers(connection);
-        if (pubsub_is_subscribed(connection->session))
+        if (session_is_subscribed(connection->session))
             list_remove(&connection->age_link); /* `timeout` does not apply to subscribers */
         else
-            move_to_list(&server->connections.idle, connection);
+            move_to_list(&connections->idle, connection);
     }
 }
 
-static void close_timed_out_clients(struct server *server)
+static void close_timed_out_clients(struct connections *connections)
 {
-    uint64_t timeout_us = (uint64_t)server->config->timeout * 1000000;
-    for (int i = 0; i < SWEEP_CLIENTS_MAX && timeout_us > 0; i++) {
-        struct connection *connection = first_connection(&server->connections.idle);
-        if (connection == NULL || connection->last_active_us + timeout_us > server->now.boot_us)
+    uint64_t timeout_us = (uint64_t)connections->sessions->config->timeout * 1000000;
+    for (int i = 0; i < VISITS_MAX && timeout_us > 0; i++) {
+        struct connection *connection = first_connection(&connections->idle);
+        if (connection == NULL ||
+            connection->last_active_us + timeout_us > connections->sessions->now.boot_us)
             return;
-        server->stats.timeout_closes++;
+        stats_count(connections->sessions->stats, STAT_TIMEOUT_CLOSES, 1);
         list_remove(&connection->age_link); /* the next client becomes the first of the list */
         session_close_soon(connection->session);
     }
 }
 
-static void close_clients_over_soft_limit(struct server *server)
+static void close_clients_over_soft_limit(struct connections *connections)
 {
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &server->connections.over_soft)
+    LIST_FOR_EACH(node, after, &connections->over_soft)
     {
         struct connection *connection = CONTAINER_OF(node, struct connection, soft_link);
         struct session *session = connection->session;
         uint64_t limit_us = (uint64_t)session_output_limit(session)->soft_seconds * 1000000;
-        if (session->is_closing_soon || connection->over_soft_us + limit_us > server->now.boot_us)
+        if (session->is_closing_soon ||
+            connection->over_soft_us + limit_us > connections->sessions->now.boot_us)
             continue; /* later clients may have a shorter limit */
-        server->stats.output_limit_closes++;
+        stats_count(connections->sessions->stats, STAT_OUTPUT_LIMIT_CLOSES, 1);
         session_log_close_reason(
             session, LOG_LEVEL_WARNING,
             "its unsent replies exceed the soft client-output-buffer-limit for too "
@@ -74,29 +83,37 @@ static void close_clients_over_soft_limit(struct server *server)
     }
 }
 
-void server_collect_io_counters(struct server *server)
+void connections_collect_io_counters(struct connections *connections)
 {
-    if (server->connections.io == NULL)
+    if (connections->io == NULL)
         return;
-    struct io_counters more = io_threads_collect_counters(server->connections.io);
-    struct stats *stats = &server->stats;
-    stats->reads += more.reads;
-    stats->writes += more.writes;
-    stats->threaded_reads += more.reads;
-    stats->threaded_writes += more.writes;
-    stats->bytes_in += more.bytes_in;
-    stats->bytes_out += more.bytes_out;
+    struct io_counters more = io_threads_collect_counters(connections->io);
+    struct stats *stats = connections->sessions->stats;
+    stats_count(stats, STAT_READS, more.reads);
+    stats_count(stats, STAT_WRITES, more.writes);
+    stats_count(stats, STAT_THREADED_READS, more.reads);
+    stats_count(stats, STAT_THREADED_WRITES, more.writes);
+    stats_count(stats, STAT_BYTES_IN, more.bytes_in);
+    stats_count(stats, STAT_BYTES_OUT, more.bytes_out);
 }
 
-void server_run_maintenance(struct server *server)
+void connections_maintain(struct connections *connections)
 {
-    if (server->now.boot_us < server->connections.next_maintenance_us)
+    if (connections->sessions->now.boot_us < connections->next_maintenance_us)
         return;
-    server->connections.next_maintenance_us = server->now.boot_us + SWEEP_EVERY_US;
-    server_collect_io_counters(server);
-    stats_add_sample(&server->stats, server->now.boot_us);
-    free_idle_buffers(server);
-    buf_pool_trim(&server->pool);
-    close_timed_out_clients(server);
-    close_clients_over_soft_limit(server);
+    connections->next_maintenance_us = connections->sessions->now.boot_us + MAINTENANCE_EVERY_US;
+    connections_collect_io_counters(connections);
+    stats_add_sample(connections->sessions->stats, connections->sessions->now.boot_us);
+    free_idle_buffers(connections);
+    buf_pool_trim(&connections->sessions->pool);
+    close_timed_out_clients(connections);
+    close_clients_over_soft_limit(connections);
+}
+
+bool connections_need_maintenance(const struct connections *connections)
+{
+    bool may_time_out =
+        connections->sessions->config->timeout > 0 && !list_is_empty(&connections->idle);
+    return !list_is_empty(&connections->active) || !list_is_empty(&connections->over_soft) ||
+           may_time_out;
 }

@@ -2,8 +2,7 @@
 
 #include "server/request/run.h"
 #include "server/resp/connection.h"
-#include "server/access/client_line.h"
-#include "server/state.h"
+#include "server/request/requests.h"
 
 enum {
     /* So many requests are parsed before the first of them is executed. With more, the processor's
@@ -24,9 +23,9 @@ static enum input_err parse_input(struct connection *connection)
 {
     const struct session *session = connection->session;
     struct input_rules rules = {.limits = RESP_LIMITS_DEFAULT,
-                                .is_trusted = session->is_authenticated ||
-                                              users_is_login_optional(session->server)};
-    rules.limits.bulk_max = session->server->config->proto_max_bulk_len;
+                                .is_trusted = session->login.is_authenticated ||
+                                              users_is_login_optional(&session->sessions->users)};
+    rules.limits.bulk_max = session->sessions->config->proto_max_bulk_len;
     return input_parse(&connection->input, &rules);
 }
 
@@ -87,12 +86,12 @@ static bool parse_next_request(struct connection *connection)
 static void report_protocol_error(struct connection *connection)
 {
     struct session *session = connection->session;
-    struct server *server = session->server;
-    server->stats.protocol_errors++;
+    struct sessions *sessions = session->sessions;
+    stats_count(sessions->stats, STAT_PROTOCOL_ERRORS, 1);
     session_log_close_reason(session, LOG_LEVEL_VERBOSE, connection->input.parser.error);
     struct reply reply = session_begin_reply(session);
     reply_error(&reply, "ERR %s", connection->input.parser.error);
-    stats_count_error(&server->stats, BYTES_LITERAL("ERR"));
+    stats_count_error(sessions->stats, BYTES_LITERAL("ERR"));
     output_finish_reply(&session->output, NULL, 0);
     session_close_after_output(session);
 }
@@ -121,8 +120,8 @@ static bool has_sent_tls(const struct connection *connection)
 static void close_foreign_client(struct connection *connection, const char *why)
 {
     struct session *session = connection->session;
-    struct server *server = session->server;
-    uint64_t now_us = server->now.boot_us;
+    struct sessions *sessions = session->sessions;
+    uint64_t now_us = sessions->now.boot_us;
     ASSERT(connection->connections->foreign_logged_us <= now_us);
     session_close_soon(session);
     bool is_due = connection->connections->foreign_logged_us == 0 ||
@@ -149,7 +148,7 @@ static void handle_missing_request(struct connection *connection)
 {
     struct session *session = connection->session;
     order_end_pipeline(session);
-    if (session->forwarded > 0) {
+    if (pipeline_of(session)->forwarded.count > 0) {
         connection->awaits_answers = connection->is_input_ended || connection->has_bad_input;
         return;
     }
@@ -196,7 +195,7 @@ static void execute_requests(struct connection *connection)
     struct session *session = connection->session;
     struct buf *bytes = &connection->input.bytes;
     session_note_first_turn(session);
-    connection->last_active_us = session->server->now.boot_us;
+    connection->last_active_us = session->sessions->now.boot_us;
     list_remove(&connection->age_link);
     list_push_back(&connection->connections->active, &connection->age_link);
     int count = 0;
@@ -209,7 +208,7 @@ static void execute_requests(struct connection *connection)
         connection_update_events(connection);
     /* A client with pipelines has a larger buffer, which it keeps until it is idle. */
     if (bytes->size == 0 && bytes->capacity == BUF_POOL_SIZE)
-        buf_pool_release(&session->server->pool, bytes);
+        buf_pool_release(&session->sessions->pool, bytes);
 }
 
 void connections_execute(struct connections *connections)

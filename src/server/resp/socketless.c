@@ -1,10 +1,7 @@
-/* Clients without a socket, for the simulator and for tests (server/server.h). */
-#include "server/state.h"
+#include "server/resp/socketless.h"
 
-struct session *server_client_new(struct server *server)
-{
-    return connection_new(&server->connections, NULL)->session;
-}
+#include "server/resp/connection.h"
+#include "server/request/requests.h"
 
 void server_client_free(struct session *session)
 {
@@ -13,9 +10,7 @@ void server_client_free(struct session *session)
 
 void server_client_disable_forwarding(struct session *session)
 {
-    ASSERT(session->forwarded == 0 && session->awaited_number == 0);
-    session->home = NULL;
-    session->output.keeps_requests = false;
+    forwarding_enable(session, false);
 }
 
 bool server_client_add_input(struct session *session, struct bytes bytes)
@@ -27,7 +22,7 @@ bool server_client_add_input(struct session *session, struct bytes bytes)
         return false;
     input_move_to_front(&connection->input);
     buf_append(&connection->input.bytes, bytes);
-    session->server->stats.bytes_in += bytes.size;
+    stats_count(session->sessions->stats, STAT_BYTES_IN, bytes.size);
     if (!connection_close_if_query_too_big(connection))
         session_make_runnable(session);
     return true;
@@ -50,7 +45,7 @@ size_t server_client_read_output(struct session *session, struct buf *out)
         buf_append(out, bytes);
         output_remove_sent(&session->output, bytes.size);
     }
-    session->server->stats.bytes_out += out->size - before;
+    stats_count(session->sessions->stats, STAT_BYTES_OUT, out->size - before);
     session_handle_output_change(session);
     return out->size - before;
 }

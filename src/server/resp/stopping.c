@@ -3,7 +3,8 @@
  * have begun are answered. Only the client that has sent SHUTDOWN stays connected: as with Redis,
  * the end of its connection shows that the process has ended. */
 #include "forward/home.h"
-#include "server/state.h"
+#include "server/request/requests.h"
+#include "server/resp/accept.h"
 
 /* A leader has this long to report whether a forwarded request is still blocked. */
 enum { UNBLOCK_WAIT_US = 1000000 };
@@ -14,36 +15,37 @@ static enum wait_at_stop wait_at_stop(const struct session *session)
 }
 
 /* Returns whether the waiting request may never be answered. */
-static bool waits_without_end(const struct session *session)
+static bool waits_without_end(const struct acceptor *acceptor, const struct session *session)
 {
-    const struct server *server = session->server;
-    if (session->awaited_number != 0 && server->now.boot_us - server->stopping_us < UNBLOCK_WAIT_US)
+    if (pipeline_of(session)->forwarded.awaited_number != 0 &&
+        acceptor->sessions->now.boot_us - acceptor->stopping_us < UNBLOCK_WAIT_US)
         return false;
-    return session_is_blocked(session) || session->request.result.is_culprit ||
+    return session_is_blocked(session) || session->request->result.is_culprit ||
            wait_at_stop(session) == WAIT_STOP_CLOSES;
 }
 
 /* Returns whether a request that has begun has no reply yet that may be sent. */
-static bool awaits_reply(const struct session *session)
+static bool awaits_reply(const struct acceptor *acceptor, const struct session *session)
 {
-    return (session->request_state == REQUEST_WAITING && !waits_without_end(session)) ||
-           session->forwarded > 0 || output_is_gated(&session->output);
+    return (session->request_state == REQUEST_WAITING && !waits_without_end(acceptor, session)) ||
+           pipeline_of(session)->forwarded.count > 0 || output_is_gated(&session->output);
 }
 
 /* A forwarded BLPOP may have taken an element whose reply is on its way. So the leader decides
- * whether the request is still blocked (server_stop_withholds_reply). */
+ * whether the request is still blocked (forwarding_stop). */
 static void unblock_at_leader(struct session *session)
 {
-    if ((session->awaited_number != 0 && session_is_blocked(session)) ||
+    if ((pipeline_of(session)->forwarded.awaited_number != 0 && session_is_blocked(session)) ||
         output_awaits_repeated_replies(&session->output))
-        home_unblock(session->home, session->id, true);
+        home_unblock(pipeline_of(session)->forwarded.home, session->id, true);
 }
 
 /* Closes the client after the replies that may be sent now. A request that still waits is cancelled
  * at once, so that it takes no element whose reply nobody would receive. */
-static void finish_closing(struct session *session)
+static void finish_closing(const struct acceptor *acceptor, struct session *session)
 {
-    bool has_open_requests = session->request_state == REQUEST_WAITING || awaits_reply(session);
+    bool has_open_requests =
+        session->request_state == REQUEST_WAITING || awaits_reply(acceptor, session);
     if (has_open_requests && output_sendable_bytes(&session->output).size > 0 &&
         connection_of(session)->has_socket)
         connection_write(connection_of(session));
@@ -53,15 +55,16 @@ static void finish_closing(struct session *session)
         session_handle_output_change(session);
 }
 
-bool server_close_connections(struct server *server, bool may_wait)
+bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait)
 {
     bool is_done = true;
-    if (server->stopping_us == 0)
-        server->stopping_us = server->now.boot_us;
-    server_stop_listening(server);
-    handshakes_close_all(server);
+    if (acceptor->stopping_us == 0)
+        acceptor->stopping_us = acceptor->sessions->now.boot_us;
+    forwarding_stop(acceptor->connections->requests);
+    acceptor_close(acceptor);
+    handshakes_close_all(acceptor);
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &server->clients)
+    LIST_FOR_EACH(at, after, &acceptor->sessions->all)
     {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->is_closing_soon || wait_at_stop(session) == WAIT_STOP_KEEPS)
@@ -69,18 +72,10 @@ bool server_close_connections(struct server *server, bool may_wait)
         if (!session->is_closing)
             session_close_after_output(session);
         unblock_at_leader(session);
-        if (may_wait && awaits_reply(session))
+        if (may_wait && awaits_reply(acceptor, session))
             is_done = false;
         else if (!session->is_closing_soon)
-            finish_closing(session);
+            finish_closing(acceptor, session);
     }
-    server_write(server);
     return is_done;
-}
-
-bool server_stop_withholds_reply(const struct session *session, struct bytes reply)
-{
-    struct bytes code = BYTES_LITERAL("-UNBLOCKED ");
-    return session->server->stopping_us != 0 && reply.size > code.size &&
-           memcmp(reply.data, code.data, code.size) == 0;
 }

@@ -1,6 +1,7 @@
 #include "server/resp/tls_settings.h"
 
-#include "server/state.h"
+#include "server/session/session.h"
+#include "server/resp/accept.h"
 
 struct tls_files tls_settings_files(const struct config *config)
 {
@@ -42,25 +43,25 @@ static struct tls_options options_for_clients(const struct config *config)
     };
 }
 
-bool tls_settings_load(struct server *server, struct buf *error)
+bool tls_settings_load(struct acceptor *acceptor, bool with_links, struct buf *error)
 {
     struct tls *tls = NULL;
-    if (server->config->tls_port != 0) {
-        struct tls_options options = options_for_clients(server->config);
+    if (acceptor->sessions->config->tls_port != 0) {
+        struct tls_options options = options_for_clients(acceptor->sessions->config);
         tls = tls_new_for_clients(&options, error);
         if (tls == NULL)
             return false;
     }
-    if (server->certificates_fn != NULL &&
-        !server->certificates_fn(server->certificates_ctx, error)) {
+    if (with_links && acceptor->owner->load_certificates != NULL &&
+        !acceptor->owner->load_certificates(acceptor->owner->context, error)) {
         tls_free(tls);
         return false;
     }
     /* If tls-port is now 0, the old certificates are kept. They are needed again if the new ports
      * cannot be opened. */
     if (tls != NULL) {
-        tls_free(server->tls);
-        server->tls = tls;
+        tls_free(acceptor->tls);
+        acceptor->tls = tls;
     }
     return true;
 }

@@ -4,13 +4,14 @@
 #include "config/config.h"
 #include "net/tls.h"
 
-struct server;
+struct acceptor;
 
 /* Returns the files that the configuration names. Borrows the names from config. */
 struct tls_files tls_settings_files(const struct config *config);
 
 /* Loads all certificates again, also if the names of their files are the same as before. New
- * connections of clients, and new links to other nodes, use the new certificates and settings. On
- * failure returns false with the reason in error, and the old ones remain in use. Files that are
- * not needed, because tls-port is 0 and tls-cluster is no, are not read. Blocks on file I/O. */
-MUST_USE bool tls_settings_load(struct server *server, struct buf *error);
+ * connections of clients, and new links to other nodes if with_links is true, use the new
+ * certificates and settings. On failure returns false with the reason in error, and the old ones
+ * remain in use. Files that are not needed, because tls-port is 0 and tls-cluster is no, are not
+ * read. Blocks on file I/O. */
+MUST_USE bool tls_settings_load(struct acceptor *acceptor, bool with_links, struct buf *error);

@@ -39,6 +39,10 @@ enum {
     /* An empty buffer that is larger than OUTPUT_STEP is kept until the client is idle. If it is
      * even larger than this size, it is freed at once. */
     OUTPUT_KEPT_MAX = 64 * 1024,
+    /* When a client has more unsent output than this, the server stops reading from it and
+     * executing its requests. It continues when at most half of this size is unsent. */
+    OUTPUT_STALL_BYTES = 1024 * 1024,
+    OUTPUT_RESUME_BYTES = OUTPUT_STALL_BYTES / 2,
     /* When a client has this many barriers, which take 256 KiB, the server executes none of its
      * requests until half of the barriers are gone. */
     OUTPUT_BARRIERS_FULL = 8 * 1024,
@@ -89,7 +93,7 @@ struct output {
      */
     bool begins_barrier;
     /* enum output_failure: output_check_gates has found a lost write that cannot be executed again.
-     * The caller resets the field. */
+     */
     uint8_t failed_write;
     uint32_t unsent_repeats;  /* first requests in `kept` that must be executed again */
     struct buf repeated;      /* the new replies of the first barrier, if it has is_repeated */
@@ -165,6 +169,28 @@ void output_delay_pushes(struct output *output);
  * (forwarding_order_behind_writes), and the state of the connection that they report (MULTI,
  * SELECT, HELLO) is still valid. */
 bool output_check_gates(struct output *output, const struct exec *exec);
+
+/* Returns whether output_check_gates has found a lost write that cannot be executed again, since
+ * the last call. */
+static inline enum output_failure output_take_failure(struct output *output)
+{
+    enum output_failure failure = (enum output_failure)output->failed_write;
+    output->failed_write = OUTPUT_NO_FAILURE;
+    return failure;
+}
+
+/* Removes the first kept request, which the caller has sent to be executed again. */
+static inline void output_remove_repeated_request(struct output *output)
+{
+    kept_requests_remove(&output->kept, 1);
+    output->unsent_repeats--;
+}
+
+/* Sets whether the next reply gets a barrier of its own (begins_barrier). */
+static inline void output_separate_next_reply(struct output *output, bool is_separate)
+{
+    output->begins_barrier = is_separate;
+}
 
 /* Adds the reply of a request that was executed again. The replies must have the order of the
  * requests. Returns whether more bytes can be sent than before. */

@@ -2,8 +2,7 @@
 
 #include "base/mem.h"
 #include "forward/message.h"
-#include "server/access/login.h"
-#include "server/state.h"
+#include "base/mutants.h"
 
 void front_end_init(struct front_end *front_end, const struct front_end_functions *functions,
                     bool has_remote_clients)
@@ -14,6 +13,32 @@ void front_end_init(struct front_end *front_end, const struct front_end_function
     list_init(&front_end->writable);
     list_init(&front_end->closing);
     list_init(&front_end->orphans);
+}
+
+void sessions_init(struct sessions *sessions, struct config *config,
+                   const struct command_table *table, struct exec *exec, struct log *log,
+                   struct stats *stats)
+{
+    *sessions = (struct sessions){
+        .config = config, .table = table, .exec = exec, .log = log, .stats = stats};
+    list_init(&sessions->all);
+    list_init(&sessions->gated);
+    waits_init(&sessions->waits);
+    users_init(&sessions->users, sessions);
+}
+
+void sessions_fini(struct sessions *sessions)
+{
+    ASSERT(sessions->count == 0);
+    users_fini(&sessions->users);
+    hash_index_fini(&sessions->by_id);
+    buf_pool_free(&sessions->pool);
+}
+
+void sessions_set_time(struct sessions *sessions, struct turn_time now)
+{
+    ASSERT(now.boot_us >= sessions->now.boot_us);
+    sessions->now = now;
 }
 
 /* ---- start and end ---- */
@@ -30,34 +55,32 @@ static void init_list_links(struct session *session)
     list_init(&session->watches.watches);
 }
 
-struct session *session_new(struct server *server, struct front_end *front_end, void *owner,
-                            struct session_peer peer)
+void session_init(struct session *session, struct sessions *sessions, struct request *request,
+                  struct front_end *front_end, void *owner, struct session_peer peer)
 {
-    struct session *session = mem_zero(sizeof(*session));
-    session->server = server;
+    session->sessions = sessions;
+    session->request = request;
     session->front_end = front_end;
     session->owner = owner;
     session->peer = peer;
-    session->id = ++server->next_client_id;
+    session->id = ++sessions->last_id;
     session->protocol = 2;
-    session->request.session = session;
-    session->output.pool = &server->pool;
+    session->output.pool = &sessions->pool;
     init_list_links(session);
     if (front_end->has_remote_clients) {
         session->written_shards = UINT64_MAX; /* WAIT waits for the writes of all clients */
-        return session;
+        return;
     }
-    list_push_back(&server->clients, &session->all_link);
-    hash_index_add(&server->clients_by_id, &session->by_id, session->id);
-    server->client_count++;
-    server->stats.connections++;
-    return session;
+    list_push_back(&sessions->all, &session->all_link);
+    hash_index_add(&sessions->by_id, &session->by_id, session->id);
+    sessions->count++;
+    stats_count(sessions->stats, STAT_CONNECTIONS, 1);
 }
 
 void session_note_first_turn(struct session *session)
 {
     if (session->created_us == 0)
-        session->created_us = session->server->now.boot_us;
+        session->created_us = session->sessions->now.boot_us;
 }
 
 static void remove_from_work_lists(struct session *session)
@@ -69,7 +92,7 @@ static void remove_from_work_lists(struct session *session)
 
 bool session_detach(struct session *session)
 {
-    struct server *server = session->server;
+    struct sessions *sessions = session->sessions;
     list_remove(&session->closing_link);
     if (session->is_closed)
         return session->request_state == REQUEST_NONE;
@@ -77,8 +100,8 @@ bool session_detach(struct session *session)
     remove_from_work_lists(session);
     list_remove(&session->all_link);
     if (!session->front_end->has_remote_clients) {
-        hash_index_remove(&server->clients_by_id, &session->by_id);
-        server->client_count--;
+        hash_index_remove(&sessions->by_id, &session->by_id);
+        sessions->count--;
     }
     if (!session_cancel_wait(session)) {
         list_push_back(&session->front_end->orphans, &session->all_link);
@@ -107,20 +130,14 @@ void session_close_soon(struct session *session)
     list_push_back(&session->front_end->closing, &session->closing_link);
 }
 
-void session_free(struct session *session)
+void session_fini(struct session *session)
 {
     ASSERT(session->is_closed && session->request_state == REQUEST_NONE);
-    users_set_client_account(session, NULL);
+    session_set_login(session, (struct login){0});
+    session_free_subscriber(session);
     output_free(&session->output);
-    buf_free(&session->gather.elements);
-    buf_free(&session->gather.last);
-    buf_free(&session->request.result.unpublished);
-    buf_free(&session->request.block_state);
-    mem_free(session->forward_address);
-    mem_free(session->name);
-    mem_free(session->lib_name);
-    mem_free(session->lib_version);
-    mem_free(session);
+    for (int label = 0; label < LABEL_COUNT; label++)
+        mem_free(session->labels[label]);
 }
 
 void session_close_after_output(struct session *session)
@@ -153,13 +170,13 @@ const struct config_output_limit *session_output_limit(const struct session *ses
     if (session->front_end->has_remote_clients)
         return &of_remote_client;
     enum config_client_class class =
-        pubsub_is_subscribed(session) ? CONFIG_CLIENT_PUBSUB : CONFIG_CLIENT_NORMAL;
-    return &session->server->config->client_output_buffer_limit[class];
+        session_is_subscribed(session) ? CONFIG_CLIENT_PUBSUB : CONFIG_CLIENT_NORMAL;
+    return &session->sessions->config->client_output_buffer_limit[class];
 }
 
-struct session *session_find(const struct server *server, uint64_t id)
+struct session *session_find(const struct sessions *sessions, uint64_t id)
 {
-    struct hash_node *node = hash_index_find(&server->clients_by_id, id);
+    struct hash_node *node = hash_index_find(&sessions->by_id, id);
     struct session *session = node == NULL ? NULL : CONTAINER_OF(node, struct session, by_id);
     return session == NULL || session->is_closing_soon ? NULL : session;
 }
@@ -178,7 +195,7 @@ void session_handle_output_change(struct session *session)
     if (!output_is_gated(&session->output))
         list_remove(&session->gate_link);
     else if (list_is_empty(&session->gate_link))
-        list_push_back(&session->server->gated, &session->gate_link);
+        list_push_back(&session->sessions->gated, &session->gate_link);
     session->front_end->functions->handle_output(session);
 }
 
@@ -220,9 +237,18 @@ void session_discard_transaction(struct session *session)
 {
     transaction_free(session->transaction);
     session->transaction = NULL;
-    session->watch = 0;
     if (!list_is_empty(&session->watches.watches) || session->watches.is_dirty)
-        exec_unwatch_all(session->server->exec, &session->watches);
+        exec_unwatch_all(session->sessions->exec, &session->watches);
+}
+
+/* Returns the memory of the subscriptions, and of the messages of a running transaction. */
+static size_t message_memory(const struct session *session)
+{
+    size_t size = session->request->result.unpublished.capacity;
+    if (session->subscriber != NULL)
+        size += sizeof(*session->subscriber) +
+                session->subscriber->by_name.count * sizeof(struct subscription);
+    return size;
 }
 
 size_t session_memory(const struct session *session)
@@ -231,17 +257,159 @@ size_t session_memory(const struct session *session)
         session->transaction == NULL
             ? 0
             : sizeof(struct transaction) + transaction_memory(session->transaction);
-    return sizeof(*session) + session_describe_connection(session).memory +
-           session_output_memory(session) + transaction + pubsub_memory(session);
+    return sizeof(*session) + sizeof(*session->request) +
+           session_describe_connection(session).memory + session_output_memory(session) +
+           transaction + message_memory(session);
 }
 
-void session_set_text(char **field, struct bytes text)
+/* ---- requests ---- */
+
+void session_make_reply_push(struct session *session)
 {
-    mem_free(*field);
-    *field = NULL;
-    if (text.size == 0)
+    session->is_reply_push = true;
+}
+
+void session_note_write(struct session *session, uint32_t shard)
+{
+    session->written_shards |= 1ULL << (shard % 64);
+}
+
+void session_end_request(struct session *session, const struct exec_gate *gates, int gate_count)
+{
+    ASSERT(session->request_state == REQUEST_READY && session->wait.kind == NULL);
+    bool is_muted = session_mutes_reply(session);
+    session->is_reply_push = false;
+    if (session->reply_mode == REPLY_SKIP)
+        session->reply_mode = REPLY_ON;
+    if (session->reply_mode == REPLY_SKIP_NEXT)
+        session->reply_mode = REPLY_SKIP;
+    for (int i = 0; i < gate_count; i++) {
+        if (!gates[i].is_read)
+            session_note_write(session, gates[i].shard);
+    }
+    if (is_muted)
+        output_finish_muted_reply(&session->output, gates,
+                                  NODE_MUTANT(muted_writes_are_not_kept) ? 0 : gate_count);
+    else
+        output_finish_reply(&session->output, gates, gate_count);
+    if (output_is_truncated(&session->output))
+        session_handle_output_change(session); /* closes the client, since the reply is truncated */
+    session->request_state = REQUEST_NONE;
+}
+
+void session_set_forwarded(struct session *session, bool is_forwarded)
+{
+    session->output.keeps_requests = is_forwarded;
+}
+
+/* ---- settings ---- */
+
+void session_set_option(struct session *session, enum session_option option, bool is_on)
+{
+    session->options = (uint8_t)(is_on ? session->options | option : session->options & ~option);
+}
+
+void session_set_protocol(struct session *session, uint8_t protocol)
+{
+    ASSERT(protocol == 2 || protocol == 3);
+    session->protocol = protocol;
+}
+
+void session_set_reply_mode(struct session *session, enum reply_mode mode)
+{
+    session->reply_mode = (uint8_t)mode;
+}
+
+void session_set_login(struct session *session, struct login login)
+{
+    if (session->login.account != NULL)
+        session->login.account->clients--;
+    session->login = login;
+    if (login.account != NULL)
+        login.account->clients++;
+}
+
+void session_set_tracking(struct session *session, struct client_tracking *tracking)
+{
+    session->tracking = tracking;
+}
+
+void session_set_label(struct session *session, enum session_label label, struct bytes text)
+{
+    char *copy = text.size == 0 ? NULL : mem_zero(text.size + 1);
+    if (copy != NULL)
+        memcpy(copy, text.data, text.size);
+    mem_free(session->labels[label]);
+    session->labels[label] = copy;
+}
+
+void session_reset_settings(struct session *session)
+{
+    session->protocol = 2;
+    session->database = 0;
+    /* As in Redis, the request after CLIENT REPLY SKIP has no reply, also if it is RESET. */
+    if (session->reply_mode != REPLY_SKIP)
+        session->reply_mode = REPLY_ON;
+    session->options &= SESSION_FOLLOWS_REDIRECTS;
+    session_set_label(session, LABEL_NAME, (struct bytes){0});
+}
+
+void session_spoil_watches(struct session *session)
+{
+    watch_set_mark_dirty(&session->watches);
+}
+
+/* ---- texts ---- */
+
+void session_format_peer_address(const struct session *session,
+                                 char text[static NET_ADDRESS_TEXT_SIZE])
+{
+    memcpy(text, "?:0", sizeof("?:0"));
+    session->front_end->functions->format_address(session, false, text);
+}
+
+void session_format_local_address(const struct session *session,
+                                  char text[static NET_ADDRESS_TEXT_SIZE])
+{
+    memcpy(text, "?:0", sizeof("?:0"));
+    session->front_end->functions->format_address(session, true, text);
+}
+
+void session_log_close_reason(const struct session *session, enum log_level level, const char *why)
+{
+    char peer[NET_ADDRESS_TEXT_SIZE];
+    session_format_peer_address(session, peer);
+    log_write(session->sessions->log, level, "Closed client %llu at %s: %s",
+              (unsigned long long)session->id, peer, why);
+}
+
+/* ---- subscriptions ---- */
+
+struct subscriber *session_find_or_add_subscriber(struct session *session)
+{
+    if (session->subscriber == NULL) {
+        session->subscriber = mem_alloc(sizeof(*session->subscriber));
+        subscriber_init(session->subscriber, session);
+    }
+    return session->subscriber;
+}
+
+void session_free_subscriber(struct session *session)
+{
+    if (session->subscriber == NULL)
         return;
-    *field = mem_alloc(text.size + 1);
-    memcpy(*field, text.data, text.size);
-    (*field)[text.size] = '\0';
+    subscriber_fini(session->subscriber);
+    mem_free(session->subscriber);
+    session->subscriber = NULL;
+}
+
+uint32_t session_subscription_count(const struct session *session, enum topic_kind kind)
+{
+    return session->subscriber == NULL ? 0 : session->subscriber->counts[kind];
+}
+
+void sessions_report_refused_connection(struct sessions *sessions, const char *why)
+{
+    stats_count(sessions->stats, STAT_REJECTED_CONNECTIONS, 1);
+    log_write(sessions->log, LOG_LEVEL_VERBOSE, "Refused a client connection: %s", why);
 }

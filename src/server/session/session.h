@@ -15,20 +15,17 @@
 
 #include "base/hash_index.h"
 #include "base/list.h"
+#include "base/log.h"
+#include "base/turn_time.h"
 #include "pubsub/topics.h"
-#include "server/request/gather.h"
-#include "server/request/lookup.h"
 #include "server/session/front_end.h"
-#include "server/request/order.h"
 #include "server/session/output.h"
 #include "server/session/transaction.h"
+#include "server/session/users.h"
 #include "server/session/wait.h"
+#include "server/stats/stats.h"
 
-struct server;
-struct command_stats;
 struct client_tracking;
-struct account;
-struct home;
 
 enum request_state {
     REQUEST_NONE,
@@ -50,90 +47,194 @@ struct session_peer {
     bool has_tls;
 };
 
+struct login {
+    struct account *account; /* the ACL user; never NULL while the client is connected */
+    bool is_authenticated;
+    bool is_unconfirmed; /* It began while the users were stale (server/access/stale_users.h). */
+};
+
+enum session_option {
+    SESSION_NO_EVICT = 1 << 0,          /* CLIENT NO-EVICT ON */
+    SESSION_READONLY = 1 << 1,          /* READONLY: accepts stale reads from replicas */
+    SESSION_FOLLOWS_REDIRECTS = 1 << 2, /* CLIENT CAPA redirect: understands the error REDIRECT */
+};
+
+/* The texts of CLIENT SETNAME and CLIENT SETINFO. */
+enum session_label { LABEL_NAME, LABEL_LIB_NAME, LABEL_LIB_VERSION, LABEL_COUNT };
+
+/* All sessions of a node, and what each of them needs. */
+struct sessions {
+    struct config *config;
+    const struct command_table *table;
+    struct exec *exec;
+    struct log *log;
+    struct stats *stats;
+    struct turn_time now;
+    struct users users;
+    struct buf_pool pool;
+    struct waits waits;
+    /* The sessions whose clients are connected to this node. */
+    struct list all; /* ordered by id */
+    struct hash_index by_id;
+    size_t count;
+    uint64_t last_id;
+    struct list gated; /* sessions with replies that wait at a gate */
+};
+
 struct session {
-    struct server *server;
+    struct sessions *sessions;
     struct front_end *front_end;
     void *owner; /* the state that the front end has for this session */
     uint64_t id;
     struct session_peer peer;
-    struct list all_link;     /* on server->clients, by id, or on front_end->orphans */
-    struct hash_node by_id;   /* in server->clients_by_id, until the client is disconnected */
+    uint64_t created_us;      /* in microseconds since boot; 0 until the first turn */
+    struct list all_link;     /* on sessions->all or front_end->orphans */
+    struct hash_node by_id;   /* in sessions->by_id, until the client is disconnected */
+    struct list gate_link;    /* on sessions->gated */
     struct list run_link;     /* on front_end->runnable */
     struct list write_link;   /* on front_end->writable */
     struct list closing_link; /* on front_end->closing */
-    struct list gate_link;    /* on server->gated */
-    uint64_t created_us;      /* in microseconds since boot; 0 until the first turn */
-    /* For WAIT: bit N is set if the client has written to a shard whose id modulo 64 is N. */
-    uint64_t written_shards;
-
     bool is_closing;      /* Executes no more requests, and is closed when all output is sent. */
     bool is_closing_soon; /* Is disconnected at the end of the current phase. */
     bool is_closed;       /* disconnected, but not freed yet */
 
+    /* The current request. */
     uint8_t request_state;
-    uint8_t reply_mode;
-    struct request request;
-    struct command_stats *request_stats;
-    bool is_request_shown;         /* MONITOR has shown the request before its end */
-    bool is_reply_push;            /* The reply is sent even after CLIENT REPLY OFF. */
-    struct parsed_request *parsed; /* borrowed from the front end */
-    struct wait wait;
-    struct order order;
-    /* When the request was parsed, in microseconds since boot. */
-    uint64_t arrived_us;
-
-    /* Requests that another node executes (forwarding.h). */
-    struct home *home;       /* NULL: the requests of this client are not forwarded */
-    char *forward_address;   /* the client's address as text; NULL: nothing was forwarded yet */
-    uint32_t forwarded;      /* unanswered requests for which the client does not wait */
-    uint32_t forward_window; /* maximum of `forwarded`; 0: not set yet */
-    uint64_t awaited_number; /* the forwarded request for which the client waits; 0: none */
-    uint32_t forward_shard;  /* the shard of that request */
-    /* A command for the whole database is sent to one shard after the other, up to this id. 0: the
-     * client waits for no such command. */
-    uint32_t gather_end;
-    struct gather gather; /* the replies of these shards */
-    /* exec_lost_leaderships at the time of the last reply with a gate. */
-    uint64_t lost_leaderships;
-    uint64_t watch;       /* The client watches keys at another node under this number; 0: none. */
-    uint32_t watch_shard; /* the shard of these keys */
-    struct command_cache cache;
-
-    /* The session. */
-    uint8_t protocol; /* 2 or 3 */
-    bool is_authenticated;
-    bool is_login_unconfirmed; /* The session began while the users were stale (stale_users.h). */
-    struct account *account;   /* the ACL user; never NULL while the client is connected */
-    bool is_no_evict;
-    bool is_readonly;       /* READONLY: accepts stale reads from replicas */
-    bool follows_redirects; /* CLIENT CAPA redirect: understands the error REDIRECT */
-    int database;
-    char *name; /* NULL: none */
-    char *lib_name;
-    char *lib_version;
-    const struct command *last_command; /* NULL: none yet */
+    bool is_reply_push;                 /* The reply is sent even after CLIENT REPLY OFF. */
+    struct request *request;            /* Only server/request/ changes it. Never NULL. */
+    uint64_t arrived_us;                /* in microseconds since boot */
+    const struct command *last_command; /* NULL: none yet, or an unknown one */
     const struct command *last_container;
-    /* The queue of commands since MULTI; NULL: no transaction is open. */
-    struct transaction *transaction;
+    struct wait wait;
+
+    /* What the client has set. */
+    struct login login;
+    uint8_t protocol;   /* 2 or 3 */
+    uint8_t reply_mode; /* enum reply_mode */
+    uint8_t options;    /* enum session_option */
+    int database;
+    char *labels[LABEL_COUNT];       /* NULL: not set */
+    struct transaction *transaction; /* the commands since MULTI; NULL: no transaction is open */
     struct watch_set watches;
-    struct client_tracking *tracking; /* CLIENT TRACKING; NULL: off */
+    /* For WAIT: bit N is set if the client has written to a shard whose id modulo 64 is N. */
+    uint64_t written_shards;
+
+    /* What the client receives. */
+    struct output output;
+    struct client_tracking *tracking; /* CLIENT TRACKING (server/push/tracking.h); NULL: off */
+    struct subscriber *subscriber;    /* NULL until the first SUBSCRIBE, because it is large */
+    struct list monitor_link;         /* on monitors->all (server/push/monitor.h) */
     /* Total size of the invalidation messages and MONITOR lines since the output was last empty. */
     uint64_t unread_messages;
-    struct list monitor_link; /* server->monitors */
-    /* The subscriptions; NULL until the first SUBSCRIBE, because the struct is large. */
-    struct subscriber *subscriber;
-
-    struct output output;
 };
 
-/* For server/request/lifetime.h, which front ends use. session_detach removes a session from all
- * lists and cancels its request. If it returns false, the session is an orphan until
- * session_complete_orphan. */
-struct session *session_new(struct server *server, struct front_end *front_end, void *owner,
-                            struct session_peer peer);
+/* Borrows all arguments. The command table must be complete. */
+void sessions_init(struct sessions *sessions, struct config *config,
+                   const struct command_table *table, struct exec *exec, struct log *log,
+                   struct stats *stats);
+void sessions_fini(struct sessions *sessions); /* REQUIRES: all sessions are freed */
+
+/* Sets the time of the turn. */
+void sessions_set_time(struct sessions *sessions, struct turn_time now);
+
+/* Counts and logs a connection that gets no session, or loses it before its first request. */
+void sessions_report_refused_connection(struct sessions *sessions, const char *why);
+
+/* For server/request/lifetime.h, which front ends use. session_init expects zeroed memory.
+ * session_detach removes a session from all lists and cancels its request. If it returns false, the
+ * session is an orphan until session_complete_orphan. */
+void session_init(struct session *session, struct sessions *sessions, struct request *request,
+                  struct front_end *front_end, void *owner, struct session_peer peer);
 MUST_USE bool session_detach(struct session *session);
 void session_complete_orphan(struct session *session);
-void session_free(struct session *session);
+void session_fini(struct session *session);
+
+/* ---- requests ---- */
+
+static inline void session_begin_request(struct session *session)
+{
+    ASSERT(session->request_state == REQUEST_NONE);
+    session->request_state = REQUEST_READY;
+    session->arrived_us = session->sessions->now.boot_us;
+}
+
+static inline void session_note_command(struct session *session, const struct command *command,
+                                        const struct command *container)
+{
+    session->last_command = command;
+    session->last_container = container;
+}
+
+/* Returns whether the client has turned the reply of the current request off (CLIENT REPLY). */
+static inline bool session_mutes_reply(const struct session *session)
+{
+    bool is_off = session->reply_mode == REPLY_OFF || session->reply_mode == REPLY_SKIP;
+    return is_off && !session->is_reply_push;
+}
+
+/* Makes sure that the reply of the current request is not muted, as that of SUBSCRIBE. */
+void session_make_reply_push(struct session *session);
+
+/* Ends the request. Its open reply is sent when the gates are open, unless it is muted. */
+void session_end_request(struct session *session, const struct exec_gate *gates, int gate_count);
+
+/* Records for WAIT that another node has written to this shard for the client. */
+void session_note_write(struct session *session, uint32_t shard);
+
+/* Returns whether requests for shards that other nodes lead are sent there, and are executed again
+ * if their log entry is lost. Otherwise the client is redirected. */
+static inline bool session_is_forwarded(const struct session *session)
+{
+    return session->output.keeps_requests;
+}
+void session_set_forwarded(struct session *session, bool is_forwarded);
+
+/* ---- settings ---- */
+
+static inline void session_set_database(struct session *session, int database)
+{
+    session->database = database;
+}
+
+static inline bool session_has_option(const struct session *session, enum session_option option)
+{
+    return (session->options & option) != 0;
+}
+
+void session_set_option(struct session *session, enum session_option option, bool is_on);
+void session_set_protocol(struct session *session, uint8_t protocol);
+void session_set_reply_mode(struct session *session, enum reply_mode mode);
+void session_set_login(struct session *session, struct login login);
+void session_set_tracking(struct session *session, struct client_tracking *tracking);
+
+/* Copies the text. An empty text removes the label. */
+void session_set_label(struct session *session, enum session_label label, struct bytes text);
+
+/* RESET: restores the protocol, the database, the reply mode, the options and the name. */
+void session_reset_settings(struct session *session);
+
+/* Returns the struct with the client's subscriptions, and creates it at the first call.
+ * session_free_subscriber frees it; all subscriptions must have ended before. */
+struct subscriber *session_find_or_add_subscriber(struct session *session);
+void session_free_subscriber(struct session *session);
+uint32_t session_subscription_count(const struct session *session, enum topic_kind kind);
+
+/* With RESP2, a client with subscriptions may send only few commands. */
+static inline bool session_is_subscribed(const struct session *session)
+{
+    return session->subscriber != NULL && session->subscriber->by_name.count > 0;
+}
+
+/* Returns whether MULTI has opened a transaction, and no command of it was refused. */
+static inline bool session_can_run_transaction(const struct session *session)
+{
+    return session->transaction != NULL && !session->transaction->is_aborted;
+}
+
+/* Makes the next EXEC fail, as if a watched key had changed. */
+void session_spoil_watches(struct session *session);
+
+/* ---- state and output ---- */
 
 /* Sets created_us. The time of a turn is read after its connections were accepted. */
 void session_note_first_turn(struct session *session);
@@ -147,7 +248,7 @@ void session_close_soon(struct session *session);
 void session_close_after_output(struct session *session);
 
 /* Returns NULL if there is no such client, or if it is about to be closed. */
-struct session *session_find(const struct server *server, uint64_t id);
+struct session *session_find(const struct sessions *sessions, uint64_t id);
 
 /* Returns whether the client's next request may be executed now. */
 static inline bool session_may_execute_request(const struct session *session)
@@ -193,5 +294,13 @@ const struct config_output_limit *session_output_limit(const struct session *ses
 /* Returns the memory that the client takes, in bytes. */
 size_t session_memory(const struct session *session);
 
-/* Replaces the string by a copy of the text, or by NULL if the text is empty. */
-void session_set_text(char **field, struct bytes text);
+/* session_format_peer_address writes the client's address to `text`, such as "127.0.0.1:50123".
+ * session_format_local_address writes the address of this server to which the client is connected.
+ * Without a socket, both write "?:0". */
+void session_format_peer_address(const struct session *session,
+                                 char text[static NET_ADDRESS_TEXT_SIZE]);
+void session_format_local_address(const struct session *session,
+                                  char text[static NET_ADDRESS_TEXT_SIZE]);
+
+/* Logs why the server closes this client's connection. */
+void session_log_close_reason(const struct session *session, enum log_level level, const char *why);

@@ -6,28 +6,14 @@
 #include "acl/log.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "exec/records/owner.h"
+#include "keyspace/records.h"
 #include "os/text_file.h"
 #include "server/session/session.h"
-#include "server/access/client_line.h"
-#include "server/request/refusal.h"
-#include "server/access/login.h"
-#include "server/state.h"
 
 const char users_deleted[] = "deleted";
 
 #define DEFAULT_NAME  BYTES_LITERAL("default")
 #define DEFAULT_RULES "on nopass ~* &* +@all"
-
-static void add_to_acl_log(struct session *session, struct acl_event *event)
-{
-    struct buf info = {0};
-    client_append_line(session, &info);
-    event->client = buf_bytes(&info);
-    event->now_ms = session->server->now.wall_us / 1000;
-    acl_log_add(session->server->users.log, event, (size_t)session->server->config->acllog_max_len);
-    buf_free(&info);
-}
 
 /* ---- accounts ---- */
 
@@ -78,19 +64,19 @@ static void account_free(struct account *account)
     mem_free(account);
 }
 
-struct account *users_find(const struct server *server, struct bytes name)
+struct account *users_find(const struct users *users, struct bytes name)
 {
     bool is_there;
-    size_t at = find_account_position(&server->users, name, &is_there);
-    struct account *account = is_there ? server->users.accounts[at] : NULL;
+    size_t at = find_account_position(users, name, &is_there);
+    struct account *account = is_there ? users->accounts[at] : NULL;
     return account != NULL && account->exists ? account : NULL;
 }
 
 /* ---- applying the rules of a user ---- */
 
-static bool new_users_have_all_channels(const struct server *server)
+static bool new_users_have_all_channels(const struct users *users)
 {
-    return server->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
+    return users->config->acl_pubsub_default == CONFIG_CHANNELS_ALL;
 }
 
 /* Returns a hash of the permissions of the user, without its passwords. The result is never 0. */
@@ -127,14 +113,14 @@ static void replace_user(struct account *account, struct acl_user *user)
 
 /* Sets the rules of a user. If a record contains a rule that this version does not know, that rule
  * and all later ones are omitted. */
-static void set_user_rules(struct server *server, struct account *account, struct bytes rules)
+static void set_user_rules(struct users *users, struct account *account, struct bytes rules)
 {
     struct acl_user user;
     struct bytes bad;
     enum acl_err err;
-    acl_user_init(&user, server->users.catalogue, false);
-    if (!acl_user_apply_rules(&user, server->users.catalogue, rules, false, &bad, &err)) {
-        log_write(server->log, LOG_LEVEL_WARNING,
+    acl_user_init(&user, users->catalogue, false);
+    if (!acl_user_apply_rules(&user, users->catalogue, rules, false, &bad, &err)) {
+        log_write(users->server_log, LOG_LEVEL_WARNING,
                   "ACL user %.*s: rule '%.*s' and all rules after it are ignored: %s",
                   (int)account->name.size, (const char *)account->name.data, (int)bad.size,
                   (const char *)bad.data, acl_err_text(err));
@@ -142,101 +128,93 @@ static void set_user_rules(struct server *server, struct account *account, struc
     replace_user(account, &user);
 }
 
-static bool has_requirepass(const struct server *server)
+static bool has_requirepass(const struct users *users)
 {
-    return server->config->requirepass[0] != '\0';
+    return users->config->requirepass[0] != '\0';
 }
 
 /* The default user can always log in with requirepass, even if its record has other passwords. */
-static void add_configured_password(struct server *server)
+static void add_configured_password(struct users *users)
 {
-    struct account *account = server->users.standard;
+    struct account *account = users->standard;
     struct buf rule = {0};
-    if (!has_requirepass(server) || !account->exists)
+    if (!has_requirepass(users) || !account->exists)
         return;
     buf_append_u8(&rule, '>');
-    buf_append_string(&rule, server->config->requirepass);
+    buf_append_string(&rule, users->config->requirepass);
     enum acl_err err =
-        acl_user_apply_rule(&account->user, server->users.catalogue, buf_bytes(&rule), false);
+        acl_user_apply_rule(&account->user, users->catalogue, buf_bytes(&rule), false);
     ASSERT(err == ACL_OK);
     buf_free(&rule);
 }
 
-void users_apply_requirepass(struct server *server)
+void users_apply_requirepass(struct users *users)
 {
-    struct buf *known = &server->users.password;
-    struct bytes password = bytes_of_string(server->config->requirepass);
+    struct buf *known = &users->password;
+    struct bytes password = bytes_of_string(users->config->requirepass);
     if (bytes_equal(buf_bytes(known), password))
         return;
     buf_clear(known);
     buf_append(known, password);
-    struct account *account = server->users.standard;
+    struct account *account = users->standard;
     enum acl_err err = acl_user_apply_rule(
-        &account->user, server->users.catalogue,
-        bytes_of_string(has_requirepass(server) ? "resetpass" : "nopass"), false);
+        &account->user, users->catalogue,
+        bytes_of_string(has_requirepass(users) ? "resetpass" : "nopass"), false);
     ASSERT(err == ACL_OK);
-    add_configured_password(server);
+    add_configured_password(users);
 }
 
-bool users_is_standard_user_stored(const struct server *server)
+bool users_is_standard_user_stored(const struct users *users)
 {
     struct bytes data;
-    return records_find(exec_records(server->exec), RECORD_USER, DEFAULT_NAME, &data);
+    return records_find(exec_records(users->exec), RECORD_USER, DEFAULT_NAME, &data);
 }
 
 /* Logs that the record of a user replaces its configuration. Otherwise an operator who edits the
  * configuration would not notice that this has no effect. */
-static void log_override(struct server *server, struct account *account)
+static void log_override(struct users *users, struct account *account)
 {
     if (!account->is_configured || account->is_override_logged)
         return;
     account->is_override_logged = true;
-    log_write(server->log, LOG_LEVEL_NOTICE,
+    log_write(users->server_log, LOG_LEVEL_NOTICE,
               "ACL user %.*s: the rules and passwords of ACL SETUSER replace those of the "
               "configuration (user, aclfile, requirepass), also after a restart",
               (int)account->name.size, (const char *)account->name.data);
 }
 
-static void apply_user_record(void *context, const struct record *record)
+void users_apply_record(struct users *users, const struct record *record)
 {
-    struct server *server = context;
-    struct users *users = &server->users;
     struct account *account = find_or_add_account(users, buf_bytes(&record->name));
     struct bytes data = buf_bytes(&record->data);
     account->is_overridden = record->exists && !bytes_equal(data, buf_bytes(&account->configured));
     if (account->is_overridden)
-        log_override(server, account);
+        log_override(users, account);
     if (record->exists && !bytes_equal(data, bytes_of_string(users_deleted)))
-        set_user_rules(server, account, data);
+        set_user_rules(users, account, data);
     else if (!record->exists && account->is_configured)
-        set_user_rules(server, account, buf_bytes(&account->configured));
+        set_user_rules(users, account, buf_bytes(&account->configured));
     else
         replace_user(account, NULL);
     if (!record->exists && account == users->standard)
-        add_configured_password(server);
+        add_configured_password(users);
     /* This node has not seen all states of the user, for instance because it has received a
      * snapshot. So the user may have been deleted and created again with another password. */
     if (record->change_count > 1 && account->change.has_lost_password && account != users->standard)
         account->change.is_deleted = true;
 }
 
-static void finish_user_records(void *server)
-{
-    sessions_apply_user_changes(server);
-}
-
 /* ---- users of the configuration ---- */
 
-static bool add_configured_user(struct server *server, struct bytes name, struct bytes rules,
+static bool add_configured_user(struct users *users, struct bytes name, struct bytes rules,
                                 struct buf *error)
 {
-    struct users *users = &server->users;
     struct acl_user user;
     struct bytes bad;
     enum acl_err err;
-    acl_user_init(&user, users->catalogue, new_users_have_all_channels(server));
+    acl_user_init(&user, users->catalogue, new_users_have_all_channels(users));
     bool is_good = acl_user_apply_rules(&user, users->catalogue, rules,
-                                        new_users_have_all_channels(server), &bad, &err);
+                                        new_users_have_all_channels(users), &bad, &err);
     if (!is_good) {
         buf_printf(error, "user %.*s: '%.*s': %s", (int)name.size, (const char *)name.data,
                    (int)bad.size, (const char *)bad.data, acl_err_text(err));
@@ -253,17 +231,17 @@ static bool add_configured_user(struct server *server, struct bytes name, struct
 }
 
 /* Parses a `user` line, such as "alice on +@all". */
-static bool add_user_from_line(struct server *server, struct bytes line, struct buf *error)
+static bool add_user_from_line(struct users *users, struct bytes line, struct buf *error)
 {
     const uint8_t *blank = line.size == 0 ? NULL : memchr(line.data, ' ', line.size);
     size_t size = blank == NULL ? line.size : (size_t)(blank - line.data);
-    return add_configured_user(server, bytes_of(line.data, size),
+    return add_configured_user(users, bytes_of(line.data, size),
                                bytes_of(line.data + size, line.size - size), error);
 }
 
-static bool load_acl_file(struct server *server, struct buf *error)
+static bool load_acl_file(struct users *users, struct buf *error)
 {
-    const char *path = server->config->aclfile;
+    const char *path = users->config->aclfile;
     struct buf text = {0}, why = {0};
     bool is_good = text_file_read(path, &text);
     if (!is_good)
@@ -271,7 +249,7 @@ static bool load_acl_file(struct server *server, struct buf *error)
     struct bytes rest = buf_bytes(&text), line;
     int number = 0;
     while (is_good && acl_next_line(&rest, &line, &number)) {
-        is_good = add_user_from_line(server, line, &why);
+        is_good = add_user_from_line(users, line, &why);
         if (!is_good)
             buf_printf(error, "%s:%d: %.*s", path, number, (int)why.size, (const char *)why.data);
     }
@@ -280,10 +258,9 @@ static bool load_acl_file(struct server *server, struct buf *error)
     return is_good;
 }
 
-bool users_create_configured(struct server *server, struct buf *error)
+bool users_create_configured(struct users *users, struct buf *error)
 {
-    ASSERT(server->client_count == 0);
-    const struct config *config = server->config;
+    const struct config *config = users->config;
     bool has_file = config->aclfile[0] != '\0';
     if (has_file && config->users.count > 0) {
         buf_append_string(error,
@@ -291,93 +268,59 @@ bool users_create_configured(struct server *server, struct buf *error)
         return false;
     }
     for (size_t i = 0; i < config->users.count; i++) {
-        if (!add_user_from_line(server, bytes_of_string(config->users.items[i]), error))
+        if (!add_user_from_line(users, bytes_of_string(config->users.items[i]), error))
             return false;
     }
-    if (has_file && !load_acl_file(server, error))
+    if (has_file && !load_acl_file(users, error))
         return false;
-    add_configured_password(server);
+    add_configured_password(users);
     return true;
 }
 
 /* ---- start and end of the server ---- */
 
-void users_init(struct server *server)
+void users_init(struct users *users, const struct sessions *sessions)
 {
-    struct users *users = &server->users;
+    users->config = sessions->config;
+    users->table = sessions->table;
+    users->exec = sessions->exec;
+    users->server_log = sessions->log;
     struct buf error = {0};
-    users->catalogue = acl_catalogue_new(command_table_before_renames(server->table));
+    users->catalogue = acl_catalogue_new(command_table_before_renames(users->table));
     users->log = acl_log_new();
-    bool is_good =
-        add_configured_user(server, DEFAULT_NAME, bytes_of_string(DEFAULT_RULES), &error);
+    bool is_good = add_configured_user(users, DEFAULT_NAME, bytes_of_string(DEFAULT_RULES), &error);
     ASSERT(is_good);
-    users->standard = users_find(server, DEFAULT_NAME);
-    record_owner_set_handler(
-        exec_record_owner(server->exec), RECORD_USER,
-        (struct record_handler){apply_user_record, finish_user_records, server});
+    users->standard = users_find(users, DEFAULT_NAME);
 }
 
-void users_fini(struct server *server)
+void users_fini(struct users *users)
 {
-    struct users *users = &server->users;
     for (size_t i = 0; i < users->count; i++)
         account_free(users->accounts[i]);
     mem_free(users->accounts);
     buf_free(&users->password);
-    buf_free(&users->denial_text);
     acl_log_free(users->log);
     acl_catalogue_free(users->catalogue);
 }
 
 /* ---- login and permission checks ---- */
 
-void users_set_client_account(struct session *session, struct account *account)
+bool users_is_login_optional(const struct users *users)
 {
-    if (session->account != NULL) {
-        ASSERT(session->account->clients > 0);
-        session->account->clients--;
-    }
-    session->account = account;
-    if (account != NULL)
-        account->clients++;
-}
-
-bool users_is_login_optional(const struct server *server)
-{
-    const struct account *standard = server->users.standard;
+    const struct account *standard = users->standard;
     return standard->user.is_on && standard->user.has_no_password;
-}
-
-struct account *users_authenticate(struct session *session, struct bytes name,
-                                   struct bytes password)
-{
-    struct server *server = session->server;
-    struct account *account = users_find(server, name);
-    /* The check of an unknown user takes as long as that of an existing one, so attackers cannot
-     * find out which users exist. */
-    const struct acl_user *user = account != NULL ? &account->user : &server->users.standard->user;
-    bool is_right = acl_user_has_password(user, password);
-    if (account != NULL && is_right && user->is_on)
-        return account;
-    server->stats.wrong_passwords++;
-    struct acl_event event = {.denial = ACL_DENIED_AUTH,
-                              .context = "toplevel",
-                              .object = session->request.argv[0],
-                              .user = name};
-    add_to_acl_log(session, &event);
-    return NULL;
 }
 
 enum acl_denial users_check_permission(const struct session *session,
                                        const struct acl_request *request, int *position)
 {
-    const struct account *account = session->account;
+    const struct account *account = session->login.account;
     *position = 0;
     if (account == NULL || account->is_unrestricted)
         return ACL_PERMITTED;
     if (!account->exists)
         return ACL_DENIED_COMMAND;
-    return acl_user_check_request(&account->user, session->server->users.catalogue, request,
+    return acl_user_check_request(&account->user, session->sessions->users.catalogue, request,
                                   position);
 }
 
@@ -388,40 +331,18 @@ enum acl_denial users_check_queued_command(const struct session *session,
     *request = (struct acl_request){queued->command, NULL, queued->argv, queued->argc};
     enum acl_denial denial = users_check_permission(session, request, position);
     if (denial != ACL_PERMITTED) /* Only the texts need the container. */
-        (void)command_table_resolve(session->server->table, queued->argv, queued->argc,
+        (void)command_table_resolve(session->sessions->table, queued->argv, queued->argc,
                                     &request->container);
     return denial;
 }
 
 bool users_may_read_key(const struct session *session, struct bytes key)
 {
-    const struct account *account = session->account;
+    const struct account *account = session->login.account;
     if (!account->exists ||
-        !(session->is_authenticated || users_is_login_optional(session->server)))
+        !(session->login.is_authenticated || users_is_login_optional(&session->sessions->users)))
         return false;
     return account->is_unrestricted || acl_user_permits_reading(&account->user, key);
-}
-
-void users_log_denial(struct session *session, const struct acl_request *request,
-                      enum acl_denial denial, int position, const char *context)
-{
-    struct users *users = &session->server->users;
-    struct buf name = {0};
-    ASSERT(denial != ACL_PERMITTED && denial != ACL_DENIED_AUTH);
-    if (denial == ACL_DENIED_SORT_BY || denial == ACL_DENIED_SORT_GET)
-        return; /* Redis does not log these denials either. */
-    refusal_append_command_name(request->command, request->container, &name);
-    struct acl_event event = {
-        .denial = denial,
-        .context = context,
-        .object = denial == ACL_DENIED_COMMAND ? buf_bytes(&name) : request->argv[position],
-        .user = buf_bytes(&session->account->name),
-    };
-    users->denied_commands += denial == ACL_DENIED_COMMAND;
-    users->denied_keys += denial == ACL_DENIED_KEY;
-    users->denied_channels += denial == ACL_DENIED_CHANNEL;
-    add_to_acl_log(session, &event);
-    buf_free(&name);
 }
 
 void users_append_denial_text(struct bytes user, const struct acl_request *request,
@@ -438,7 +359,7 @@ void users_append_denial_text(struct bytes user, const struct acl_request *reque
     if (denial == ACL_DENIED_COMMAND) {
         buf_printf(out, "User %.*s has no permissions to run the '", (int)user.size,
                    (const char *)user.data);
-        refusal_append_command_name(request->command, request->container, out);
+        command_append_name(request->command, request->container, out);
         buf_append_string(out, "' command");
     } else if (is_verbose) {
         struct bytes object = request->argv[position];
@@ -451,13 +372,13 @@ void users_append_denial_text(struct bytes user, const struct acl_request *reque
 
 /* ---- functions for ACL SETUSER ---- */
 
-bool users_append_newest_rules(const struct server *server, struct bytes name, struct buf *out)
+bool users_append_newest_rules(const struct users *users, struct bytes name, struct buf *out)
 {
     struct bytes data;
     bool is_there;
-    size_t at = find_account_position(&server->users, name, &is_there);
-    const struct account *account = is_there ? server->users.accounts[at] : NULL;
-    bool has_record = records_find(exec_records(server->exec), RECORD_USER, name, &data);
+    size_t at = find_account_position(users, name, &is_there);
+    const struct account *account = is_there ? users->accounts[at] : NULL;
+    bool has_record = records_find(exec_records(users->exec), RECORD_USER, name, &data);
     if (has_record && bytes_equal(data, bytes_of_string(users_deleted)))
         return false;
     if (has_record)
@@ -470,9 +391,38 @@ bool users_append_newest_rules(const struct server *server, struct bytes name, s
     return true;
 }
 
-bool users_is_configured(const struct server *server, struct bytes name)
+bool users_is_configured(const struct users *users, struct bytes name)
 {
     bool is_there;
-    size_t at = find_account_position(&server->users, name, &is_there);
-    return is_there && server->users.accounts[at]->is_configured;
+    size_t at = find_account_position(users, name, &is_there);
+    return is_there && users->accounts[at]->is_configured;
+}
+
+/* ---- changes, denials and clients ---- */
+
+void users_forget_changes(struct users *users)
+{
+    for (size_t i = 0; i < users->count; i++)
+        users->accounts[i]->change = (struct account_change){0};
+}
+
+void users_doubt_account(struct users *users, struct bytes name)
+{
+    struct account *account = users_find(users, name);
+    if (account != NULL)
+        account->has_unapplied_record = true;
+}
+
+void users_end_doubts(struct users *users)
+{
+    for (size_t i = 0; i < users->count; i++)
+        users->accounts[i]->has_unapplied_record = false;
+}
+
+void users_log_event(struct users *users, const struct acl_event *event)
+{
+    users->denied_commands += event->denial == ACL_DENIED_COMMAND;
+    users->denied_keys += event->denial == ACL_DENIED_KEY;
+    users->denied_channels += event->denial == ACL_DENIED_CHANNEL;
+    acl_log_add(users->log, event, (size_t)users->config->acllog_max_len);
 }

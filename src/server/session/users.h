@@ -6,13 +6,18 @@
 #pragma once
 
 #include "acl/user.h"
-#include "server/server.h"
+#include "base/log.h"
+#include "config/config.h"
+#include "exec/exec.h"
 
+struct acl_event;
 struct acl_log;
+struct record;
+struct sessions;
 struct session;
 struct call;
 
-/* How a user has changed since the last sessions_apply_user_changes. */
+/* How a user has changed since the last users_forget_changes. */
 struct account_change {
     bool is_changed;
     bool is_deleted;        /* The user was deleted, but may have been created again. */
@@ -39,48 +44,42 @@ struct account {
 };
 
 struct users {
+    const struct config *config;
+    const struct command_table *table;
+    struct exec *exec;
+    struct log *server_log;
     struct acl_catalogue *catalogue;
     struct account **accounts; /* sorted by name */
     size_t count;
     struct account *standard; /* the user "default", which new connections have */
     struct acl_log *log;
-    struct buf password;    /* the value of requirepass that was applied last */
-    struct buf denial_text; /* the text of the last denial that was passed to exec */
+    struct buf password; /* the value of requirepass that was applied last */
     uint64_t denied_commands, denied_keys, denied_channels;
 };
 
 /* Creates the default user, and sets the handler for the records of users. A changed record closes
  * the connections that have lost a permission which they use (login.h). The command table must
  * already be complete. */
-void users_init(struct server *server);
-void users_fini(struct server *server);
+void users_init(struct users *users, const struct sessions *sessions);
+void users_fini(struct users *users);
 
 /* Creates the users that the configuration defines. On an invalid line returns false, and *error
  * has the line and the reason. Called at the start. */
-MUST_USE bool users_create_configured(struct server *server, struct buf *error);
+MUST_USE bool users_create_configured(struct users *users, struct buf *error);
 
 /* Returns whether ACL SETUSER has stored the user "default" in a record, which replaces the user of
  * the configuration. */
-bool users_is_standard_user_stored(const struct server *server);
+bool users_is_standard_user_stored(const struct users *users);
 
 /* Must be called after each change of the configuration. If requirepass has changed, it becomes the
  * only password of the default user on this node, until the next ACL SETUSER default. */
-void users_apply_requirepass(struct server *server);
+void users_apply_requirepass(struct users *users);
 
 /* Returns the user with this name, or NULL if the user does not exist. */
-struct account *users_find(const struct server *server, struct bytes name);
-
-/* Checks a name and a password. Returns the user, or NULL if the login is refused, which is counted
- * and logged. */
-struct account *users_authenticate(struct session *session, struct bytes name,
-                                   struct bytes password);
-
-/* Sets the user of the client, and updates the number of clients per user. account NULL: the client
- * has no user any more. */
-void users_set_client_account(struct session *session, struct account *account);
+struct account *users_find(const struct users *users, struct bytes name);
 
 /* Returns whether new connections can send commands without a password. */
-bool users_is_login_optional(const struct server *server);
+bool users_is_login_optional(const struct users *users);
 
 /* Returns ACL_PERMITTED if the client's user may run the request, otherwise what is denied. For a
  * key or a channel, *position is then the position of the denied argument. */
@@ -96,10 +95,6 @@ enum acl_denial users_check_queued_command(const struct session *session,
 /* Returns whether the client is logged in as a user that may read the key. O(patterns). */
 bool users_may_read_key(const struct session *session, struct bytes key);
 
-/* users_log_denial adds the denial to ACL LOG; context is "toplevel", "multi" or "lua".
- * users_append_denial_text appends the error text of Redis. */
-void users_log_denial(struct session *session, const struct acl_request *request,
-                      enum acl_denial denial, int position, const char *context);
 void users_append_denial_text(struct bytes user, const struct acl_request *request,
                               enum acl_denial denial, int position, bool is_verbose,
                               struct buf *out);
@@ -107,11 +102,23 @@ void users_append_denial_text(struct bytes user, const struct acl_request *reque
 /* Appends the newest rules of the user, to which ACL SETUSER adds its own rules. They come from the
  * newest log entry about the user or, if there is none, from the configuration. Returns false if
  * the user does not exist. */
-bool users_append_newest_rules(const struct server *server, struct bytes name, struct buf *out);
+bool users_append_newest_rules(const struct users *users, struct bytes name, struct buf *out);
 
 /* Returns whether the configuration defines the user. Then the user can only be deleted by a record
  * with the text users_deleted. */
-bool users_is_configured(const struct server *server, struct bytes name);
+bool users_is_configured(const struct users *users, struct bytes name);
 
 /* The text of a record that deletes a user of the configuration. */
 extern const char users_deleted[];
+
+/* users_apply_record applies a changed record of a user, and notes the change in its account until
+ * users_forget_changes. */
+void users_apply_record(struct users *users, const struct record *record);
+void users_forget_changes(struct users *users);
+
+/* Set has_unapplied_record of a user, if it exists, and reset it for all users. */
+void users_doubt_account(struct users *users, struct bytes name);
+void users_end_doubts(struct users *users);
+
+/* Counts a denial, and adds it to ACL LOG. */
+void users_log_event(struct users *users, const struct acl_event *event);

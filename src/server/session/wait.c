@@ -1,6 +1,6 @@
 #include "server/session/wait.h"
 
-#include "server/state.h"
+#include "server/session/session.h"
 
 void waits_init(struct waits *waits)
 {
@@ -17,7 +17,7 @@ static void note_deadline(struct waits *waits, uint64_t deadline_us)
 static void add_wait(struct session *session, const struct wait_kind *kind, void *state,
                      uint64_t deadline_us)
 {
-    struct waits *waits = &session->server->waits;
+    struct waits *waits = &session->sessions->waits;
     ASSERT(session->request_state == REQUEST_READY && session->wait.kind == NULL);
     ASSERT(!session->is_closed);
     session->wait.kind = kind;
@@ -56,7 +56,7 @@ void session_set_deadline(struct session *session, uint64_t deadline_us)
 {
     ASSERT(!list_is_empty(&session->wait.link));
     session->wait.deadline_us = deadline_us;
-    note_deadline(&session->server->waits, deadline_us);
+    note_deadline(&session->sessions->waits, deadline_us);
 }
 
 void session_end_wait(struct session *session)

@@ -134,8 +134,8 @@ void stats_add_sample(struct stats *stats, uint64_t boot_us)
     ASSERT(boot_us >= stats->sampled.us);
     struct stats_sample now = {.us = boot_us,
                                .commands = stats->commands,
-                               .bytes_in = stats->bytes_in,
-                               .bytes_out = stats->bytes_out,
+                               .bytes_in = stats->counters[STAT_BYTES_IN],
+                               .bytes_out = stats->counters[STAT_BYTES_OUT],
                                .turns = stats->turns,
                                .turns_us = stats->turns_us};
     const struct stats_sample *then = &stats->sampled;
@@ -169,4 +169,14 @@ struct stats_rates stats_rates(const struct stats *stats)
                                 .kilobytes_out = (double)sum.bytes_out / 1024 / seconds,
                                 .turns = (uint64_t)((double)sum.turns / seconds),
                                 .turn_us = sum.turns == 0 ? 0 : sum.turns_us / sum.turns};
+}
+
+void stats_record_turn(struct stats *stats, uint64_t duration_us, uint64_t cpu_us)
+{
+    stats->turns++;
+    stats->turns_us += duration_us;
+    if (duration_us > stats->turn_us_max)
+        stats->turn_us_max = duration_us;
+    if (cpu_us > stats->turn_cpu_us_max)
+        stats->turn_cpu_us_max = cpu_us;
 }

@@ -38,21 +38,29 @@ struct stats_sample {
     uint64_t turns, turns_us;
 };
 
+/* Each counter has a row in stats_metrics.c, which describes it. */
+enum stats_counter {
+    STAT_CONNECTIONS,
+    STAT_REJECTED_CONNECTIONS,
+    STAT_REQUEST_US,
+    STAT_READS,
+    STAT_WRITES,
+    STAT_THREADED_READS,
+    STAT_THREADED_WRITES,
+    STAT_BYTES_IN,
+    STAT_BYTES_OUT,
+    STAT_PROTOCOL_ERRORS,
+    STAT_WRONG_PASSWORDS,
+    STAT_OUTPUT_LIMIT_CLOSES,
+    STAT_QUERY_LIMIT_CLOSES,
+    STAT_TIMEOUT_CLOSES,
+    STAT_COUNT,
+};
+
 struct stats {
-    uint64_t connections;
-    uint64_t rejected_connections;
+    uint64_t counters[STAT_COUNT];
     uint64_t commands;
-    uint64_t commands_us;   /* time that requests have taken in the loop thread, in microseconds */
-    uint64_t reads, writes; /* successful system calls that read or write sockets */
-    uint64_t threaded_reads, threaded_writes; /* the part of them that I/O threads made */
-    uint64_t bytes_in;
-    uint64_t bytes_out;
     uint64_t error_replies;
-    uint64_t protocol_errors;
-    uint64_t wrong_passwords;
-    uint64_t output_limit_closes; /* clients closed because of client-output-buffer-limit */
-    uint64_t query_limit_closes;
-    uint64_t timeout_closes;
     /* Number, total duration and longest duration of turns, without sleep. */
     uint64_t turns, turns_us, turn_us_max;
     uint64_t turn_cpu_us_max; /* largest processor time of a turn */
@@ -73,6 +81,33 @@ struct stats {
 void stats_init(struct stats *stats);
 void stats_fini(struct stats *stats);
 void stats_reset(struct stats *stats); /* pointers to command_stats remain valid */
+
+static inline void stats_count(struct stats *stats, enum stats_counter counter, uint64_t amount)
+{
+    stats->counters[counter] += amount;
+}
+
+/* Counts executions of a command that have taken busy_us together. */
+static inline void stats_count_calls(struct stats *stats, struct command_stats *entry,
+                                     uint64_t count, uint64_t busy_us)
+{
+    stats->commands += count;
+    entry->calls += count;
+    entry->usec += busy_us;
+}
+
+static inline void stats_count_rejections(struct command_stats *entry, uint64_t count)
+{
+    entry->rejected += count;
+}
+
+static inline void stats_count_failures(struct command_stats *entry, uint64_t count)
+{
+    entry->failed += count;
+}
+
+/* Records the duration of a turn without its sleep, and its processor time. */
+void stats_record_turn(struct stats *stats, uint64_t duration_us, uint64_t cpu_us);
 
 /* Returns the statistics of a command; creates them if needed. O(1). */
 struct command_stats *stats_find_or_add_command(struct stats *stats, const struct command *command,

@@ -4,6 +4,7 @@
 #include "base/mutants.h"
 #include "base/number.h"
 #include "cluster.h"
+#include "server_view.h"
 #include "forward/home_internal.h"
 #include "node/internal.h"
 #include "op.h"
@@ -79,14 +80,15 @@ static void connect_clients(struct cluster *cluster, struct listener *listener, 
 static bool is_blocked(const struct node *node, const struct session *client)
 {
     struct forward_received request;
-    if (client->awaited_number != 0) {
-        const struct home_request *open = home_find_request(node->home, client->awaited_number);
+    if (server_view_awaited_number(client) != 0) {
+        const struct home_request *open =
+            home_find_request(node->home, server_view_awaited_number(client));
         return open != NULL && !open->has_result &&
                forward_request_decode(buf_bytes(&open->bytes), &request) &&
                request.block_state.size > 0;
     }
-    const struct exec_gate *gate = &client->request.wait.block.state_gate;
-    return client->request_state == REQUEST_WAITING && exec_is_blocked(&client->request) &&
+    const struct exec_gate *gate = &client->request->wait.block.state_gate;
+    return client->request_state == REQUEST_WAITING && exec_is_blocked(client->request) &&
            (gate->index == 0 || exec_gate_is_open(node->exec, *gate));
 }
 

@@ -1,11 +1,12 @@
 #include "server_view.h"
 
-#include "server/state.h"
+#include "server/request/requests.h"
+#include "server/server.h"
 
-uint64_t server_view_refusals(const struct server *server)
+uint64_t server_view_refusals(struct server *server)
 {
     static const char *const codes[] = {"BUSY", "EXECABORT", "IOERR", "MISCONF", "OOM"};
-    const struct stats *stats = &server->stats;
+    const struct stats *stats = server_requests(server)->sessions->stats;
     uint64_t count = 0;
     for (size_t i = 0; i < stats->error_count; i++) {
         for (size_t j = 0; j < COUNT_OF(codes); j++)
@@ -14,9 +15,9 @@ uint64_t server_view_refusals(const struct server *server)
     return count;
 }
 
-bool server_view_has_silent_link(const struct server *server)
+bool server_view_has_silent_link(struct server *server)
 {
-    const struct exchange *exchange = &server->pubsub.exchange;
+    const struct exchange *exchange = &server_requests(server)->pubsub->exchange;
     for (size_t i = 0; i < exchange->link_count; i++) {
         const struct exchange_link *link = exchange->links[i];
         if (!batch_queue_is_idle(&link->queue) &&
@@ -24,4 +25,9 @@ bool server_view_has_silent_link(const struct server *server)
             return true;
     }
     return false;
+}
+
+uint64_t server_view_awaited_number(const struct session *client)
+{
+    return pipeline_of(client)->forwarded.awaited_number;
 }

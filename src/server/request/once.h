@@ -6,8 +6,6 @@
 struct session;
 struct transaction;
 
-extern const struct command once_commands[];
-
 /* Returns whether the request is ONCE token EXEC inside MULTI. Such a request is checked only after
  * once_unwrap_request, because a refused EXEC must discard the transaction. */
 bool once_ends_transaction(const struct session *session);

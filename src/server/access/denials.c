@@ -1,0 +1,54 @@
+#include "server/access/denials.h"
+
+#include "acl/log.h"
+#include "server/access/client_line.h"
+#include "server/session/session.h"
+
+static void add_to_acl_log(struct session *session, struct acl_event event)
+{
+    struct buf info = {0};
+    client_append_line(session, &info);
+    event.client = buf_bytes(&info);
+    event.now_ms = session->sessions->now.wall_us / 1000;
+    users_log_event(&session->sessions->users, &event);
+    buf_free(&info);
+}
+
+struct account *denials_check_password(struct session *session, struct bytes name,
+                                       struct bytes password)
+{
+    struct sessions *sessions = session->sessions;
+    struct account *account = users_find(&sessions->users, name);
+    /* The check of an unknown user takes as long as that of an existing one, so attackers cannot
+     * find out which users exist. */
+    const struct acl_user *user =
+        account != NULL ? &account->user : &sessions->users.standard->user;
+    bool is_right = acl_user_has_password(user, password);
+    if (account != NULL && is_right && user->is_on)
+        return account;
+    stats_count(sessions->stats, STAT_WRONG_PASSWORDS, 1);
+    struct acl_event event = {.denial = ACL_DENIED_AUTH,
+                              .context = "toplevel",
+                              .object = session->request->argv[0],
+                              .user = name};
+    add_to_acl_log(session, event);
+    return NULL;
+}
+
+void denials_log(struct session *session, const struct acl_request *request, enum acl_denial denial,
+                 int position, const char *context)
+{
+    struct buf name = {0};
+    ASSERT(denial != ACL_PERMITTED && denial != ACL_DENIED_AUTH);
+    if (denial == ACL_DENIED_SORT_BY || denial == ACL_DENIED_SORT_GET)
+        return; /* Redis does not log these denials either. */
+    command_append_name(request->command, request->container, &name);
+    struct acl_event event = {
+        .denial = denial,
+        .context = context,
+        .object = denial == ACL_DENIED_COMMAND ? buf_bytes(&name) : request->argv[position],
+        .user = buf_bytes(&session->login.account->name),
+    };
+    add_to_acl_log(session, event);
+    buf_free(&name);
+}

@@ -1,0 +1,14 @@
+/* Counts refused logins and commands, and adds them to ACL LOG with the line of their client. */
+#pragma once
+
+#include "server/session/users.h"
+
+/* Checks a name and a password. Returns the user, or NULL if the login is refused, which is counted
+ * and logged. */
+struct account *denials_check_password(struct session *session, struct bytes name,
+                                       struct bytes password);
+
+/* denials_log adds the denial to ACL LOG; context is "toplevel", "multi" or "lua".
+ * users_append_denial_text appends the error text of Redis. */
+void denials_log(struct session *session, const struct acl_request *request, enum acl_denial denial,
+                 int position, const char *context);

@@ -1,0 +1,131 @@
+#include "server/request/requests.h"
+
+#include "server/push/events.h"
+#include "server/request/command_stats.h"
+#include "server/request/permissions.h"
+#include "server/request/run.h"
+
+/* If there was no other work for this time, the clients are expected to only write. */
+enum { ONLY_WRITES_US = 100 * 1000 };
+
+/* ---- the callbacks of exec ---- */
+
+static void handle_event(void *context, int database, const char *event, struct bytes key)
+{
+    const struct requests *requests = context;
+    events_publish(requests->pubsub, database, event, key);
+}
+
+static void handle_message(void *context, const struct exec_message *message)
+{
+    const struct requests *requests = context;
+    (void)pubsub_publish(requests->pubsub, (enum topic_kind)message->kind, message->channel,
+                         message->text);
+}
+
+static void handle_change(void *context, uint32_t shard, uint64_t index, const struct bytes *key)
+{
+    const struct requests *requests = context;
+    tracking_handle_changed_key(requests->tracking, shard, index, key);
+}
+
+static void handle_inner_command(void *context, const struct exec_inner *inner)
+{
+    const struct requests *requests = context;
+    if (requests->tracking->clients > 0 && !inner->is_refused)
+        tracking_record_inner_command(requests->tracking, inner);
+    command_stats_record_inner(inner);
+}
+
+static void handle_script(void *context, const struct exec_inner *inner)
+{
+    (void)context;
+    command_stats_show_script(inner);
+}
+
+static void handle_block(void *context, struct session *session, const struct exec_gate *gate)
+{
+    (void)context;
+    session->front_end->functions->handle_block(session, gate);
+}
+
+void requests_init(struct requests *requests, const struct requests_options *options)
+{
+    *requests = (struct requests){.sessions = options->sessions,
+                                  .logins = options->logins,
+                                  .pubsub = options->pubsub,
+                                  .tracking = options->tracking,
+                                  .monitors = options->monitors,
+                                  .logs = options->logs,
+                                  .find_tls_port = options->find_tls_port,
+                                  .context = options->context,
+                                  .stopwatch = {.measure_us = options->measure_us}};
+    pause_init(&requests->pause, options->sessions->exec, &options->sessions->waits);
+    script_kills_init(requests, options->rpc);
+    struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
+                                       .check_again = permissions_check_waiting_request,
+                                       .refuse_queued = permissions_refuse_queued_command,
+                                       .permissions_digest = permissions_digest,
+                                       .event = handle_event,
+                                       .message = handle_message,
+                                       .changed = handle_change,
+                                       .stopwatch = &requests->stopwatch,
+                                       .inner = handle_inner_command,
+                                       .script = handle_script,
+                                       .blocked = handle_block,
+                                       .context = requests};
+    exec_set_callbacks(requests->sessions->exec, &callbacks);
+}
+
+void requests_fini(struct requests *requests)
+{
+    buf_free(&requests->denial_text);
+}
+
+/* ---- the phases of a turn ---- */
+
+void requests_begin_turn(struct requests *requests)
+{
+    requests->gated_in_turn = 0;
+    (void)stopwatch_lap_us(&requests->stopwatch); /* the first command starts now */
+    pause_update(&requests->pause, requests->sessions->now,
+                 requests->logins->stale_users.are_stale);
+}
+
+void requests_complete_finished(struct requests *requests)
+{
+    struct request *request;
+    while ((request = exec_next_finished_request(requests->sessions->exec)) != NULL)
+        session_complete_request(request->session);
+}
+
+static void check_gates(struct session *session)
+{
+    struct output *output = &session->output;
+    bool has_changed = output_check_gates(output, session->sessions->exec);
+    enum output_failure failure = output_take_failure(output);
+    if (failure != OUTPUT_NO_FAILURE)
+        order_note_failed_write(session, failure == OUTPUT_MUTED_FAILURE);
+    if (session->is_closing_soon)
+        return;
+    if (has_changed)
+        session_handle_output_change(session);
+    if (output->unsent_repeats > 0)
+        forwarding_repeat_requests(session);
+    if (!output_is_gated(output))
+        forwarding_release(session);
+}
+
+void requests_check_gates(struct requests *requests)
+{
+    struct list *node, *after;
+    LIST_FOR_EACH(node, after, &requests->sessions->gated)
+    {
+        check_gates(CONTAINER_OF(node, struct session, gate_link));
+    }
+}
+
+bool requests_only_write(const struct requests *requests)
+{
+    return requests->sessions->now.boot_us - requests->other_work_us >= ONLY_WRITES_US;
+}

@@ -1,0 +1,100 @@
+/* The components that the requests of all sessions pass through, and the pipeline of one session.
+ */
+#pragma once
+
+#include "base/stopwatch.h"
+#include "server/access/login.h"
+#include "server/push/monitor.h"
+#include "server/push/pubsub.h"
+#include "server/push/tracking.h"
+#include "server/request/forwarding.h"
+#include "server/request/lookup.h"
+#include "server/request/order.h"
+#include "server/request/pause.h"
+#include "server/request/script_kill.h"
+#include "server/session/session.h"
+#include "server/stats/command_logs.h"
+
+/* Returns the port on which clients with TLS connect to the leader of a shard; 0: unknown. */
+typedef uint16_t tls_port_fn(void *context, uint32_t shard);
+
+/* All pointers are borrowed. */
+struct requests_options {
+    struct sessions *sessions;
+    struct logins *logins;
+    struct pubsub *pubsub;
+    struct tracking *tracking;
+    struct monitors *monitors;
+    struct command_logs *logs;
+    struct rpc *rpc;              /* NULL: there are no other nodes */
+    uint64_t (*measure_us)(void); /* NULL: all durations are 0 */
+    tls_port_fn *find_tls_port;   /* may be NULL */
+    void *context;                /* of find_tls_port */
+};
+
+struct requests {
+    struct sessions *sessions;
+    struct logins *logins;
+    struct pubsub *pubsub;
+    struct tracking *tracking;
+    struct monitors *monitors;
+    struct command_logs *logs;
+    tls_port_fn *find_tls_port;
+    void *context;
+    struct stopwatch stopwatch; /* measures the duration of commands */
+    struct pause pause;
+    struct forwarding forwarding;
+    struct script_kills script_kills;
+    struct buf denial_text; /* the last error that permissions.h has passed to exec */
+    /* The last time when waiting for the disk would have delayed other work: a request whose reply
+     * waits for no gate, or a turn with many requests. In microseconds since boot. */
+    uint64_t other_work_us;
+    uint32_t gated_in_turn; /* number of requests of this turn whose replies wait at a gate */
+};
+
+/* A session with its requests that are under way: the current one, those at other nodes, and those
+ * whose replies wait at gates. Every session is part of a pipeline. */
+struct pipeline {
+    struct session session;
+    struct requests *requests;
+    struct request request;        /* session.request points here */
+    struct parsed_request *parsed; /* borrowed from the front end */
+    struct command_stats *stats;   /* of the request; NULL: it is not counted as executed */
+    bool is_shown;                 /* MONITOR has shown the request before its end */
+    struct command_cache cache;
+    struct order order;
+    struct forwarded forwarded;
+};
+
+static inline struct pipeline *pipeline_of(const struct session *session)
+{
+    return CONTAINER_OF(session->request, struct pipeline, request);
+}
+
+static inline struct requests *requests_of(const struct session *session)
+{
+    return pipeline_of(session)->requests;
+}
+
+/* Discards the queue of MULTI, and the watches on this node and on another one. */
+static inline void pipeline_end_transaction(struct session *session)
+{
+    session_discard_transaction(session);
+    forwarding_end_watches(session);
+}
+
+/* Registers the callbacks of exec. */
+void requests_init(struct requests *requests, const struct requests_options *options);
+void requests_fini(struct requests *requests);
+
+/* To be called in each turn, after records were applied and before any request is executed. */
+void requests_begin_turn(struct requests *requests);
+
+/* Completes the requests that exec has finished since the last call. */
+void requests_complete_finished(struct requests *requests);
+
+/* Finds the replies whose gates have opened or are lost. O(sessions with such replies). */
+void requests_check_gates(struct requests *requests);
+
+/* Returns whether all requests of the last 100 ms were writes, with few of them in each turn. */
+bool requests_only_write(const struct requests *requests);
