@@ -45,7 +45,7 @@ struct config_directive {
     const char *alias; /* the older name that Redis also accepts, or NULL */
     enum config_kind kind;
     bool is_mutable; /* CONFIG SET can change it */
-    /* In a cluster, CONFIG SET changes it on all nodes (server/request/settings.h). */
+    /* In a cluster, CONFIG SET changes it on all nodes (server/commands/settings.h). */
     bool is_of_cluster;
     size_t offset; /* offset of the field in struct config */
     int64_t min;

@@ -21,7 +21,7 @@ enum record_kind {
     RECORD_SCRIPT = 's',  /* a script for EVALSHA (exec/records/stored_scripts.h) */
     /* The number of SCRIPT FLUSH commands. There is one such record, with an empty name. */
     RECORD_SCRIPT_FLUSHES = 'n',
-    RECORD_SETTING = 'c', /* a directive of the cluster (server/request/settings.h) */
+    RECORD_SETTING = 'c', /* a directive of the cluster (server/commands/settings.h) */
     RECORD_PAUSE = 'p',   /* CLIENT PAUSE. There is one such record, with an empty name. */
 };
 enum { RECORD_KIND_COUNT = 6 };

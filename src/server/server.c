@@ -8,7 +8,7 @@
 #include "server/metrics.h"
 #include "server/proxy/proxy.h"
 #include "server/request/requests.h"
-#include "server/request/settings.h"
+#include "server/commands/settings.h"
 #include "server/resp/accept.h"
 #include "server/resp/requests.h"
 #include "server/resp/tls_settings.h"

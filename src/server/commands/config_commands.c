@@ -1,7 +1,7 @@
 /* CONFIG GET, SET, REWRITE and RESETSTAT. config/ checks and stores the values. Most directives
  * need nothing else, because the program reads their value at each use. For the others, this file
  * applies the new value: it opens listening sockets, and changes keepalive on existing
- * connections. The directives of the whole cluster become records (server/request/settings.h). */
+ * connections. The directives of the whole cluster become records (server/commands/settings.h). */
 #include "server/commands/config_commands.h"
 
 #include "base/mem.h"
@@ -10,7 +10,7 @@
 #include "commands/help.h"
 #include "metrics/metrics.h"
 #include "server/request/record_wait.h"
-#include "server/request/settings.h"
+#include "server/commands/settings.h"
 #include "server/session/session.h"
 #include "server/resp/tls_settings.h"
 #include "server/resp/accept.h"

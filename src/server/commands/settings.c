@@ -1,6 +1,6 @@
 /* The name of a record is that of the directive, never an alias. The data are the value as CONFIG
  * SET has received it. Records of settings are never deleted. */
-#include "server/request/settings.h"
+#include "server/commands/settings.h"
 
 #include "base/mem.h"
 #include "config/value.h"
