@@ -104,7 +104,7 @@ void client_append_line(const struct session *session, struct buf *out)
     else
         command_append_name(session->last_command, session->last_container, out);
     buf_append_string(out, " user=");
-    buf_append(out, buf_bytes(&session->login.account->name));
+    buf_append(out, buf_bytes(&session->login.user->name));
     buf_printf(out, " redir=%lld resp=%u lib-name=%s lib-ver=%s",
                session->tracking == NULL ? -1LL : (long long)session->tracking->redirect,
                session->protocol, text_or_empty(session->labels[LABEL_LIB_NAME]),

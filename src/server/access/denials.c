@@ -14,18 +14,18 @@ static void add_to_acl_log(struct session *session, struct acl_event event)
     buf_free(&info);
 }
 
-struct account *denials_check_password(struct session *session, struct bytes name,
-                                       struct bytes password)
+struct user *denials_check_password(struct session *session, struct bytes name,
+                                    struct bytes password)
 {
     struct sessions *sessions = session->sessions;
-    struct account *account = users_find(&sessions->users, name);
+    struct user *user = users_find(&sessions->users, name);
     /* The check of an unknown user takes as long as that of an existing one, so attackers cannot
      * find out which users exist. */
-    const struct acl_user *user =
-        account != NULL ? &account->user : &sessions->users.standard->user;
-    bool is_right = acl_user_has_password(user, password);
-    if (account != NULL && is_right && user->is_on)
-        return account;
+    const struct acl_user *permissions =
+        user != NULL ? &user->permissions : &sessions->users.standard->permissions;
+    bool is_right = acl_user_has_password(permissions, password);
+    if (user != NULL && is_right && permissions->is_on)
+        return user;
     stats_count(sessions->stats, STAT_WRONG_PASSWORDS, 1);
     struct acl_event event = {.denial = ACL_DENIED_AUTH,
                               .context = "toplevel",
@@ -47,7 +47,7 @@ void denials_log(struct session *session, const struct acl_request *request, enu
         .denial = denial,
         .context = context,
         .object = denial == ACL_DENIED_COMMAND ? buf_bytes(&name) : request->argv[position],
-        .user = buf_bytes(&session->login.account->name),
+        .user = buf_bytes(&session->login.user->name),
     };
     add_to_acl_log(session, event);
     buf_free(&name);

@@ -5,8 +5,8 @@
 
 /* Checks a name and a password. Returns the user, or NULL if the login is refused, which is counted
  * and logged. */
-struct account *denials_check_password(struct session *session, struct bytes name,
-                                       struct bytes password);
+struct user *denials_check_password(struct session *session, struct bytes name,
+                                    struct bytes password);
 
 /* denials_log adds the denial to ACL LOG; context is "toplevel", "multi" or "lua".
  * users_append_denial_text appends the error text of Redis. */

@@ -8,7 +8,7 @@
 
 void login_begin(struct logins *logins, struct session *session)
 {
-    session_set_login(session, (struct login){.account = logins->sessions->users.standard,
+    session_set_login(session, (struct login){.user = logins->sessions->users.standard,
                                               .is_authenticated =
                                                   !logins->stale_users.are_stale &&
                                                   users_is_login_optional(&logins->sessions->users),
@@ -26,10 +26,10 @@ static bool has_forbidden_monitor(const struct session *session)
     return users_check_permission(session, &request, &position) != ACL_PERMITTED;
 }
 
-static bool may_subscribe(const struct account *account, const struct topic *topic)
+static bool may_subscribe(const struct user *user, const struct topic *topic)
 {
-    return account->exists && !account->change.is_deleted &&
-           acl_user_permits_channel(&account->user, topic_name(topic),
+    return user->exists && !user->change.is_deleted &&
+           acl_user_permits_channel(&user->permissions, topic_name(topic),
                                     topic->kind == TOPIC_PATTERN);
 }
 
@@ -40,16 +40,16 @@ static void end_forbidden_subscriptions(struct logins *logins, struct session *s
         LIST_FOR_EACH(at, after, &session->subscriber->topics[kind])
         {
             struct subscription *one = CONTAINER_OF(at, struct subscription, by_subscriber);
-            if (!may_subscribe(session->login.account, one->topic))
+            if (!may_subscribe(session->login.user, one->topic))
                 pubsub_end_subscription(logins->pubsub, session, one);
         }
     }
 }
 
-void login_accept(struct logins *logins, struct session *session, struct account *account)
+void login_accept(struct logins *logins, struct session *session, struct user *user)
 {
-    ASSERT(account->exists);
-    session_set_login(session, (struct login){account, true, stale_users_doubt_login(logins)});
+    ASSERT(user->exists);
+    session_set_login(session, (struct login){user, true, stale_users_doubt_login(logins)});
     if (has_forbidden_monitor(session))
         monitor_stop(session);
     end_forbidden_subscriptions(logins, session);
@@ -57,9 +57,9 @@ void login_accept(struct logins *logins, struct session *session, struct account
 
 /* ---- changed users ---- */
 
-static bool has_lost_topic(const struct account *account, const struct topic *topic)
+static bool has_lost_topic(const struct user *user, const struct topic *topic)
 {
-    return account->change.is_changed && !may_subscribe(account, topic);
+    return user->change.is_changed && !may_subscribe(user, topic);
 }
 
 /* A subscription needs the permission of the user who has made it, and that of the present user of
@@ -70,7 +70,7 @@ static bool has_lost_subscription(const struct session *session)
         const struct list *own = &session->subscriber->topics[kind];
         for (const struct list *at = own->next; at != own; at = at->next) {
             const struct subscription *one = CONTAINER_OF(at, struct subscription, by_subscriber);
-            if (has_lost_topic(session->login.account, one->topic) ||
+            if (has_lost_topic(session->login.user, one->topic) ||
                 has_lost_topic(one->creator, one->topic))
                 return true;
         }
@@ -82,7 +82,7 @@ static bool has_lost_subscription(const struct session *session)
  * unconfirmed login does not, because the change may have been made before the login. */
 static bool has_lost_login(const struct session *session)
 {
-    const struct account_change *change = &session->login.account->change;
+    const struct user_change *change = &session->login.user->change;
     return change->is_deleted || (change->has_lost_password && session->login.is_unconfirmed &&
                                   session->login.is_authenticated);
 }
@@ -153,7 +153,7 @@ void logins_confirm(struct logins *logins)
             continue;
         bool is_authenticated =
             session->login.is_authenticated || users_is_login_optional(&logins->sessions->users);
-        session_set_login(session, (struct login){session->login.account, is_authenticated, false});
+        session_set_login(session, (struct login){session->login.user, is_authenticated, false});
         protected_mode_apply(session);
     }
 }

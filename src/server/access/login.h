@@ -22,7 +22,7 @@ void login_begin(struct logins *logins, struct session *session);
 
 /* Logs the client in as a user whose password it has sent. Ends MONITOR and the subscriptions that
  * this user is not permitted. */
-void login_accept(struct logins *logins, struct session *session, struct account *account);
+void login_accept(struct logins *logins, struct session *session, struct user *user);
 
 /* To be called when the users become stale, before the new connections of this turn execute
  * requests. Their logins become unconfirmed. */

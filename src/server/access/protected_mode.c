@@ -17,8 +17,8 @@ const char protected_mode_reason[] =
  * (protected_mode_apply). Until then, the requests of the connection wait. */
 bool protected_mode_refuses(const struct sessions *sessions, bool is_on_this_machine)
 {
-    const struct account *standard = sessions->users.standard;
-    return sessions->config->protected_mode && standard->user.has_no_password &&
+    const struct user *standard = sessions->users.standard;
+    return sessions->config->protected_mode && standard->permissions.has_no_password &&
            !standard->has_unapplied_record && !is_on_this_machine;
 }
 

@@ -29,7 +29,7 @@ void stale_users_doubt(struct logins *logins, struct records *unapplied)
     const struct record *record;
     while ((record = records_take_next_change(unapplied)) != NULL) {
         if (record_kind(record) == RECORD_USER)
-            users_doubt_account(&logins->sessions->users, buf_bytes(&record->name));
+            users_doubt_user(&logins->sessions->users, buf_bytes(&record->name));
     }
 }
 
@@ -148,9 +148,9 @@ static bool expects_replica_read(const struct logins *logins, const struct sessi
            session->sessions->now.boot_us < stale->leader_since_us + CONFIRM_MAX_US;
 }
 
-static bool is_only_configured(const struct account *account)
+static bool is_only_configured(const struct user *user)
 {
-    return account->is_configured && !account->is_overridden && !account->has_unapplied_record;
+    return user->is_configured && !user->is_overridden && !user->has_unapplied_record;
 }
 
 static bool is_login(const struct session *session, const struct command *command)
@@ -182,7 +182,7 @@ static bool is_local_administration(const struct session *session, const struct 
 {
     return (command->flags & CMD_ADMIN) != 0 &&
            !shows_users_or_keys(command, session->last_container) &&
-           is_only_configured(session->login.account) && session->peer.is_on_this_machine;
+           is_only_configured(session->login.user) && session->peer.is_on_this_machine;
 }
 
 /* The home executes the local commands of a forwarded transaction itself. */
@@ -253,7 +253,7 @@ bool stale_users_prevent_request(const struct logins *logins, const struct sessi
         return !is_harmless(command, session->last_container);
     if (is_login(session, command))
         return may_wait(logins, session);
-    if (!session->login.is_authenticated && session->login.account->has_unapplied_record)
+    if (!session->login.is_authenticated && session->login.user->has_unapplied_record)
         return !command_has_trait(command, TRAIT_QUITS);
     if (!session->login.is_authenticated && !users_is_login_optional(&session->sessions->users))
         return false; /* The request gets the error NOAUTH. */
@@ -281,6 +281,6 @@ bool stale_users_delay_request(const struct logins *logins, struct session *sess
 
 bool stale_users_prevent_login(const struct logins *logins, struct bytes name)
 {
-    const struct account *account = users_find(&logins->sessions->users, name);
-    return logins->stale_users.are_stale && (account == NULL || !is_only_configured(account));
+    const struct user *user = users_find(&logins->sessions->users, name);
+    return logins->stale_users.are_stale && (user == NULL || !is_only_configured(user));
 }

@@ -12,7 +12,7 @@
 
 static void acl_whoami(struct call *c)
 {
-    reply_bulk(&c->reply, buf_bytes(&c->session->login.account->name));
+    reply_bulk(&c->reply, buf_bytes(&c->session->login.user->name));
 }
 
 static void reply_categories(struct call *c)

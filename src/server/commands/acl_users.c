@@ -165,42 +165,42 @@ static void reply_selector(struct call *c, const struct acl_selector *selector)
 
 void acl_getuser(struct call *c)
 {
-    const struct account *account = users_find(&c->session->sessions->users, c->argv[2]);
-    if (account == NULL) {
+    const struct user *user = users_find(&c->session->sessions->users, c->argv[2]);
+    if (user == NULL) {
         reply_null(&c->reply);
         return;
     }
-    const struct acl_user *user = &account->user;
-    ASSERT(user->selector_count > 0);
+    const struct acl_user *permissions = &user->permissions;
+    ASSERT(permissions->selector_count > 0);
     reply_map(&c->reply, 6);
     reply_bulk_string(&c->reply, "flags");
-    reply_set(&c->reply, 2 + user->has_no_password);
-    reply_bulk_string(&c->reply, user->is_on ? "on" : "off");
-    if (user->has_no_password)
+    reply_set(&c->reply, 2 + permissions->has_no_password);
+    reply_bulk_string(&c->reply, permissions->is_on ? "on" : "off");
+    if (permissions->has_no_password)
         reply_bulk_string(&c->reply, "nopass");
     reply_bulk_string(&c->reply,
-                      user->skips_sanitizing ? "skip-sanitize-payload" : "sanitize-payload");
+                      permissions->skips_sanitizing ? "skip-sanitize-payload" : "sanitize-payload");
     reply_bulk_string(&c->reply, "passwords");
-    reply_array(&c->reply, user->password_count);
-    for (size_t i = 0; i < user->password_count; i++)
-        reply_bulk(&c->reply, bytes_of(user->passwords[i], ACL_HASH_SIZE));
-    reply_selector(c, &user->selectors[0]);
+    reply_array(&c->reply, permissions->password_count);
+    for (size_t i = 0; i < permissions->password_count; i++)
+        reply_bulk(&c->reply, bytes_of(permissions->passwords[i], ACL_HASH_SIZE));
+    reply_selector(c, &permissions->selectors[0]);
     reply_bulk_string(&c->reply, "selectors");
-    reply_array(&c->reply, user->selector_count - 1);
-    for (size_t i = 1; i < user->selector_count; i++) {
+    reply_array(&c->reply, permissions->selector_count - 1);
+    for (size_t i = 1; i < permissions->selector_count; i++) {
         reply_map(&c->reply, 3);
-        reply_selector(c, &user->selectors[i]);
+        reply_selector(c, &permissions->selectors[i]);
     }
 }
 
 /* Appends the user in the format of an ACL file: "user NAME RULE …". */
-static void append_user_line(const struct account *account, struct buf *out)
+static void append_user_line(const struct user *user, struct buf *out)
 {
-    ASSERT(account->exists);
+    ASSERT(user->exists);
     buf_append_string(out, "user ");
-    buf_append(out, buf_bytes(&account->name));
+    buf_append(out, buf_bytes(&user->name));
     buf_append_u8(out, ' ');
-    acl_user_append_rules(&account->user, false, out);
+    acl_user_append_rules(&user->permissions, false, out);
 }
 
 static void reply_users(struct call *c, bool has_rules)
@@ -208,13 +208,13 @@ static void reply_users(struct call *c, bool has_rules)
     const struct users *users = &c->session->sessions->users;
     size_t mark = reply_defer(&c->reply), count = 0;
     for (size_t i = 0; i < users->count; i++) {
-        const struct account *account = users->accounts[i];
+        const struct user *user = users->all[i];
         struct buf line = {0};
-        if (!account->exists)
+        if (!user->exists)
             continue;
         if (has_rules)
-            append_user_line(account, &line);
-        reply_bulk(&c->reply, has_rules ? buf_bytes(&line) : buf_bytes(&account->name));
+            append_user_line(user, &line);
+        reply_bulk(&c->reply, has_rules ? buf_bytes(&line) : buf_bytes(&user->name));
         buf_free(&line);
         count++;
     }
@@ -235,8 +235,7 @@ void acl_users(struct call *c)
 
 /* Checks the permission for one command. If it is denied or the command is invalid, writes the
  * reply and returns false. */
-static bool check_dry_run(struct call *c, const struct account *account,
-                          struct acl_request *request)
+static bool check_dry_run(struct call *c, const struct user *user, struct acl_request *request)
 {
     const struct sessions *sessions = c->session->sessions;
     request->command =
@@ -252,11 +251,11 @@ static bool check_dry_run(struct call *c, const struct account *account,
     }
     int position;
     enum acl_denial denial =
-        acl_user_check_request(&account->user, sessions->users.catalogue, request, &position);
+        acl_user_check_request(&user->permissions, sessions->users.catalogue, request, &position);
     if (denial == ACL_PERMITTED)
         return true;
     struct buf text = {0};
-    users_append_denial_text(buf_bytes(&account->name), request, denial, position, true, &text);
+    users_append_denial_text(buf_bytes(&user->name), request, denial, position, true, &text);
     reply_bulk(&c->reply, buf_bytes(&text));
     buf_free(&text);
     return false;
@@ -264,19 +263,19 @@ static bool check_dry_run(struct call *c, const struct account *account,
 
 void acl_dryrun(struct call *c)
 {
-    const struct account *account = users_find(&c->session->sessions->users, c->argv[2]);
+    const struct user *user = users_find(&c->session->sessions->users, c->argv[2]);
     struct acl_request request = {.argv = c->argv + 3, .argc = c->argc - 3};
-    if (account == NULL) {
+    if (user == NULL) {
         call_error(c, "ERR User '%.*s' not found", (int)c->argv[2].size,
                    (const char *)c->argv[2].data);
         return;
     }
-    if (!check_dry_run(c, account, &request))
+    if (!check_dry_run(c, user, &request))
         return;
     if ((request.command->runs & RUN_WRAPS) != 0) {
         request.argv += ONCE_ARGUMENTS;
         request.argc -= ONCE_ARGUMENTS;
-        if (!check_dry_run(c, account, &request))
+        if (!check_dry_run(c, user, &request))
             return;
     }
     reply_ok(&c->reply);
@@ -371,11 +370,11 @@ static void replace_all_users(struct call *c, const struct file_users *found)
 {
     const struct users *users = &c->session->sessions->users;
     for (size_t i = 0; i < users->count && !c->has_failed; i++) {
-        const struct account *account = users->accounts[i];
-        if (account != users->standard && !is_user_in_file(found, buf_bytes(&account->name)))
-            (void)delete_user(c, buf_bytes(&account->name));
+        const struct user *user = users->all[i];
+        if (user != users->standard && !is_user_in_file(found, buf_bytes(&user->name)))
+            (void)delete_user(c, buf_bytes(&user->name));
     }
-    /* A user whose record is not applied yet has no account. */
+    /* A user whose record is not applied yet has no struct user. */
     const struct records *records = exec_records(c->session->sessions->exec);
     const struct record *record = NULL;
     while (!c->has_failed && (record = records_next(records, RECORD_USER, record)) != NULL) {
@@ -387,15 +386,15 @@ static void replace_all_users(struct call *c, const struct file_users *found)
         write_user_record(c, found->all[i].name, &found->all[i].user);
     if (c->has_failed || is_user_in_file(found, buf_bytes(&users->standard->name)))
         return;
-    struct acl_user user;
+    struct acl_user permissions;
     struct bytes bad;
     enum acl_err err;
-    acl_user_init(&user, users->catalogue, false);
-    bool is_good = acl_user_apply_rules(&user, users->catalogue,
+    acl_user_init(&permissions, users->catalogue, false);
+    bool is_good = acl_user_apply_rules(&permissions, users->catalogue,
                                         BYTES_LITERAL("on nopass ~* &* +@all"), false, &bad, &err);
     ASSERT(is_good);
-    write_user_record(c, buf_bytes(&users->standard->name), &user);
-    acl_user_fini(&user);
+    write_user_record(c, buf_bytes(&users->standard->name), &permissions);
+    acl_user_fini(&permissions);
 }
 
 void acl_load(struct call *c)
@@ -430,9 +429,9 @@ void acl_save(struct call *c)
     if (!require_acl_file(c))
         return;
     for (size_t i = 0; i < sessions->users.count; i++) {
-        if (!sessions->users.accounts[i]->exists)
+        if (!sessions->users.all[i]->exists)
             continue;
-        append_user_line(sessions->users.accounts[i], &text);
+        append_user_line(sessions->users.all[i], &text);
         buf_append_u8(&text, '\n');
     }
     if (text_file_replace(sessions->config->aclfile, buf_bytes(&text)))

@@ -247,7 +247,7 @@ static bool meets_condition(const struct client_filter *filter, const struct ses
     case FILTER_TYPE: /* No client is a master or replica: other nodes connect to another port. */
         return bytes_is_word(text, session_is_subscribed(session) ? "pubsub" : "normal");
     case FILTER_USER:
-        return bytes_equal(buf_bytes(&session->login.account->name), text);
+        return bytes_equal(buf_bytes(&session->login.user->name), text);
     case FILTER_ADDR:
     case FILTER_LADDR:
     case FILTER_IP:

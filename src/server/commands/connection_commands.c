@@ -62,19 +62,19 @@ void connection_reset(struct call *c)
     reply_simple(&c->reply, "RESET");
 }
 
-static bool authenticate(struct call *c, struct bytes user, struct bytes password)
+static bool authenticate(struct call *c, struct bytes name, struct bytes password)
 {
     struct session *session = c->session;
-    if (stale_users_prevent_login(requests_of(session)->logins, user)) {
+    if (stale_users_prevent_login(requests_of(session)->logins, name)) {
         call_error(c, STALE_USERS_ERROR);
         return false;
     }
-    struct account *account = denials_check_password(session, user, password);
-    if (account == NULL) {
+    struct user *user = denials_check_password(session, name, password);
+    if (user == NULL) {
         call_error(c, "WRONGPASS invalid username-password pair or user is disabled.");
         return false;
     }
-    login_accept(requests_of(session)->logins, session, account);
+    login_accept(requests_of(session)->logins, session, user);
     return true;
 }
 
@@ -84,7 +84,7 @@ static void connection_auth(struct call *c)
         call_error_syntax(c);
         return;
     }
-    if (c->argc == 2 && c->session->sessions->users.standard->user.has_no_password) {
+    if (c->argc == 2 && c->session->sessions->users.standard->permissions.has_no_password) {
         call_error(c, "ERR AUTH <password> called without any password configured for the default "
                       "user. Are you sure your configuration is correct?");
         return;

@@ -1,5 +1,5 @@
-/* SLOWLOG, and COMMANDLOG of Valkey, which also shows large requests and replies. account.c adds
- * the entries. */
+/* SLOWLOG, and COMMANDLOG of Valkey, which also shows large requests and replies. command_stats.c
+ * adds the entries. */
 #include "server/commands/register.h"
 
 #include "commands/call.h"

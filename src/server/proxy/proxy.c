@@ -184,9 +184,9 @@ static bool set_session(struct proxy *proxy, const struct forward_received *requ
             request->name))
         session_set_label(session, LABEL_NAME, request->name);
     struct login login = session->login;
-    if (!login.account->exists || !bytes_equal(buf_bytes(&login.account->name), request->user))
-        login.account = users_find(&session->sessions->users, request->user);
-    if (login.account == NULL)
+    if (!login.user->exists || !bytes_equal(buf_bytes(&login.user->name), request->user))
+        login.user = users_find(&session->sessions->users, request->user);
+    if (login.user == NULL)
         return false;
     login.is_authenticated = (request->flags & FORWARD_HAS_NO_LOGIN) == 0;
     session_set_login(session, login);

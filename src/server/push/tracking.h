@@ -93,7 +93,8 @@ void tracking_record_forwarded_read(struct session *session, const struct queued
 void tracking_invalidate_cache(struct session *session);
 
 /* To be called when the reply of the current request is complete. Sends the messages that had to
- * wait for this reply, and ends the effect of CLIENT CACHING. client->tracking must not be NULL. */
+ * wait for this reply, and ends the effect of CLIENT CACHING. session->tracking must not be NULL.
+ */
 void tracking_end_request(struct session *session);
 
 /* Sends a message to the clients that have read the key, because an applied log entry has changed

@@ -234,7 +234,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
         .watch = forwarded->watch,
         .may_block = may_block(request->command),
         .waited_us = session->sessions->now.boot_us - session->arrived_us,
-        .user = buf_bytes(&session->login.account->name),
+        .user = buf_bytes(&session->login.user->name),
         .block_state = buf_bytes(&request->block_state),
         .token = request->token == NULL ? (struct bytes){0} : *request->token,
         .commands = commands,
@@ -457,7 +457,7 @@ void forwarding_keep_request(struct session *session, int database)
                                    .arrived_us = session->arrived_us,
                                    .shard = gate->shard,
                                    .flags = flags,
-                                   .user = &session->login.account->name,
+                                   .user = &session->login.user->name,
                                    .arguments = find_large_arguments(session, &taken)};
     kept_requests_add(&session->output.kept, request, &options);
     output_separate_next_reply(&session->output, (request->command->flags & CMD_BLOCKING) != 0);

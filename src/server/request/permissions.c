@@ -21,8 +21,8 @@ static void append_queued_denial(const struct session *session, const struct acl
 {
     if (denial >= ACL_DENIED_SORT_BY) {
         buf_append_string(out, "ERR ");
-        users_append_denial_text(buf_bytes(&session->login.account->name), request, denial, 0,
-                                 false, out);
+        users_append_denial_text(buf_bytes(&session->login.user->name), request, denial, 0, false,
+                                 out);
         return;
     }
     buf_printf(out,
@@ -83,7 +83,7 @@ const char *permissions_check_script_command(void *context, struct session *sess
     struct buf *text = &((struct requests *)context)->denial_text;
     buf_clear(text);
     buf_append_string(text, "ERR ACL failure in script: ");
-    users_append_denial_text(buf_bytes(&session->login.account->name), &request, denial, position,
+    users_append_denial_text(buf_bytes(&session->login.user->name), &request, denial, position,
                              false, text);
     buf_append_u8(text, 0);
     if (!is_question)
@@ -99,5 +99,5 @@ const char *permissions_check_script_command(void *context, struct session *sess
 uint64_t permissions_digest(void *context, const struct session *session)
 {
     (void)context;
-    return session->login.account->digest;
+    return session->login.user->digest;
 }

@@ -54,7 +54,7 @@ static bool is_queued_command_denied(struct refusal *refusal, const struct sessi
 
 static bool is_denied_by_acl(struct refusal *refusal, const struct session *session)
 {
-    if (session->login.account->is_unrestricted)
+    if (session->login.user->is_unrestricted)
         return false;
     const struct request *request = session->request;
     struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
@@ -293,7 +293,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
     case REFUSAL_ACL:
         if (refusal->denial < ACL_DENIED_SORT_BY)
             *code = "NOPERM ";
-        users_append_denial_text(buf_bytes(&session->login.account->name), &refusal->denied,
+        users_append_denial_text(buf_bytes(&session->login.user->name), &refusal->denied,
                                  refusal->denial, refusal->position, false, out);
         break;
     case REFUSAL_MEMORY:

@@ -322,11 +322,11 @@ void session_set_reply_mode(struct session *session, enum reply_mode mode)
 
 void session_set_login(struct session *session, struct login login)
 {
-    if (session->login.account != NULL)
-        session->login.account->clients--;
+    if (session->login.user != NULL)
+        session->login.user->clients--;
     session->login = login;
-    if (login.account != NULL)
-        login.account->clients++;
+    if (login.user != NULL)
+        login.user->clients++;
 }
 
 void session_set_tracking(struct session *session, struct client_tracking *tracking)

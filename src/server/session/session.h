@@ -48,7 +48,7 @@ struct session_peer {
 };
 
 struct login {
-    struct account *account; /* the ACL user; never NULL while the client is connected */
+    struct user *user; /* the ACL user; never NULL while the client is connected */
     bool is_authenticated;
     bool is_unconfirmed; /* It began while the users were stale (server/access/stale_users.h). */
 };

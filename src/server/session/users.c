@@ -15,16 +15,16 @@ const char users_deleted[] = "deleted";
 #define DEFAULT_NAME  BYTES_LITERAL("default")
 #define DEFAULT_RULES "on nopass ~* &* +@all"
 
-/* ---- accounts ---- */
+/* ---- users ---- */
 
 /* Returns the position of the name in the sorted list, or the position where it must be
  * inserted. */
-static size_t find_account_position(const struct users *users, struct bytes name, bool *is_there)
+static size_t find_user_position(const struct users *users, struct bytes name, bool *is_there)
 {
     size_t from = 0, to = users->count;
     while (from < to) {
         size_t middle = (from + to) / 2;
-        int order = bytes_compare(buf_bytes(&users->accounts[middle]->name), name);
+        int order = bytes_compare(buf_bytes(&users->all[middle]->name), name);
         if (order == 0) {
             *is_there = true;
             return middle;
@@ -38,38 +38,37 @@ static size_t find_account_position(const struct users *users, struct bytes name
     return from;
 }
 
-static struct account *find_or_add_account(struct users *users, struct bytes name)
+static struct user *find_or_add_user(struct users *users, struct bytes name)
 {
     bool is_there;
-    size_t at = find_account_position(users, name, &is_there);
+    size_t at = find_user_position(users, name, &is_there);
     if (is_there)
-        return users->accounts[at];
-    struct account *account = mem_zero(sizeof(*account));
-    buf_append(&account->name, name);
-    users->accounts = mem_realloc(users->accounts, (users->count + 1) * sizeof(struct account *));
-    memmove(users->accounts + at + 1, users->accounts + at,
-            (users->count - at) * sizeof(struct account *));
-    users->accounts[at] = account;
+        return users->all[at];
+    struct user *user = mem_zero(sizeof(*user));
+    buf_append(&user->name, name);
+    users->all = mem_realloc(users->all, (users->count + 1) * sizeof(struct user *));
+    memmove(users->all + at + 1, users->all + at, (users->count - at) * sizeof(struct user *));
+    users->all[at] = user;
     users->count++;
-    return account;
+    return user;
 }
 
-static void account_free(struct account *account)
+static void user_free(struct user *user)
 {
-    ASSERT(account->clients == 0);
-    if (account->exists)
-        acl_user_fini(&account->user);
-    buf_free(&account->name);
-    buf_free(&account->configured);
-    mem_free(account);
+    ASSERT(user->clients == 0);
+    if (user->exists)
+        acl_user_fini(&user->permissions);
+    buf_free(&user->name);
+    buf_free(&user->configured);
+    mem_free(user);
 }
 
-struct account *users_find(const struct users *users, struct bytes name)
+struct user *users_find(const struct users *users, struct bytes name)
 {
     bool is_there;
-    size_t at = find_account_position(users, name, &is_there);
-    struct account *account = is_there ? users->accounts[at] : NULL;
-    return account != NULL && account->exists ? account : NULL;
+    size_t at = find_user_position(users, name, &is_there);
+    struct user *user = is_there ? users->all[at] : NULL;
+    return user != NULL && user->exists ? user : NULL;
 }
 
 /* ---- applying the rules of a user ---- */
@@ -93,39 +92,39 @@ static uint64_t hash_permissions(const struct acl_user *user)
     return hash | 1;
 }
 
-/* Replaces the user of the account by *user, whose content then belongs to the account. user NULL:
- * deletes the user. */
-static void replace_user(struct account *account, struct acl_user *user)
+/* Replaces the permissions of the user, which takes their content. NULL deletes the user. */
+static void replace_user(struct user *user, struct acl_user *permissions)
 {
-    account->change.is_changed = true;
-    account->change.is_deleted |= user == NULL;
-    account->change.has_lost_password |=
-        account->exists && (user == NULL || !acl_user_accepts_logins_of(user, &account->user));
-    if (account->exists)
-        acl_user_fini(&account->user);
-    account->exists = user != NULL;
-    if (user != NULL)
-        account->user = *user;
-    account->is_unrestricted = user != NULL && acl_user_is_unrestricted(&account->user);
-    if (user != NULL)
-        account->digest = account->is_unrestricted ? 0 : hash_permissions(user);
+    user->change.is_changed = true;
+    user->change.is_deleted |= permissions == NULL;
+    user->change.has_lost_password |=
+        user->exists &&
+        (permissions == NULL || !acl_user_accepts_logins_of(permissions, &user->permissions));
+    if (user->exists)
+        acl_user_fini(&user->permissions);
+    user->exists = permissions != NULL;
+    if (permissions != NULL)
+        user->permissions = *permissions;
+    user->is_unrestricted = permissions != NULL && acl_user_is_unrestricted(&user->permissions);
+    if (permissions != NULL)
+        user->digest = user->is_unrestricted ? 0 : hash_permissions(permissions);
 }
 
 /* Sets the rules of a user. If a record contains a rule that this version does not know, that rule
  * and all later ones are omitted. */
-static void set_user_rules(struct users *users, struct account *account, struct bytes rules)
+static void set_user_rules(struct users *users, struct user *user, struct bytes rules)
 {
-    struct acl_user user;
+    struct acl_user permissions;
     struct bytes bad;
     enum acl_err err;
-    acl_user_init(&user, users->catalogue, false);
-    if (!acl_user_apply_rules(&user, users->catalogue, rules, false, &bad, &err)) {
+    acl_user_init(&permissions, users->catalogue, false);
+    if (!acl_user_apply_rules(&permissions, users->catalogue, rules, false, &bad, &err)) {
         log_write(users->server_log, LOG_LEVEL_WARNING,
                   "ACL user %.*s: rule '%.*s' and all rules after it are ignored: %s",
-                  (int)account->name.size, (const char *)account->name.data, (int)bad.size,
+                  (int)user->name.size, (const char *)user->name.data, (int)bad.size,
                   (const char *)bad.data, acl_err_text(err));
     }
-    replace_user(account, &user);
+    replace_user(user, &permissions);
 }
 
 static bool has_requirepass(const struct users *users)
@@ -136,14 +135,14 @@ static bool has_requirepass(const struct users *users)
 /* The default user can always log in with requirepass, even if its record has other passwords. */
 static void add_configured_password(struct users *users)
 {
-    struct account *account = users->standard;
+    struct user *user = users->standard;
     struct buf rule = {0};
-    if (!has_requirepass(users) || !account->exists)
+    if (!has_requirepass(users) || !user->exists)
         return;
     buf_append_u8(&rule, '>');
     buf_append_string(&rule, users->config->requirepass);
     enum acl_err err =
-        acl_user_apply_rule(&account->user, users->catalogue, buf_bytes(&rule), false);
+        acl_user_apply_rule(&user->permissions, users->catalogue, buf_bytes(&rule), false);
     ASSERT(err == ACL_OK);
     buf_free(&rule);
 }
@@ -156,9 +155,9 @@ void users_apply_requirepass(struct users *users)
         return;
     buf_clear(known);
     buf_append(known, password);
-    struct account *account = users->standard;
+    struct user *user = users->standard;
     enum acl_err err = acl_user_apply_rule(
-        &account->user, users->catalogue,
+        &user->permissions, users->catalogue,
         bytes_of_string(has_requirepass(users) ? "resetpass" : "nopass"), false);
     ASSERT(err == ACL_OK);
     add_configured_password(users);
@@ -172,36 +171,36 @@ bool users_is_standard_user_stored(const struct users *users)
 
 /* Logs that the record of a user replaces its configuration. Otherwise an operator who edits the
  * configuration would not notice that this has no effect. */
-static void log_override(struct users *users, struct account *account)
+static void log_override(struct users *users, struct user *user)
 {
-    if (!account->is_configured || account->is_override_logged)
+    if (!user->is_configured || user->is_override_logged)
         return;
-    account->is_override_logged = true;
+    user->is_override_logged = true;
     log_write(users->server_log, LOG_LEVEL_NOTICE,
               "ACL user %.*s: the rules and passwords of ACL SETUSER replace those of the "
               "configuration (user, aclfile, requirepass), also after a restart",
-              (int)account->name.size, (const char *)account->name.data);
+              (int)user->name.size, (const char *)user->name.data);
 }
 
 void users_apply_record(struct users *users, const struct record *record)
 {
-    struct account *account = find_or_add_account(users, buf_bytes(&record->name));
+    struct user *user = find_or_add_user(users, buf_bytes(&record->name));
     struct bytes data = buf_bytes(&record->data);
-    account->is_overridden = record->exists && !bytes_equal(data, buf_bytes(&account->configured));
-    if (account->is_overridden)
-        log_override(users, account);
+    user->is_overridden = record->exists && !bytes_equal(data, buf_bytes(&user->configured));
+    if (user->is_overridden)
+        log_override(users, user);
     if (record->exists && !bytes_equal(data, bytes_of_string(users_deleted)))
-        set_user_rules(users, account, data);
-    else if (!record->exists && account->is_configured)
-        set_user_rules(users, account, buf_bytes(&account->configured));
+        set_user_rules(users, user, data);
+    else if (!record->exists && user->is_configured)
+        set_user_rules(users, user, buf_bytes(&user->configured));
     else
-        replace_user(account, NULL);
-    if (!record->exists && account == users->standard)
+        replace_user(user, NULL);
+    if (!record->exists && user == users->standard)
         add_configured_password(users);
     /* This node has not seen all states of the user, for instance because it has received a
      * snapshot. So the user may have been deleted and created again with another password. */
-    if (record->change_count > 1 && account->change.has_lost_password && account != users->standard)
-        account->change.is_deleted = true;
+    if (record->change_count > 1 && user->change.has_lost_password && user != users->standard)
+        user->change.is_deleted = true;
 }
 
 /* ---- users of the configuration ---- */
@@ -209,24 +208,24 @@ void users_apply_record(struct users *users, const struct record *record)
 static bool add_configured_user(struct users *users, struct bytes name, struct bytes rules,
                                 struct buf *error)
 {
-    struct acl_user user;
+    struct acl_user permissions;
     struct bytes bad;
     enum acl_err err;
-    acl_user_init(&user, users->catalogue, new_users_have_all_channels(users));
-    bool is_good = acl_user_apply_rules(&user, users->catalogue, rules,
+    acl_user_init(&permissions, users->catalogue, new_users_have_all_channels(users));
+    bool is_good = acl_user_apply_rules(&permissions, users->catalogue, rules,
                                         new_users_have_all_channels(users), &bad, &err);
     if (!is_good) {
         buf_printf(error, "user %.*s: '%.*s': %s", (int)name.size, (const char *)name.data,
                    (int)bad.size, (const char *)bad.data, acl_err_text(err));
-        acl_user_fini(&user);
+        acl_user_fini(&permissions);
         return false;
     }
-    struct account *account = find_or_add_account(users, name);
-    account->is_configured = true;
-    buf_clear(&account->configured);
-    acl_user_append_rules(&user, true, &account->configured);
-    replace_user(account, &user);
-    account->change = (struct account_change){0}; /* No client is connected yet. */
+    struct user *user = find_or_add_user(users, name);
+    user->is_configured = true;
+    buf_clear(&user->configured);
+    acl_user_append_rules(&permissions, true, &user->configured);
+    replace_user(user, &permissions);
+    user->change = (struct user_change){0}; /* No client is connected yet. */
     return true;
 }
 
@@ -296,8 +295,8 @@ void users_init(struct users *users, const struct sessions *sessions)
 void users_fini(struct users *users)
 {
     for (size_t i = 0; i < users->count; i++)
-        account_free(users->accounts[i]);
-    mem_free(users->accounts);
+        user_free(users->all[i]);
+    mem_free(users->all);
     buf_free(&users->password);
     acl_log_free(users->log);
     acl_catalogue_free(users->catalogue);
@@ -307,20 +306,20 @@ void users_fini(struct users *users)
 
 bool users_is_login_optional(const struct users *users)
 {
-    const struct account *standard = users->standard;
-    return standard->user.is_on && standard->user.has_no_password;
+    const struct user *standard = users->standard;
+    return standard->permissions.is_on && standard->permissions.has_no_password;
 }
 
 enum acl_denial users_check_permission(const struct session *session,
                                        const struct acl_request *request, int *position)
 {
-    const struct account *account = session->login.account;
+    const struct user *user = session->login.user;
     *position = 0;
-    if (account == NULL || account->is_unrestricted)
+    if (user == NULL || user->is_unrestricted)
         return ACL_PERMITTED;
-    if (!account->exists)
+    if (!user->exists)
         return ACL_DENIED_COMMAND;
-    return acl_user_check_request(&account->user, session->sessions->users.catalogue, request,
+    return acl_user_check_request(&user->permissions, session->sessions->users.catalogue, request,
                                   position);
 }
 
@@ -338,11 +337,11 @@ enum acl_denial users_check_queued_command(const struct session *session,
 
 bool users_may_read_key(const struct session *session, struct bytes key)
 {
-    const struct account *account = session->login.account;
-    if (!account->exists ||
+    const struct user *user = session->login.user;
+    if (!user->exists ||
         !(session->login.is_authenticated || users_is_login_optional(&session->sessions->users)))
         return false;
-    return account->is_unrestricted || acl_user_permits_reading(&account->user, key);
+    return user->is_unrestricted || acl_user_permits_reading(&user->permissions, key);
 }
 
 void users_append_denial_text(struct bytes user, const struct acl_request *request,
@@ -376,15 +375,15 @@ bool users_append_newest_rules(const struct users *users, struct bytes name, str
 {
     struct bytes data;
     bool is_there;
-    size_t at = find_account_position(users, name, &is_there);
-    const struct account *account = is_there ? users->accounts[at] : NULL;
+    size_t at = find_user_position(users, name, &is_there);
+    const struct user *user = is_there ? users->all[at] : NULL;
     bool has_record = records_find(exec_records(users->exec), RECORD_USER, name, &data);
     if (has_record && bytes_equal(data, bytes_of_string(users_deleted)))
         return false;
     if (has_record)
         buf_append(out, data);
-    else if (account != NULL && account->is_configured && account->exists)
-        acl_user_append_rules(&account->user, true,
+    else if (user != NULL && user->is_configured && user->exists)
+        acl_user_append_rules(&user->permissions, true,
                               out); /* including the password of requirepass */
     else
         return false;
@@ -394,8 +393,8 @@ bool users_append_newest_rules(const struct users *users, struct bytes name, str
 bool users_is_configured(const struct users *users, struct bytes name)
 {
     bool is_there;
-    size_t at = find_account_position(users, name, &is_there);
-    return is_there && users->accounts[at]->is_configured;
+    size_t at = find_user_position(users, name, &is_there);
+    return is_there && users->all[at]->is_configured;
 }
 
 /* ---- changes, denials and clients ---- */
@@ -403,20 +402,20 @@ bool users_is_configured(const struct users *users, struct bytes name)
 void users_forget_changes(struct users *users)
 {
     for (size_t i = 0; i < users->count; i++)
-        users->accounts[i]->change = (struct account_change){0};
+        users->all[i]->change = (struct user_change){0};
 }
 
-void users_doubt_account(struct users *users, struct bytes name)
+void users_doubt_user(struct users *users, struct bytes name)
 {
-    struct account *account = users_find(users, name);
-    if (account != NULL)
-        account->has_unapplied_record = true;
+    struct user *user = users_find(users, name);
+    if (user != NULL)
+        user->has_unapplied_record = true;
 }
 
 void users_end_doubts(struct users *users)
 {
     for (size_t i = 0; i < users->count; i++)
-        users->accounts[i]->has_unapplied_record = false;
+        users->all[i]->has_unapplied_record = false;
 }
 
 void users_log_event(struct users *users, const struct acl_event *event)

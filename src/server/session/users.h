@@ -18,7 +18,7 @@ struct session;
 struct call;
 
 /* How a user has changed since the last users_forget_changes. */
-struct account_change {
+struct user_change {
     bool is_changed;
     bool is_deleted;        /* The user was deleted, but may have been created again. */
     bool has_lost_password; /* A login that was possible before is refused now. */
@@ -26,9 +26,9 @@ struct account_change {
 
 /* A user name and what is known about it. Clients keep a pointer to this struct, which stays the
  * same when the user is changed or deleted. */
-struct account {
+struct user {
     struct buf name;
-    struct acl_user user; /* valid only if the user exists */
+    struct acl_user permissions; /* valid only if the user exists */
     bool exists;
     bool is_unrestricted;    /* The user may do everything, so requests need no check. */
     uint64_t digest;         /* a hash of the permissions; 0: is_unrestricted is true */
@@ -39,7 +39,7 @@ struct account {
     /* At the start, the log had a change of this user that was not applied. Set only while the
      * users are stale (stale_users.h). */
     bool has_unapplied_record;
-    struct account_change change;
+    struct user_change change;
     size_t clients; /* number of clients that are logged in as this user */
 };
 
@@ -49,9 +49,9 @@ struct users {
     struct exec *exec;
     struct log *server_log;
     struct acl_catalogue *catalogue;
-    struct account **accounts; /* sorted by name */
+    struct user **all; /* sorted by name */
     size_t count;
-    struct account *standard; /* the user "default", which new connections have */
+    struct user *standard; /* the user "default", which new connections have */
     struct acl_log *log;
     struct buf password; /* the value of requirepass that was applied last */
     uint64_t denied_commands, denied_keys, denied_channels;
@@ -76,7 +76,7 @@ bool users_is_standard_user_stored(const struct users *users);
 void users_apply_requirepass(struct users *users);
 
 /* Returns the user with this name, or NULL if the user does not exist. */
-struct account *users_find(const struct users *users, struct bytes name);
+struct user *users_find(const struct users *users, struct bytes name);
 
 /* Returns whether new connections can send commands without a password. */
 bool users_is_login_optional(const struct users *users);
@@ -111,13 +111,13 @@ bool users_is_configured(const struct users *users, struct bytes name);
 /* The text of a record that deletes a user of the configuration. */
 extern const char users_deleted[];
 
-/* users_apply_record applies a changed record of a user, and notes the change in its account until
+/* users_apply_record applies a changed record of a user, and notes the change in its struct until
  * users_forget_changes. */
 void users_apply_record(struct users *users, const struct record *record);
 void users_forget_changes(struct users *users);
 
 /* Set has_unapplied_record of a user, if it exists, and reset it for all users. */
-void users_doubt_account(struct users *users, struct bytes name);
+void users_doubt_user(struct users *users, struct bytes name);
 void users_end_doubts(struct users *users);
 
 /* Counts a denial, and adds it to ACL LOG. */
