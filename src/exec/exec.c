@@ -37,7 +37,6 @@ static bool read_rows_blocking(struct shard *shard, struct store_read *read, str
 {
     if (!shard_read_begin(shard, read))
         return false;
-    ASSERT(read->job.run != NULL);
     read->job.run(&read->job);
     if (shard_read_end(shard, read) == STORE_OK)
         return true;
@@ -48,7 +47,6 @@ static bool read_rows_blocking(struct shard *shard, struct store_read *read, str
 static bool read_keys_blocking(struct shard *shard, const struct bytes *keys, size_t count,
                                struct store_read *read, struct buf *error)
 {
-    ASSERT(count > 0 && count <= HOT_KEYSPACES);
     *read = (struct store_read){.keys = keys, .key_count = count};
     return read_rows_blocking(shard, read, error);
 }

@@ -244,7 +244,7 @@ static bool overwrite_string(struct object *object, enum object_encoding encodin
     return true;
 }
 
-/* Returns how much room a new object needs behind its key. A short string may be an integer, which
+/* Returns how much room a new object needs after its key. A short string may be an integer, which
  * needs eight bytes. */
 static size_t room_for_string(struct bytes value, int64_t expire_ms)
 {

@@ -12,7 +12,7 @@ enum {
 };
 
 /* Creates an object without a value and adds it to the table. Its state is OBJECT_ABSENT, and it is
- * not in the ahead ring. room: bytes behind the key for the expiry and the tail that it will
+ * not in the ahead ring. room: bytes after the key for the expiry and the tail that it will
  * probably get. If they fit, the object does not have to move. */
 struct object *hot_object_new(struct keyspace *keyspace, uint64_t order, struct bytes key,
                               size_t room);

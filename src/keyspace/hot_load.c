@@ -50,7 +50,6 @@ static struct object *fill_raw_string(struct hot *hot, struct keyspace *keyspace
                                       struct object *object, const struct head *head,
                                       struct string_raw *raw)
 {
-    ASSERT(raw != NULL);
     keyspace->memory += string_raw_memory(raw);
     return fill_placeholder(hot, keyspace, object, head, ENCODING_RAW,
                             bytes_of(&raw, sizeof(struct string_raw *)));

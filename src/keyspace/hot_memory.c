@@ -253,8 +253,8 @@ static uint32_t count_objects_with_size(const struct hot *hot, uint64_t bytes)
     return wanted < HOT_VICTIMS_MAX ? (uint32_t)wanted : HOT_VICTIMS_MAX;
 }
 
-/* Drops at most `wanted` objects of a sample, until *dropped has about `bytes`.
- * `only` is the keyspace of the sample; NULL: all. */
+/* Drops at most `wanted` objects of a sample, until *dropped has about `bytes`. `only` is the
+ * keyspace of the sample; NULL: all. */
 static void page_out_sample(struct hot *hot, struct keyspace *only, struct prng *prng,
                             uint32_t wanted, uint64_t bytes, struct dropped *dropped)
 {

@@ -9,7 +9,7 @@
  *
  * The rows of an entry are made from the objects when the entry closes. If the run changes an
  * object with an earlier change, that state would be lost. So the rows of the earlier change are
- * saved first, and the object moves to a new ring slot behind the savepoint. */
+ * saved first, and the object moves to a new ring slot after the savepoint. */
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 

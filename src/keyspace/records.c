@@ -364,7 +364,7 @@ const struct record *records_take_next_change(struct records *records)
 void records_append_key_range(struct buf *from, struct buf *to)
 {
     ASSERT(from->size == 0 && to->size == 0);
-    static const uint8_t first = PREFIX, behind = PREFIX + 1;
+    static const uint8_t first = PREFIX, after = PREFIX + 1;
     row_key_append_meta(from, bytes_of(&first, 1));
-    row_key_append_meta(to, bytes_of(&behind, 1));
+    row_key_append_meta(to, bytes_of(&after, 1));
 }

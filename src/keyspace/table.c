@@ -220,7 +220,7 @@ void table_replace(struct table *table, const struct object *old, struct object 
 }
 
 /* Empties the position `gap` and moves later entries into the gap, so that no tombstones are
- * needed. An entry does not move if the search for it begins behind the gap, because a lookup would
+ * needed. An entry does not move if the search for it begins after the gap, because a lookup would
  * not find it there. */
 static void part_close_gap(struct table_part *part, uint32_t gap)
 {
@@ -291,7 +291,7 @@ static void choose_from_few_objects(const struct table *table, struct prng *prng
         objects[i] = all[prng_below(prng, all_count)];
 }
 
-/* Empty slots are skipped, and not replaced by the next object. Otherwise an object behind a gap
+/* Empty slots are skipped, and not replaced by the next object. Otherwise an object after a gap
  * would be chosen more often than others. Such differences cost a cache more hits than one might
  * expect, because the same keys are evicted again and again. */
 void table_random_objects(const struct table *table, struct prng *prng, struct object **objects,

@@ -42,7 +42,6 @@
 #include "base/steps.h"
 #include "exec/run/outcome.h"
 #include "exec/state/effects.h"
-#include "exec/request/route.h"
 #include "forward/effect.h"
 #include "forward/home_internal.h"
 #include "forward/mutants.h"

@@ -1,7 +1,6 @@
 /* Damaged rows in LevelDB: the keys that they belong to are errors, and all others remain. */
 #include "exec_rival.h"
 
-#include "base/endian.h"
 #include "keyspace/slot.h"
 #include "store/kv/kv.h"
 #include "codec/row_key.h"

@@ -3,7 +3,6 @@
 #include "exec_box.h"
 
 #include "base/mem.h"
-#include "exec/run/lend.h"
 #include "forward/effect.h"
 #include "forward/home.h"
 

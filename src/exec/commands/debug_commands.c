@@ -29,7 +29,6 @@ static void debug_sleep(struct call *c)
 
 static void debug_active_expiry(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
     exec_set_active_expiry(run_of(c)->exec, !bytes_equal(c->argv[2], BYTES_LITERAL("0")));
     reply_ok(&c->reply);
 }
@@ -94,7 +93,6 @@ static void reply_example_big_number(struct reply *reply)
  * Redis. */
 static void debug_protocol(struct call *c)
 {
-    ASSERT(c->argc == 3);
     struct reply *reply = &c->reply;
     if (call_is_word(c, 2, "string")) {
         reply_bulk_string(reply, "Hello World");
@@ -134,7 +132,6 @@ static void debug_protocol(struct call *c)
 /* Replies an error with the text of the client. */
 static void debug_error(struct call *c)
 {
-    ASSERT(c->argc == 3);
     call_error(c, "%.*s",
                (int)(c->argv[2].size < REPLY_ERROR_MAX ? c->argv[2].size : REPLY_ERROR_MAX),
                (const char *)c->argv[2].data);
@@ -142,7 +139,6 @@ static void debug_error(struct call *c)
 
 static void debug_log(struct call *c)
 {
-    ASSERT(c->argc == 3);
     int size = (int)(c->argv[2].size < LOG_LINE_MAX ? c->argv[2].size : LOG_LINE_MAX);
     log_write(run_of(c)->exec->log, LOG_LEVEL_WARNING, "DEBUG LOG: %.*s", size,
               (const char *)c->argv[2].data);

@@ -22,7 +22,7 @@ static void read_forbidden_page(void)
     read_mapped_page(PROT_NONE);
 }
 
-static void read_behind_end_of_file(void)
+static void read_past_end_of_file(void)
 {
     read_mapped_page(PROT_READ);
 }
@@ -52,7 +52,7 @@ static const struct {
     int signal;
 } faults[] = {
     {"assert", fail_assertion, 0},
-    {"bus", read_behind_end_of_file, 0},
+    {"bus", read_past_end_of_file, 0},
     {"fpe", NULL, SIGFPE},
     {"hang", hang, 0},
     {"ill", NULL, SIGILL},

@@ -90,7 +90,6 @@ static struct object *find_or_load_object(struct run *run, struct exec_shard *es
 
 void debug_object(struct call *c)
 {
-    ASSERT(run_of(c) != NULL && c->argc >= 3);
     struct run *run = run_of(c);
     struct exec_shard *es = shard_of_key(run->exec, c->argv[2]);
     struct object *object = find_or_load_object(run, es, c->database, c->argv[2]);
@@ -152,7 +151,6 @@ static bool load_database(struct run *run, struct exec_shard *es, int database)
 static bool check_reload_options(struct call *c)
 {
     static const char *const OPTIONS[] = {"merge", "noflush", "nosave"};
-    ASSERT(c->argc >= 2);
     for (int at = 2; at < c->argc; at++) {
         size_t i = 0;
         while (i < COUNT_OF(OPTIONS) && !call_is_word(c, at, OPTIONS[i]))

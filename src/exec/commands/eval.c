@@ -95,7 +95,6 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
                                                const struct command *container,
                                                const struct bytes *argv, int argc)
 {
-    ASSERT(argc > 0);
     const struct exec *exec = evaluation->run->exec;
     const char *denial = NULL;
     if (command == NULL)
@@ -241,7 +240,6 @@ static void write_log_for_script(struct script_run *script, int level, struct by
 static int check_permission_for_script(struct script_run *script, const struct bytes *argv,
                                        int argc)
 {
-    ASSERT(argc > 0);
     const struct evaluation *evaluation = script->context;
     const struct command *container;
     const struct command *command =
@@ -341,7 +339,6 @@ static void run_script(struct call *c, const struct script *script, int key_coun
 
 static bool check_key_count(struct call *c, int64_t count)
 {
-    ASSERT(c->argc >= 3); /* the arity of the commands */
     if (count > c->argc - 3)
         call_error(c, "ERR Number of keys can't be greater than number of args");
     else if (count < 0)
@@ -351,7 +348,6 @@ static bool check_key_count(struct call *c, int64_t count)
 
 static bool parse_key_count(struct call *c, int *count)
 {
-    ASSERT(c->argc >= 3); /* the arity of the commands */
     int64_t given;
     if (!call_parse_int(c, 2, &given) || !check_key_count(c, given))
         return false;

@@ -14,7 +14,6 @@
 
 static bool check_flush_arguments(struct call *c)
 {
-    ASSERT(c->argc > 0);
     if (c->argc == 1)
         return true;
     if (c->argc == 2 && (call_is_word(c, 1, "async") || call_is_word(c, 1, "sync")))
@@ -119,7 +118,6 @@ static void flushall_command(struct call *c)
  * range of either is checked. */
 static bool parse_database_arguments(struct call *c, int *a, int *b)
 {
-    ASSERT(c->argc == 3);
     int64_t first, second;
     if (!call_parse_int_range(c, 1, INT32_MIN, INT32_MAX, &first, "ERR invalid first DB index") ||
         !call_parse_int_range(c, 2, INT32_MIN, INT32_MAX, &second, "ERR invalid second DB index"))

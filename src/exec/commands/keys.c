@@ -143,7 +143,7 @@ static bool parse_scan_option(struct call *c, int at, struct scan *scan)
     return false;
 }
 
-/* Parses the arguments behind the cursor with `parse`, which gets the position of each option. */
+/* Parses the arguments after the cursor with `parse`, which gets the position of each option. */
 static bool parse_scan_options(struct call *c, struct scan *scan,
                                bool (*parse)(struct call *c, int at, struct scan *scan))
 {
@@ -214,7 +214,6 @@ uint32_t exec_shard_of_cursor(const struct exec *exec, struct bytes cursor)
  * shard to the next. */
 static void scan_command(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
     struct exec *exec = run_of(c)->exec;
     struct scan scan;
     uint64_t cursor;
@@ -417,7 +416,6 @@ static int64_t count_keys(const struct run *run, uint32_t shard, int database)
 
 static int64_t count_included_keys(const struct run *run, int database)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
     int64_t keys = 0;
     for (uint32_t id = 0; id < run->exec->shard_count; id++)
         keys += count_keys(run, id, database);
@@ -447,7 +445,6 @@ static struct exec_shard *choose_random_shard(const struct run *run, int databas
  * count or for "no such key" (L1). */
 static void add_gates_of_all_shards(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
     struct exec *exec = run_of(c)->exec;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         if (exec_run_includes_shard(run_of(c), &exec->shards[id]))
@@ -457,7 +454,6 @@ static void add_gates_of_all_shards(struct call *c)
 
 static void randomkey_command(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
     struct exec *exec = run_of(c)->exec;
     struct prng prng = prng_init(c->random);
     for (int i = 0; i < RANDOM_TRIES; i++) {

@@ -215,7 +215,6 @@ static void copy_argument(struct buf *where, struct bytes word)
 /* Parses the options. The keys are *count arguments, starting with argv[*first]. */
 static bool parse_options(struct call *c, struct migration *migration, int *first, int *count)
 {
-    ASSERT(c->argc >= 6); /* the arity of the command */
     *first = 3;
     *count = 1;
     for (int at = 6; at < c->argc; at++) {
@@ -251,7 +250,6 @@ static bool parse_options(struct call *c, struct migration *migration, int *firs
 /* Copies the host and the port. An invalid port leads to the same error as a refused connection. */
 static void parse_address(struct call *c, struct migration *migration)
 {
-    ASSERT(c->argc >= 6);
     int64_t port;
     size_t size = c->argv[1].size < sizeof(migration->host) ? c->argv[1].size : 0;
     memcpy(migration->host, c->argv[1].data, size);
@@ -262,7 +260,6 @@ static void parse_address(struct call *c, struct migration *migration)
 
 static bool parse_arguments(struct call *c, struct migration *migration, int *first, int *count)
 {
-    ASSERT(c->argc >= 6); /* the arity of the command */
     int64_t timeout_ms;
     if (!parse_options(c, migration, first, count) || !call_parse_int(c, 5, &timeout_ms) ||
         !call_parse_int(c, 4, &migration->database))
@@ -283,7 +280,6 @@ static bool parse_arguments(struct call *c, struct migration *migration, int *fi
  * reply. */
 static bool wait_until_committed(struct call *c, const struct bytes *keys, int count)
 {
-    ASSERT(count >= 0);
     for (int i = 0; i < count && !c->is_aborted; i++)
         (void)call_find(c, keys[i]);
     if (c->is_aborted || exec_wait_until_committed(run_of(c)) != RUN_WOKEN)
@@ -376,7 +372,6 @@ static bool migrate_keys(struct call *c, struct migration *migration)
  * transaction that are not committed yet. */
 static void migrate_command(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
     if (c->in_transaction) {
         call_error(c, "ERR MIGRATE is not allowed in transactions");
         return;

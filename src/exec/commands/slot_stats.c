@@ -190,7 +190,6 @@ static void reply_stats(struct call *c, struct slot_stats *stats)
 
 void exec_reply_slot_stats(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
     struct slot_stats stats;
     if (!parse_stats(c, &stats))
         return;

@@ -65,7 +65,6 @@ static struct exec_shard *shard_of_slot(const struct exec *exec, int64_t slot)
 
 struct exec_redirect exec_count_keys_in_slot(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
     const struct exec_redirect none = {.reason = EXEC_REDIRECT_NONE};
     int64_t slot, count = 0;
     if (!call_parse_int(c, 2, &slot))
@@ -104,7 +103,6 @@ static bool append_key_to_reply(void *context, struct bytes key)
 
 static void reply_keys_of_slot(struct call *c, struct exec_shard *es, uint16_t slot, int64_t max)
 {
-    ASSERT(max >= 0);
     struct slot_keys keys = {.max = max};
     keys.reply = c->reply;
     keys.reply.out = &keys.out;
@@ -119,7 +117,6 @@ static void reply_keys_of_slot(struct call *c, struct exec_shard *es, uint16_t s
 
 struct exec_redirect exec_get_keys_in_slot(struct call *c)
 {
-    ASSERT(run_of(c) != NULL);
     const struct exec_redirect none = {.reason = EXEC_REDIRECT_NONE};
     int64_t slot, max;
     if (!call_parse_int(c, 2, &slot) || !call_parse_int(c, 3, &max))

@@ -150,7 +150,6 @@ static size_t log_size_of_deletes(const struct request *request)
  * Commands that only delete are still admitted, up to a limit of log bytes. */
 static bool is_write_refused(struct exec *exec, const struct request *request)
 {
-    ASSERT(exec->refusal.error != NULL);
     if (!exec_has_write_command(request))
         return false;
     bool makes_room = request->queue == NULL && request->token == NULL &&
@@ -454,7 +453,6 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
 struct exec_redirect exec_find_redirect(struct exec *exec, const struct command *command,
                                         const struct bytes *argv, int argc, bool accepts_stale)
 {
-    ASSERT(argc > 0);
     const struct exec_redirect none = {.reason = EXEC_REDIRECT_NONE};
     uint32_t shard = ROUTER_NONE;
     if ((command->runs & RUN_ALL_SHARDS) != 0)

@@ -37,7 +37,6 @@ static bool has_token(const struct request *request)
 static void digest_command(uint64_t *halves, const struct command *command,
                            const struct bytes *argv, int argc)
 {
-    ASSERT(argc > 0);
     for (int half = 0; half < 2; half++) {
         halves[half] = hash_bytes(bytes_of_string(command->name), halves[half]);
         for (int i = 1; i < argc; i++)

@@ -51,7 +51,6 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
 static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request *request,
                            const struct command_key *keys, int count)
 {
-    ASSERT(count > 0);
     bool takes_parts = (c->command->runs & RUN_PARTS) != 0;
     bool needs_value = !takes_parts && call_needs_values(c->command, c->argv, c->argc);
     bool is_loaded = true;
@@ -130,7 +129,6 @@ static void preload_watched_key(void *context, int database, struct bytes key)
 
 static void preload_queued_command(struct preload *preload, const struct queued *queued)
 {
-    ASSERT(queued->argc > 0);
     struct command_key keys[KEYS_PRELOADED_MAX];
     int count =
         command_find_keys(queued->command, queued->argv, queued->argc, keys, KEYS_PRELOADED_MAX);

@@ -57,7 +57,6 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request)
 
 int exec_slot_of_command(const struct command *command, const struct bytes *argv, int argc)
 {
-    ASSERT(argc > 0);
     struct command_key key;
     int count = command_find_keys(command, argv, argc, &key, 1);
     return count < 1 ? -1 : slot_of_key(argv[key.position]);
@@ -85,8 +84,8 @@ struct watch_route {
 
 static void check_shard_of_watched_key(void *context, int database, struct bytes key)
 {
+    (void)database;
     struct watch_route *route = context;
-    ASSERT(database >= 0 && database < HOT_DATABASES);
     route->is_one =
         route->is_one && router_find_common_shard(route->exec->shard_count, key, &route->shard);
 }
@@ -126,7 +125,6 @@ static bool route_transaction(const struct exec *exec, const struct request *req
  * their shard even if no command uses a shard. A token needs a shard, too. */
 static bool needs_no_shard(const struct request *request)
 {
-    ASSERT(request->queue != NULL);
     const struct watch_set *watches = request->watches;
     bool is_watching = watches != NULL && (watches->is_dirty || !list_is_empty(&watches->watches));
     return !is_watching && request->token == NULL && !exec_request_uses_shards(request);

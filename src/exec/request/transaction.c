@@ -17,7 +17,6 @@
 static struct object *find_watched_object(const struct exec_shard *es, int database,
                                           struct bytes key)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
     const struct hot *hot = es->hot;
     return table_find(&hot->databases[database]->table, hot_key_order(hot, slot_of_key(key), key),
                       key);
@@ -107,7 +106,6 @@ void exec_run_inner_command(struct run *run, const struct command *container)
 static void run_queued_command(struct run *run, const struct queued *queued)
 {
     ASSERT(run->call.in_transaction);
-    ASSERT(queued->command != NULL && queued->argc > 0);
     call_set_command(&run->call, queued->command, queued->argv, queued->argc);
     exec_run_inner_command(run, NULL);
 }
@@ -115,7 +113,6 @@ static void run_queued_command(struct run *run, const struct queued *queued)
 static bool has_watched_key_expired(void *context, int database, struct bytes key)
 {
     const struct run *run = context;
-    ASSERT(run->shard != NULL); /* EXEC with watched keys uses their shard. */
     return is_watched_key_expired(run->shard, database, key, run->call.now_ms);
 }
 

@@ -47,7 +47,7 @@ static inline void publish_step(struct culprits *culprits, struct request *reque
     atomic_store_explicit(&culprits->step, ++culprits->last_step, memory_order_release);
 }
 
-/* Tells the home whether this node is executing its suspect. */
+/* Reports to the home whether this node is executing its suspect. */
 static void report_suspect(const struct culprits *culprits, struct request *request,
                            bool is_running)
 {

@@ -1,4 +1,4 @@
-/* Finds the requests that must not be repeated behind another leader, because they have occupied
+/* Finds the requests that must not be repeated by another leader, because they have occupied
  * this node for too long (forward/notice.h). A request can occupy a node in three ways:
  *
  *   - A *step*, which is one call of exec_start_or_resume, blocks the event loop. Only another

@@ -132,7 +132,6 @@ static void unpoison_stack(const struct fiber *fiber)
 
 static void fiber_free(struct fiber *fiber)
 {
-    ASSERT(fiber->stack != NULL);
     unpoison_stack(fiber);
     (void)munmap(fiber->stack, fiber->pool->stack_size + guard_size());
     mem_free(fiber);
@@ -189,7 +188,6 @@ static struct fiber *allocate_fiber(struct fiber_pool *pool)
 
 static uint8_t *stack_bottom(const struct fiber *fiber)
 {
-    ASSERT(fiber->stack != NULL);
     return (uint8_t *)fiber->stack + guard_size();
 }
 

@@ -38,7 +38,6 @@ struct ahead_keys {
 static struct ahead_keys copy_changed_keys(struct exec_shard *es, uint32_t ksid, uint64_t from,
                                            size_t keys_max, struct buf *names)
 {
-    ASSERT(keys_max > 0);
     struct ahead_keys ahead = {0};
     struct buf keys = {0};
     const struct object *object;
@@ -117,7 +116,7 @@ static bool is_replaced_by_change(const struct key_slice *slice, const struct ah
     return false;
 }
 
-/* Merges K rows and changed keys, which have the same order. Keys behind the end of the slice are
+/* Merges K rows and changed keys, which have the same order. Keys past the end of the slice are
  * left for the next slice. */
 static void merge_keys(struct key_slice *slice, const struct ahead_keys *ahead)
 {
@@ -173,7 +172,6 @@ static bool begin_database_walk(struct walk *walk, struct run *run, struct exec_
                                 int database, uint64_t from, size_t keys_max, struct buf *low,
                                 struct buf *high)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES);
     for (;;) {
         uint32_t ksid = es->hot->databases[database]->id;
         buf_clear(low);

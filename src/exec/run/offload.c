@@ -140,7 +140,6 @@ void exec_cancel_offloads(struct exec *exec)
     LIST_FOR_EACH(at, after, &exec->parts.runs->offloads)
     {
         struct offload *offload = CONTAINER_OF(at, struct offload, link);
-        ASSERT(offload->work != NULL);
         atomic_store(&offload->work->is_given_up, true);
     }
 }

@@ -50,8 +50,8 @@ static bool shows_open_entries_of_other_shards(const struct exec_shard *es, cons
 }
 
 /* If the run has published messages, but changed nothing, its effect needs an entry of its own. The
- * messages and the reply then wait for this entry.
- * No effect unless another node has forwarded the request. */
+ * messages and the reply then wait for this entry. No effect unless another node has forwarded the
+ * request. */
 static void add_entry_for_messages(struct run *run)
 {
     if (!sends_messages(run) || run->request->result.is_recorded)
@@ -60,9 +60,8 @@ static void add_entry_for_messages(struct run *run)
     call_set_gate(&run->call, run->shard->hot->open_index);
 }
 
-/* Moves the events and messages of the run
- * to the queue of its shard, and makes its reply wait for the same entry. So
- * the client receives the reply only after they are published. */
+/* Moves the events and messages of the run to the queue of its shard, and makes its reply wait for
+ * the same entry. So the client receives the reply only after they are published. */
 static void queue_events_of_run(struct run *run)
 {
     struct exec_shard *es = run->shard;

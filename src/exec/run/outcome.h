@@ -1,4 +1,4 @@
-/* What a run leaves behind besides its changes and its reply: gates, events and messages, and the
+/* The results of a run besides its changes and its reply: gates, events and messages, and the
  * effect of a forwarded request. */
 #pragma once
 

@@ -12,7 +12,6 @@
 
 bool exec_run_has_changes(const struct run *run)
 {
-    ASSERT(run->shard != NULL);
     const struct hot *hot = run->shard->hot;
     /* The ahead ring does not show every change by a new position. If an earlier request has
      * changed a key in the same entry, a second change of the key uses the same position. */

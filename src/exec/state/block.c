@@ -163,7 +163,6 @@ static void add_blocked_token(struct exec_shard *es, const struct request *reque
 static void remove_blocked_token(struct exec_shard *es, const struct request *request)
 {
     struct blocked_token *blocked = find_blocked_token(es, request, true);
-    ASSERT(blocked != NULL);
     hash_index_remove(&es->blocking.tokens, &blocked->by_token);
     mem_free(blocked);
     exec_wake_queued_requests(es);

@@ -6,8 +6,9 @@
  * it is not known before its end for which entry they must wait, and whether the run is aborted. */
 #pragma once
 
-#include "exec/executor.h"
+#include "exec/exec.h"
 
+struct entry;
 struct exec_shard;
 
 struct event_queue {

@@ -2,8 +2,9 @@
  * out whether such an entry was committed or replaced, so that the client learns this (L8). */
 #pragma once
 
-#include "exec/executor.h"
+#include "exec/exec.h"
 
+struct entry;
 struct exec_shard;
 
 /* Number of past terms that each shard remembers, to find out what happened to old entries. */

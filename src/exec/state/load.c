@@ -89,15 +89,6 @@ void exec_join_load(struct load *load, struct request *request)
     request->wait.loads_left++;
 }
 
-enum exec_result exec_wait_for_joined_loads(struct request *request)
-{
-    ASSERT(request->wait.loads_left > 0);
-    ASSERT(request->wait.run == NULL); /* A run waits in exec_wait_for_loads. */
-    request->wait.stage = STAGE_LOADING;
-    request->wait.load_rounds++;
-    return EXEC_WAITING;
-}
-
 void exec_note_load_failure(struct request *request)
 {
     request->wait.has_load_failed = true;
@@ -329,7 +320,6 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
 
 static bool add_string_chunk(struct load *load, struct bytes element, struct bytes value)
 {
-    ASSERT(load->body.raw != NULL);
     uint8_t in_part[sizeof(uint32_t)];
     if (element.size != sizeof(in_part) || get_be32(element.data) < load->first_chunk)
         return false;
@@ -608,7 +598,7 @@ void exec_allow_reads_now(struct exec *exec)
 void exec_start_deferred_loads(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    /* Loads that are deferred again are put behind this load. So this call starts each load at most
+    /* Loads that are deferred again are put after this load. So this call starts each load at most
      * once. */
     const struct list *last = exec->loader.deferred.prev;
     bool is_last = list_is_empty(&exec->loader.deferred);
@@ -628,14 +618,12 @@ static struct load *find_load(struct exec_shard *es, const struct object *object
     struct hash_node *at = hash_index_find(&es->loads.by_object, object->order);
     while (at != NULL && CONTAINER_OF(at, struct load, by_object)->object != object)
         at = hash_index_find_next(&es->loads.by_object, at);
-    ASSERT(at != NULL);
     ASSERT(!CONTAINER_OF(at, struct load, by_object)->is_finished);
     return CONTAINER_OF(at, struct load, by_object);
 }
 
 static struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
 {
-    ASSERT(keyspace != NULL);
     struct load *load = mem_zero(sizeof(*load));
     load->es = es;
     load->keyspace = keyspace;

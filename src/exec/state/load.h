@@ -79,9 +79,6 @@ struct call_part exec_get_loaded_part(const struct request *request);
 void exec_join_load(struct load *load, struct request *request);
 void exec_leave_loads(struct request *request);
 
-/* Makes a request without a run wait for the loads that it has joined. */
-enum exec_result exec_wait_for_joined_loads(struct request *request);
-
 /* Records that a load for the request has failed at once. */
 void exec_note_load_failure(struct request *request);
 

@@ -50,6 +50,15 @@ void exec_add_finished_request(struct exec *exec, struct request *request)
     list_push_back(&exec->queues.finished, &request->wait.link);
 }
 
+enum exec_result exec_wait_for_joined_loads(struct request *request)
+{
+    ASSERT(request->wait.loads_left > 0);
+    ASSERT(request->wait.run == NULL); /* A run waits in exec_wait_for_loads. */
+    request->wait.stage = STAGE_LOADING;
+    request->wait.load_rounds++;
+    return EXEC_WAITING;
+}
+
 enum exec_result exec_wait_in_run(struct request *request)
 {
     request->wait.stage = STAGE_RUNNING;

@@ -27,6 +27,9 @@ void exec_wake_queued_requests(struct exec_shard *es);
  * completes outside of exec_run and exec_next_finished_request. */
 void exec_add_finished_request(struct exec *exec, struct request *request);
 
+/* Makes a request without a run wait for the loads that it has joined (load.h). */
+enum exec_result exec_wait_for_joined_loads(struct request *request);
+
 /* Records that the run of the request is suspended. */
 enum exec_result exec_wait_in_run(struct request *request);
 

@@ -135,7 +135,7 @@ static void wake_queue(struct waiters *waiters, struct queue *queue)
         list_push_back(&waiters->woken, &queue->woken);
 }
 
-/* Wakes the waiter behind this place. If the queue is already woken, its first waiter runs, which
+/* Wakes the waiter after this place. If the queue is already woken, its first waiter runs, which
  * is right in every case. */
 static void wake_place_after(struct waiters *waiters, const struct place *place)
 {
@@ -175,7 +175,6 @@ void waiters_add(struct waiters *waiters, struct waiter *waiter, const struct aw
  */
 static void remove_from_queue(struct waiters *waiters, struct place *place)
 {
-    ASSERT(place->queue != NULL && place->waiter != NULL);
     struct queue *queue = place->queue;
     bool was_first = queue->places.next == &place->in_queue;
     if (!was_first && place->has_been_reached)
