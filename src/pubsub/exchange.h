@@ -14,8 +14,6 @@
  * Redis. net/PEER.md describes the format of a batch. */
 #pragma once
 
-#include "base/assert.h"
-#include "base/buf.h"
 #include "pubsub/topics.h"
 #include "rpc/batch_queue.h"
 

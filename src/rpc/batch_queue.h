@@ -8,6 +8,7 @@
  * and are answered in this order. */
 #pragma once
 
+#include "base/assert.h"
 #include "rpc/rpc.h"
 
 /* No batch is sent while the unanswered ones have reached one of these limits. */

@@ -1,5 +1,6 @@
 #include "rpc/rpc.h"
 
+#include "base/assert.h"
 #include "base/mem.h"
 
 enum { KINDS = UINT8_MAX + 1 }; /* so every received kind is a valid index */

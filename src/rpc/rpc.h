@@ -9,7 +9,6 @@
  * is linked then. All functions run on the loop and do not block. */
 #pragma once
 
-#include "base/assert.h"
 #include "base/buf.h"
 #include "base/log.h"
 
