@@ -24,9 +24,9 @@ static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
 
 void effect_append_row(struct buf *rows, const struct effect *effect)
 {
-    ASSERT(effect->home != 0 && effect->run != 0 && effect->number != 0);
+    ASSERT(effect->home != 0 && effect->incarnation != 0 && effect->number != 0);
     struct buf key = {0};
-    row_key_append_request(&key, effect->home, effect->run, effect->number);
+    row_key_append_request(&key, effect->home, effect->incarnation, effect->number);
     uint8_t head[VALUE_HEAD + REPORT_HEAD_MAX];
     head[0] = effect->flags;
     put_le32(head + 1, effect->database);
@@ -52,7 +52,7 @@ bool effect_next_row(struct bytes *rows, struct effect *out)
         return false;
     ASSERT(key.kind == ROW_KIND_REQUEST);
     struct fields value = fields_of(row.value);
-    *out = (struct effect){.home = key.home, .run = key.run, .number = key.number};
+    *out = (struct effect){.home = key.home, .incarnation = key.incarnation, .number = key.number};
     out->flags = read_u8(&value);
     out->database = read_u32(&value);
     out->report = report_decode(&value);

@@ -2,7 +2,7 @@
  * the request and its result. The home finds the row when it applies the entry (L8). S rows are the
  * first rows of an entry, and are not written to LevelDB.
  *
- *   key   := "S" home:be64 run:be64 number:be64
+ *   key   := "S" home:be64 incarnation:be64 number:be64
  *   value := flags:u8 database:le32 report reply */
 #pragma once
 
@@ -23,8 +23,8 @@ enum {
 };
 
 struct effect {
-    uint64_t home; /* id of the node that the client is connected to */
-    uint64_t run;  /* random number of its process */
+    uint64_t home;        /* id of the node that the client is connected to */
+    uint64_t incarnation; /* random number of its process */
     uint64_t number;
     uint8_t flags;
     uint32_t database; /* the selected database after the request */

@@ -205,7 +205,7 @@ static void begin_epoch(struct home *home, struct home_shard *shard)
         .shard = shard->id,
         .epoch = shard->epoch,
         .term = shard->term,
-        .run = home->options.run,
+        .incarnation = home->options.incarnation,
     };
     transport_send(home->options.transport, shard->leader, 0, &message);
 }
@@ -291,8 +291,8 @@ static void handle_effect(struct home *home, const struct effect *effect, uint64
 {
     struct home_request *request = home_find_request(home, effect->number);
     bool is_ours =
-        effect->home == home->options.node &&
-        (effect->run == home->options.run || FORWARD_MUTANT(effects_of_earlier_processes_count));
+        effect->home == home->options.node && (effect->incarnation == home->options.incarnation ||
+                                               FORWARD_MUTANT(effects_of_earlier_processes_count));
     if (request == NULL || !is_ours)
         return;
     bool is_none = (effect->flags & EFFECT_IS_NONE) != 0;

@@ -4,7 +4,7 @@
 
 struct home *home_new(const struct home_options *options)
 {
-    ASSERT(options->node != 0 && options->run != 0 && options->shard_count > 0);
+    ASSERT(options->node != 0 && options->incarnation != 0 && options->shard_count > 0);
     struct home *home = mem_zero(sizeof(*home));
     home->options = *options;
     home->shards = mem_zero(options->shard_count * sizeof(*home->shards));

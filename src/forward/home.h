@@ -136,7 +136,7 @@ void home_handle_snapshot(struct home *home, uint32_t shard, uint64_t index);
 struct home_options {
     struct transport *transport; /* borrowed */
     uint64_t node;               /* id of this node */
-    uint64_t run;                /* random number of this process, not 0 */
+    uint64_t incarnation;        /* random number of this process, not 0 */
     uint32_t shard_count;
     uint64_t timeout_us; /* the directive forward-timeout */
 };
@@ -161,9 +161,10 @@ struct home_trouble {
 void home_set_trouble(struct home *home, uint32_t shard, struct home_trouble trouble);
 /* To be called after transport_open_link and transport_close_link. */
 void home_handle_link(struct home *home, uint64_t node, bool is_up);
-/* Handles a notice (enum forward_notice) about the request `number` of the process `run`. Ignores
- * unknown requests and kinds. Returns whether the request has become a culprit by this notice. */
-bool home_handle_notice(struct home *home, uint64_t node, uint64_t run, uint64_t number,
+/* Handles a notice (enum forward_notice) about the request `number` of the process `incarnation`.
+ * Ignores unknown requests and kinds. Returns whether the request has become a culprit by this
+ * notice. */
+bool home_handle_notice(struct home *home, uint64_t node, uint64_t incarnation, uint64_t number,
                         unsigned notice);
 /* To be called when the link that carries the notices of the node has ended, after all of these
  * notices were handled. The process of the node may have ended. O(open requests). */

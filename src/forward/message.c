@@ -7,7 +7,7 @@ enum field {
     SHARD = 1 << 0,
     EPOCH = 1 << 1,
     TERM = 1 << 2,
-    RUN = 1 << 3,
+    INCARNATION = 1 << 3,
     CLIENT = 1 << 4,
     NUMBER = 1 << 5,
     CONFIRMED = 1 << 6,
@@ -19,7 +19,7 @@ enum field {
 };
 
 static const uint16_t fields_of_kind[FORWARD_KINDS] = {
-    [FORWARD_ENTER] = SHARD | EPOCH | TERM | RUN,
+    [FORWARD_ENTER] = SHARD | EPOCH | TERM | INCARNATION,
     [FORWARD_REQUEST] = SHARD | EPOCH | CLIENT | NUMBER | CONFIRMED | PAYLOAD,
     [FORWARD_FORGET] = CLIENT,
     [FORWARD_UNBLOCK] = SHARD | EPOCH | CLIENT | NUMBER | FLAGS,
@@ -50,7 +50,7 @@ void forward_message_encode(struct buf *out, const struct forward_message *messa
         put_u32(out, message->shard);
     put_u64_if(out, (has & EPOCH) != 0, message->epoch);
     put_u64_if(out, (has & TERM) != 0, message->term);
-    put_u64_if(out, (has & RUN) != 0, message->run);
+    put_u64_if(out, (has & INCARNATION) != 0, message->incarnation);
     put_u64_if(out, (has & CLIENT) != 0, message->client);
     put_u64_if(out, (has & NUMBER) != 0, message->number);
     put_u64_if(out, (has & CONFIRMED) != 0, message->confirmed);
@@ -87,7 +87,7 @@ bool forward_message_decode(struct bytes *rest, struct forward_message *out)
     out->shard = (has & SHARD) != 0 ? read_u32(&fields) : 0;
     out->epoch = read_u64_if(&fields, (has & EPOCH) != 0);
     out->term = read_u64_if(&fields, (has & TERM) != 0);
-    out->run = read_u64_if(&fields, (has & RUN) != 0);
+    out->incarnation = read_u64_if(&fields, (has & INCARNATION) != 0);
     out->client = read_u64_if(&fields, (has & CLIENT) != 0);
     out->number = read_u64_if(&fields, (has & NUMBER) != 0);
     out->confirmed = read_u64_if(&fields, (has & CONFIRMED) != 0);

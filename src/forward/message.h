@@ -9,7 +9,7 @@
 /* Each kind has only some of the fields of struct forward_message. */
 enum forward_kind {
     /* From the home. */
-    FORWARD_ENTER = 1,   /* shard, epoch, term, run */
+    FORWARD_ENTER = 1,   /* shard, epoch, term, incarnation */
     FORWARD_REQUEST = 2, /* shard, epoch, client, number, confirmed, payload */
     FORWARD_FORGET = 3,  /* client */
     FORWARD_UNBLOCK = 4, /* shard, epoch, client, number, flags */
@@ -29,9 +29,9 @@ struct forward_message {
     uint32_t shard;
     uint64_t epoch;
     uint64_t term;
-    uint64_t run;    /* random number of the home's process */
-    uint64_t client; /* id of the client at its home */
-    uint64_t number; /* number of the request */
+    uint64_t incarnation; /* random number of the home's process */
+    uint64_t client;      /* id of the client at its home */
+    uint64_t number;      /* number of the request */
     /* The home has the results of all requests of the client with smaller numbers than this. */
     uint64_t confirmed;
     uint64_t index;

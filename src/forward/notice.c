@@ -3,11 +3,12 @@
 
 #include "forward/home_internal.h"
 
-bool home_handle_notice(struct home *home, uint64_t node, uint64_t run, uint64_t number,
+bool home_handle_notice(struct home *home, uint64_t node, uint64_t incarnation, uint64_t number,
                         unsigned notice)
 {
     struct home_request *request = home_find_request(home, number);
-    if (request == NULL || run != home->options.run || request->suspicion.is_culprit)
+    if (request == NULL || incarnation != home->options.incarnation ||
+        request->suspicion.is_culprit)
         return false;
     struct suspicion *suspicion = &request->suspicion;
     suspicion->is_culprit = notice == FORWARD_NOTICE_CULPRIT;

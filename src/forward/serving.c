@@ -9,7 +9,7 @@
 /* The present epoch of a home for a shard. */
 struct visit {
     struct list link; /* shard->visits */
-    uint64_t node, run, epoch, term;
+    uint64_t node, incarnation, epoch, term;
     uint32_t shard;
     bool is_welcome;     /* WELCOME was sent, and requests are accepted */
     struct list clients; /* the clients of this epoch */
@@ -112,8 +112,10 @@ static struct serving_client *add_client(struct serving *serving, struct visit *
 {
     struct serving_client *client = mem_zero(sizeof(*client));
     client->visit = visit;
-    client->identity = (struct serving_identity){
-        .home = visit->node, .run = visit->run, .client = id, .shard = visit->shard};
+    client->identity = (struct serving_identity){.home = visit->node,
+                                                 .incarnation = visit->incarnation,
+                                                 .client = id,
+                                                 .shard = visit->shard};
     list_init(&client->pending);
     list_init(&client->link);
     list_init(&client->ready_link);
@@ -232,7 +234,7 @@ static void handle_enter(struct serving *serving, uint64_t node,
     visit->is_welcome = false;
     visit->epoch = message->epoch;
     visit->term = message->term;
-    visit->run = message->run;
+    visit->incarnation = message->incarnation;
 }
 
 void serving_set_leadership(struct serving *serving, uint32_t shard_id, uint64_t term)
@@ -387,7 +389,7 @@ bool serving_receive(struct serving *serving, uint64_t node, const struct forwar
     if (!is_for_leader || message->shard >= serving->shard_count || message->epoch == 0)
         return false;
     if (message->kind == FORWARD_ENTER) {
-        bool is_valid = message->run != 0 && message->term != 0;
+        bool is_valid = message->incarnation != 0 && message->term != 0;
         if (is_valid)
             handle_enter(serving, node, message);
         return is_valid;
@@ -535,7 +537,7 @@ static void keep_result(struct serving_client *client, const struct serving_resu
 {
     struct effect effect = {
         .home = client->identity.home,
-        .run = client->identity.run,
+        .incarnation = client->identity.incarnation,
         .number = client->running,
         .flags = (uint8_t)(EFFECT_IS_NONE | (result->has_failed ? EFFECT_HAS_FAILED : 0)),
         .database = result->database,

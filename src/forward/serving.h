@@ -62,7 +62,7 @@ MUST_USE bool serving_receive(struct serving *serving, uint64_t node,
 
 /* Where the client is connected, and the data that the executor keeps for it. */
 struct serving_identity {
-    uint64_t home, run, client;
+    uint64_t home, incarnation, client;
     uint32_t shard;
 };
 struct serving_identity serving_identity(const struct serving_client *client);

@@ -57,7 +57,7 @@ static bool open_links(struct node *node, struct buf *error)
         .cluster_id = node->directory.identity.cluster_id,
         .node = node_id(node),
         .store_id = node->directory.identity.store_id,
-        .run = node->options.seed | 1, /* 0 is not a valid number of a process */
+        .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
         .secret = bytes_of_string(config->cluster_secret),
         .use_tls = config->tls_cluster || config->tls_replication,
         .tls_files = tls_settings_files(config),

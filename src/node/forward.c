@@ -14,7 +14,7 @@ void node_open_forwarding(struct node *node)
     struct home_options options = {
         .transport = node->transport,
         .node = node_id(node),
-        .run = node->options.seed | 1, /* 0 is not a valid number of a process */
+        .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
         .shard_count = node->shard_count,
         .timeout_us = (uint64_t)node->config->forward_timeout_ms * 1000,
     };

@@ -17,10 +17,11 @@ enum {
     SLOW_TICKS = 2,       /* a request that takes fewer ticks is never a culprit */
 };
 
-static void send_notice(struct node *node, uint64_t home, uint64_t run, uint64_t number,
+static void send_notice(struct node *node, uint64_t home, uint64_t incarnation, uint64_t number,
                         enum forward_notice notice)
 {
-    peers_send_notice(node->peers, home, (struct peers_notice){run, number, (uint8_t)notice});
+    peers_send_notice(node->peers, home,
+                      (struct peers_notice){incarnation, number, (uint8_t)notice});
 }
 
 /* ---- on the thread that has crashed ---- */
@@ -86,7 +87,7 @@ static void check_for_hang(struct node *node, uint64_t turn_us)
         return;
     exec_blame_step(node->exec, step.id);
     if (step.home != 0)
-        send_notice(node, step.home, step.run, step.number, FORWARD_NOTICE_CULPRIT);
+        send_notice(node, step.home, step.incarnation, step.number, FORWARD_NOTICE_CULPRIT);
     if (watchdog->logged_step == step.id)
         return;
     watchdog->logged_step = step.id;
@@ -102,7 +103,8 @@ static void handle_tick(void *ctx, uint64_t turn_us)
     struct watchdog *watchdog = &node->watchdog;
     if (atomic_load(&watchdog->must_send_crash)) {
         const struct exec_origin *origin = &watchdog->crashed;
-        send_notice(node, origin->home, origin->run, origin->number, FORWARD_NOTICE_CULPRIT);
+        send_notice(node, origin->home, origin->incarnation, origin->number,
+                    FORWARD_NOTICE_CULPRIT);
         atomic_store(&watchdog->must_send_crash, false);
     }
     check_for_hang(node, turn_us);
@@ -116,16 +118,18 @@ static void send_notice_of_exec(void *ctx, const struct exec_origin *origin,
 {
     struct node *node = ctx;
     if (origin->home == node_id(node))
-        (void)home_handle_notice(node->home, origin->home, origin->run, origin->number, notice);
+        (void)home_handle_notice(node->home, origin->home, origin->incarnation, origin->number,
+                                 notice);
     else
-        send_notice(node, origin->home, origin->run, origin->number, notice);
+        send_notice(node, origin->home, origin->incarnation, origin->number, notice);
 }
 
 void node_handle_notice(struct node *node, const struct peers_input *input)
 {
     ASSERT(input->kind == PEERS_IN_NOTICE);
     const struct peers_notice *notice = &input->notice;
-    if (home_handle_notice(node->home, input->node, notice->run, notice->number, notice->kind))
+    if (home_handle_notice(node->home, input->node, notice->incarnation, notice->number,
+                           notice->kind))
         log_write(node->log, LOG_LEVEL_WARNING,
                   "Forwarding: node %llu has crashed or is busy with a request of a client of this "
                   "node. The request will not be repeated; see the log of that node",

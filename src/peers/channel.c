@@ -79,7 +79,7 @@ void peers_activate_link(struct peers *peers, struct peer *peer, struct link *li
     link->serial = ++peers->links_made;
     link->up_us = peers->now.boot_us;
     channel->link = link;
-    channel->run = link->run;
+    channel->incarnation = link->incarnation;
     channel->dialled = link->dial;
     channel->up_due = true;
     peer->links++;

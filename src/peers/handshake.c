@@ -52,7 +52,7 @@ static struct hello new_greeting(const struct peers *peers, const struct link *l
         .from_store = peers->self.store_id,
         .to_node = to_node,
         .to_store = to_store,
-        .run = peers->options.run,
+        .incarnation = peers->options.incarnation,
         .dial = link->dial,
     };
     random_fill(hello.nonce, sizeof(hello.nonce));
@@ -81,7 +81,7 @@ static void store_identity(struct link *link, const struct hello *hello)
 {
     link->cluster_id = hello->cluster_id;
     link->store_id = hello->from_store;
-    link->run = hello->run;
+    link->incarnation = hello->incarnation;
 }
 
 /* Returns whether the channel already has a newer link, which the same process dialled later. A
@@ -90,7 +90,7 @@ static bool has_newer_link(const struct peers *peers, const struct peer *peer,
                            const struct hello *hello)
 {
     const struct channel *channel = &peer->channels[hello->channel];
-    return !peers_is_dialler(peers, peer) && channel->run == hello->run &&
+    return !peers_is_dialler(peers, peer) && channel->incarnation == hello->incarnation &&
            hello->dial <= channel->dialled;
 }
 

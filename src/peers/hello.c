@@ -22,7 +22,7 @@ void hello_append(struct buf *out, const struct hello *hello)
     put_u64(out, hello->from_store);
     put_u64(out, hello->to_node);
     put_u64(out, hello->to_store);
-    put_u64(out, hello->run);
+    put_u64(out, hello->incarnation);
     put_u64(out, hello->dial);
     buf_append(out, bytes_of(hello->nonce, HELLO_NONCE_SIZE));
     ASSERT(out->size - before == HELLO_SIZE);
@@ -41,14 +41,14 @@ bool hello_decode(struct bytes in, struct hello *out)
     out->from_store = read_u64(&fields);
     out->to_node = read_u64(&fields);
     out->to_store = read_u64(&fields);
-    out->run = read_u64(&fields);
+    out->incarnation = read_u64(&fields);
     out->dial = read_u64(&fields);
     struct bytes nonce = read_bytes(&fields, HELLO_NONCE_SIZE);
     if (!fields_are_complete(&fields) || !bytes_equal(magic, bytes_of(HELLO_MAGIC, MAGIC_SIZE)))
         return false;
     memcpy(out->nonce, nonce.data, HELLO_NONCE_SIZE);
     return reserved == 0 && out->channel < PEERS_CHANNELS && out->from_node != 0 &&
-           out->from_store != 0 && out->run != 0 && out->dial != 0;
+           out->from_store != 0 && out->incarnation != 0 && out->dial != 0;
 }
 
 const char *hello_verdict_text(enum hello_verdict verdict)

@@ -23,7 +23,7 @@ struct hello {
     uint64_t cluster_id;
     uint64_t from_node, from_store;
     uint64_t to_node, to_store; /* to_store 0: unknown */
-    uint64_t run;               /* random number of the sender's process */
+    uint64_t incarnation;       /* random number of the sender's process */
     uint64_t dial;              /* number of this dial on the dialler; the challenge repeats it */
     uint8_t nonce[HELLO_NONCE_SIZE];
 };

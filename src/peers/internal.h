@@ -90,7 +90,7 @@ struct channel {
      * dial. */
     uint32_t failures;
     /* Process and dial number of the newest link; a handshake with an older dial is refused. */
-    uint64_t run, dialled;
+    uint64_t incarnation, dialled;
 };
 
 struct stream_out {

@@ -97,7 +97,7 @@ struct link {
     bool is_dialler;
     enum peers_channel channel;
     uint64_t node;                 /* 0: unknown until the HELLO */
-    uint64_t run, dial;            /* the dialler's process and dial number, from the HELLO */
+    uint64_t incarnation, dial;    /* the dialler's process and dial number, from the HELLO */
     uint64_t serial;               /* number of the link on this node; set when it is up */
     uint64_t cluster_id, store_id; /* the ids of the other node, from its greeting */
     uint64_t deadline_us;          /* when the handshake times out; 0: not set yet */

@@ -12,7 +12,7 @@
 
 static void check_options(const struct peers_options *options)
 {
-    ASSERT(options->node != 0 && options->store_id != 0 && options->run != 0);
+    ASSERT(options->node != 0 && options->store_id != 0 && options->incarnation != 0);
     ASSERT(options->tick_us > 0 && options->silent_us > options->tick_us);
     ASSERT(options->loop == NULL || options->port != 0);
 }

@@ -111,10 +111,10 @@ struct peers_options {
     size_t bind_count;
     uint16_t port; /* cluster port; must not be 0 if there is a loop */
 
-    uint64_t cluster_id; /* 0: none yet; such a node accepts any cluster with the same secret */
-    uint64_t node;       /* number of this node; not 0 */
-    uint64_t store_id;   /* store id of this node; not 0 */
-    uint64_t run;        /* random number of this process; not 0 */
+    uint64_t cluster_id;  /* 0: none yet; such a node accepts any cluster with the same secret */
+    uint64_t node;        /* number of this node; not 0 */
+    uint64_t store_id;    /* store id of this node; not 0 */
+    uint64_t incarnation; /* random number of this process; not 0 */
     /* the cluster's secret, which is copied; must not be empty if there is a loop */
     struct bytes secret;
 
@@ -214,7 +214,7 @@ enum peers_input_kind {
 
 /* A notice about a forwarded request. forward/notice.h defines the fields. */
 struct peers_notice {
-    uint64_t run, number;
+    uint64_t incarnation, number;
     uint8_t kind;
 };
 

@@ -144,7 +144,7 @@ static enum input_result receive_message(struct peers *peers, struct peer *peer,
 static enum input_result receive_notice(struct fields *fields, struct peers_input *out)
 {
     out->kind = PEERS_IN_NOTICE;
-    out->notice.run = read_u64(fields);
+    out->notice.incarnation = read_u64(fields);
     out->notice.number = read_u64(fields);
     out->notice.kind = read_u8(fields);
     return fields_are_complete(fields) ? INPUT_READY : INPUT_INVALID;

@@ -266,7 +266,7 @@ static void update_pulse_payload(struct peers *peers)
 void peers_send_notice(struct peers *peers, uint64_t node, struct peers_notice notice)
 {
     uint8_t payload[8 + 8 + 1];
-    put_le64(payload, notice.run);
+    put_le64(payload, notice.incarnation);
     put_le64(payload + 8, notice.number);
     payload[16] = notice.kind;
     pulse_send_frame(&peers->pulse, node, FRAME_NOTICE, bytes_of(payload, sizeof(payload)));

@@ -13,7 +13,7 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
         .from_store = dialler->self.store_id,
         .to_node = acceptor->self.node,
         .to_store = peer->member.store_id,
-        .run = dialler->options.run,
+        .incarnation = dialler->options.incarnation,
         .dial = UINT64_MAX, /* never stale, because the caller decides when there is a link */
     };
     if (hello_check(&hello, &acceptor->self) != HELLO_WELCOME)

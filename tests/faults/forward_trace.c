@@ -79,8 +79,8 @@ static struct {
     struct {
         const struct transport *transport;
         const struct serving *serving;
-        uint64_t terms[CLUSTER_SHARDS_MAX]; /* the terms in which it leads */
-        uint64_t runs[WIRES_NODES_MAX];     /* the processes of the homes that have entered */
+        uint64_t terms[CLUSTER_SHARDS_MAX];     /* the terms in which it leads */
+        uint64_t incarnations[WIRES_NODES_MAX]; /* the processes of the homes that have entered */
     } nodes[WIRES_NODES_MAX];
     struct {
         const struct serving_client *client;
@@ -96,7 +96,7 @@ static struct {
 REPLACED(struct home *, home_new, const struct home_options *options)
 {
     trace.nodes[options->node - 1].transport = options->transport;
-    tell("{'e':'open','h':%llu,'r':'%llu'}\n", U(options->node), U(options->run));
+    tell("{'e':'open','h':%llu,'r':'%llu'}\n", U(options->node), U(options->incarnation));
     return __real_home_new(options);
 }
 
@@ -148,7 +148,7 @@ REPLACED(void, transport_send, struct transport *transport, uint64_t node, uint6
     if (message->kind == FORWARD_WELCOME)
         tell("{'e':'welcome','h':%llu,'r':'%llu','s':%u,'ep':%llu,'t':%llu,"
              "'i':%llu}\n",
-             U(node), U(trace.nodes[at].runs[node - 1]), message->shard, U(message->epoch),
+             U(node), U(trace.nodes[at].incarnations[node - 1]), message->shard, U(message->epoch),
              U(trace.nodes[at].terms[message->shard]), U(message->index));
     __real_transport_send(transport, node, client, message);
 }
@@ -175,12 +175,12 @@ REPLACED(bool, serving_receive, struct serving *serving, uint64_t node,
          const struct forward_message *message)
 {
     int leader = node_of_serving(serving);
-    uint64_t *run = &trace.nodes[leader].runs[node - 1];
+    uint64_t *incarnation = &trace.nodes[leader].incarnations[node - 1];
     if (message->kind == FORWARD_ENTER)
-        *run = message->run;
+        *incarnation = message->incarnation;
     if (message->kind == FORWARD_REQUEST)
         tell("{'e':'receive','l':%d,'h':%llu,'r':'%llu','s':%u,'ep':%llu,'n':%llu}\n", leader + 1,
-             U(node), U(*run), message->shard, U(message->epoch), U(message->number));
+             U(node), U(*incarnation), message->shard, U(message->epoch), U(message->number));
     return __real_serving_receive(serving, node, message);
 }
 
@@ -262,7 +262,8 @@ static void tell_logged_results(const struct home *home, struct bytes rows)
     struct effect effect;
     while (effect_next_row(&rows, &effect)) {
         const struct home_request *request = home_find_request(home, effect.number);
-        if (effect.run == home->options.run && request != NULL && request->is_committed)
+        if (effect.incarnation == home->options.incarnation && request != NULL &&
+            request->is_committed)
             tell_end(home, request, request->answer.index == 0 ? "no effect" : "done");
     }
 }
@@ -276,8 +277,8 @@ REPLACED(void, home_apply_entry, struct home *home, uint32_t shard, uint64_t ter
     tell("{'e':'apply','h':%llu,'s':%u,'i':%llu,'t':%llu,'rows':[", U(home->options.node), shard,
          U(index), U(term));
     for (; effect_next_row(&rest, &effect); comma = ",")
-        tell("%s[%llu,'%llu',%llu,%u]", comma, U(effect.home), U(effect.run), U(effect.number),
-             effect.flags);
+        tell("%s[%llu,'%llu',%llu,%u]", comma, U(effect.home), U(effect.incarnation),
+             U(effect.number), effect.flags);
     tell("]}\n");
     trace.cause = "log";
     __real_home_apply_entry(home, shard, term, index, rows);
@@ -324,7 +325,7 @@ REPLACED(void, serving_finish_request, struct serving *serving, struct serving_c
     ASSERT(at < trace.running_count);
     if (!result->is_recorded)
         tell("{'e':'none','l':%d,'h':%llu,'r':'%llu','s':%u,'n':%llu,'t':%llu}\n", leader + 1,
-             U(from.home), U(from.run), from.shard, U(trace.running[at].number),
+             U(from.home), U(from.incarnation), from.shard, U(trace.running[at].number),
              U(trace.nodes[leader].terms[from.shard]));
     trace.running[at] = trace.running[--trace.running_count];
     __real_serving_finish_request(serving, client, result);
@@ -346,7 +347,7 @@ static void tell_effect(const struct exec_shard *es, const struct request *reque
     struct effect effect;
     const char *comma = "";
     tell("{'e':'effect','l':%llu,'h':%llu,'r':'%llu','s':%u,'n':%llu,'t':%llu,'i':%llu,'with':[",
-         U(es->exec->home->options.node), U(origin->home), U(origin->run), es->id,
+         U(es->exec->home->options.node), U(origin->home), U(origin->incarnation), es->id,
          U(origin->number), U(es->leadership.term), U(es->hot->open_index));
     while (rows.size > 0 && effect_next_row(&rows, &effect)) {
         if ((effect.flags & EFFECT_IS_NONE) == 0)

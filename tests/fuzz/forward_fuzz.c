@@ -29,7 +29,7 @@ static void open_pair(struct pair *pair)
     pair->transport = transport_new();
     struct home_options options = {.transport = pair->transport,
                                    .node = SELF,
-                                   .run = 1,
+                                   .incarnation = 1,
                                    .shard_count = SHARDS,
                                    .timeout_us = 1000000};
     struct bytes word = BYTES_LITERAL("get");
@@ -92,7 +92,7 @@ static void draw_batch(struct bytes in, struct buf *batch)
             .shard = read_u8(&fields) % (SHARDS + 1),
             .flags = read_u8(&fields) % 4,
         };
-        message.epoch = message.run = message.term = 1 + read_u8(&fields) % 2;
+        message.epoch = message.incarnation = message.term = 1 + read_u8(&fields) % 2;
         message.client = message.number = message.confirmed = 1 + read_u8(&fields) % 4;
         bool has_payload = message.kind == FORWARD_REQUEST || message.kind == FORWARD_ANSWER ||
                            message.kind == FORWARD_PART || message.kind == FORWARD_BLOCKED;

@@ -15,7 +15,7 @@ static struct peers *open_node(struct log *log, uint64_t node, uint64_t other)
         .log = log,
         .node = node,
         .store_id = 100 + node,
-        .run = 1,
+        .incarnation = 1,
         .tick_us = 1000,
         .silent_us = 1000000,
     };

@@ -90,7 +90,7 @@ static inline void box_begin(struct box *box, size_t count)
             .cluster_id = 77,
             .node = i + 1,
             .store_id = 101 + i,
-            .run = 1000 + i,
+            .incarnation = 1000 + i,
             .secret = BYTES_LITERAL("a secret of the whole cluster"),
             .tick_us = BOX_TICK_US,
             .silent_us = BOX_SILENT_US,

@@ -38,10 +38,10 @@ static void open_node(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
     node->transport = transport_new();
-    node->run = ++world->last_run;
+    node->incarnation = ++world->last_incarnation;
     struct home_options options = {.transport = node->transport,
                                    .node = n + 1,
-                                   .run = node->run,
+                                   .incarnation = node->incarnation,
                                    .shard_count = SHARDS,
                                    .timeout_us = world->timeout_us};
     node->home = home_new(&options);

@@ -6,7 +6,7 @@
 #include "forward/effect.h"
 #include "forward/home.h"
 
-enum { NODE = 3, RUN = 4 };
+enum { NODE = 3, INCARNATION = 4 };
 
 struct fixture {
     struct exec_box box;
@@ -28,7 +28,7 @@ static int begin_with(void **state, uint32_t shards)
     f->transport = transport_new();
     struct home_options options = {.transport = f->transport,
                                    .node = NODE,
-                                   .run = RUN,
+                                   .incarnation = INCARNATION,
                                    .shard_count = shards,
                                    .timeout_us = 1000000};
     f->home = home_new(&options);
@@ -75,7 +75,7 @@ static void set_origin(struct fixture *f, uint64_t number)
     f->origin = (struct exec_origin){.only_shard = f->only_shard,
                                      .report = &f->report,
                                      .home = NODE,
-                                     .run = RUN,
+                                     .incarnation = INCARNATION,
                                      .number = number,
                                      .earlier = buf_bytes(&f->earlier)};
     f->client.origin = &f->origin;
@@ -152,7 +152,8 @@ static void the_entry_also_has_earlier_results(void **state)
 {
     struct fixture *f = *state;
     uint64_t read = forward_request(f), write = forward_request(f);
-    struct effect effect = {.home = NODE, .run = RUN, .number = read, .flags = EFFECT_IS_NONE};
+    struct effect effect = {
+        .home = NODE, .incarnation = INCARNATION, .number = read, .flags = EFFECT_IS_NONE};
     effect.reply = BYTES_LITERAL("$-1\r\n");
     effect_append_row(&f->earlier, &effect);
     execute(f, write, "SET a 1");

@@ -32,7 +32,7 @@ static int begin(void **state)
     f->transport = transport_new();
     struct home_options options = {.transport = f->transport,
                                    .node = SELF,
-                                   .run = 5,
+                                   .incarnation = 5,
                                    .shard_count = 1,
                                    .timeout_us = TIMEOUT_US};
     f->home = home_new(&options);
@@ -221,10 +221,12 @@ static void short_silences_of_a_link_do_not_add_up_for_a_blocked_request(void **
 
 /* ---- a new leader ---- */
 
-static void append_effect(struct buf *rows, uint64_t number, uint64_t run)
+static void append_effect(struct buf *rows, uint64_t number, uint64_t incarnation)
 {
-    struct effect effect = {
-        .home = SELF, .run = run, .number = number, .reply = BYTES_LITERAL("+OK\r\n")};
+    struct effect effect = {.home = SELF,
+                            .incarnation = incarnation,
+                            .number = number,
+                            .reply = BYTES_LITERAL("+OK\r\n")};
     effect_append_row(rows, &effect);
 }
 
@@ -236,7 +238,7 @@ static void a_silent_link_ends_a_request_with_the_result_from_the_log(void **sta
     (void)enter(f, 1, 0);
     uint64_t logged = send_sized(f, 0, 1), other = send_sized(f, 0, 1);
     struct effect effect = {.home = SELF,
-                            .run = 5,
+                            .incarnation = 5,
                             .number = logged,
                             .flags = EFFECT_AWAITS_ANSWER,
                             .reply = BYTES_LITERAL("+OK\r\n")};
@@ -439,7 +441,7 @@ static struct serving_task start_task(struct serving *serving)
 {
     struct forward_command command = {.argv = &BYTES_LITERAL("GET"), .argc = 1};
     struct forward_request request = {.protocol = 2, .commands = &command, .command_count = 1};
-    struct forward_message enter = {.kind = FORWARD_ENTER, .epoch = 1, .term = 1, .run = 5};
+    struct forward_message enter = {.kind = FORWARD_ENTER, .epoch = 1, .term = 1, .incarnation = 5};
     struct forward_message message = {
         .kind = FORWARD_REQUEST, .epoch = 1, .client = CLIENT, .number = 1};
     struct serving_task task;

@@ -158,7 +158,7 @@ static struct world *world_new(void)
                                   .cluster_id = 77,
                                   .node = world->leader->node,
                                   .store_id = 70 + world->leader->node,
-                                  .run = 1000,
+                                  .incarnation = 1000,
                                   .secret = BYTES_LITERAL("a secret of the whole cluster"),
                                   .tick_us = 20000,
                                   .silent_us = 1ULL << 40,

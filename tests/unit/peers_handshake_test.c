@@ -282,7 +282,7 @@ static struct hello hello_of_node_1(void)
                           .from_store = 101,
                           .to_node = 2,
                           .to_store = 102,
-                          .run = 5,
+                          .incarnation = 5,
                           .dial = 1};
 }
 
@@ -357,7 +357,7 @@ static void a_stale_dial_does_not_replace_the_link(void **state)
     box_open_all(&box);
     BOX_UNTIL(&box, box_all_linked(&box));
     struct hello hello = hello_of_node_1();
-    hello.run = box.nodes[0].options.run;
+    hello.incarnation = box.nodes[0].options.incarnation;
     int fd = connect_to(1);
     say_hello(fd, &hello);
     expect_closed(fd, "a newer link exists");
@@ -387,7 +387,7 @@ static void a_dial_request_is_not_stale(void **state)
     hello.from_store = 102;
     hello.to_node = 1;
     hello.to_store = 101;
-    hello.run = box.nodes[1].options.run;
+    hello.incarnation = box.nodes[1].options.incarnation;
     int fd = connect_to(0);
     struct buf challenge = {0};
     say_hello(fd, &hello);
@@ -518,7 +518,7 @@ static void a_greeting_decodes_to_what_was_encoded(void **state)
     assert_int_equal(back.to_node, 2);
     assert_int_equal(back.to_store, 102);
     assert_int_equal(back.cluster_id, 77);
-    assert_int_equal(back.run, 5);
+    assert_int_equal(back.incarnation, 5);
     assert_int_equal(back.dial, 1);
     assert_false(hello_decode(bytes_of(bytes.data, bytes.size - 1), &back));
     buf_append_u8(&bytes, 0);

@@ -112,7 +112,7 @@ static void links_are_restored_after_the_other_node_restarts(void **state)
         UNTIL(all_are_down(1 - dies));
         for (int channel = 0; channel < PEERS_CHANNELS; channel++)
             assert_false(box_status(&box, 1 - dies, dies).is_linked[channel]);
-        box.nodes[dies].options.run += 100;
+        box.nodes[dies].options.incarnation += 100;
         box_open(&box, dies);
         UNTIL(box_all_linked(&box));
         assert_int_equal(box_status(&box, 1 - dies, dies).links, links + PEERS_CHANNELS);

@@ -97,7 +97,7 @@ static void an_encrypted_link_is_restored(void **state)
     box_forget(&box.nodes[0]);
     box_close(&box, 1);
     BOX_UNTIL(&box, box_count(&box, 0, PEERS_IN_LINK_DOWN) == PEERS_CHANNELS);
-    box.nodes[1].options.run++;
+    box.nodes[1].options.incarnation++;
     box_open(&box, 1);
     BOX_UNTIL(&box, box_all_linked(&box));
 }
@@ -207,7 +207,7 @@ static void new_links_use_certificates_that_were_loaded_later(void **state)
     box_forget(&box.nodes[0]);
     box_close(&box, 1);
     BOX_UNTIL(&box, box_count(&box, 0, PEERS_IN_LINK_DOWN) == PEERS_CHANNELS);
-    box.nodes[1].options.run++;
+    box.nodes[1].options.incarnation++;
     box_open(&box, 1);
     BOX_UNTIL(&box, box_all_linked(&box));
 }

@@ -568,7 +568,7 @@ static void a_notice_reaches_only_its_node(void **state)
     wire_move(&box, 0, 1, PEERS_CONTROL, 7);
     assert_int_equal(box_count(&box, 1, PEERS_IN_NOTICE), 1);
     struct peers_notice notice = box_find(&box, 1, PEERS_IN_NOTICE, 0)->input.notice;
-    assert_true(notice.run == UINT64_MAX && notice.number == 5 && notice.kind == 1);
+    assert_true(notice.incarnation == UINT64_MAX && notice.number == 5 && notice.kind == 1);
 }
 
 /* Pulses and frames of the loop may alternate in any order. */

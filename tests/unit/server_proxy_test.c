@@ -19,7 +19,8 @@ struct served {
 static int open_served(void **state)
 {
     struct served *s = mem_zero(sizeof(*s));
-    struct forward_message enter = {.kind = FORWARD_ENTER, .epoch = EPOCH, .term = TERM, .run = 5};
+    struct forward_message enter = {
+        .kind = FORWARD_ENTER, .epoch = EPOCH, .term = TERM, .incarnation = 5};
     struct forward_message message;
     box_open(&s->box);
     s->transport = transport_new();

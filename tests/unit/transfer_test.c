@@ -51,7 +51,7 @@ static void open_side(struct world *world, size_t at)
                                   .cluster_id = 77,
                                   .node = at + 1,
                                   .store_id = 71 + at,
-                                  .run = 1000 + at,
+                                  .incarnation = 1000 + at,
                                   .secret = BYTES_LITERAL("a secret of the whole cluster"),
                                   .tick_us = 20000,
                                   .silent_us = 1ULL << 40,

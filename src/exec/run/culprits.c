@@ -40,7 +40,7 @@ static inline void publish_step(struct culprits *culprits, struct request *reque
     const struct exec_origin *origin = request->origin;
     atomic_store_explicit(&culprits->home, origin == NULL ? 0 : origin->home, memory_order_release);
     if (origin != NULL) {
-        atomic_store_explicit(&culprits->run, origin->run, memory_order_release);
+        atomic_store_explicit(&culprits->incarnation, origin->incarnation, memory_order_release);
         atomic_store_explicit(&culprits->number, origin->number, memory_order_release);
     }
     atomic_store_explicit(&culprits->command, request->command->name, memory_order_release);
@@ -91,7 +91,7 @@ struct exec_step exec_inspect_step(const struct exec *exec)
     const struct culprits *culprits = &exec->parts.runs->culprits;
     struct exec_step step = {.id = atomic_load(&culprits->step)};
     step.home = atomic_load(&culprits->home);
-    step.run = atomic_load(&culprits->run);
+    step.incarnation = atomic_load(&culprits->incarnation);
     step.number = atomic_load(&culprits->number);
     step.command = atomic_load(&culprits->command);
     return atomic_load(&culprits->step) == step.id ? step : (struct exec_step){0};

@@ -27,7 +27,7 @@ struct culprits {
     void (*notify)(void *ctx, const struct exec_origin *origin, enum forward_notice notice);
     void *notify_ctx;
     /* The current step for the other thread. The event loop writes `step` last; 0: no step. */
-    _Atomic uint64_t step, home, run, number;
+    _Atomic uint64_t step, home, incarnation, number;
     _Atomic(const char *) command;
     _Atomic uint64_t overdue_step; /* written by the other thread */
 };
@@ -57,9 +57,10 @@ void exec_set_notice_sender(struct exec *exec,
                             void *ctx);
 
 struct exec_step {
-    uint64_t id;                /* differs for each step; 0: the event loop executes no request */
-    uint64_t home, run, number; /* as in struct exec_origin; home 0: a client of this node */
-    const char *command;        /* the name of the command */
+    uint64_t id; /* differs for each step; 0: the event loop executes no request */
+    uint64_t home, incarnation,
+        number;          /* as in struct exec_origin; home 0: a client of this node */
+    const char *command; /* the name of the command */
 };
 
 /* Any thread may call these two functions. exec_inspect_step returns the current step.

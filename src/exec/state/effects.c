@@ -51,7 +51,7 @@ void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t in
     const struct buf *out = request->reply.out;
     struct effect effect = {
         .home = origin->home,
-        .run = origin->run,
+        .incarnation = origin->incarnation,
         .number = origin->number,
         .flags = request->result.has_failed ? EFFECT_HAS_FAILED : 0,
         .database = (uint32_t)request->result.database,

@@ -124,8 +124,8 @@ struct exec_redirect {
 /* Where a request comes from that another node has forwarded (forward/home.h). Plain data: the
  * caller fills it in. */
 struct exec_origin {
-    uint64_t home, run; /* the node that the client is connected to, and its process */
-    uint64_t number;    /* number of the request at this node */
+    uint64_t home, incarnation; /* the node that the client is connected to, and its process */
+    uint64_t number;            /* number of the request at this node */
     /* The home sends a command for all shards to each of them. This is the shard that the command
      * must use then, or SHARD_ALL. */
     uint32_t only_shard;

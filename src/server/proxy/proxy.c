@@ -267,7 +267,7 @@ static void start_request(struct proxies *proxies, const struct serving_task *ta
     list_remove(&proxy->unblock_link); /* It was meant for an earlier request. */
     proxy->origin = (struct exec_origin){
         .home = identity.home,
-        .run = identity.run,
+        .incarnation = identity.incarnation,
         .number = task->number,
         .only_shard = (task->request.flags & FORWARD_ONE_SHARD) != 0 ? identity.shard : SHARD_ALL,
         .earlier = task->earlier,

@@ -55,8 +55,10 @@ static bool choose_request(struct world *world, struct client *client, struct re
 void relay_send_request(struct world *world, uint32_t n, struct client *client)
 {
     struct node *node = &world->nodes[n];
-    struct request request = {
-        .home = n, .client = client->key, .run = node->run, .awaited_after = ABSENT};
+    struct request request = {.home = n,
+                              .client = client->key,
+                              .incarnation = node->incarnation,
+                              .awaited_after = ABSENT};
     if (client->open == WINDOW || world->request_count == REQUESTS_MAX ||
         world->last_client + NODES * CLIENTS >= REQUESTS_MAX / 4 ||
         !home_accepts(node->home, client->id) || !choose_request(world, client, &request))
@@ -82,7 +84,7 @@ void relay_send_request(struct world *world, uint32_t n, struct client *client)
     uint32_t at = world->request_count++;
     request.number = home_send(node->home, request.shard, client->id, &forwarded);
     /* The earliest possible notice, after which the request may reach at most one leader. */
-    request.is_culprit = at % 41 == 0 && home_handle_notice(node->home, n + 1, node->run,
+    request.is_culprit = at % 41 == 0 && home_handle_notice(node->home, n + 1, node->incarnation,
                                                             request.number, FORWARD_NOTICE_CULPRIT);
     world->requests[at] = request;
     if (world->is_traced)
@@ -155,7 +157,7 @@ void relay_note_block(struct world *world, uint32_t n, const struct forward_mess
         return; /* The request was sent again since then. */
     for (uint32_t at = world->request_count; at-- > 0;) {
         struct request *request = &world->requests[at];
-        if (request->run != node->run || request->number != message->number)
+        if (request->incarnation != node->incarnation || request->number != message->number)
             continue;
         ASSERT(message->payload.size == sizeof(request->awaited_after));
         if (request->awaited_after == ABSENT)

@@ -13,7 +13,7 @@ static uint32_t find_request(const struct world *world, struct serving_identity 
 {
     for (uint32_t i = world->request_count; i-- > 0;) {
         const struct request *request = &world->requests[i];
-        if (request->run == from.run && request->number == number)
+        if (request->incarnation == from.incarnation && request->number == number)
             return i;
     }
     UNREACHABLE();
@@ -26,7 +26,7 @@ static void check_order(const struct world *world, uint32_t at)
     const struct request *request = &world->requests[at];
     for (uint32_t i = at + 1; i < world->request_count; i++) {
         const struct request *later = &world->requests[i];
-        if (later->run == request->run && later->client == request->client &&
+        if (later->incarnation == request->incarnation && later->client == request->client &&
             later->shard != request->shard && later->effects > 0)
             relay_fail(world, "executed after a later request of another shard", at);
     }
@@ -163,7 +163,7 @@ static void run_proxy(struct world *world, uint32_t n, struct proxy *proxy)
     if (has_effect) {
         struct entry *entry = mem_zero(sizeof(*entry));
         struct effect effect = {.home = request->home + 1,
-                                .run = request->run,
+                                .incarnation = request->incarnation,
                                 .number = request->number,
                                 .reply = buf_bytes(&reply)};
         if (request->op == OP_INCR_BIG) {

@@ -42,12 +42,12 @@ enum op {
 struct request {
     enum op op;
     uint32_t home, client, shard;
-    uint64_t number, run; /* at the home */
-    int64_t argument;     /* for EXEC: the value that WATCH has returned */
-    bool is_culprit;      /* a notice has told the home not to repeat the request */
-    uint32_t starts;      /* how often a leader has begun to execute the request */
-    uint32_t effects;     /* committed entries with the effect */
-    uint32_t sent;        /* OP_SEND: how often it has changed the other server */
+    uint64_t number, incarnation; /* at the home */
+    int64_t argument;             /* for EXEC: the value that WATCH has returned */
+    bool is_culprit;              /* a notice has told the home not to repeat the request */
+    uint32_t starts;              /* how often a leader has begun to execute the request */
+    uint32_t effects;             /* committed entries with the effect */
+    uint32_t sent;                /* OP_SEND: how often it has changed the other server */
     bool is_answered, must_have_effect, must_have_none;
     /* OP_AWAIT: the value after which the request waits, as the home has first received it; ABSENT:
      * the home does not have it. */
@@ -128,7 +128,7 @@ struct node {
     struct transport *transport;
     struct home *home;
     struct serving *serving;
-    uint64_t run;
+    uint64_t incarnation;
     uint32_t applied[SHARDS];
     uint32_t known_term[SHARDS]; /* the newest term that the node knows */
     struct list proxies;
@@ -145,7 +145,7 @@ struct packet {
 struct world {
     struct prng prng;
     bool is_traced, is_quiet;
-    uint64_t now_us, last_run, last_client;
+    uint64_t now_us, last_incarnation, last_client;
     struct shard shards[SHARDS];
     struct node nodes[NODES];
     uint64_t serial[NODES][NODES]; /* the present link of each pair; 0: none */
