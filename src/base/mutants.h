@@ -75,9 +75,9 @@
     X(time_is_old)                                                                                 \
     /* A restarted replica serves reads before it has caught up, so clients see old data. */       \
     X(replicas_answer_at_once)                                                                     \
-    /* With replica-read linearizable, a replica answers without a new commit round. */            \
+    /* With replica-read linearizable, a replica answers without a new ReadIndex round. */         \
     X(linearizable_reads_do_not_wait)                                                              \
-    /* A replica answers before it has applied the entries that a commit round has reported. */    \
+    /* A replica answers before it has applied the entries that a ReadIndex round has reported. */ \
     X(replicas_ignore_reported_commit)                                                             \
     /* The age of a replica counts from the arrival of the leader's message. */                    \
     X(rounds_count_from_answer)                                                                    \

@@ -35,7 +35,7 @@ struct exec_limits {
     uint64_t tokens_max;    /* maximum number of tokens in a shard */
     bool is_cluster;        /* True with `cluster-enabled yes`: scripts with the flag no-cluster are
                                refused. */
-    bool reads_need_quorum; /* True with `read-lease no`: each read waits for a quorum round. */
+    bool reads_need_quorum; /* True with `read-lease no`: each read waits for a heartbeat round. */
     /* True with `replica-read linearizable`: replicas show everything that was committed before the
      * request arrived. */
     bool replicas_read_newest;
@@ -144,17 +144,17 @@ void exec_announce_commit(struct exec *exec, uint32_t shard);
 void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t index,
                                     struct bytes rows);
 
-/* A replica finds out how new its rows are by *commit rounds* (freshness.h): this node asks the
+/* A replica finds out how new its rows are by *ReadIndex rounds* (freshness.h): this node asks the
  * leader for its commit index, once for all reads that wait, and then applies its log up to there.
  *
- * exec_begin_commit_round returns the time of this turn if a round must begin now, or 0. The caller
- * sends the time to the node `leader`, and passes the answer to exec_end_commit_round. A lost round
+ * exec_begin_read_index returns the time of this turn if a round must begin now, or 0. The caller
+ * sends the time to the node `leader`, and passes the answer to exec_end_read_index. A lost round
  * is repeated. */
-uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard, uint64_t leader);
-void exec_end_commit_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
+uint64_t exec_begin_read_index(struct exec *exec, uint32_t shard, uint64_t leader);
+void exec_end_read_index(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
 
 /* Returns a time, in microseconds since boot, before which all committed entries of the shard are
- * applied, as commit rounds have shown; 0: none is known. */
+ * applied, as ReadIndex rounds have shown; 0: none is known. */
 uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard);
 
 /* The phases of a turn. exec_begin_turn is called after input was read, and before exec_run. */

@@ -3,114 +3,114 @@
 #include "base/mem.h"
 #include "codec/fields.h"
 
-enum { QUESTIONS_MAX = 4096 }; /* Further questions get no useful answer. */
+enum { REQUESTS_MAX = 4096 }; /* Further requests get no useful answer. */
 
 struct read_index {
     struct read_index_options options;
-    struct buf questions; /* struct commit_question */
+    struct buf requests; /* struct read_index_request */
 };
 
-/* A question that waits for a heartbeat round. */
-struct commit_question {
+/* A request that waits for a heartbeat round. */
+struct read_index_request {
     struct rpc_message request; /* without its payload */
     uint32_t shard;
-    uint64_t number;                     /* commit round of the replica */
+    uint64_t number;                     /* ReadIndex round of the replica */
     uint64_t heartbeat_round, lead_term; /* confirms that this node leads */
 };
 
-static void send_answer(struct read_index *reads, const struct commit_question *question,
+static void send_answer(struct read_index *reads, const struct read_index_request *pending,
                         uint64_t commit)
 {
     struct buf answer = {0};
-    put_u32(&answer, question->shard);
-    put_u64(&answer, question->number);
+    put_u32(&answer, pending->shard);
+    put_u64(&answer, pending->number);
     put_u64(&answer, commit);
-    rpc_answer(reads->options.rpc, &question->request, buf_bytes(&answer));
+    rpc_answer(reads->options.rpc, &pending->request, buf_bytes(&answer));
     buf_free(&answer);
 }
 
-static void handle_question(struct read_index *reads, const struct rpc_message *request)
+static void handle_request(struct read_index *reads, const struct rpc_message *request)
 {
     struct fields fields = fields_of(request->payload);
-    struct commit_question question = {
+    struct read_index_request pending = {
         .request = {.node = request->node, .id = request->id, .kind = request->kind}};
-    question.shard = read_u32(&fields);
-    question.number = read_u64(&fields);
-    if (!fields_are_complete(&fields) || question.shard >= reads->options.shard_count) {
-        send_answer(reads, &question, 0);
+    pending.shard = read_u32(&fields);
+    pending.number = read_u64(&fields);
+    if (!fields_are_complete(&fields) || pending.shard >= reads->options.shard_count) {
+        send_answer(reads, &pending, 0);
         return;
     }
-    struct shard *shard = reads->options.shards[question.shard];
+    struct shard *shard = reads->options.shards[pending.shard];
     struct raft_read read =
         shard_confirm_read(shard, reads->options.now->boot_us, reads->options.config->read_lease);
     if (read.verdict == RAFT_READ_NOW) {
-        send_answer(reads, &question, shard_commit_index(shard));
+        send_answer(reads, &pending, shard_commit_index(shard));
         /* Otherwise the replica could apply the entries only after the next heartbeat. */
         shard_announce_new_commit(shard, reads->options.now->boot_us);
     } else if (read.verdict == RAFT_READ_NOT_LEADER ||
-               reads->questions.size >= QUESTIONS_MAX * sizeof(question)) {
-        send_answer(reads, &question, 0);
+               reads->requests.size >= REQUESTS_MAX * sizeof(pending)) {
+        send_answer(reads, &pending, 0);
     } else {
-        question.heartbeat_round = read.round;
-        question.lead_term = shard_lead_term(shard);
-        buf_append(&reads->questions, bytes_of(&question, sizeof(question)));
+        pending.heartbeat_round = read.round;
+        pending.lead_term = shard_lead_term(shard);
+        buf_append(&reads->requests, bytes_of(&pending, sizeof(pending)));
     }
 }
 
-/* Answers the question if a heartbeat round has confirmed the leadership, or if it was lost. */
-static bool try_to_answer(struct read_index *reads, const struct commit_question *question)
+/* Answers the request if a heartbeat round has confirmed the leadership, or if it was lost. */
+static bool try_to_answer(struct read_index *reads, const struct read_index_request *pending)
 {
-    struct shard *shard = reads->options.shards[question->shard];
-    bool is_lost = shard_lead_term(shard) != question->lead_term;
-    if (!is_lost && shard_confirmed_read_round(shard) < question->heartbeat_round)
+    struct shard *shard = reads->options.shards[pending->shard];
+    bool is_lost = shard_lead_term(shard) != pending->lead_term;
+    if (!is_lost && shard_confirmed_read_round(shard) < pending->heartbeat_round)
         return false;
-    send_answer(reads, question, is_lost ? 0 : shard_commit_index(shard));
+    send_answer(reads, pending, is_lost ? 0 : shard_commit_index(shard));
     return true;
 }
 
-static void answer_questions(struct read_index *reads)
+static void answer_requests(struct read_index *reads)
 {
-    struct buf *all = &reads->questions;
+    struct buf *all = &reads->requests;
     size_t kept = 0;
-    for (size_t at = 0; at < all->size; at += sizeof(struct commit_question)) {
-        struct commit_question question;
-        memcpy(&question, all->data + at, sizeof(question));
-        if (try_to_answer(reads, &question))
+    for (size_t at = 0; at < all->size; at += sizeof(struct read_index_request)) {
+        struct read_index_request pending;
+        memcpy(&pending, all->data + at, sizeof(pending));
+        if (try_to_answer(reads, &pending))
             continue;
-        memcpy(all->data + kept, &question, sizeof(question));
-        kept += sizeof(question);
+        memcpy(all->data + kept, &pending, sizeof(pending));
+        kept += sizeof(pending);
     }
     all->size = kept;
 }
 
-static void send_question(struct read_index *reads, uint32_t id)
+static void send_request(struct read_index *reads, uint32_t id)
 {
     uint64_t leader = shard_leader(reads->options.shards[id]);
     if (leader == 0 || leader == reads->options.node_id)
         return;
-    uint64_t round = exec_begin_commit_round(reads->options.exec, id, leader);
+    uint64_t round = exec_begin_read_index(reads->options.exec, id, leader);
     if (round == 0)
         return;
-    struct buf question = {0};
-    put_u32(&question, id);
-    put_u64(&question, round);
+    struct buf request = {0};
+    put_u32(&request, id);
+    put_u64(&request, round);
     /* exec/ begins another round if there is no answer. */
-    (void)rpc_send(reads->options.rpc, leader, RPC_READ_INDEX, buf_bytes(&question));
-    buf_free(&question);
+    (void)rpc_send(reads->options.rpc, leader, RPC_READ_INDEX, buf_bytes(&request));
+    buf_free(&request);
 }
 
 void read_index_exchange(struct read_index *reads)
 {
-    answer_questions(reads);
+    answer_requests(reads);
     for (uint32_t id = 0; id < reads->options.shard_count; id++)
-        send_question(reads, id);
+        send_request(reads, id);
 }
 
-static enum rpc_outcome receive_question(void *reads, const struct rpc_message *request,
-                                         struct buf *answer)
+static enum rpc_outcome receive_request(void *reads, const struct rpc_message *request,
+                                        struct buf *answer)
 {
     (void)answer;
-    handle_question(reads, request);
+    handle_request(reads, request);
     return RPC_DEFERRED;
 }
 
@@ -121,13 +121,13 @@ static void receive_answer(void *ctx, const struct rpc_message *answer)
     uint32_t shard = read_u32(&fields);
     uint64_t round = read_u64(&fields), commit = read_u64(&fields);
     if (fields_are_complete(&fields) && shard < reads->options.shard_count && commit > 0)
-        exec_end_commit_round(reads->options.exec, shard, round, commit);
+        exec_end_read_index(reads->options.exec, shard, round, commit);
 }
 
 struct read_index *read_index_new(const struct read_index_options *options)
 {
     static const struct rpc_handler handler = {
-        .name = "ReadIndex", .on_request = receive_question, .on_answer = receive_answer};
+        .name = "ReadIndex", .on_request = receive_request, .on_answer = receive_answer};
     struct read_index *reads = mem_zero(sizeof(*reads));
     reads->options = *options;
     rpc_register(options->rpc, RPC_READ_INDEX, &handler, reads);
@@ -138,6 +138,6 @@ void read_index_free(struct read_index *reads)
 {
     if (reads == NULL)
         return;
-    buf_free(&reads->questions);
+    buf_free(&reads->requests);
     mem_free(reads);
 }

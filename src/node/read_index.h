@@ -2,11 +2,11 @@
  * answers only after it has confirmed its leadership (L9), by its lease or by a heartbeat round.
  * Otherwise a former leader could report an old index.
  *
- *   question   shard:le32 round:le64
+ *   request   shard:le32 round:le64
  *   answer     shard:le32 round:le64 commit:le64; commit 0: this node does not lead the shard
  *
  * `round` is a time of the replica's clock, which the leader only returns.
- * A question without a useful answer is repeated by exec/ as a new round. */
+ * A request without a useful answer is repeated by exec/ as a new round. */
 #pragma once
 
 #include "base/turn_time.h"
@@ -30,5 +30,5 @@ struct read_index;
 struct read_index *read_index_new(const struct read_index_options *options);
 void read_index_free(struct read_index *reads); /* NULL is legal */
 
-/* Sends the questions of this node, and the answers to other nodes. Call this in each turn. */
+/* Sends the requests of this node, and the answers to other nodes. Call this in each turn. */
 void read_index_exchange(struct read_index *reads);

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """ioredis with scaleReads and node-redis with useReplicas read from followers, after restarts and
-behind a new leader.
+at a new leader.
 """
 
 import os

@@ -1,5 +1,5 @@
 /* Handles any bytes as replies. The first reply must end inside of the bytes, and must have the
- * same size without the bytes behind it. */
+ * same size without the bytes after it. */
 #include "base/assert.h"
 #include "codec/resp_size.h"
 

@@ -145,9 +145,9 @@ static void fuzz_rows(const struct type_fuzz *fuzz, struct bytes changes)
     for (size_t i = 0; i + 3 < changes.size; i += 4)
         fuzz_change(&box.rows, &k_row, changes.data + i);
     fuzz_resort(&box.rows);
-    struct bytes behind = bytes_of(k_row.data + 8, k_row.size - 8);
-    fuzz_load(fuzz, behind, &box.rows, &fuzz->env);
-    fuzz_load(fuzz, behind, &box.rows, &fuzz->other);
+    struct bytes after_id = bytes_of(k_row.data + 8, k_row.size - 8);
+    fuzz_load(fuzz, after_id, &box.rows, &fuzz->env);
+    fuzz_load(fuzz, after_id, &box.rows, &fuzz->other);
     type_box_fini(&box);
     buf_free(&k_row);
 }

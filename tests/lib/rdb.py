@@ -114,7 +114,7 @@ def ziplist(*items, wide=False):
 
 
 def zipmap(pairs, unused=0):
-    """unused: free bytes behind each value."""
+    """unused: free bytes after each value."""
     def sized(value):
         return bytes([len(value)]) if len(value) < 254 else b"\xfe" + struct.pack("<I", len(value))
 

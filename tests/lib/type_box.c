@@ -111,10 +111,10 @@ static void check_rows(struct type_box *box, const struct type_env *other)
     row_map_free(&emitted);
 
     value_encode(box->value, &k_row);
-    struct bytes behind = bytes_of(k_row.data + OBJECT_ID_SIZE, k_row.size - OBJECT_ID_SIZE);
+    struct bytes after_id = bytes_of(k_row.data + OBJECT_ID_SIZE, k_row.size - OBJECT_ID_SIZE);
     enum object_type type = (enum object_type)box->value->type;
-    struct value *same = type_box_load(type, behind, &box->rows, &box->env);
-    struct value *in_other = type_box_load(type, behind, &box->rows, other);
+    struct value *same = type_box_load(type, after_id, &box->rows, &box->env);
+    struct value *in_other = type_box_load(type, after_id, &box->rows, other);
     check_equal(box, same);
     check_equal(box, in_other);
     value_free(in_other);

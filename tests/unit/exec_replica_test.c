@@ -414,14 +414,14 @@ static struct pair *new_pair_with_age_limit(void)
 
 static uint64_t begin_round(struct pair *p)
 {
-    uint64_t round_us = exec_begin_commit_round(p->replica.exec, 0, PUPPET_RIVAL);
+    uint64_t round_us = exec_begin_read_index(p->replica.exec, 0, PUPPET_RIVAL);
     assert_true(round_us != 0);
     return round_us;
 }
 
 static void end_round(struct pair *p, uint64_t round_us)
 {
-    exec_end_commit_round(p->replica.exec, 0, round_us, shard_commit_index(p->leader.shards[0]));
+    exec_end_read_index(p->replica.exec, 0, round_us, shard_commit_index(p->leader.shards[0]));
 }
 
 static void assert_read_waits(struct pair *p)
@@ -477,7 +477,7 @@ static void steady_reads_begin_a_round_before_the_rows_are_too_old(void **state)
     struct pair *p = new_pair_with_age_limit();
     end_round(p, begin_round(p));
     assert_string_equal(pair_read(p, "GET k"), "$3\r\nold\r\n");
-    assert_int_equal(exec_begin_commit_round(p->replica.exec, 0, PUPPET_RIVAL), 0);
+    assert_int_equal(exec_begin_read_index(p->replica.exec, 0, PUPPET_RIVAL), 0);
     p->replica.now.boot_us += AGE_MAX_US / 2;
     assert_string_equal(pair_read(p, "GET k"), "$3\r\nold\r\n");
     (void)begin_round(p);

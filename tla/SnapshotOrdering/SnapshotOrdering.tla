@@ -453,7 +453,7 @@ IsUseful(x) ==
     /\ (x >= Newest.mark) \/ Without("installs are not below the mark")
 
 \* A snapshot replaces a log that does not contain its last entry.  A log that contains
-\* the entry stays: the entries behind it may be acknowledged.
+\* the entry stays: the entries after it may be acknowledged.
 ResetBy(w, x, t) ==
     IF Holds(w, x, t) /\ ~Without("a log that contains the snapshot stays") THEN w
     ELSE LogFrom(x, t)

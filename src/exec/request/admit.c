@@ -238,7 +238,7 @@ static bool may_read_replica(struct exec_shard *es, const struct request *reques
 }
 
 /* Returns whether the replica is too old for the request. Sets *is_late if the request must not
- * wait for a commit round, but must be sent to the leader. */
+ * wait for a ReadIndex round, but must be sent to the leader. */
 static bool lacks_entries(struct exec_shard *es, struct request *request, bool *is_late)
 {
     enum freshness_verdict verdict = exec_check_freshness(es, request);
@@ -248,7 +248,7 @@ static bool lacks_entries(struct exec_shard *es, struct request *request, bool *
 }
 
 /* For a node that leads no shard: returns a replica that is too old for the request, or NULL. All
- * replicas are checked, so that their commit rounds begin at the same time. */
+ * replicas are checked, so that their ReadIndex rounds begin at the same time. */
 static struct exec_shard *find_old_replica(struct exec *exec, struct request *request,
                                            bool *is_late)
 {

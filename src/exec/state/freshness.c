@@ -82,7 +82,7 @@ enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct reques
     return is_late ? FRESHNESS_LATE : FRESHNESS_AWAITED;
 }
 
-/* ---- commit rounds ---- */
+/* ---- ReadIndex rounds ---- */
 
 static bool is_round_due(const struct freshness *freshness, uint64_t now_us)
 {
@@ -97,7 +97,7 @@ static bool is_round_due(const struct freshness *freshness, uint64_t now_us)
            passed_us >= freshness->begun_us - freshness->pending_us;
 }
 
-uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard, uint64_t leader)
+uint64_t exec_begin_read_index(struct exec *exec, uint32_t shard, uint64_t leader)
 {
     ASSERT(shard < exec->shard_count && leader != 0);
     struct exec_shard *es = &exec->shards[shard];
@@ -114,7 +114,7 @@ uint64_t exec_begin_commit_round(struct exec *exec, uint32_t shard, uint64_t lea
     return now_us;
 }
 
-void exec_end_commit_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit)
+void exec_end_read_index(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];

@@ -1,7 +1,7 @@
 /* Decides whether the rows of a replica are new enough for a read.
  *
  * A message of the leader proves nothing about the present: it may have waited in a socket, or its
- * sender may have been deposed. So the replica measures with its own clock, by commit rounds
+ * sender may have been deposed. So the replica measures with its own clock, by ReadIndex rounds
  * (ReadIndex, thesis 6.4):
  *
  *   replica                              leader
@@ -26,7 +26,7 @@
 struct exec_shard;
 struct request;
 
-/* The answer to a commit round: no entry above `commit` was committed before round_us. */
+/* The answer to a ReadIndex round: no entry above `commit` was committed before round_us. */
 struct commit_report {
     uint64_t round_us, commit;
 };
@@ -50,11 +50,11 @@ static inline void freshness_set_deferred(struct freshness *freshness, bool has_
 
 enum freshness_verdict {
     FRESHNESS_ENOUGH,
-    FRESHNESS_AWAITED, /* The request must wait for a commit round. */
+    FRESHNESS_AWAITED, /* The request must wait for a ReadIndex round. */
     /* The leader does not answer, or the replica lags far behind. The leader must execute the
      * request. */
     FRESHNESS_LATE,
 };
 
-/* Checks the replica for a request, and requests a commit round if one is needed now or soon. */
+/* Checks the replica for a request, and requests a ReadIndex round if one is needed now or soon. */
 enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request);

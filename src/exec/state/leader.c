@@ -187,8 +187,8 @@ static bool has_lease(struct exec_shard *es)
 }
 
 /* Returns whether a quorum has confirmed the leadership of this node since the request arrived.
- * Starts a quorum round for the request if it has none. After a failed transfer of leadership, only
- * such rounds can confirm reads, because the leader has no lease until its term ends. */
+ * Starts a heartbeat round for the request if it has none. After a failed transfer of leadership,
+ * only such rounds can confirm reads, because the leader has no lease until its term ends. */
 static bool has_quorum_confirmed_leadership(const struct exec_shard *es, struct request_wait *wait)
 {
     ASSERT(exec_leads(es));

@@ -87,7 +87,7 @@ struct request_wait {
     enum request_stage stage;
     /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */
     uint32_t confirmed_shards;
-    /* If the leader has no lease, the request waits for the quorum round with this number and
+    /* If the leader has no lease, the request waits for the heartbeat round with this number and
      * term. */
     uint64_t read_round, read_term;
     /* When a replica first checked the request, in microseconds since boot; 0: never. */
