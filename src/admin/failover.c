@@ -66,6 +66,18 @@ static uint64_t find_successor(const struct cluster_state *cluster, const struct
     return best == NULL ? 0 : best->id;
 }
 
+static void fail_over(const struct cluster_state *cluster, struct call *c,
+                      const struct failover *failover)
+{
+    uint64_t successor = find_successor(cluster, failover);
+    if (successor != 0)
+        raft_transfer_leaderships(cluster, c, successor);
+    else if (failover->host.size > 0)
+        call_error(c, "ERR FAILOVER target HOST and PORT is not a replica.");
+    else
+        call_error(c, "ERR FAILOVER requires connected replicas.");
+}
+
 /* With several shards, each node leads some of them, and the nodes balance their leaderships. */
 void failover_command(struct call *c)
 {
@@ -86,12 +98,6 @@ void failover_command(struct call *c)
                       "IP.");
     else if (cluster->shard_count > 1)
         call_error(c, "ERR FAILOVER is not possible with several shards; use RAFT TRANSFER");
-    else if (!shard_may_execute(cluster->shards[0]))
-        call_error(c, "ERR another node leads the shard: RAFT MEMBERS shows to which node you can "
-                      "send FAILOVER");
-    else if (find_successor(cluster, &failover) == 0)
-        call_error(c, failover.host.size > 0 ? "ERR FAILOVER target HOST and PORT is not a replica."
-                                             : "ERR FAILOVER requires connected replicas.");
-    else
-        raft_transfer_leaderships(cluster, c, find_successor(cluster, &failover));
+    else if (raft_runs_here(cluster, c, 0))
+        fail_over(cluster, c, &failover);
 }

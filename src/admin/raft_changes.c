@@ -2,11 +2,14 @@
  *
  * While a command runs, its shard may have an open entry, which already has the next log index. So
  * these functions only request a change of members. membership/ proposes it later, when there is no
- * open entry. */
+ * open entry.
+ *
+ * Only a leader can change members and leaders, so any other node forwards these commands. */
 #include "admin/raft_changes.h"
 
 #include "admin/internal.h"
 #include "membership/cluster_list.h"
+#include "server/request/forwarding.h"
 
 typedef unsigned long long ull;
 
@@ -63,13 +66,15 @@ static void reply_not_leader(const struct cluster_state *cluster, struct call *c
         call_error(c, "ERR no leader of shard %u is known here, try again", id);
 }
 
-/* Returns false, after an error reply, if this node does not lead the shard. Only the leader can
- * change the members, and only the leader knows whether another member has caught up. */
-static bool check_is_leader(const struct cluster_state *cluster, struct call *c, uint32_t id)
+bool raft_runs_here(const struct cluster_state *cluster, struct call *c, uint32_t shard)
 {
-    if (shard_may_execute(cluster->shards[id]))
+    if (shard_may_execute(cluster->shards[shard]))
         return true;
-    reply_not_leader(cluster, c, id);
+    /* A transaction cannot wait for another node in the middle. */
+    if (!c->in_transaction && forwarding_accepts_local_command(c->session))
+        forwarding_send_local_command(c->session, shard);
+    else
+        reply_not_leader(cluster, c, shard);
     return false;
 }
 
@@ -101,7 +106,7 @@ void raft_add_command(struct call *c)
         return;
     }
     /* The leader of shard 0 decides about members. The other shards then change theirs to match. */
-    if (!check_is_leader(cluster, c, 0))
+    if (!raft_runs_here(cluster, c, 0))
         return;
     member.node = id;
     bool is_done = membership_add_node(cluster->membership, cluster->now->boot_us, &member, &error);
@@ -114,7 +119,7 @@ void raft_remove_command(struct call *c)
     const struct cluster_state *cluster = admin_cluster_of(c);
     struct buf error = {0};
     uint64_t id;
-    if (!parse_node_argument(c, 2, &id) || !check_is_leader(cluster, c, 0))
+    if (!parse_node_argument(c, 2, &id) || !raft_runs_here(cluster, c, 0))
         return;
     bool is_done = membership_remove_node(cluster->membership, cluster->now->boot_us, id, &error);
     reply_ok_or_error(c, is_done, &error);
@@ -145,7 +150,7 @@ void raft_promote_command(struct call *c)
     const struct cluster_state *cluster = admin_cluster_of(c);
     struct raft_peer_status peer = {0};
     uint64_t id;
-    if (!parse_node_argument(c, 2, &id) || !check_is_leader(cluster, c, 0))
+    if (!parse_node_argument(c, 2, &id) || !raft_runs_here(cluster, c, 0))
         return;
     bool is_us = id == cluster->identity->node_id;
     if (!is_us && !find_other_member(cluster, 0, id, &peer)) {
@@ -233,9 +238,8 @@ void raft_transfer_leaderships(const struct cluster_state *cluster, struct call 
             failed_shard = id;
         }
     }
-    if (begun == 0 && failed == NULL)
-        call_error(c, "ERR this node leads no shard");
-    else
+    bool leads_any = begun > 0 || failed != NULL;
+    if (leads_any || raft_runs_here(cluster, c, 0))
         reply_transfer(cluster, c, failed_shard, to, begun > 0 ? NULL : failed);
 }
 
@@ -252,6 +256,6 @@ void raft_transfer_command(struct call *c)
         raft_transfer_leaderships(cluster, c, to);
         return;
     }
-    if (raft_parse_shard(cluster, c, 2, &shard) && check_is_leader(cluster, c, shard))
+    if (raft_parse_shard(cluster, c, 2, &shard) && raft_runs_here(cluster, c, shard))
         reply_transfer(cluster, c, shard, to, begin_leadership_transfer(cluster, shard, to));
 }

@@ -45,8 +45,8 @@ static void raft_help(struct call *c)
     static const char *const lines[] = {
         "ADD <node> <host>:<port>[@<cluster port>]",
         "    Add a node that was started with this cluster in its configuration. It becomes a",
-        "    learner, and a voter when it has caught up. Send this to the leader of shard 0. The",
-        "    default cluster port is port + 10000.",
+        "    learner, and a voter when it has caught up. The default cluster port is",
+        "    port + 10000.",
         "INFO [<shard>]",
         "    Return the fields of INFO raft, for one shard or for all.",
         "MEMBERS",
@@ -55,13 +55,14 @@ static void raft_help(struct call *c)
         "    Make a learner a voter. This happens automatically; the error gives the reason if it",
         "    is not possible yet.",
         "REMOVE <node>",
-        "    Remove another node from all shards. Send this to the leader of shard 0.",
+        "    Remove another node from all shards.",
         "SNAPSHOT [<shard>]",
         "    Flush the applied entries to LevelDB now, and truncate the log.",
         "TRANSFER [<shard>] <node>",
         "    Transfer the leadership of one shard, or of all shards that this node leads, to "
         "another",
         "    voter. With several shards, the nodes balance the leaders again after some time.",
+        "A follower forwards ADD, PROMOTE, REMOVE and TRANSFER to the leader.",
         NULL,
     };
     help_reply(c, "RAFT", lines);

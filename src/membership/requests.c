@@ -191,11 +191,9 @@ bool membership_remove_node(struct membership *membership, uint64_t boot_us, uin
 {
     ASSERT(node != 0);
     if (node == membership->options.identity->node_id) {
-        buf_printf(
-            error,
-            "node %llu leads shard 0: use RAFT TRANSFER 0 first, then send RAFT REMOVE to the "
-            "new leader",
-            (ull)node);
+        buf_printf(error,
+                   "node %llu leads shard 0: use RAFT TRANSFER 0 first, then repeat RAFT REMOVE",
+                   (ull)node);
         return false;
     }
     size_t at = find_joining(membership, node);

@@ -52,8 +52,8 @@ def raft_refuses_what_makes_no_sense(r):
          ("RAFT PROMOTE 1", E("ERR node 1 is already a voter")),
          ("RAFT PROMOTE 2", E("ERR node 2 is not a member")),
          ("RAFT REMOVE 2", E("ERR node 2 is not a member")),
-         ("RAFT REMOVE 1", E("ERR node 1 leads shard 0: use RAFT TRANSFER 0 first, then send "
-                             "RAFT REMOVE to the new leader")),
+         ("RAFT REMOVE 1", E("ERR node 1 leads shard 0: use RAFT TRANSFER 0 first, then "
+                             "repeat RAFT REMOVE")),
          ("RAFT TRANSFER 2", E("ERR shard 0: node 2 is not a member")),
          ("RAFT TRANSFER 0 1", E("ERR shard 0: node 1 is already the leader")),
          ("RAFT TRANSFER 1 2", E("ERR shard must be a number from 0 to 0")),
@@ -312,19 +312,30 @@ def members_are_told_alike_by_all(_):
 
 
 @test(only="quoin")
-def only_the_leader_of_the_first_shard_takes_changes(_):
+def every_node_replies_to_changes_like_the_leader(_):
+    leader = nodes().leader()
+    other = 1 + leader % 3
+    for number in (1, 2, 3):
+        with nodes()[number].client() as client:
+            asks(client,
+                 (f"RAFT ADD {other} 127.0.0.1:1", E(f"ERR node {other} is already a member")),
+                 (f"RAFT PROMOTE {other}", E(f"ERR node {other} is already a voter")),
+                 (f"RAFT REMOVE {leader}",
+                  E(f"ERR node {leader} leads shard 0: use RAFT TRANSFER 0 first, then repeat "
+                    "RAFT REMOVE")),
+                 ("RAFT TRANSFER 0 9", E("ERR shard 0: node 9 is not a member")),
+                 ("RAFT TRANSFER 1 9", E("ERR shard 1: node 9 is not a member")))
+
+
+@test(only="quoin")
+def a_follower_refuses_changes_inside_a_transaction(_):
     leader = nodes().leader()
     other = 1 + leader % 3
     text = f"ERR this node does not lead shard 0, send the command to {nodes().address(leader)}"
-    with nodes()[other].client() as client, nodes()[leader].client() as leads:
-        asks(client, ("RAFT ADD 4 127.0.0.1:1", E(text)), ("RAFT REMOVE 1", E(text)),
-             ("RAFT PROMOTE 1", E(text)), (f"RAFT TRANSFER 0 {other}", E(text)))
-        asks(leads,
-             (f"RAFT ADD {other} 127.0.0.1:1", E(f"ERR node {other} is already a member")),
-             (f"RAFT PROMOTE {other}", E(f"ERR node {other} is already a voter")),
-             (f"RAFT REMOVE {leader}", E(f"ERR node {leader} leads shard 0: use RAFT TRANSFER 0 "
-                                         "first, then send RAFT REMOVE to the new leader")),
-             ("RAFT TRANSFER 0 9", E("ERR shard 0: node 9 is not a member")))
+    with nodes()[other].client() as client:
+        for command in ("RAFT ADD 4 127.0.0.1:1", "RAFT REMOVE 1", "RAFT PROMOTE 1",
+                        f"RAFT TRANSFER 0 {other}"):
+            asks(client, ("MULTI", "OK"), (command, "QUEUED"), ("EXEC", [E(text)]))
 
 
 @test(only="quoin")
@@ -340,7 +351,7 @@ def the_last_of_the_shared_nodes_is_stopped(_):
 # --- One shard: changes of leaders ---
 
 @test(only="quoin")
-def a_transfer_moves_the_lead_where_it_is_told(_):
+def a_transfer_moves_the_leadership_to_the_named_node(_):
     with Nodes(3) as nodes:
         nodes.on_leader("SET", "a", "1")
         for count in range(4):
@@ -354,7 +365,7 @@ def a_transfer_moves_the_lead_where_it_is_told(_):
         same(nodes.ask_leader("RAFT", "TRANSFER", to), b"OK")
         wait_for(lambda: nodes.leader() == to, what=f"the leadership of node {to}")
         with nodes[leader].client() as client:
-            ask(client, f"RAFT TRANSFER {to}", E("ERR this node leads no shard"))
+            ask(client, f"RAFT TRANSFER {to}", E(f"ERR shard 0: node {to} is already the leader"))
         nodes[leader].kill()
         with nodes[to].client() as client:
             wait_for(lambda: nodes.members(to)[leader]["linked"] == 0, what="a lost link")

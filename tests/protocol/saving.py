@@ -119,7 +119,8 @@ def failover_makes_another_node_the_master(_):
         first = nodes.leader()
         others = [number for number in (1, 2, 3) if number != first]
         with Client(nodes.port(others[0])) as client:
-            asks(client, ("FAILOVER", E("ERR another node leads the shard…")),
+            asks(client, ("FAILOVER TO 127.0.0.1 1",
+                          E("ERR FAILOVER target HOST and PORT is not a replica.")),
                  ("REPLICAOF NO ONE", "OK"))
         with Client(nodes.port(first)) as client:
             asks(client, ("FAILOVER TO 127.0.0.1 1",

@@ -64,6 +64,17 @@ bool forwarding_applies(const struct session *session, const struct exec_redirec
            redirect->shard == SHARD_ALL;
 }
 
+/* With `cluster-enabled yes`, forwarded.home is NULL, but local commands are still forwarded. */
+static struct home *home_of_node(const struct session *session)
+{
+    return requests_of(session)->forwarding.home;
+}
+
+bool forwarding_accepts_local_command(const struct session *session)
+{
+    return home_of_node(session) != NULL && !session->front_end->has_remote_clients;
+}
+
 /* ---- holding requests ---- */
 
 /* Returns whether the command can be sent without waiting for its reply. Its reply must not change
@@ -180,13 +191,16 @@ static uint64_t send_for_client(struct session *session, uint32_t shard,
     request->name = session->labels[LABEL_NAME] == NULL
                         ? (struct bytes){0}
                         : bytes_of_string(session->labels[LABEL_NAME]);
-    return home_send(forwarded->home, shard, session->id, request);
+    return home_send(home_of_node(session), shard, session->id, request);
 }
 
-/* MIGRATE is not allowed in transactions. */
-static bool changes_other_servers(const struct command *command)
+/* Returns whether the command has an effect that is not in the log, such as MIGRATE or FAILOVER.
+ * The home cannot find out whether a lost leader has executed it. */
+static bool is_sent_only_once(const struct command *command)
 {
-    return command != NULL && (command->runs & RUN_EXTERNAL) != 0;
+    return command != NULL &&
+           ((command->runs & RUN_EXTERNAL) != 0 ||
+            ((command->runs & RUN_LOCAL) != 0 && (command->flags & CMD_ADMIN) != 0));
 }
 
 /* WAIT and WAITAOF are the only local commands that are forwarded and wait. */
@@ -227,7 +241,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
                            (forwarded->watch != 0 ? FORWARD_HAS_WATCHES : 0) |
                            (forwarded->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
                            (session->login.is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
-                           (changes_other_servers(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
+                           (is_sent_only_once(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
         .runs_script = runs_script(request),
         .protocol = session->protocol,
         .database = (uint32_t)session->database,
@@ -288,7 +302,7 @@ static void send_and_wait(struct session *session, uint32_t shard)
  * until it does. */
 static bool has_room(struct session *session)
 {
-    if (home_accepts(pipeline_of(session)->forwarded.home, session->id))
+    if (home_accepts(home_of_node(session), session->id))
         return true;
     requests_of(session)->forwarding.is_full = true;
     return false;
@@ -471,7 +485,7 @@ static void set_properties_of_repeat(const struct requests *requests, struct kep
     struct bytes name =
         request->command_count > 0 ? request->commands[0].argv[0] : (struct bytes){0};
     const struct command *command = command_table_find(requests->sessions->table, name);
-    if (changes_other_servers(command))
+    if (is_sent_only_once(command))
         request->flags |= FORWARD_IS_SENT_ONCE;
     request->may_block = may_block(command);
     for (int i = 0; i < request->command_count; i++)
@@ -617,8 +631,8 @@ void forwarding_handle_answers(struct requests *requests)
 void forwarding_forget_client(struct session *session)
 {
     struct forwarded *forwarded = &pipeline_of(session)->forwarded;
-    if (forwarded->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
-        home_forget_client(forwarded->home, session->id);
+    if (home_of_node(session) != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
+        home_forget_client(home_of_node(session), session->id);
     forwarded->count = 0;
     forwarded->awaited_number = 0;
     buf_free(&forwarded->gather.elements);

@@ -95,8 +95,13 @@ void forwarding_send_next(struct session *session);
 /* Sends a request that exec has returned because another node leads its shard. */
 void forwarding_send_returned(struct session *session);
 
-/* Sends a command of server/ that another node must execute: WATCH, WAIT or WAITAOF. The function
- * of the command calls this instead of writing a reply. */
+/* Returns whether forwarding_send_local_command is possible: this node has links, and the request
+ * does not come from another node. Also true with `cluster-enabled yes`, where requests for keys
+ * are redirected. */
+bool forwarding_accepts_local_command(const struct session *session);
+
+/* Sends a command with RUN_LOCAL that the leader of the shard must execute, such as WATCH, WAIT or
+ * RAFT ADD. The function of the command calls this instead of writing a reply. */
 void forwarding_send_local_command(struct session *session, uint32_t shard);
 
 /* Finds a shard that the client has written to and that another node leads. WAIT is then sent to
