@@ -1,5 +1,6 @@
 #include "node/descriptors.h"
 
+#include "node/node.h"
 #include "os/descriptors.h"
 
 enum {

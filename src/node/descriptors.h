@@ -3,7 +3,7 @@
  * (node_limit_clients). */
 #pragma once
 
-#include "node/node.h"
+#include "config/config.h"
 
 enum { NODE_OPEN_FILES_SUM = 4096 }; /* tables that LevelDB keeps open, all shards together */
 

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "codec/fields.h"
+#include "exec/executor.h"
 
 enum { REQUESTS_MAX = 4096 }; /* Further requests get no useful answer. */
 

@@ -11,9 +11,10 @@
 
 #include "base/turn_time.h"
 #include "config/config.h"
-#include "exec/executor.h"
 #include "rpc/rpc.h"
 #include "shard/shard.h"
+
+struct exec;
 
 struct read_index_options { /* all pointers are borrowed */
     struct rpc *rpc;

@@ -1,6 +1,7 @@
 #include "node/resident.h"
 
 #include "base/mem.h"
+#include "exec/executor.h"
 #include "os/memory.h"
 #include "store/kv/kv_values.h"
 

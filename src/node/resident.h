@@ -10,10 +10,11 @@
  *     many, objects are moved together (exec/background/defragment.h). */
 #pragma once
 
-#include "exec/executor.h"
 #include "metrics/metrics.h"
 #include "os/worker.h"
 #include "store/kv/kv.h"
+
+struct exec;
 
 struct resident;
 

@@ -1,6 +1,7 @@
 #include "node/stopping.h"
 
 #include "base/mem.h"
+#include "exec/executor.h"
 #include "exec/run/culprits.h"
 
 enum {

@@ -7,9 +7,10 @@
 #pragma once
 
 #include "admin/process/shutdown.h"
-#include "exec/executor.h"
 #include "health/health.h"
 #include "server/server.h"
+
+struct exec;
 
 enum stopping_phase {
     STOPPING_NOT_YET,

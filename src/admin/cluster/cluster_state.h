@@ -4,13 +4,13 @@
 
 #include "base/turn_time.h"
 #include "config/config.h"
-#include "exec/executor.h"
 #include "health/health.h"
 #include "membership/membership.h"
 #include "peers/peers.h"
 #include "shard/shard.h"
 #include "wal/wal.h"
 
+struct exec;
 struct home;
 
 /* All pointers are borrowed. */

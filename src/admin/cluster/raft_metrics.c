@@ -117,7 +117,7 @@ static void collect_forwarded(void *context, struct metric_output *out)
 struct link_values {
     struct peers_status status;
     uint64_t linked, queued;
-    int64_t heard_ms_ago;
+    int64_t silent_ms;
     const char *error;
 };
 
@@ -126,7 +126,7 @@ static const struct metric link_rows[] = {
     {"linked", METRIC_GAUGE, UNIT_COUNT, AT(linked), "Connected channels to the node, at most 4."},
     {"rtt_us", METRIC_GAUGE, UNIT_MICROSECONDS, AT(status.rtt_us),
      "Round-trip time of heartbeats; 0 if unknown."},
-    {"heard_ms_ago", METRIC_GAUGE, UNIT_MILLISECONDS, AT(heard_ms_ago),
+    {"heard_ms_ago", METRIC_GAUGE, UNIT_MILLISECONDS, AT(silent_ms),
      "Time since the last message of the node; -1 if there was none."},
     {"queued", METRIC_GAUGE, UNIT_BYTES, AT(queued), "Bytes that wait to be sent to the node."},
     {"links_made", METRIC_COUNTER, UNIT_COUNT, AT(status.links),
@@ -155,7 +155,7 @@ static void collect_links(void *context, struct metric_output *out)
             values.linked += values.status.is_linked[channel];
             values.queued += values.status.queued[channel];
         }
-        values.heard_ms_ago = ms_ago(cluster, values.status.contact_us);
+        values.silent_ms = ms_ago(cluster, values.status.contact_us);
         values.error = values.status.error;
         metrics_put_object(out, metric_number(peer).text, NULL, &values);
     }
@@ -265,7 +265,7 @@ struct follower_values {
     struct raft_peer_status peer;
     const char *state, *role, *sickness;
     uint64_t lag, behind_ms;
-    int64_t heard_ms_ago;
+    int64_t silent_ms;
 };
 
 #define AT(member) METRIC_AT(struct follower_values, member)
@@ -278,7 +278,7 @@ static const struct metric follower_rows[] = {
     {"lag", METRIC_GAUGE, UNIT_COUNT, AT(lag), "Entries that the member lacks."},
     {"caught_up", METRIC_GAUGE, UNIT_FLAG, AT(peer.is_caught_up),
      "Whether the member has enough entries to become a voter."},
-    {"heard_ms_ago", METRIC_GAUGE, UNIT_MILLISECONDS, AT(heard_ms_ago),
+    {"heard_ms_ago", METRIC_GAUGE, UNIT_MILLISECONDS, AT(silent_ms),
      "Time since the last answer of the member; -1 if there was none."},
     {"behind_ms", METRIC_GAUGE, UNIT_MILLISECONDS, AT(behind_ms),
      "For how long the member has lacked entries."},
@@ -320,7 +320,7 @@ static void collect_followers(void *context, struct metric_output *out)
                 .sickness = sickness_name(peer->sickness),
                 .lag = last - peer->match,
                 .behind_ms = peer->behind_us / 1000,
-                .heard_ms_ago = ms_ago(cluster, peer->contact_us),
+                .silent_ms = ms_ago(cluster, peer->contact_us),
             };
             metrics_put_object(out, metric_number(id).text, metric_number(peer->id).text, &values);
         }

@@ -12,6 +12,8 @@
 
 #include <stdio.h>
 
+#include "exec/exec.h"
+
 /* True if this node leads at least one shard. It then accepts writes, so load balancers must treat
  * it as a master. */
 static bool leads_any_shard(const struct cluster_state *cluster)

@@ -4,6 +4,7 @@
 
 #include "admin/cluster/cluster_metrics.h"
 #include "admin/cluster/role.h"
+#include "exec/exec.h"
 
 /* ---- the role ---- */
 

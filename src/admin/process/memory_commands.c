@@ -8,6 +8,7 @@
 #include "commands/command_rows.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/help.h"
+#include "exec/exec.h"
 #include "keyspace/hot.h"
 #include "script/engine.h"
 #include "server/server.h"

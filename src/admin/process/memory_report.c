@@ -1,5 +1,6 @@
 #include "admin/process/memory_report.h"
 
+#include "exec/exec.h"
 #include "exec/records/stored_scripts.h"
 #include "script/engine.h"
 #include "server/commands/function_commands.h"

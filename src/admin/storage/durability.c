@@ -1,6 +1,7 @@
 #include "admin/storage/durability.h"
 
 #include "base/mem.h"
+#include "exec/executor.h"
 
 /* For each shard, the position is the newest entry that this node has executed, which includes all
  * earlier writes. */
