@@ -8,8 +8,8 @@
 #include "base/number.h"
 #include "metrics/metrics.h"
 #include "server/request/requests.h"
-#include "server/stats/stats_metrics.h"
 #include "server/resp/connection.h"
+#include "server/stats/stats_metrics.h"
 
 /* ---- clients ---- */
 

@@ -23,9 +23,9 @@
 #include "exec/exec.h"
 #include "net/loop.h"
 #include "rpc/rpc.h"
-#include "server/stats/latency_monitor.h"
 #include "server/resp/socketless.h"
 #include "server/session/server_owner.h"
+#include "server/stats/latency_monitor.h"
 
 struct metrics;
 struct requests;

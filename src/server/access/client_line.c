@@ -1,7 +1,7 @@
 /* CLIENT LIST has the fields and units of Redis, because monitoring tools parse them. */
 
-#include "server/push/tracking.h"
 #include "server/access/client_line.h"
+#include "server/push/tracking.h"
 
 /* Appends the field "flags" of CLIENT LIST, with the letters of Redis:
  *

@@ -1,10 +1,10 @@
 #include "server/access/login.h"
 
+#include "exec/records/owner.h"
 #include "server/access/protected_mode.h"
 #include "server/push/monitor.h"
-#include "server/session/session.h"
-#include "exec/records/owner.h"
 #include "server/push/pubsub.h"
+#include "server/session/session.h"
 
 void login_begin(struct logins *logins, struct session *session)
 {

@@ -7,7 +7,6 @@
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "os/random.h"
-#include "server/request/refusal.h"
 #include "server/session/session.h"
 
 static void acl_whoami(struct call *c)

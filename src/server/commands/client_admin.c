@@ -1,10 +1,10 @@
 /* The subcommands of CLIENT that concern other connections: LIST, KILL, PAUSE, UNPAUSE, UNBLOCK. */
 #include "commands/call.h"
+#include "server/access/client_line.h"
 #include "server/commands/client_commands.h"
 #include "server/commands/client_filter.h"
 #include "server/request/pause.h"
 #include "server/request/requests.h"
-#include "server/access/client_line.h"
 
 static void append_client(const struct session *session, struct buf *out)
 {

@@ -5,10 +5,10 @@
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "server/commands/client_names.h"
-#include "server/session/session.h"
 #include "server/access/client_line.h"
+#include "server/commands/client_names.h"
 #include "server/request/run.h"
+#include "server/session/session.h"
 
 static void client_id(struct call *c)
 {

@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "base/number.h"
-#include "server/session/session.h"
 #include "server/access/client_line.h"
+#include "server/session/session.h"
 
 /* The filters before FILTER_MAXAGE also exist with the prefix "NOT-". */
 enum filter_kind {

@@ -9,11 +9,11 @@
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "metrics/metrics.h"
-#include "server/request/record_wait.h"
 #include "server/commands/settings.h"
-#include "server/session/session.h"
-#include "server/resp/tls_settings.h"
+#include "server/request/record_wait.h"
 #include "server/resp/accept.h"
+#include "server/resp/tls_settings.h"
+#include "server/session/session.h"
 
 static void config_get_matching(struct call *c)
 {

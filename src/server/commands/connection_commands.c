@@ -5,12 +5,12 @@
 #include "codec/redis_version.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
+#include "server/access/denials.h"
+#include "server/access/login.h"
+#include "server/commands/client_names.h"
 #include "server/commands/pubsub_commands.h"
 #include "server/request/lifetime.h"
-#include "server/commands/client_names.h"
-#include "server/access/login.h"
 #include "server/request/requests.h"
-#include "server/access/denials.h"
 #include "server/session/server_owner.h"
 
 static void connection_ping(struct call *c)

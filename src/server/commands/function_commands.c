@@ -9,9 +9,9 @@
 
 #include "base/glob.h"
 #include "base/mem.h"
-#include "rdb/rdb.h"
 #include "commands/help.h"
 #include "keyspace/records.h"
+#include "rdb/rdb.h"
 #include "script/library.h"
 #include "server/request/script_kill.h"
 #include "server/session/session.h"

@@ -5,8 +5,8 @@
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "server/request/refusal.h"
-#include "server/request/requests.h"
+#include "server/session/session.h"
+#include "server/stats/command_logs.h"
 
 static struct latency_monitor *monitor_of(const struct call *c)
 {

@@ -3,7 +3,7 @@
 #include "server/commands/pubsub_commands.h"
 
 #include "base/glob.h"
-#include "commands/call_run.h"
+#include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "keyspace/slot.h"

@@ -4,8 +4,8 @@
 #include "server/commands/client_commands.h"
 #include "server/commands/config_commands.h"
 #include "server/commands/connection_commands.h"
-#include "server/commands/pubsub_commands.h"
 #include "server/commands/function_commands.h"
+#include "server/commands/pubsub_commands.h"
 
 void server_commands_add(struct command_table *table, struct config_context *config,
                          struct command_logs *logs, struct server_owner *owner)

@@ -1,12 +1,11 @@
 /* The commands TIME, LOLWUT, MODULE and MONITOR. */
 #include "server/commands/register.h"
 
+#include "codec/redis_version.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "codec/redis_version.h"
 #include "server/push/monitor.h"
-#include "server/request/run.h"
 #include "server/request/requests.h"
 
 /* TIME. All commands of a transaction or script return the same time. The expiry of keys is

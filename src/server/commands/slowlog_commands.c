@@ -5,7 +5,7 @@
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "commands/help.h"
-#include "server/request/requests.h"
+#include "server/stats/command_logs.h"
 
 enum { SLOWLOG_GET_DEFAULT = 10 };
 

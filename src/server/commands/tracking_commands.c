@@ -1,7 +1,7 @@
 /* CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. */
-#include "server/session/session.h"
-#include "server/request/requests.h"
 #include "server/commands/client_commands.h"
+#include "server/request/requests.h"
+#include "server/session/session.h"
 
 enum { PREFIXES_MAX = 256 }; /* maximum number of prefixes of one client */
 

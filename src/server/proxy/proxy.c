@@ -5,8 +5,8 @@
 #include "exec/records/writer.h"
 #include "forward/serving.h"
 #include "server/request/lifetime.h"
-#include "server/request/run.h"
 #include "server/request/requests.h"
+#include "server/request/run.h"
 
 enum { BYTES_KEPT_MAX = 16 * 1024 }; /* A larger buffer is freed after its request. */
 

@@ -1,7 +1,7 @@
 #include "server/push/events.h"
 
-#include "server/session/session.h"
 #include "server/push/pubsub.h"
+#include "server/session/session.h"
 
 void events_publish(struct pubsub *pubsub, int database, const char *event, struct bytes key)
 {

@@ -7,7 +7,6 @@
 
 #include "base/glob.h"
 #include "base/mem.h"
-#include "base/mutants.h"
 #include "server/session/session.h"
 
 enum {

@@ -4,10 +4,10 @@
 #include "base/mutants.h"
 #include "exec/records/owner.h"
 #include "forward/home.h"
-#include "server/request/refusal.h"
-#include "server/request/results.h"
 #include "server/request/finish.h"
+#include "server/request/refusal.h"
 #include "server/request/requests.h"
+#include "server/request/results.h"
 
 enum {
     /* How many requests of a client may be under way. The number begins low and grows with each

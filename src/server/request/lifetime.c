@@ -1,9 +1,9 @@
 #include "server/request/lifetime.h"
 
-#include "server/push/monitor.h"
-#include "server/access/login.h"
-#include "server/request/requests.h"
 #include "base/mem.h"
+#include "server/access/login.h"
+#include "server/push/monitor.h"
+#include "server/request/requests.h"
 
 struct session *session_open(struct requests *requests, struct front_end *front_end, void *owner,
                              struct session_peer peer)

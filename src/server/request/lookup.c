@@ -1,7 +1,7 @@
 #include "server/request/lookup.h"
 
-#include "server/request/requests.h"
 #include "keyspace/object.h"
+#include "server/request/requests.h"
 
 void parsed_request_init(struct parsed_request *parsed, const struct bytes *argv, int argc,
                          size_t size)

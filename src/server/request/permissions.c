@@ -1,9 +1,9 @@
 #include "server/request/permissions.h"
 
+#include "server/access/denials.h"
 #include "server/request/command_stats.h"
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
-#include "server/access/denials.h"
 
 const char *permissions_check_waiting_request(void *context, struct session *session)
 {

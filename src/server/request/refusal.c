@@ -5,10 +5,10 @@
 
 #include "commands/call_run.h"
 #include "exec/request/once.h"
-#include "server/request/once.h"
-#include "server/request/requests.h"
 #include "keyspace/object.h"
 #include "server/access/denials.h"
+#include "server/request/once.h"
+#include "server/request/requests.h"
 
 enum { SHOWN_MAX = 128 }; /* maximum number of bytes of the request that an error repeats */
 

@@ -2,8 +2,8 @@
  * those of Redis. */
 #pragma once
 
-#include "codec/resp_reply.h"
 #include "acl/selector.h"
+#include "codec/resp_reply.h"
 #include "server/session/session.h"
 
 enum refusal_reason {

@@ -10,16 +10,16 @@
 
 #include "base/mutants.h"
 #include "commands/call_run.h"
+#include "keyspace/object.h"
 #include "os/crash.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
-#include "server/request/record_wait.h"
 #include "server/request/once.h"
 #include "server/request/pause.h"
+#include "server/request/record_wait.h"
 #include "server/request/redirect.h"
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
-#include "keyspace/object.h"
 
 static void execute_without_shard(struct session *session, const struct command *command)
 {

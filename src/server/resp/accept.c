@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "server/session/session.h"
 #include "server/access/protected_mode.h"
+#include "server/session/session.h"
 
 enum { ACCEPTS_PER_TURN = 128 };
 

@@ -1,8 +1,8 @@
 #include "server/resp/handshakes.h"
 
 #include "base/mem.h"
-#include "server/resp/accept.h"
 #include "server/request/requests.h"
+#include "server/resp/accept.h"
 
 enum { LOG_EVERY_US = 10 * 1000 * 1000 };
 

@@ -1,8 +1,8 @@
 #include "server/resp/requests.h"
 
+#include "server/request/requests.h"
 #include "server/request/run.h"
 #include "server/resp/connection.h"
-#include "server/request/requests.h"
 
 enum {
     /* So many requests are parsed before the first of them is executed. With more, the processor's

@@ -1,7 +1,7 @@
 #include "server/resp/socketless.h"
 
+#include "server/request/forwarding.h"
 #include "server/resp/connection.h"
-#include "server/request/requests.h"
 
 void server_client_free(struct session *session)
 {

@@ -1,7 +1,7 @@
 #include "server/resp/tls_settings.h"
 
-#include "server/session/session.h"
 #include "server/resp/accept.h"
+#include "server/session/session.h"
 
 struct tls_files tls_settings_files(const struct config *config)
 {

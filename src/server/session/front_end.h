@@ -5,7 +5,6 @@
 #pragma once
 
 #include "base/list.h"
-#include "config/config.h"
 #include "exec/exec.h"
 #include "net/address.h"
 

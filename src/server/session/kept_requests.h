@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "exec/exec.h"
+#include "exec/state/request.h"
 #include "forward/request.h"
 
 /* All zero is valid and empty. */

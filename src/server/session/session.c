@@ -1,8 +1,8 @@
 #include "server/session/session.h"
 
 #include "base/mem.h"
-#include "forward/message.h"
 #include "base/mutants.h"
+#include "forward/message.h"
 
 void front_end_init(struct front_end *front_end, const struct front_end_functions *functions,
                     bool has_remote_clients)

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "exec/exec.h"
+#include "exec/state/request.h"
 
 struct transaction {
     bool is_aborted;  /* a command was refused: EXEC will return an error */
