@@ -1,5 +1,6 @@
 /* CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. */
 #include "server/commands/client_commands.h"
+#include "server/push/invalidation.h"
 #include "server/request/requests.h"
 #include "server/session/session.h"
 
@@ -21,7 +22,7 @@ static bool parse_redirect(struct call *c, int position, struct tracking_mode *w
     if (!call_parse_int(c, position, &id))
         return false;
     wanted->redirect = (uint64_t)id;
-    if (tracking_find_receiver(c->session->sessions, wanted->redirect) != NULL)
+    if (invalidation_find_receiver(c->session->sessions, wanted->redirect) != NULL)
         return true;
     call_error(c, "ERR The client ID you want redirect to does not exist");
     return false;

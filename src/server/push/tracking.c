@@ -4,20 +4,13 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/mutants.h"
 #include "forward/home.h"
-#include "server/session/session.h"
+#include "server/push/client_ids.h"
+#include "server/push/invalidation.h"
 
 enum {
     KEYS_FREED_PER_TURN = 10000, /* maximum number of old or surplus keys that a turn frees */
     RECENT_SLOTS = 512,
-};
-
-/* A sorted array of client ids. New clients have larger ids than old ones, so a new id is usually
- * appended. Some of the clients may have disconnected. */
-struct client_ids {
-    uint64_t *ids;
-    size_t count, capacity;
 };
 
 /* A key and the clients that have read it since its last change. */
@@ -69,147 +62,6 @@ struct recent_changes {
     struct recent_change *slots; /* RECENT_SLOTS; NULL: no key has changed yet */
 };
 
-/* ---- sets of clients ---- */
-
-/* Returns the position of `id`, or the position where it must be inserted. */
-static size_t find_id_position(const struct client_ids *clients, uint64_t id)
-{
-    size_t low = 0, high = clients->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (clients->ids[middle] < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-static bool has_id(const struct client_ids *clients, uint64_t id)
-{
-    size_t at = find_id_position(clients, id);
-    return at < clients->count && clients->ids[at] == id;
-}
-
-/* Adds the id to the set. Returns false if the set already contains it. */
-static bool add_id(struct client_ids *clients, uint64_t id)
-{
-    size_t at = find_id_position(clients, id);
-    if (at < clients->count && clients->ids[at] == id)
-        return false;
-    if (clients->count == clients->capacity) {
-        clients->capacity = clients->capacity == 0 ? 1 : 2 * clients->capacity;
-        clients->ids = mem_realloc(clients->ids, clients->capacity * sizeof(*clients->ids));
-    }
-    memmove(clients->ids + at + 1, clients->ids + at, (clients->count - at) * sizeof(id));
-    clients->ids[at] = id;
-    clients->count++;
-    return true;
-}
-
-static void remove_id(struct client_ids *clients, uint64_t id)
-{
-    size_t at = find_id_position(clients, id);
-    if (at == clients->count || clients->ids[at] != id)
-        return;
-    clients->count--;
-    memmove(clients->ids + at, clients->ids + at + 1, (clients->count - at) * sizeof(id));
-}
-
-/* ---- messages ---- */
-
-struct session *tracking_find_receiver(const struct sessions *sessions, uint64_t id)
-{
-    struct session *session = session_find(sessions, id);
-    return session == NULL || session->is_closing ? NULL : session;
-}
-
-/* Sends an invalidation message to the client. If the client's current request has read keys, the
- * message is stored in tracking->held until the reply is complete. */
-static void send_or_delay_message(struct session *session, struct bytes message)
-{
-    if (session->tracking != NULL && session->tracking->has_read &&
-        !NODE_MUTANT(invalidations_overtake_replies)) {
-        buf_append(&session->tracking->held, message);
-        return;
-    }
-    session_push_message(session, message, NULL);
-}
-
-/* Reports to the client that its option REDIRECT names a client that has disconnected. */
-static void report_broken_redirect(struct session *session)
-{
-    ASSERT(session->tracking->redirect != 0);
-    struct buf out = {0};
-    struct reply reply = {.out = &out, .protocol = session->protocol};
-    session->tracking->is_redirect_broken = true;
-    if (session->protocol < 3)
-        return;
-    reply_push(&reply, 2);
-    reply_bulk_string(&reply, "tracking-redir-broken");
-    reply_int(&reply, (int64_t)session->tracking->redirect);
-    send_or_delay_message(session, buf_bytes(&out));
-    buf_free(&out);
-}
-
-/* Returns whether an invalidation message for the client may contain the name of the key. The user
- * of the client must be permitted to read the key, and so must the user who receives the message.
- */
-static bool may_name_key(const struct session *session, struct bytes key)
-{
-    uint64_t redirect = session->tracking->redirect;
-    const struct session *receiver =
-        redirect == 0 ? NULL : tracking_find_receiver(session->sessions, redirect);
-    return users_may_read_key(session, key) &&
-           (receiver == NULL || users_may_read_key(receiver, key));
-}
-
-/* Sends an invalidation message to the client, or to the client of its option REDIRECT.
- * `write_keys` writes the array of invalid keys, or a null if all keys are invalid. RESP2 has no
- * push messages, so a RESP2 client receives the message only if it has subscriptions: as a message
- * of the channel __redis__:invalidate. */
-static void send_invalidation(struct session *session,
-                              void (*write_keys)(struct reply *reply, const void *ctx),
-                              const void *ctx)
-{
-    struct session *receiver = session;
-    if (session->tracking->redirect != 0) {
-        receiver = tracking_find_receiver(session->sessions, session->tracking->redirect);
-        if (receiver == NULL) {
-            report_broken_redirect(session);
-            return;
-        }
-    }
-    struct buf out = {0};
-    struct reply reply = {.out = &out, .protocol = receiver->protocol};
-    if (receiver->protocol == 3) {
-        reply_push(&reply, 2);
-        reply_bulk_string(&reply, "invalidate");
-    } else if (session->tracking->redirect != 0 && session_is_subscribed(receiver)) {
-        reply_push(&reply, 3);
-        reply_bulk_string(&reply, "message");
-        reply_bulk_string(&reply, "__redis__:invalidate");
-    } else {
-        return; /* The receiver uses RESP2 without subscriptions, so it cannot get messages. */
-    }
-    write_keys(&reply, ctx);
-    send_or_delay_message(receiver, buf_bytes(&out));
-    buf_free(&out);
-}
-
-static void write_one_key(struct reply *reply, const void *ctx)
-{
-    const struct bytes *key = ctx;
-    reply_array(reply, 1);
-    reply_bulk(reply, *key);
-}
-
-static void write_null(struct reply *reply, const void *ctx)
-{
-    (void)ctx;
-    reply_null(reply);
-}
-
 /* ---- the keys that clients have read ---- */
 
 static struct tracked_key *find_tracked_key(const struct tracking *tracking, struct bytes key,
@@ -231,7 +83,7 @@ static void free_tracked_key(struct tracking *tracking, struct tracked_key *key)
     hash_index_remove(&tracking->keys, &key->by_name);
     list_remove(&key->link);
     tracking->items -= key->clients.count;
-    mem_free(key->clients.ids);
+    client_ids_free(&key->clients);
     mem_free(key);
 }
 
@@ -265,13 +117,16 @@ static void invalidate_key(struct tracking *tracking, struct tracked_key *key, u
     struct bytes name = bytes_of(key->name, key->name_size);
     bool keeps_writer = false;
     for (size_t i = 0; i < key->clients.count; i++) {
-        struct session *session = tracking_find_receiver(tracking->sessions, key->clients.ids[i]);
+        struct session *session =
+            invalidation_find_receiver(tracking->sessions, key->clients.ids[i]);
         if (session == NULL || session->tracking == NULL || session->tracking->is_broadcast)
             continue;
         if (session->tracking->is_noloop && session->id == writer)
             keeps_writer = true;
         else
-            send_invalidation(session, may_name_key(session, name) ? write_one_key : write_null,
+            invalidation_send(session,
+                              invalidation_may_name_key(session, name) ? invalidation_write_key
+                                                                       : invalidation_write_null,
                               &name);
     }
     if (!keeps_writer) {
@@ -290,7 +145,7 @@ static void remove_closed_clients(struct tracking *tracking, struct tracked_key 
     size_t kept = 0;
     for (size_t i = 0; i < key->clients.count; i++) {
         const struct session *session =
-            tracking_find_receiver(tracking->sessions, key->clients.ids[i]);
+            invalidation_find_receiver(tracking->sessions, key->clients.ids[i]);
         if (session != NULL && session->tracking != NULL)
             key->clients.ids[kept++] = session->id;
     }
@@ -338,7 +193,7 @@ static void record_reader_of_key(struct session *session, struct bytes name, uin
         key->seen = seen;
     if (key->clients.count > 2 * tracking->clients)
         remove_closed_clients(tracking, key);
-    tracking->items += add_id(&key->clients, session->id);
+    tracking->items += client_ids_add(&key->clients, session->id);
     (void)remove_keys_above_limit(tracking, 1);
 }
 
@@ -473,7 +328,7 @@ void tracking_end_request(struct session *session)
         return;
     struct buf held = tracking->held;
     tracking->held = (struct buf){0};
-    send_or_delay_message(session, buf_bytes(&held));
+    invalidation_push(session, buf_bytes(&held));
     buf_free(&held);
 }
 
@@ -530,7 +385,9 @@ void tracking_record_forwarded_read(struct session *session, const struct queued
         if ((list.keys[i].flags & KEY_NOT_KEY) != 0)
             continue;
         if (may_have_changed(session, key, shard, seen))
-            send_invalidation(session, may_name_key(session, key) ? write_one_key : write_null,
+            invalidation_send(session,
+                              invalidation_may_name_key(session, key) ? invalidation_write_key
+                                                                      : invalidation_write_null,
                               &key);
         else
             record_reader_of_key(session, key, seen);
@@ -541,7 +398,7 @@ void tracking_record_forwarded_read(struct session *session, const struct queued
 void tracking_invalidate_cache(struct session *session)
 {
     session->tracking->has_read = true;
-    send_invalidation(session, write_null, NULL);
+    invalidation_send(session, invalidation_write_null, NULL);
 }
 
 /* ---- changes ---- */
@@ -579,7 +436,7 @@ static void invalidate_all(struct tracking *tracking)
     {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->tracking != NULL && !session->is_closing_soon && !session->is_closing)
-            send_invalidation(session, write_null, NULL);
+            invalidation_send(session, invalidation_write_null, NULL);
     }
 }
 
@@ -648,12 +505,13 @@ static void send_broadcast(struct session *session, const struct tracked_prefix 
         if ((session->tracking->is_noloop && key.writer == session->id) ||
             !users_may_read_key(session, name))
             continue;
-        may_name_all = session->tracking->redirect == 0 || may_name_key(session, name);
+        may_name_all = session->tracking->redirect == 0 || invalidation_may_name_key(session, name);
         reply_bulk(&names, name);
         broadcast.count++;
     }
     if (broadcast.count > 0)
-        send_invalidation(session, may_name_all ? write_changed_keys : write_null, &broadcast);
+        invalidation_send(session, may_name_all ? write_changed_keys : invalidation_write_null,
+                          &broadcast);
     buf_free(&broadcast.names);
 }
 
@@ -714,7 +572,7 @@ bool tracking_send_broadcasts(struct tracking *tracking)
         merge_changed_keys(prefix);
         for (size_t i = 0; i < prefix->clients.count && prefix->changed_count > 0; i++) {
             struct session *session =
-                tracking_find_receiver(tracking->sessions, prefix->clients.ids[i]);
+                invalidation_find_receiver(tracking->sessions, prefix->clients.ids[i]);
             if (session != NULL && session->tracking != NULL)
                 send_broadcast(session, prefix);
         }
@@ -749,7 +607,7 @@ void tracking_add_prefix(struct session *session, struct bytes text)
         list_push_back(&tracking->prefixes, &prefix->link);
         tracking->prefix_count++;
     }
-    session->tracking->prefix_count += add_id(&prefix->clients, session->id);
+    session->tracking->prefix_count += client_ids_add(&prefix->clients, session->id);
 }
 
 bool tracking_next_prefix(const struct session *session, const struct list **at, struct bytes *text)
@@ -760,7 +618,7 @@ bool tracking_next_prefix(const struct session *session, const struct list **at,
     for (*at = *at == NULL ? all->next : (*at)->next; *at != all; *at = (*at)->next) {
         const struct tracked_prefix *prefix = CONTAINER_OF(*at, struct tracked_prefix, link);
         *text = buf_bytes(&prefix->text);
-        if (has_id(&prefix->clients, session->id))
+        if (client_ids_has(&prefix->clients, session->id))
             return true;
     }
     return false;
@@ -773,7 +631,7 @@ static void free_prefix(struct tracking *tracking, struct tracked_prefix *prefix
     tracking->prefix_count--;
     buf_free(&prefix->text);
     buf_free(&prefix->changed);
-    mem_free(prefix->clients.ids);
+    client_ids_free(&prefix->clients);
     mem_free(prefix);
 }
 
@@ -784,7 +642,7 @@ static void remove_client_from_prefixes(struct session *session)
     LIST_FOR_EACH(at, after, &tracking->prefixes)
     {
         struct tracked_prefix *prefix = CONTAINER_OF(at, struct tracked_prefix, link);
-        remove_id(&prefix->clients, session->id);
+        client_ids_remove(&prefix->clients, session->id);
         if (prefix->clients.count == 0)
             free_prefix(tracking, prefix);
     }

@@ -113,9 +113,6 @@ void tracking_stop(struct session *session);
 
 /* ---- for tracking_commands.c ---- */
 
-/* Returns the client with this id, or NULL if it does not exist or is being closed. */
-struct session *tracking_find_receiver(const struct sessions *sessions, uint64_t id);
-
 /* Turns on tracking with the wanted options, or changes the options if it is already on. */
 void tracking_start(struct tracking *tracking, struct session *session,
                     const struct tracking_mode *wanted);
