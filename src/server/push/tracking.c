@@ -7,10 +7,10 @@
 #include "forward/home.h"
 #include "server/push/client_ids.h"
 #include "server/push/invalidation.h"
+#include "server/push/recent_changes.h"
 
 enum {
     KEYS_FREED_PER_TURN = 10000, /* maximum number of old or surplus keys that a turn frees */
-    RECENT_SLOTS = 512,
 };
 
 /* A key and the clients that have read it since its last change. */
@@ -40,26 +40,9 @@ struct changed_key {
     size_t name_size;
 };
 
-/* A key that a client has changed by a log entry which is not applied yet. */
-struct tracked_write {
-    struct hash_node by_key;
-    struct list link;      /* on tracking->write_list */
-    struct exec_gate gate; /* the log entry with the change */
-    uint64_t writer;       /* id of the client; 0: several clients have changed the key */
-    /* As in Redis, a client with BCAST also receives the keys that its scripts have changed. */
-    bool is_by_script;
-};
-
-/* The newest change of the keys whose hashes share a slot. */
-struct recent_change {
-    uint64_t hash, index;
-    uint64_t writer;      /* id of the client; 0: unknown */
-    uint64_t other_index; /* the newest change of another key, or by another client */
-};
-
-struct recent_changes {
-    uint64_t all_index;          /* Any key may have changed up to this log index. */
-    struct recent_change *slots; /* RECENT_SLOTS; NULL: no key has changed yet */
+/* The state for a shard whose requests another node may execute. */
+struct tracked_shard {
+    struct recent_changes recent;
 };
 
 /* ---- the keys that clients have read ---- */
@@ -197,71 +180,6 @@ static void record_reader_of_key(struct session *session, struct bytes name, uin
     (void)remove_keys_above_limit(tracking, 1);
 }
 
-/* ---- the clients that have changed keys (NOLOOP) ---- */
-
-static uint64_t hash_tracked_write(const struct tracking *tracking, uint32_t shard, uint64_t index,
-                                   struct bytes key)
-{
-    uint64_t entry[2] = {shard, index};
-    return hash_bytes(key, hash_bytes(bytes_of(entry, sizeof(entry)), tracking->seed));
-}
-
-static struct tracked_write *find_tracked_write(const struct tracking *tracking, uint64_t hash)
-{
-    struct hash_node *node = hash_index_find(&tracking->writes, hash);
-    return node == NULL ? NULL : CONTAINER_OF(node, struct tracked_write, by_key);
-}
-
-/* Records that the client has changed the key by the log entry of the gate. If another key has the
- * same hash, the writer becomes unknown, so that no client misses a message. */
-static void record_writer_of_key(struct tracking *tracking, struct session *session,
-                                 struct exec_gate gate, struct bytes key, bool in_script)
-{
-    ASSERT(gate.index > 0);
-    uint64_t hash = hash_tracked_write(tracking, gate.shard, gate.index, key);
-    struct tracked_write *write = find_tracked_write(tracking, hash);
-    if (write != NULL) {
-        write->writer = write->writer == session->id ? session->id : 0;
-        write->is_by_script |= in_script;
-        return;
-    }
-    write = mem_zero(sizeof(*write));
-    write->gate = gate;
-    write->writer = session->id;
-    write->is_by_script = in_script;
-    tracking->new_writes++;
-    list_init(&write->link);
-    list_push_back(&tracking->write_list, &write->link);
-    hash_index_add(&tracking->writes, &write->by_key, hash);
-}
-
-static void free_tracked_write(struct tracking *tracking, struct tracked_write *write)
-{
-    hash_index_remove(&tracking->writes, &write->by_key);
-    list_remove(&write->link);
-    mem_free(write);
-}
-
-/* Frees the recorded writes whose log entries are applied or lost. Each turn checks only the first
- * writes of the list, but more than were added since the last turn. Writes that are not complete
- * are moved to the end of the list. So every write is checked again and again, and the cost of a
- * turn does not grow with the length of the list. */
-static void free_completed_writes(struct tracking *tracking)
-{
-    uint64_t left = 2 * tracking->new_writes + 64;
-    tracking->new_writes = 0;
-    for (; left > 0 && !list_is_empty(&tracking->write_list); left--) {
-        struct tracked_write *write =
-            CONTAINER_OF(tracking->write_list.next, struct tracked_write, link);
-        if (exec_gate_state(tracking->sessions->exec, write->gate) != EXEC_GATE_CLOSED) {
-            free_tracked_write(tracking, write);
-            continue;
-        }
-        list_remove(&write->link);
-        list_push_back(&tracking->write_list, &write->link);
-    }
-}
-
 /* ---- executed commands ---- */
 
 bool tracking_records_reads(const struct session *session)
@@ -298,7 +216,8 @@ static void record_command(struct tracking *tracking, struct session *session,
         if (reads)
             record_reader_of_key(session, argv[list.keys[i].position], 0);
         if (writes)
-            record_writer_of_key(tracking, session, *gate, argv[list.keys[i].position], in_script);
+            key_writers_add(&tracking->writers, *gate, argv[list.keys[i].position],
+                            (struct key_writer){session->id, in_script});
     }
     command_key_list_fini(&list);
 }
@@ -334,42 +253,15 @@ void tracking_end_request(struct session *session)
 
 /* ---- reads at other nodes ---- */
 
-static void note_change(struct tracking *tracking, uint32_t shard, struct recent_change change,
-                        bool is_of_all_keys)
-{
-    if (tracking->recent == NULL)
-        tracking->recent =
-            mem_zero(exec_shard_count(tracking->sessions->exec) * sizeof(*tracking->recent));
-    struct recent_changes *recent = &tracking->recent[shard];
-    if (is_of_all_keys) {
-        if (recent->all_index < change.index)
-            recent->all_index = change.index;
-        return;
-    }
-    if (recent->slots == NULL)
-        recent->slots = mem_zero(RECENT_SLOTS * sizeof(*recent->slots));
-    struct recent_change *slot = &recent->slots[change.hash % RECENT_SLOTS];
-    bool is_same = slot->hash == change.hash && slot->writer == change.writer;
-    change.other_index = is_same ? slot->other_index : slot->index;
-    *slot = change;
-}
-
 /* Returns true if this node has applied a change of the key after `seen` that the client must know,
  * and rarely also if it has not. */
 static bool may_have_changed(const struct session *session, struct bytes key, uint32_t shard,
                              uint64_t seen)
 {
     const struct tracking *tracking = session->tracking->table;
-    const struct recent_changes *recent =
-        tracking->recent == NULL ? NULL : &tracking->recent[shard];
-    if (seen == 0 || (recent != NULL && recent->all_index > seen))
-        return true;
-    if (recent == NULL || recent->slots == NULL)
-        return false;
-    uint64_t hash = hash_bytes(key, tracking->seed);
-    const struct recent_change *slot = &recent->slots[hash % RECENT_SLOTS];
-    bool is_own = session->tracking->is_noloop && slot->writer == session->id;
-    return slot->other_index > seen || (slot->hash == hash && slot->index > seen && !is_own);
+    uint64_t ignored = session->tracking->is_noloop ? session->id : 0;
+    return seen == 0 || recent_changes_contain(&tracking->shards[shard].recent,
+                                               hash_bytes(key, tracking->seed), seen, ignored);
 }
 
 void tracking_record_forwarded_read(struct session *session, const struct queued *command,
@@ -440,41 +332,38 @@ static void invalidate_all(struct tracking *tracking)
     }
 }
 
-/* Returns the id of the only client that has changed the key by the log entry; 0: unknown. */
-static uint64_t find_writer(const struct tracking *tracking, uint32_t shard, uint64_t index,
-                            struct bytes key, bool *is_by_script)
+static struct key_writer find_writer(const struct tracking *tracking, uint32_t shard,
+                                     uint64_t index, struct bytes key)
 {
-    const struct home *home = tracking->home;
-    uint64_t writer = home == NULL ? 0 : home_find_writer(home, shard, index, is_by_script);
-    if (writer != 0)
+    struct key_writer writer = {0};
+    if (tracking->noloop_clients == 0)
         return writer;
-    const struct tracked_write *write =
-        find_tracked_write(tracking, hash_tracked_write(tracking, shard, index, key));
-    *is_by_script = write != NULL && write->is_by_script;
-    return write == NULL ? 0 : write->writer;
+    if (tracking->home != NULL)
+        writer.id = home_find_writer(tracking->home, shard, index, &writer.is_script);
+    return writer.id != 0 ? writer : key_writers_find(&tracking->writers, shard, index, key);
 }
 
 void tracking_handle_changed_key(struct tracking *tracking, uint32_t shard, uint64_t index,
                                  const struct bytes *key)
 {
-    struct recent_change change = {.index = index};
-    bool is_by_script = false;
+    struct tracked_shard *forwarded = tracking->home == NULL ? NULL : &tracking->shards[shard];
     if (tracking->clients == 0)
         return;
-    if (key != NULL)
-        change.hash = hash_bytes(*key, tracking->seed);
-    if (key != NULL && tracking->noloop_clients > 0)
-        change.writer = find_writer(tracking, shard, index, *key, &is_by_script);
-    if (tracking->home != NULL)
-        note_change(tracking, shard, change, key == NULL);
     if (key == NULL) {
+        if (forwarded != NULL)
+            recent_changes_add_all(&forwarded->recent, index);
         invalidate_all(tracking);
         return;
     }
-    struct tracked_key *found = find_tracked_key(tracking, *key, change.hash);
+    uint64_t hash = hash_bytes(*key, tracking->seed);
+    struct key_writer writer = find_writer(tracking, shard, index, *key);
+    if (forwarded != NULL)
+        recent_changes_add_key(&forwarded->recent, hash, index, writer.id);
+    struct tracked_key *found = find_tracked_key(tracking, *key, hash);
     if (found != NULL && index > found->seen)
-        invalidate_key(tracking, found, change.writer);
-    add_changed_key_to_prefixes(tracking, is_by_script ? 0 : change.writer, *key);
+        invalidate_key(tracking, found, writer.id);
+    /* As in Redis, a client with BCAST also receives the keys that its scripts have changed. */
+    add_changed_key_to_prefixes(tracking, writer.is_script ? 0 : writer.id, *key);
 }
 
 /* The changed keys with a prefix that are sent to one client. */
@@ -561,7 +450,7 @@ static void merge_changed_keys(struct tracked_prefix *prefix)
 
 bool tracking_send_broadcasts(struct tracking *tracking)
 {
-    free_completed_writes(tracking);
+    key_writers_free_completed(&tracking->writers, tracking->sessions->exec);
     free_old_keys(tracking);
     /* CONFIG SET may have lowered the limit. */
     bool is_done = remove_keys_above_limit(tracking, KEYS_FREED_PER_TURN);
@@ -699,13 +588,15 @@ void tracking_set_caching(struct session *session)
 void tracking_set_home(struct tracking *tracking, const struct home *home)
 {
     tracking->home = home;
+    tracking->shard_count = exec_shard_count(tracking->sessions->exec);
+    tracking->shards = mem_zero(tracking->shard_count * sizeof(*tracking->shards));
 }
 
 void tracking_init(struct tracking *tracking, struct sessions *sessions, uint64_t seed)
 {
     list_init(&tracking->by_age);
     list_init(&tracking->prefixes);
-    list_init(&tracking->write_list);
+    key_writers_init(&tracking->writers, seed);
     tracking->seed = seed;
     tracking->sessions = sessions;
 }
@@ -716,14 +607,10 @@ void tracking_fini(struct tracking *tracking)
     tracking->epoch++;
     while (!list_is_empty(&tracking->by_age))
         free_old_keys(tracking);
-    while (!list_is_empty(&tracking->write_list))
-        free_tracked_write(tracking,
-                           CONTAINER_OF(tracking->write_list.next, struct tracked_write, link));
+    key_writers_fini(&tracking->writers);
     ASSERT(tracking->items == 0 && tracking->keys.count == 0);
-    for (uint32_t id = 0;
-         tracking->recent != NULL && id < exec_shard_count(tracking->sessions->exec); id++)
-        mem_free(tracking->recent[id].slots);
-    mem_free(tracking->recent);
+    for (uint32_t id = 0; id < tracking->shard_count; id++)
+        recent_changes_free(&tracking->shards[id].recent);
+    mem_free(tracking->shards);
     hash_index_fini(&tracking->keys);
-    hash_index_fini(&tracking->writes);
 }

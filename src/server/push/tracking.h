@@ -22,11 +22,11 @@
 
 #include "base/hash_index.h"
 #include "commands/command.h"
+#include "server/push/key_writers.h"
 #include "server/session/session.h"
 
-struct recent_changes;
-
 struct home;
+struct tracked_shard;
 
 struct tracking {
     struct sessions *sessions;
@@ -39,13 +39,10 @@ struct tracking {
     uint64_t items;          /* total number of clients that are recorded for the keys */
     struct list prefixes;    /* struct tracked_prefix: the prefixes of clients with BCAST */
     uint64_t prefix_count;
-    /* struct tracked_write: which clients have changed keys. Used only for the option NOLOOP. */
-    struct hash_index writes;
-    struct list write_list; /* the same writes as a list */
-    uint64_t
-        new_writes; /* number of writes that were added since the last tracking_send_broadcasts */
-    struct recent_changes *recent; /* one for each shard; NULL: no key has changed yet */
-    uint64_t seed;                 /* seed of the hash functions */
+    struct key_writers writers;   /* only while a client has the option NOLOOP */
+    struct tracked_shard *shards; /* only with a home */
+    uint32_t shard_count;
+    uint64_t seed; /* seed of the hash functions */
 };
 
 /* The options of CLIENT TRACKING ON. Plain data: the caller of tracking_start fills it in. */
