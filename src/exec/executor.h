@@ -139,6 +139,10 @@ void exec_set_leader(struct exec *exec, uint32_t shard, const char *address);
  * receive the index with the next heartbeat. */
 void exec_announce_commit(struct exec *exec, uint32_t shard);
 
+/* Records that replicas have read the keys of a sample (forward/read_sample.h). Returns false if
+ * the shard is busy, and the call should be repeated later. */
+MUST_USE bool exec_use_sampled_keys(struct exec *exec, uint32_t shard, struct bytes sample);
+
 /* Must be called after a snapshot has replaced the rows of the shard. `index` is the log index of
  * the snapshot, `rows` has its M and N rows. */
 void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t index,

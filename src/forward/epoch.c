@@ -3,6 +3,7 @@
 #include "forward/effect.h"
 #include "forward/home_internal.h"
 #include "forward/mutants.h"
+#include "forward/read_sample.h"
 
 enum {
     /* While this node receives the log that it lacks, requests wait this many times longer than
@@ -566,6 +567,22 @@ static bool is_catching_up(const struct home *home, const struct home_shard *sha
            (!shard->trouble.is_log_idle || home->now_us - shard->applied_us < PROGRESS_US);
 }
 
+/* A link that does not keep up gets no samples, so they cannot fill its queue. */
+static void send_read_samples(struct home *home)
+{
+    struct transport *transport = home->options.transport;
+    home->sampled_us = home->now_us;
+    for (uint32_t id = 0; id < home->options.shard_count; id++) {
+        struct home_shard *shard = &home->shards[id];
+        struct forward_message message = {
+            .kind = FORWARD_READS, .shard = id, .payload = buf_bytes(&shard->read_sample)};
+        if (message.payload.size > 0 && shard->is_entered &&
+            transport_queued_size(transport, shard->leader) < TRANSPORT_WINDOW)
+            transport_send(transport, shard->leader, 0, &message);
+        buf_free(&shard->read_sample);
+    }
+}
+
 void home_tick(struct home *home, uint64_t now_us)
 {
     ASSERT(now_us >= home->now_us);
@@ -573,6 +590,8 @@ void home_tick(struct home *home, uint64_t now_us)
     home->now_us = now_us;
     if (passed_us > TICK_MAX_US)
         passed_us = TICK_MAX_US;
+    if (now_us - home->sampled_us >= READ_SAMPLE_EVERY_US)
+        send_read_samples(home);
     for (uint32_t id = 0; id < home->options.shard_count; id++) {
         struct home_shard *shard = &home->shards[id];
         if (!list_is_empty(&shard->unapplied)) {

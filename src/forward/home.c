@@ -1,6 +1,7 @@
 /* The requests of the clients, from home_send to home_next_answer. */
 #include "base/mem.h"
 #include "forward/home_internal.h"
+#include "forward/read_sample.h"
 
 struct home *home_new(const struct home_options *options)
 {
@@ -43,6 +44,8 @@ void home_free(struct home *home)
     free_returned_request(home);
     hash_index_fini(&home->clients);
     hash_index_fini(&home->requests);
+    for (uint32_t id = 0; id < home->options.shard_count; id++)
+        buf_free(&home->shards[id].read_sample);
     mem_free(home->shards);
     mem_free(home);
 }
@@ -310,4 +313,22 @@ uint64_t home_find_writer(const struct home *home, uint32_t shard_id, uint64_t i
     const struct home_shard *shard = &home->shards[shard_id];
     *runs_script = shard->writer.runs_script;
     return shard->writer.index == index ? shard->writer.client : 0;
+}
+
+uint64_t home_answered_index(const struct home *home, uint32_t shard)
+{
+    return home->shards[shard].answered_index;
+}
+
+/* ---- reads of the replica ---- */
+
+bool home_samples_reads(const struct home *home, uint32_t shard)
+{
+    enum { USUAL_KEY_MAX = 256 };
+    return home->shards[shard].read_sample.size < READ_SAMPLE_SIZE_MAX - USUAL_KEY_MAX;
+}
+
+void home_sample_read(struct home *home, uint32_t shard, uint32_t database, struct bytes key)
+{
+    read_sample_add(&home->shards[shard].read_sample, database, key);
 }

@@ -130,6 +130,10 @@ void home_apply_entry(struct home *home, uint32_t shard, uint64_t term, uint64_t
  * entries up to this index, so it cannot find out what became of the writes that it had sent
  * before. */
 void home_handle_snapshot(struct home *home, uint32_t shard, uint64_t index);
+/* Adds a key that was read from this node's replica to the sample for the leader (read_sample.h).
+ * home_samples_reads returns false if the sample is full for now. */
+bool home_samples_reads(const struct home *home, uint32_t shard);
+void home_sample_read(struct home *home, uint32_t shard, uint32_t database, struct bytes key);
 
 /* ---- for node/ ---- */
 

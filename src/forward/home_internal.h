@@ -23,6 +23,10 @@ struct home_shard {
     uint64_t oldest_us;       /* no open request has a lower leaderless_us */
     uint64_t applied_us;      /* when `applied` last increased */
     struct home_trouble trouble;
+    struct buf read_sample;
+    uint64_t answered_index; /* the newest entry that a result has named */
+    /* A result has waited in vain for this entry. Until it is applied, no other result waits. */
+    uint64_t late_index;
     struct list unapplied; /* answered requests that wait until their entries are applied */
     struct {
         uint64_t index, client;
@@ -100,6 +104,7 @@ struct home {
     struct home_request *returned; /* home_next_answer has returned its answer */
     size_t size;                   /* bytes of all open requests */
     uint64_t last_number, last_epoch, now_us;
+    uint64_t sampled_us; /* when the read samples were last sent */
 };
 
 /* home.c */

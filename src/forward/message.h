@@ -14,6 +14,7 @@ enum forward_kind {
     FORWARD_FORGET = 3,  /* client */
     FORWARD_UNBLOCK = 4, /* shard, epoch, client, number, flags */
     FORWARD_CONFIRM = 5, /* shard, epoch, client, confirmed */
+    FORWARD_READS = 11,  /* shard, payload: a sample (read_sample.h) */
     /* From the leader. */
     FORWARD_WELCOME = 6,  /* shard, epoch, index */
     FORWARD_ANSWER = 7,   /* shard, epoch, number, flags, database, term, index, report, payload */
@@ -21,7 +22,7 @@ enum forward_kind {
     FORWARD_BLOCKED = 10, /* shard, epoch, number, payload */
     /* A part of a large message; see transport.h. */
     FORWARD_PART = 9, /* number, flags, payload */
-    FORWARD_KINDS = 11,
+    FORWARD_KINDS = 12,
 };
 
 struct forward_message {

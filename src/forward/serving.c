@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "forward/effect.h"
 #include "forward/mutants.h"
+#include "forward/read_sample.h"
 
 /* The present epoch of a home for a shard. */
 struct visit {
@@ -19,6 +20,7 @@ struct visit {
 struct serving_shard {
     uint64_t term; /* this node leads in this term, and may execute requests; 0: it does not */
     struct list visits;
+    struct buf reads; /* the received samples */
 };
 
 struct pending {
@@ -306,12 +308,36 @@ void serving_free(struct serving *serving)
     if (serving == NULL)
         return;
     serving_drop_all(serving);
-    for (uint32_t id = 0; id < serving->shard_count; id++)
+    for (uint32_t id = 0; id < serving->shard_count; id++) {
         ASSERT(list_is_empty(&serving->shards[id].visits));
+        serving_forget_reads(serving, id);
+    }
     hash_index_fini(&serving->clients);
     buf_free(&serving->started);
     mem_free(serving->shards);
     mem_free(serving);
+}
+
+/* ---- reads of replicas ---- */
+
+static bool handle_reads(struct serving *serving, const struct forward_message *message)
+{
+    if (message->shard >= serving->shard_count || !read_sample_is_valid(message->payload))
+        return false;
+    struct serving_shard *shard = &serving->shards[message->shard];
+    if (shard->term != 0 && shard->reads.size + message->payload.size <= READ_SAMPLES_KEPT_MAX)
+        buf_append(&shard->reads, message->payload);
+    return true;
+}
+
+struct bytes serving_get_reads(const struct serving *serving, uint32_t shard)
+{
+    return buf_bytes(&serving->shards[shard].reads);
+}
+
+void serving_forget_reads(struct serving *serving, uint32_t shard)
+{
+    buf_free(&serving->shards[shard].reads);
 }
 
 /* ---- requests ---- */
@@ -384,6 +410,8 @@ bool serving_receive(struct serving *serving, uint64_t node, const struct forwar
         forget_client(serving, node, message->client);
         return true;
     }
+    if (message->kind == FORWARD_READS)
+        return handle_reads(serving, message);
     bool is_for_leader = message->kind == FORWARD_ENTER || message->kind == FORWARD_REQUEST ||
                          message->kind == FORWARD_UNBLOCK || message->kind == FORWARD_CONFIRM;
     if (!is_for_leader || message->shard >= serving->shard_count || message->epoch == 0)

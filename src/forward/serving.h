@@ -58,6 +58,11 @@ void serving_handle_link_down(struct serving *serving, uint64_t node);
 MUST_USE bool serving_receive(struct serving *serving, uint64_t node,
                               const struct forward_message *message);
 
+/* Returns the keys that replicas have read (read_sample.h), for read_sample_next. They are kept
+ * until serving_forget_reads is called. */
+struct bytes serving_get_reads(const struct serving *serving, uint32_t shard);
+void serving_forget_reads(struct serving *serving, uint32_t shard);
+
 /* ---- for the executor ---- */
 
 /* Where the client is connected, and the data that the executor keeps for it. */

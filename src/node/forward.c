@@ -76,6 +76,9 @@ void node_update_forwarding(struct node *node)
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
         serving_set_leadership(node->serving, id, term);
         home_set_leader(node->home, id, shard_leader(shard), shard_term(shard));
+        struct bytes sample = serving_get_reads(node->serving, id);
+        if (sample.size > 0 && exec_use_sampled_keys(node->exec, id, sample))
+            serving_forget_reads(node->serving, id);
         bool has_requests = home_open_count(node->home) > 0;
         home_set_trouble(node->home, id,
                          has_requests ? find_trouble(node, shard) : (struct home_trouble){0});

@@ -95,7 +95,8 @@ static void draw_batch(struct bytes in, struct buf *batch)
         message.epoch = message.incarnation = message.term = 1 + read_u8(&fields) % 2;
         message.client = message.number = message.confirmed = 1 + read_u8(&fields) % 4;
         bool has_payload = message.kind == FORWARD_REQUEST || message.kind == FORWARD_ANSWER ||
-                           message.kind == FORWARD_PART || message.kind == FORWARD_BLOCKED;
+                           message.kind == FORWARD_READS || message.kind == FORWARD_PART ||
+                           message.kind == FORWARD_BLOCKED;
         size_t size = read_u8(&fields);
         struct buf request = {0};
         if (message.kind == FORWARD_REQUEST) {

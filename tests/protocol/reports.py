@@ -225,6 +225,23 @@ def a_command_for_several_shards_is_counted_once(_):
                  ["calls=20", "calls=1", "calls=1", "calls=1"])
 
 
+@test(only="quoin")
+def keys_that_a_replica_reads_are_not_evicted(_):
+    for limits in [{"maxmemory": "6mb"}, {"maxmemory": "4mb", "maxdata": "6mb"}]:
+        with Nodes(3, maxmemory_policy="allkeys-lru", **limits, **PLAIN) as cache:
+            leader = cache.leader()
+            with cache[leader].client() as writer, cache[leader % 3 + 1].client() as reader:
+                keys = [f"read{number}" for number in range(30)]
+                writer.pipeline(*[("SET", key, "v" * 1000) for key in keys])
+                same(reader("READONLY"), b"OK")
+                for batch in range(40):
+                    writer.pipeline(*[("SET", f"{batch}:{i}", "v" * 1000) for i in range(300)])
+                    reader.pipeline(*[("GET", key) for key in keys])
+                    time.sleep(0.05)  # The time of the last use has a precision of 0.1 s.
+                assert int(info_of(writer, "stats")["evicted_keys"]) > 5000
+                assert writer("EXISTS", *keys) >= 27, (limits, writer("EXISTS", *keys))
+
+
 # --- Client-side caching ---
 
 def tracking(port, *options):

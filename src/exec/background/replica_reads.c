@@ -1,0 +1,63 @@
+#include "exec/background/replica_reads.h"
+
+#include "exec/state/leader.h"
+#include "exec/state/load.h"
+#include "forward/home.h"
+#include "forward/read_sample.h"
+#include "keyspace/slot.h"
+
+static void sample_command(const struct exec_shard *es, int database, const struct queued *command)
+{
+    struct command_key_list list;
+    if ((command->command->runs & RUN_NO_TOUCH) != 0)
+        return;
+    command_key_list_init(&list, command->command, command->argv, command->argc);
+    for (int i = 0; i < list.count; i++) {
+        if ((list.keys[i].flags & KEY_NOT_KEY) == 0)
+            home_sample_read(es->exec->home, es->id, (uint32_t)database,
+                             command->argv[list.keys[i].position]);
+    }
+    command_key_list_fini(&list);
+}
+
+void exec_sample_replica_read(const struct exec_shard *es, const struct request *request)
+{
+    const struct home *home = es->exec->home;
+    if (home == NULL || request->keeps_access || !home_samples_reads(home, es->id))
+        return;
+    struct queued only = {request->command, request->argv, request->argc};
+    const struct queued *commands = request->queue == NULL ? &only : request->queue;
+    int count = request->queue == NULL ? 1 : request->queue_count;
+    for (int i = 0; i < count && home_samples_reads(home, es->id); i++)
+        sample_command(es, request->database, &commands[i]);
+}
+
+/* Only an object records its use. So the head of a cold key is loaded if it could be evicted. */
+static void use_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key)
+{
+    struct hot *hot = es->hot;
+    uint16_t slot = slot_of_key(key);
+    if (slot < hot->first_slot || slot > hot->last_slot)
+        return;
+    uint64_t order = hot_key_order(hot, slot, key);
+    struct object *object;
+    enum hot_found found = hot_find(hot, keyspace, order, key, HOT_HEAD, &object);
+    if (found == HOT_PRESENT)
+        hot_touch_object(hot, object, prng_next(&es->exec->prng));
+    else if (found == HOT_COLD && hot->policy.is_evicting)
+        (void)exec_load_key(es, keyspace, order, key, object, false);
+}
+
+bool exec_use_sampled_keys(struct exec *exec, uint32_t shard, struct bytes sample)
+{
+    struct exec_shard *es = &exec->shards[shard];
+    uint32_t database;
+    struct bytes key;
+    if (!exec_may_change_shard(es))
+        return !exec_leads(es);
+    while (read_sample_next(&sample, &database, &key)) {
+        if (database < HOT_DATABASES)
+            use_key(es, es->hot->databases[database], key);
+    }
+    return true;
+}
