@@ -326,14 +326,20 @@ static void handle_effect(struct home *home, const struct effect *effect, uint64
     request->is_committed = true;
 }
 
+static bool must_wait_for_entry(const struct home_shard *shard, uint64_t index)
+{
+    return index > shard->applied && shard->late_index <= shard->applied;
+}
+
 /* Ends the answered requests whose entries are applied, or that have waited for too long. */
 static void end_applied_requests(struct home *home, struct home_shard *shard)
 {
     while (!list_is_empty(&shard->unapplied)) {
         struct home_request *first =
             CONTAINER_OF(shard->unapplied.next, struct home_request, by_apply);
-        if (first->answer.index > shard->applied &&
-            home->now_us - first->answered_us < HOME_APPLY_WAIT_US)
+        if (home->now_us - first->answered_us >= HOME_APPLY_WAIT_US)
+            shard->late_index = first->answer.index;
+        if (must_wait_for_entry(shard, first->answer.index))
             return;
         home_end_request(home, first, NULL);
     }
@@ -403,8 +409,9 @@ static void handle_answer(struct home *home, const struct forward_message *messa
         .index = message->index,
         .watch = message->epoch,
     };
-    if ((request->wishes & REPORT_WISH_COMMIT) != 0 && answer.index > request->shard->applied &&
-        is_sent(request) && list_is_empty(&request->by_apply)) {
+    if ((request->wishes & REPORT_WISH_COMMIT) != 0 &&
+        must_wait_for_entry(request->shard, answer.index) && is_sent(request) &&
+        list_is_empty(&request->by_apply)) {
         home_store_result(home, request, &answer);
         request->is_committed = true;
         request->answered_us = home->now_us;

@@ -208,6 +208,8 @@ void home_store_result(struct home *home, struct home_request *request,
     stored->note = note;
     stored->client = request->client->id;
     stored->shard = request->shard->id;
+    if (answer->index > request->shard->answered_index)
+        request->shard->answered_index = answer->index;
     buf_clear(&request->commands);
     buf_append(&request->commands, answer->report.commands);
     stored->report.commands = buf_bytes(&request->commands);

@@ -41,6 +41,7 @@ enum {
      * many lost nodes is not repeated, unless it may block. */
     HOME_LOST_NODES_MAX = 5,
     /* REPORT_WISH_COMMIT: a result waits at most this long until this node has applied its entry.
+     * Then no result of the shard waits until this entry is applied.
      */
     HOME_APPLY_WAIT_US = 1000 * 1000,
 };
@@ -116,6 +117,9 @@ void home_stop_repeating_scripts(struct home *home);
  * 0: unknown. Only the entry that was applied last is known. *runs_script: as in its request. */
 uint64_t home_find_writer(const struct home *home, uint32_t shard, uint64_t index,
                           bool *runs_script);
+
+/* Returns the index of the newest log entry with the effect of an answered request; 0: none. */
+uint64_t home_answered_index(const struct home *home, uint32_t shard);
 
 /* Returns the number of requests that have no result yet. */
 size_t home_open_count(const struct home *home);

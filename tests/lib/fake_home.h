@@ -136,3 +136,9 @@ uint64_t home_find_writer(const struct home *home, uint32_t shard, uint64_t inde
     *runs_script = false;
     return 0;
 }
+
+uint64_t home_answered_index(const struct home *home, uint32_t shard)
+{
+    (void)home, (void)shard;
+    return 0;
+}

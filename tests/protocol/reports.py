@@ -40,16 +40,9 @@ def follower_port():
     return nodes().port(next(number for number in nodes().running() if number != nodes().leader()))
 
 
-def wait_until_applied(port):
-    """A tracking client gets the reply to a write when its node has applied all before it."""
-    with tracking(port) as client:
-        exchange(client, ("SET", "applied", 1), ("DEL", "applied"))
-
-
 def run(port, scenario, settings):
     with Client(port) as client:
         same(client("FLUSHALL"), b"OK")
-        wait_until_applied(port)
         before = {name: client("CONFIG", "GET", name)[1] for name in settings}
         for name, value in settings.items():
             same(client("CONFIG", "SET", name, value), b"OK")
@@ -275,6 +268,27 @@ def the_invalidation_follows_the_reply_to_an_own_write(_):
                 return [exchange(client, ("GET", "k"), *write) for write in WRITES * 5]
         message = [] if "NOLOOP" in options else [[b"invalidate", [b"k"]]]
         same(compare(scenario)[0], [None, b"OK", *message])
+
+
+@test(only="quoin")
+def the_invalidation_precedes_the_reply_to_another_client_of_the_node(_):
+    def scenario(port):
+        with Client(port) as writer:
+            writer.pipeline(("FLUSHALL",), ("SET", "before", 1))
+            with tracking(port, "BCAST") as client:
+                return [(writer("SET", key, 1), exchange(client)) for key in range(20)]
+    same(compare(scenario)[0], (b"OK", [[b"invalidate", [b"0"]]]))
+
+
+@test(only="quoin")
+def a_replica_read_is_invalidated_by_a_write_from_before_tracking(_):
+    for number in range(10):
+        with Client(follower_port()) as writer:
+            writer("SET", "early", number)
+            with tracking(follower_port()) as client:
+                client("READONLY")
+                found = exchange(client, ("GET", "early"), ("SET", "other", 1))
+                assert found[0] == b"%d" % number or [b"invalidate", [b"early"]] in found, found
 
 
 @test(only="quoin")

@@ -252,6 +252,46 @@ static void a_silent_link_ends_a_request_with_the_result_from_the_log(void **sta
     expect_answer(f, other, HOME_UNKNOWN);
 }
 
+/* Sends a write that wishes to be applied, which the leader answers with this log index. */
+static uint64_t send_tracked_write(struct fixture *f, uint64_t epoch, uint64_t index)
+{
+    struct bytes word = BYTES_LITERAL("set");
+    struct forward_command command = {.argv = &word, .argc = 1};
+    struct forward_request request = {.protocol = 2,
+                                      .wishes.flags = REPORT_WISH_COMMIT,
+                                      .commands = &command,
+                                      .command_count = 1};
+    struct forward_message answer = {.kind = FORWARD_ANSWER,
+                                     .epoch = epoch,
+                                     .number = home_send(f->home, 0, CLIENT, &request),
+                                     .index = index,
+                                     .payload = BYTES_LITERAL("+OK\r\n")};
+    assert_true(home_receive(f->home, LEADER, &answer));
+    return answer.number;
+}
+
+static void a_result_waits_for_its_entry_unless_this_node_lags(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes no_rows = {0};
+    uint64_t epoch = enter(f, 1, 0), number = send_tracked_write(f, epoch, 2);
+    home_apply_entry(f->home, 0, 1, 1, no_rows);
+    expect_no_answer(f);
+    home_apply_entry(f->home, 0, 1, 2, no_rows);
+    expect_answer(f, number, HOME_ANSWERED);
+    number = send_tracked_write(f, epoch, 3);
+    pass_time(f, HOME_APPLY_WAIT_US - 1);
+    expect_no_answer(f);
+    pass_time(f, 1);
+    expect_answer(f, number, HOME_ANSWERED);
+    expect_answer(f, send_tracked_write(f, epoch, 4), HOME_ANSWERED);
+    home_apply_entry(f->home, 0, 1, 3, no_rows);
+    number = send_tracked_write(f, epoch, 5);
+    expect_no_answer(f);
+    home_set_leader(f->home, 0, 0, 1);
+    expect_answer(f, number, HOME_ANSWERED);
+}
+
 static void requests_that_are_not_in_the_log_are_sent_again_in_order(void **state)
 {
     struct fixture *f = *state;
@@ -708,6 +748,7 @@ int main(void)
         TEST(a_silent_link_ends_the_requests_and_their_epoch),
         TEST(a_silent_link_ends_a_request_with_the_result_from_the_log),
         TEST(short_silences_of_a_link_do_not_add_up_for_a_blocked_request),
+        TEST(a_result_waits_for_its_entry_unless_this_node_lags),
         TEST(requests_that_are_not_in_the_log_are_sent_again_in_order),
         TEST(a_blocked_request_is_sent_to_each_leader_with_its_first_state),
         TEST(a_late_report_of_a_blocked_request_is_ignored),

@@ -9,7 +9,9 @@
 /* Returns whether the request may have changed something in the open entry. */
 static bool may_have_changes(const struct exec_shard *es, const struct request *request)
 {
-    return exec_request_may_write(request) && hot_has_changes(es->hot);
+    /* PFCOUNT is a read, but may store the count in the value. */
+    return (exec_request_may_write(request) || request->result.changes > 0) &&
+           hot_has_changes(es->hot);
 }
 
 static bool is_wished(const struct request *request, enum report_wish wish)

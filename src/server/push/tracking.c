@@ -43,6 +43,9 @@ struct changed_key {
 /* The state for a shard whose requests another node may execute. */
 struct tracked_shard {
     struct recent_changes recent;
+    /* The newest write that this node had answered when the first client turned tracking on. It may
+     * be applied here only later. But each read at a leader sees it, so it needs no message. */
+    uint64_t answered_index;
 };
 
 /* ---- the keys that clients have read ---- */
@@ -204,6 +207,7 @@ static void record_command(struct tracking *tracking, struct session *session,
 {
     bool reads = must_record_read_keys(session, command);
     bool writes = tracking->noloop_clients > 0 && gate != NULL && (command->flags & CMD_WRITE) != 0;
+    tracking->has_local_requests |= session->tracking != NULL && (command->runs & RUN_LOCAL) == 0;
     if (!reads && !writes)
         return;
     struct command_key_list list;
@@ -347,7 +351,8 @@ void tracking_handle_changed_key(struct tracking *tracking, uint32_t shard, uint
                                  const struct bytes *key)
 {
     struct tracked_shard *forwarded = tracking->home == NULL ? NULL : &tracking->shards[shard];
-    if (tracking->clients == 0)
+    if (tracking->clients == 0 ||
+        (forwarded != NULL && index <= forwarded->answered_index && !tracking->has_local_requests))
         return;
     if (key == NULL) {
         if (forwarded != NULL)
@@ -558,6 +563,14 @@ void tracking_stop(struct session *session)
     exec_track_changes(session->sessions->exec, false);
 }
 
+static void begin_with_first_client(struct tracking *tracking)
+{
+    tracking->has_local_requests = false;
+    for (uint32_t id = 0; id < tracking->shard_count; id++)
+        tracking->shards[id].answered_index = home_answered_index(tracking->home, id);
+    exec_track_changes(tracking->sessions->exec, true);
+}
+
 void tracking_start(struct tracking *tracking, struct session *session,
                     const struct tracking_mode *wanted)
 {
@@ -566,8 +579,8 @@ void tracking_start(struct tracking *tracking, struct session *session,
         struct client_tracking *state = mem_zero(sizeof(*state));
         state->table = tracking;
         session_set_tracking(session, state);
-        tracking->clients++;
-        exec_track_changes(session->sessions->exec, true);
+        if (tracking->clients++ == 0)
+            begin_with_first_client(tracking);
     }
     tracking->noloop_clients += wanted->is_noloop;
     tracking->noloop_clients -= session->tracking->is_noloop;

@@ -42,7 +42,8 @@ struct tracking {
     struct key_writers writers;   /* only while a client has the option NOLOOP */
     struct tracked_shard *shards; /* only with a home */
     uint32_t shard_count;
-    uint64_t seed; /* seed of the hash functions */
+    bool has_local_requests; /* This node has executed a request of a tracking client. */
+    uint64_t seed;           /* seed of the hash functions */
 };
 
 /* The options of CLIENT TRACKING ON. Plain data: the caller of tracking_start fills it in. */

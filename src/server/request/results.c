@@ -27,12 +27,15 @@ bool results_must_be_awaited(const struct session *session, const struct command
            config_has_event_class(config, 'E');
 }
 
+/* The writes of all clients wait for their invalidations, because an application may write with one
+ * connection and cache with another. */
 static uint8_t find_tracking_wishes(const struct session *session, bool only_reads)
 {
     uint8_t wishes = tracking_records_reads(session) ? REPORT_WISH_READS : 0;
-    if (only_reads || NODE_MUTANT(forwarded_writes_invalidate_late))
+    bool is_noloop = session->tracking != NULL && session->tracking->is_noloop;
+    if (NODE_MUTANT(forwarded_writes_invalidate_late))
         return wishes;
-    return wishes | REPORT_WISH_COMMIT | (session->tracking->is_noloop ? REPORT_WISH_OWN_ENTRY : 0);
+    return wishes | REPORT_WISH_COMMIT | (is_noloop && !only_reads ? REPORT_WISH_OWN_ENTRY : 0);
 }
 
 void results_prepare_request(struct session *session, struct forward_request *out)
@@ -44,10 +47,10 @@ void results_prepare_request(struct session *session, struct forward_request *ou
         out->wishes.slow_us = command_stats_slow_us(requests);
         out->wishes.flags = !monitors_exist(requests->monitors) ? 0 : REPORT_WISH_ALL;
     }
+    if (requests->tracking->clients > 0)
+        out->wishes.flags |= find_tracking_wishes(session, (out->flags & FORWARD_IS_READ) != 0);
     if (session->request_state != REQUEST_WAITING)
         return;
-    if (session->tracking != NULL)
-        out->wishes.flags |= find_tracking_wishes(session, (out->flags & FORWARD_IS_READ) != 0);
     /* The messages of the request arrive before its answer, and so may the invalidation of a value
      * in its reply. */
     bool may_cause_pushes = results_must_be_awaited(session, session->request->command) ||
@@ -64,6 +67,7 @@ struct replay {
     const struct home_answer *answer;
     struct bytes rest; /* the commands that were not passed yet */
     struct buf memory;
+    bool lacks_reads; /* The report does not name all keys that were read. */
 };
 
 /* Records the keys that a command has read at the leader. */
@@ -76,7 +80,7 @@ static void track_reads(struct session *session, const struct home_answer *answe
 
 /* `own` is the command of the request that REPORT_IS_OWN means. Ignores a command that this node
  * cannot have sent, or that has too few arguments (L11). */
-static void record_command(const struct replay *replay, const struct report_command *reported,
+static void record_command(struct replay *replay, const struct report_command *reported,
                            const struct queued *own)
 {
     struct session *session = replay->session;
@@ -99,6 +103,8 @@ static void record_command(const struct replay *replay, const struct report_comm
     if ((reported->flags & REPORT_IS_SUM) != 0) {
         if ((reported->flags & REPORT_WAS_DENIED) != 0)
             inner.command = NULL; /* Only its error counts. */
+        replay->lacks_reads |= !inner.is_refused && inner.command != NULL &&
+                               (inner.command->flags & CMD_READONLY) != 0;
         command_stats_record_sum(&inner, reported->count);
         return;
     }
@@ -131,7 +137,10 @@ static struct replay begin_replay(struct session *session, const struct home_ans
     const struct forward_report *report = &answer->report;
     if ((report->hits | report->misses) != 0)
         exec_count_lookups(session->sessions->exec, report->hits, report->misses);
-    return (struct replay){.session = session, .answer = answer, .rest = report->commands};
+    return (struct replay){.session = session,
+                           .answer = answer,
+                           .rest = report->commands,
+                           .lacks_reads = (report->flags & REPORT_IS_INCOMPLETE) != 0};
 }
 
 static void end_replay(struct replay *replay, const struct queued *own)
@@ -193,23 +202,26 @@ void results_record_pipelined(struct session *session, const struct home_answer 
 
 /* Returns whether the cache of the session's client may contain a value for which it gets no
  * invalidation in time: the report lacks reads, or the session's own write is not applied here. */
-static bool may_miss_invalidations(const struct session *session, const struct home_answer *answer)
+static bool may_miss_invalidations(const struct replay *replay)
 {
-    if ((answer->report.flags & REPORT_IS_INCOMPLETE) != 0 && tracking_records_reads(session))
+    const struct session *session = replay->session;
+    const struct home_answer *answer = replay->answer;
+    if (replay->lacks_reads && tracking_records_reads(session))
         return true;
     return answer->index > exec_reported_index(session->sessions->exec, answer->shard) &&
            !NODE_MUTANT(forwarded_writes_invalidate_late);
 }
 
-static void record_outcome(struct session *session, const struct home_answer *answer)
+static void record_outcome(const struct replay *replay)
 {
-    const struct forward_report *report = &answer->report;
+    struct session *session = replay->session;
+    const struct forward_report *report = &replay->answer->report;
     request_add_busy_time(session->request, report->busy_us);
     if ((report->flags & REPORT_IS_ERROR_COUNTED) != 0)
         request_set_error_counted(session->request);
     if ((report->flags & REPORT_IS_REFUSED) != 0)
         command_stats_record_refusal(session);
-    if (session->tracking != NULL && may_miss_invalidations(session, answer))
+    if (session->tracking != NULL && may_miss_invalidations(replay))
         tracking_invalidate_cache(session);
 }
 
@@ -221,7 +233,7 @@ void results_record_awaited(struct session *session, const struct home_answer *a
     end_replay(&replay, &own);
     if (!answer->has_failed || answer->report.seen != 0)
         track_reads(session, answer, &own);
-    record_outcome(session, answer);
+    record_outcome(&replay);
 }
 
 /* Executes a command of a forwarded transaction on this node. */
@@ -290,6 +302,6 @@ bool results_complete_transaction(struct session *session, const struct home_ans
             reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
     }
     end_replay(&replay, NULL);
-    record_outcome(session, answer);
+    record_outcome(&replay);
     return is_executed;
 }
