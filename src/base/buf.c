@@ -14,7 +14,7 @@ void buf_free(struct buf *buf)
     *buf = (struct buf){0};
 }
 
-uint8_t *buf_reserve(struct buf *buf, size_t more)
+uint8_t *buf_grow(struct buf *buf, size_t more)
 {
     ASSERT(more <= SIZE_MAX / 4 && buf->size <= SIZE_MAX / 4);
     size_t needed = buf->size + more;
@@ -26,13 +26,6 @@ uint8_t *buf_reserve(struct buf *buf, size_t more)
         buf->capacity = capacity;
     }
     return buf->data + buf->size;
-}
-
-uint8_t *buf_extend(struct buf *buf, size_t more)
-{
-    uint8_t *start = buf_reserve(buf, more);
-    buf->size += more;
-    return start;
 }
 
 void buf_append(struct buf *buf, struct bytes bytes)

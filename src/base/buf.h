@@ -13,12 +13,24 @@ struct buf {
 
 void buf_free(struct buf *buf); /* frees the memory; the buffer is then empty */
 
+/* The part of buf_reserve that allocates. The rest is inline, because encoders call it for each
+ * field: that saves a tenth of the instructions of a forwarded GET. */
+uint8_t *buf_grow(struct buf *buf, size_t more);
+
 /* Reserves room for `more` bytes after the content and returns the start of that room; size does
  * not change. */
-uint8_t *buf_reserve(struct buf *buf, size_t more);
+static inline uint8_t *buf_reserve(struct buf *buf, size_t more)
+{
+    return more < buf->capacity - buf->size ? buf->data + buf->size : buf_grow(buf, more);
+}
 
 /* Adds `more` bytes to size and returns the start of the new bytes, whose content is undefined. */
-uint8_t *buf_extend(struct buf *buf, size_t more);
+static inline uint8_t *buf_extend(struct buf *buf, size_t more)
+{
+    uint8_t *start = buf_reserve(buf, more);
+    buf->size += more;
+    return start;
+}
 
 void buf_append(struct buf *buf, struct bytes bytes);
 void buf_append_string(struct buf *buf, const char *text);

@@ -42,7 +42,7 @@ static void refuse(struct fields *fields)
 }
 
 /* Accepts only the shortest encoding of a number up to `max`. */
-static uint64_t read_number(struct fields *fields, uint64_t max)
+static uint64_t read_long_number(struct fields *fields, uint64_t max)
 {
     uint64_t number = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
@@ -56,6 +56,14 @@ static uint64_t read_number(struct fields *fields, uint64_t max)
     }
     refuse(fields);
     return 0;
+}
+
+/* Most numbers have one byte. */
+static inline uint64_t read_number(struct fields *fields, uint64_t max)
+{
+    if (fields->rest.size == 0 || fields->rest.data[0] >= 0x80 || fields->rest.data[0] > max)
+        return read_long_number(fields, max);
+    return read_u8(fields);
 }
 
 /* ---- writing ---- */

@@ -264,7 +264,8 @@ static struct stream *choose_stream(struct channel *channel)
 static void fill_batch(struct channel *channel)
 {
     struct buf *out = batch_queue_open(&channel->batches);
-    if (out->size > 0 || batch_queue_is_window_full(&channel->batches))
+    bool has_messages = channel->small.size > 0 || !list_is_empty(&channel->streams);
+    if (!has_messages || out->size > 0 || batch_queue_is_window_full(&channel->batches))
         return;
     take_small_messages(channel, out);
     /* Each batch has at least one part, so that many small messages cannot stop the large ones. */

@@ -251,6 +251,9 @@ uint64_t filter_memory(const struct filter *filter)
 
 bool filter_is_oversized(const struct filter *filter)
 {
+    /* Each turn calls this function for all databases, and most of them are empty. */
+    if (filter->level_count == 1 && slot_count_of(&filter->levels[0]) <= FILTER_SMALL_SLOTS)
+        return false;
     uint64_t slots = count_slots(filter);
     return slots > FILTER_SMALL_SLOTS && filter_count(filter) < slots / FILTER_OVERSIZE;
 }

@@ -128,12 +128,11 @@ static bool reaches(struct log_limit limit, uint64_t amount)
     return limit.amount_min >= 0 && amount >= (uint64_t)limit.amount_min;
 }
 
-/* Adds the command to the log if `amount`, which is a duration or a size, reaches the limit. */
-static void log_if_above(const struct session *session, struct log_limit limit,
-                         const struct command *command, const struct bytes *argv, int argc,
-                         uint64_t amount)
+static void add_to_log(const struct session *session, struct log_limit limit,
+                       const struct command *command, const struct bytes *argv, int argc,
+                       uint64_t amount)
 {
-    if (!reaches(limit, amount) || argc == 0 || (command->flags & CMD_SKIP_SLOWLOG) != 0)
+    if (argc == 0 || (command->flags & CMD_SKIP_SLOWLOG) != 0)
         return;
     struct bytes shown[SLOWLOG_ARGS_MAX];
     int shown_count = argc < SLOWLOG_ARGS_MAX ? argc : SLOWLOG_ARGS_MAX;
@@ -150,6 +149,15 @@ static void log_if_above(const struct session *session, struct log_limit limit,
         .client_name = session->labels[LABEL_NAME],
     };
     slowlog_add(limit.log, &event, (size_t)limit.max_len);
+}
+
+/* Adds the command to the log if `amount`, which is a duration or a size, reaches the limit. */
+static inline void log_if_above(const struct session *session, struct log_limit limit,
+                                const struct command *command, const struct bytes *argv, int argc,
+                                uint64_t amount)
+{
+    if (reaches(limit, amount))
+        add_to_log(session, limit, command, argv, argc, amount);
 }
 
 static void show_to_monitors(const struct exec_inner *inner)

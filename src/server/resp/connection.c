@@ -400,7 +400,8 @@ void connection_free_idle_buffers(struct connection *connection)
 
 void connection_stall_if_full(struct connection *connection)
 {
-    connection->is_stalled |= must_stall(connection);
+    if (must_stall(connection))
+        connection->is_stalled = true;
 }
 
 void connection_handle_event(struct connection *connection, uint32_t what)
