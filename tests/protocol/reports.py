@@ -361,5 +361,26 @@ def a_result_from_the_log_has_its_report(_):
             same(stats["keyspace_misses"], "1")
 
 
+@test(only="quoin")
+def requests_that_are_repeated_at_a_new_leader_are_counted_once(_):
+    with Cluster(3, cluster_enabled="no") as cluster:
+        leader = cluster.wait_for_leader()
+        home = next(number for number in cluster.nodes if number != leader)
+        script = ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "n")
+        with Client(cluster.nodes[home].port) as client, cluster.client(leader) as other:
+            same([client("SET", "n", 0), client("CONFIG", "RESETSTAT")], [b"OK"] * 2)
+            cluster.links.cut_channel(leader, home, FORWARD)
+            for number in range(40):
+                if number == 20:  # The first requests have taken effect, the others have not.
+                    wait_for(lambda: other("GET", "n") == b"20")
+                    cluster.pause(leader)
+                client.send(*(script if number % 2 else ("INCR", "n")))
+            cluster.kill9(leader)
+            same([client.read() for _ in range(40)], list(range(1, 41)))
+            commands = counters(client)[0]
+            same([commands[f"cmdstat_{name}"][:9] for name in ("incr", "eval")],
+                 ["calls=40,", "calls=20,"])
+
+
 if __name__ == "__main__":
     main()

@@ -492,6 +492,7 @@ static void set_properties_of_repeat(const struct requests *requests, struct kep
         request->runs_script |=
             is_script(command_table_find(requests->sessions->table, request->commands[i].argv[0]));
     request->was_executed = true;
+    request->wishes.slow_us = UINT32_MAX; /* The first execution was recorded. */
     request->waited_us = requests->sessions->now.boot_us - kept->arrived_us;
 }
 
