@@ -349,7 +349,7 @@ void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t term, uint6
                       struct bytes rows)
 {
     struct home_shard *shard = &home->shards[shard_id];
-    ASSERT(shard_id < home->options.shard_count && index > shard->applied);
+    ASSERT(index > shard->applied);
     shard->applied = index;
     shard->applied_us = home->now_us;
     struct effect effect;
@@ -434,7 +434,7 @@ static void handle_blocked(struct home *home, const struct forward_message *mess
         home_set_block_state(home, request, message->payload);
 }
 
-/* The leader asks whether this node has the results of the client's requests up to this number,
+/* The leader queries whether this node has the results of the client's requests up to this number,
  * because it must not forget them before. */
 static void handle_probe(struct home *home, struct home_shard *shard,
                          const struct forward_message *message)

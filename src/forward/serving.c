@@ -148,8 +148,8 @@ static void reduce_unanswered(struct serving *serving, struct serving_client *cl
     serving->unanswered -= size;
 }
 
-/* Ends the requests of a client. Those that were not started are deleted. If the executor knows the
- * client, it still has to release it. */
+/* Ends the requests of a client. Those that were not started are deleted. If the executor has
+ * data for the client, it still has to release it. */
 static void drop_client(struct serving *serving, struct serving_client *client)
 {
     ASSERT(!client->is_dropped);
@@ -192,7 +192,8 @@ static void free_visit_if_unused(struct visit *visit)
 
 void serving_release_client(struct serving *serving, struct serving_client *client)
 {
-    ASSERT(client->is_dropped && client->visit->dropped > 0 && serving->shard_count > 0);
+    (void)serving;
+    ASSERT(client->is_dropped && client->visit->dropped > 0);
     struct visit *visit = client->visit;
     visit->dropped--;
     free_client(client);
@@ -440,11 +441,9 @@ bool serving_receive(struct serving *serving, uint64_t node, const struct forwar
     return true;
 }
 
-/* Asks the home whether it has the results up to must_confirm. It answers as soon as it has them.
- */
+/* Sends PROBE. The home answers as soon as it has the results up to must_confirm. */
 static void probe_home(struct serving *serving, struct serving_client *client)
 {
-    ASSERT(client->must_confirm != 0);
     if (client->is_probed)
         return;
     client->is_probed = true;
@@ -547,7 +546,6 @@ bool serving_has_tasks(const struct serving *serving)
 void serving_report_block(struct serving *serving, struct serving_client *client, uint64_t number,
                           struct bytes state)
 {
-    ASSERT(number != 0);
     if (client->is_dropped)
         return;
     struct forward_message message = {

@@ -161,7 +161,7 @@ static bool remove_keys_above_limit(struct tracking *tracking, int count_max)
  * changes by a log entry after `seen`. */
 static void record_reader_of_key(struct session *session, struct bytes name, uint64_t seen)
 {
-    ASSERT(session->tracking != NULL && !session->tracking->is_broadcast);
+    ASSERT(!session->tracking->is_broadcast);
     struct tracking *tracking = session->tracking->table;
     uint64_t hash = hash_bytes(name, tracking->seed);
     struct tracked_key *key = find_tracked_key(tracking, name, hash);
@@ -257,7 +257,7 @@ void tracking_end_request(struct session *session)
 
 /* ---- reads at other nodes ---- */
 
-/* Returns true if this node has applied a change of the key after `seen` that the client must know,
+/* Returns true if this node has applied a change of the key after `seen` that needs a message,
  * and rarely also if it has not. */
 static bool may_have_changed(const struct session *session, struct bytes key, uint32_t shard,
                              uint64_t seen)
@@ -491,7 +491,7 @@ static struct tracked_prefix *find_prefix(const struct tracking *tracking, struc
 
 void tracking_add_prefix(struct session *session, struct bytes text)
 {
-    ASSERT(session->tracking != NULL && session->tracking->is_broadcast);
+    ASSERT(session->tracking->is_broadcast);
     struct tracking *tracking = session->tracking->table;
     struct tracked_prefix *prefix = find_prefix(tracking, text);
     if (prefix == NULL) {

@@ -1,7 +1,7 @@
 /* What a forwarded request did comes back with its result (forward/report.h). At the home, these
  * functions pass the report to the same functions that record a request of this node
  * (command_stats.h, push/tracking.h). So a request is counted once in the cluster, at its home, and
- * its client cannot tell which node has executed it.
+ * it does not matter which node has executed it.
  *
  * A request that this node has executed, and that is repeated after a lost leadership, was recorded
  * the first time. A request whose client disconnects before the answer is not recorded. */
