@@ -21,7 +21,7 @@ BATCH = 500
 
 def value_of(number):
     """Different for every key and not to be compressed away."""
-    digest = hashlib.sha512(b"%d" % number).digest(, DIGEST_EVERYTHING)
+    digest = hashlib.sha512(b"%d" % number).digest()
     return (digest * (VALUE_SIZE // len(digest) + 1))[:VALUE_SIZE - number % 100]
 
 
