@@ -29,8 +29,9 @@ whole = BUILD=$(BUILD)/$1 $(SETTINGS.$1) QUOIN_SERVER=$(BUILD)/$1/quoin-server Q
 
 # --- Programs ----------------------------------------------------------------------------------
 
-# About 200 programs are linked. mold needs a quarter of the default linker's time, and gold half of it.
-LINKER    := $(if $(SANITIZE),,$(firstword $(foreach name,mold gold,$(if $(shell command -v ld.$(name)),-fuse-ld=$(name)))))
+# About 200 programs are linked, and gold needs half of the time of the default linker. mold 1.10 is
+# faster still, but makes programs that do not load if all their thread-local data are zero.
+LINKER    := $(if $(SANITIZE),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
 TEST_LIBS := $(LINKER) -lcmocka $(LIBS)
 wrap       = $(addprefix -Xlinker --wrap=,$1)
 
