@@ -9,7 +9,9 @@
 
 #include "admin/internal.h"
 #include "membership/cluster_list.h"
+#include "server/access/stale_users.h"
 #include "server/request/forwarding.h"
+#include "server/request/requests.h"
 
 typedef unsigned long long ull;
 
@@ -71,10 +73,12 @@ bool raft_runs_here(const struct cluster_state *cluster, struct call *c, uint32_
     if (shard_may_execute(cluster->shards[shard]))
         return true;
     /* A transaction cannot wait for another node in the middle. */
-    if (!c->in_transaction && forwarding_accepts_local_command(c->session))
-        forwarding_send_local_command(c->session, shard);
-    else
+    if (c->in_transaction || !forwarding_accepts_local_command(c->session))
         reply_not_leader(cluster, c, shard);
+    else if (stale_users_prevent_forwarding(requests_of(c->session)->logins, c->session))
+        call_error(c, STALE_USERS_ERROR);
+    else
+        forwarding_send_local_command(c->session, shard);
     return false;
 }
 

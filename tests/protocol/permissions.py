@@ -421,6 +421,23 @@ def a_node_that_starts_alone_can_be_examined_but_trusts_no_stored_user(_):
 
 
 @test(only="quoin")
+def a_password_that_may_be_outdated_changes_no_members_and_no_leader(_):
+    with Cluster(3, forward_timeout=2000, user="operator on >pw +@all ~* &*") as cluster:
+        leader = cluster.wait_for_leader()
+        away, other = cluster.followers(leader)
+        same(cluster.nodes[away].stop(), 0)
+        with cluster.client(leader) as admin:
+            set_user(admin, "operator", "resetpass", ">new")
+        cluster.links.isolate(away)
+        cluster.restart(away)
+        with cluster.client(away) as operator:
+            asks(operator, ("AUTH operator pw", "OK"), (f"RAFT REMOVE {other}", STALE),
+                 ("RAFT ADD 4 127.0.0.1:1", STALE), (f"RAFT PROMOTE {other}", STALE),
+                 (f"RAFT TRANSFER {other}", STALE), (f"RAFT TRANSFER 0 {other}", STALE),
+                 ("FAILOVER", STALE))
+
+
+@test(only="quoin")
 def a_password_that_is_only_in_the_log_is_not_replaced_by_the_configuration(_):
     with Cluster(3, forward_timeout=300, flush_age_ms=3600000) as cluster:
         leader = cluster.wait_for_leader()

@@ -241,6 +241,12 @@ static bool executes_nothing(const struct session *session, const struct command
     return session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0;
 }
 
+bool stale_users_prevent_forwarding(const struct logins *logins, const struct session *session)
+{
+    return logins->stale_users.are_stale && session->login.is_unconfirmed &&
+           session->login.is_authenticated;
+}
+
 bool stale_users_prevent_request(const struct logins *logins, const struct session *session,
                                  const struct command *command)
 {
@@ -257,11 +263,9 @@ bool stale_users_prevent_request(const struct logins *logins, const struct sessi
         return !command_has_trait(command, TRAIT_QUITS);
     if (!session->login.is_authenticated && !users_is_login_optional(&session->sessions->users))
         return false; /* The request gets the error NOAUTH. */
-    bool has_unconfirmed_password =
-        session->login.is_unconfirmed && session->login.is_authenticated;
     if (is_harmless(command, session->last_container))
         return false;
-    if (!has_unconfirmed_password && is_for_other_node(session, command))
+    if (!stale_users_prevent_forwarding(logins, session) && is_for_other_node(session, command))
         return expects_replica_read(logins, session);
     return !is_local_administration(session, command) || may_wait(logins, session);
 }

@@ -55,6 +55,11 @@ bool stale_users_doubt_login(struct logins *logins);
 bool stale_users_prevent_request(const struct logins *logins, const struct session *session,
                                  const struct command *command);
 
+/* Returns whether the client has logged in with a password that may be outdated. The leader of a
+ * forwarded request checks permissions, but no passwords. So an administrative command that
+ * stale_users_prevent_request has accepted for this node must still not be forwarded. */
+bool stale_users_prevent_forwarding(const struct logins *logins, const struct session *session);
+
 /* Lets a prevented request wait. Returns false if it must be refused instead. */
 bool stale_users_delay_request(const struct logins *logins, struct session *session);
 
