@@ -43,6 +43,15 @@ def spread_leaders(nodes):
     wait_for(lambda: len({nodes.leader(shard) for shard in range(3)}) > 1, what="two leaders")
 
 
+def add_by_snapshot(nodes):
+    for number in nodes.running():
+        with nodes[number].client() as client:
+            ask(client, "RAFT SNAPSHOT", "OK")
+        wait_for(lambda: int(shard_line(nodes.raft(number))["base"]) > 0, what="compaction")
+    nodes.add(3, [1, 2])
+    same(int(nodes.raft(3)["snapshots_received"]), 1)
+
+
 # --- CONFIG SET ----------------------------------------------------------------------------------
 
 @test(only="quoin")
@@ -85,13 +94,16 @@ def a_setting_survives_a_new_leader_and_restarts_and_is_logged(_):
 def a_new_member_receives_the_settings_in_a_snapshot(_):
     with Nodes(2, count=3, log_tail=0) as nodes:
         same(nodes.ask_leader("CONFIG", "SET", POLICY, "allkeys-lfu"), b"OK")
-        for number in nodes.running():
-            with nodes[number].client() as client:
-                ask(client, "RAFT SNAPSHOT", "OK")
-            wait_for(lambda: int(shard_line(nodes.raft(number))["base"]) > 0, what="compaction")
-        nodes.add(3, [1, 2])
-        same(int(nodes.raft(3)["snapshots_received"]), 1)
+        add_by_snapshot(nodes)
         same(values(nodes, POLICY), ["allkeys-lfu"] * 3)
+
+
+@test(only="quoin")
+def a_value_that_is_longer_than_entry_max_does_not_stop_snapshots(_):
+    with Nodes(2, count=3, log_tail=0, entry_max="1mb") as nodes:
+        same(nodes.ask_leader("CONFIG", "SET", "notify-keyspace-events", "Kg" * 5_000_000), b"OK")
+        add_by_snapshot(nodes)
+        same(values(nodes, "notify-keyspace-events"), ["gK"] * 3)
 
 
 @test(only="quoin")

@@ -1,5 +1,7 @@
 /* The name of a record is that of the directive, never an alias. The data are the value as CONFIG
- * SET has received it. Records of settings are never deleted. */
+ * GET returns it. The text of CONFIG SET is not stored, because it can have any size, and a row
+ * that is larger than entry-max cannot be sent in a snapshot. Records of settings are never
+ * deleted. */
 #include "server/commands/settings.h"
 
 #include "base/mem.h"
@@ -126,6 +128,15 @@ bool settings_need_records(const struct settings *settings, const struct bytes *
     return false;
 }
 
+static void append_setting(struct buf *argument, const struct config_directive *directive,
+                           const struct config *config)
+{
+    struct buf value = {0};
+    config_value_append(&value, directive, config);
+    record_change_append_setting(argument, bytes_of_string(directive->name), buf_bytes(&value));
+    buf_free(&value);
+}
+
 /* Frees the argument. */
 static struct record_write *submit_argument(struct settings *settings, struct buf *argument)
 {
@@ -144,7 +155,12 @@ struct record_write *settings_submit(struct settings *settings, const struct byt
         const struct config_directive *directive = find_cluster_directive(pairs[2 * i]);
         if (directive == NULL)
             continue;
-        record_change_append_setting(&argument, bytes_of_string(directive->name), pairs[2 * i + 1]);
+        struct config parsed = {0};
+        struct config_fault fault;
+        bool is_valid = config_value_parse(directive, &parsed, &pairs[2 * i + 1], 1, &fault);
+        ASSERT(is_valid);
+        append_setting(&argument, directive, &parsed);
+        config_value_free(directive, &parsed);
     }
     return submit_argument(settings, &argument);
 }
@@ -174,16 +190,11 @@ void settings_share(struct settings *settings, uint64_t now_us)
         return;
     size_t count;
     const struct config_directive *directives = config_directives(&count);
-    struct buf argument = {0}, value = {0};
+    struct buf argument = {0};
     for (size_t i = 0; i < count; i++) {
-        if (!settings->is_local[i])
-            continue;
-        buf_clear(&value);
-        config_value_append(&value, &directives[i], settings->options.config);
-        record_change_append_setting(&argument, bytes_of_string(directives[i].name),
-                                     buf_bytes(&value));
+        if (settings->is_local[i])
+            append_setting(&argument, &directives[i], settings->options.config);
     }
-    buf_free(&value);
     record_write_release(submit_argument(settings, &argument));
     settings->retry_us = now_us + SHARE_RETRY_US;
 }
