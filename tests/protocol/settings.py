@@ -274,6 +274,23 @@ def a_restart_ends_the_pause_of_a_single_node(_):
 
 
 @test(only="quoin")
+def the_pause_of_a_single_node_continues_in_the_cluster_that_it_becomes(_):
+    with Nodes(1, count=2, cluster_enabled="no") as nodes:
+        same(nodes.ask_leader("CLIENT", "PAUSE", 600000, "WRITE"), b"OK")
+        nodes.add(2, [1])
+        same(nodes.ask_leader("RAFT", "TRANSFER", 2), b"OK")
+        wait_for(lambda: nodes.leader() == 2, what="the new leader")
+        with clients_of(nodes, [2, 2]) as (writer, operator):
+            ask(operator, "CONFIG SET once-ttl 7", "OK")  # The users of node 2 are up to date.
+            writer.send("SET", "k", "v")
+            assert not writer.has_input(0.3)
+            ask(operator, "CLIENT UNPAUSE", "OK")
+            same(writer.read(), b"OK")
+        with nodes[1].client() as client:
+            ask(client, "SET k v", "OK")
+
+
+@test(only="quoin")
 def a_pause_can_be_ended_while_the_disk_is_full(_):
     with plain() as nodes, clients_of(nodes) as clients:
         ask(clients[0], "CLIENT PAUSE 600000 WRITE", "OK")

@@ -5,6 +5,8 @@
 #include "server/request/record_wait.h"
 #include "server/session/session.h"
 
+enum { SHARE_RETRY_US = 1000 * 1000 };
+
 static bool may_change_data(struct exec *exec, const struct command *command,
                             const struct bytes *argv)
 {
@@ -91,6 +93,31 @@ static void use_record(struct pause *pause, struct turn_time now)
     pause->is_of_cluster = true;
 }
 
+static struct record_writer *writer_of(const struct pause *pause)
+{
+    return record_owner_writer(exec_record_owner(pause->exec));
+}
+
+static struct record_write *submit_pause(const struct pause *pause, const struct buf *argument)
+{
+    return record_writer_submit(writer_of(pause), RECORD_CHANGE_PAUSE, bytes_of(NULL, 0),
+                                buf_bytes(argument));
+}
+
+/* A single node that has become a cluster writes the record for the rest of its pause. Otherwise
+ * the next leader would execute writes. A pending write may be that of CLIENT UNPAUSE, which the
+ * pause must not follow. A write that has failed is repeated. */
+static void share_pause(struct pause *pause, uint64_t now_us)
+{
+    if (now_us < pause->share_us || record_writer_count(writer_of(pause), RECORD_CHANGE_PAUSE) > 0)
+        return;
+    struct buf argument = {0};
+    record_change_append_pause(&argument, pause->until_us - now_us, pause->is_all, false);
+    record_write_release(submit_pause(pause, &argument));
+    buf_free(&argument);
+    pause->share_us = now_us + SHARE_RETRY_US;
+}
+
 void pause_update(struct pause *pause, struct turn_time now, bool are_records_stale)
 {
     if (pause->started_us == 0)
@@ -99,6 +126,8 @@ void pause_update(struct pause *pause, struct turn_time now, bool are_records_st
         use_record(pause, now);
     if (pause_is_active(pause) && now.boot_us >= pause->until_us)
         end_pause(pause);
+    if (pause_is_active(pause) && !pause->is_of_cluster && !exec_is_single_node(pause->exec))
+        share_pause(pause, now.boot_us);
     keep_keys(pause, pause_is_active(pause) || are_records_stale);
 }
 
@@ -114,12 +143,8 @@ static bool needs_record(const struct pause *pause)
 static void write_record(const struct pause *pause, struct call *c, const char *command,
                          struct buf *argument)
 {
-    struct record_writer *writer = record_owner_writer(exec_record_owner(pause->exec));
     if (record_wait_may_change_cluster(c, command))
-        record_wait_for_write(c,
-                              record_writer_submit(writer, RECORD_CHANGE_PAUSE, bytes_of(NULL, 0),
-                                                   buf_bytes(argument)),
-                              (struct write_wait_options){0});
+        record_wait_for_write(c, submit_pause(pause, argument), (struct write_wait_options){0});
     buf_free(argument);
 }
 

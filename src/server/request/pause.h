@@ -3,7 +3,8 @@
  *
  * In a cluster the pause is a record with the time of its end (exec/records/changes.h). So each
  * node pauses its own clients and the requests that others forward, and ends the pause by its own
- * clock. A single node writes no record: as in Redis, a restart ends its pause. */
+ * clock. A single node writes no record: as in Redis, a restart ends its pause. It writes the
+ * record when a second member is added during the pause. */
 #pragma once
 
 #include "commands/call.h"
@@ -22,6 +23,7 @@ struct pause {
     bool has_new_record;        /* pause_update has not seen `record` yet */
     struct pause_record record; /* as it was applied last */
     uint64_t started_us;        /* the first pause_update, in microseconds since boot */
+    uint64_t share_us;          /* when the record for a pause without one may be written next */
 };
 
 /* Borrows exec and waits, and sets the handler for RECORD_PAUSE. */
