@@ -303,5 +303,24 @@ def a_pause_can_be_ended_while_the_disk_is_full(_):
              ("SET k v", E("MISCONF …")))
 
 
+@test(only="quoin")
+def a_former_member_without_links_changes_its_records_while_the_disk_is_full(_):
+    with Nodes(2) as nodes:
+        last = nodes.leader()
+        same(nodes.ask_leader("CONFIG", "SET", "once-ttl", 7), b"OK")
+        same(nodes.ask_leader("CLIENT", "PAUSE", 600000, "WRITE"), b"OK")
+        same(nodes.ask_leader("RAFT", "REMOVE", 3 - last), b"OK")
+        nodes.wait_for_role(3 - last, None)
+        nodes.stop()
+        del nodes[last].directives["cluster"], nodes[last].directives["cluster-secret"]
+        with nodes[last].start().client() as client:
+            ask(client, "CONFIG SET disk-reserve 1000000gb", "OK")
+            wait_for(lambda: client("SCRIPT", "LOAD", f"return {time.monotonic()}")
+                     .startswith(b"MISCONF"), what="refused writes")
+            asks(client, ("CLIENT UNPAUSE", "OK"), ("CONFIG SET once-ttl 8", "OK"),
+                 ("SET k v", E("MISCONF …")))
+        same(values(nodes, "once-ttl"), ["8"])
+
+
 if __name__ == "__main__":
     main()

@@ -5,6 +5,7 @@
 #include "commands/call.h"
 #include "exec/records/changes.h"
 #include "exec/records/owner.h"
+#include "exec/records/record_entry.h"
 #include "exec/records/writer.h"
 #include "exec/state/entry.h"
 #include "exec/state/leader.h"
@@ -70,10 +71,20 @@ const struct command *exec_find_record_write_command(struct bytes name)
 
 /* ---- a node without links ---- */
 
+/* Returns NULL, or the error for refused writes. The exceptions are those of a forwarded write. */
+static const char *find_refusal(struct exec *exec, const struct record_write *write)
+{
+    if (exec->refusal.error == NULL || (rows[write->change].runs & RUN_MAKES_ROOM) == 0)
+        return exec->refusal.error;
+    return exec_take_room_for_deletes(exec, write->argument.size + RECORD_OVERHEAD)
+               ? NULL
+               : exec->refusal.error;
+}
+
 static void execute_own_write(struct exec_shard *es, struct record_writer *writer,
                               struct record_write *write)
 {
-    const char *error = es->exec->refusal.error;
+    const char *error = find_refusal(es->exec, write);
     size_t size = 0;
     exec_open_entry(es);
     if (error == NULL)
