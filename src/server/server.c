@@ -204,9 +204,9 @@ void server_execute(struct server *server, struct turn_time now)
 void server_handle_applied_entries(struct server *server)
 {
     struct sessions *sessions = &server->sessions;
-    if (!list_is_empty(&sessions->waits.all))
-        exec_apply_records(
-            sessions->exec); /* A request may wait for a change that is applied now. */
+    /* A request may wait for a change of records that has just been applied. */
+    if (waits_need_check(&sessions->waits))
+        exec_apply_records(sessions->exec);
     server->needs_turn = !tracking_send_broadcasts(&server->tracking);
     waits_check(&sessions->waits, sessions->now.boot_us);
     pubsub_handle_applied_entries(&server->pubsub);

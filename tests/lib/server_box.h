@@ -15,7 +15,6 @@
 #include "config/config.h"
 #include "fake_exec.h"
 #include "metrics/metrics.h"
-#include "server/server.h"
 #include "server/resp/connection.h"
 #include "server/server.h"
 

@@ -4,8 +4,9 @@
 
 void waits_init(struct waits *waits)
 {
-    list_init(&waits->all);
-    waits->deadline_us = WAIT_NO_DEADLINE;
+    *waits = (struct waits){.deadline_us = WAIT_NO_DEADLINE};
+    list_init(&waits->polled);
+    list_init(&waits->passive);
 }
 
 static void note_deadline(struct waits *waits, uint64_t deadline_us)
@@ -24,7 +25,8 @@ static void add_wait(struct session *session, const struct wait_kind *kind, void
     session->wait.state = state;
     session->wait.deadline_us = deadline_us;
     list_remove(&session->run_link);
-    list_push_back(&waits->all, &session->wait.link);
+    bool is_polled = kind->is_over != NULL || deadline_us != WAIT_NO_DEADLINE;
+    list_push_back(is_polled ? &waits->polled : &waits->passive, &session->wait.link);
     note_deadline(waits, deadline_us);
 }
 
@@ -54,7 +56,7 @@ bool session_has_deadline(const struct session *session)
 
 void session_set_deadline(struct session *session, uint64_t deadline_us)
 {
-    ASSERT(!list_is_empty(&session->wait.link));
+    ASSERT(session_has_deadline(session));
     session->wait.deadline_us = deadline_us;
     note_deadline(&session->sessions->waits, deadline_us);
 }
@@ -79,14 +81,14 @@ static void resume_session(struct session *session)
     wait.kind->resume(session, wait.state);
 }
 
-/* Takes the first wait of `unchecked`, and puts it back on waits->all. A resumed session may end
- * and begin any waits, so the callers cannot keep a position in that list. */
-static struct session *take_next_session(struct waits *waits, struct list *unchecked)
+/* Takes the first wait of `unvisited`, and puts it back on `list`. A resumed session may end and
+ * begin any waits, so the callers cannot keep a position in that list. */
+static struct session *take_next_session(struct list *unvisited, struct list *list)
 {
-    while (!list_is_empty(unchecked)) {
-        struct session *session = CONTAINER_OF(unchecked->next, struct session, wait.link);
+    while (!list_is_empty(unvisited)) {
+        struct session *session = CONTAINER_OF(unvisited->next, struct session, wait.link);
         list_remove(&session->wait.link);
-        list_push_back(&waits->all, &session->wait.link);
+        list_push_back(list, &session->wait.link);
         if (!session->is_closing_soon)
             return session;
     }
@@ -95,10 +97,13 @@ static struct session *take_next_session(struct waits *waits, struct list *unche
 
 void waits_check(struct waits *waits, uint64_t now_us)
 {
-    struct list unchecked;
-    list_move_all(&waits->all, &unchecked);
+    ASSERT(!waits->is_visiting);
+    struct list unvisited;
+    struct session *session;
+    list_move_all(&waits->polled, &unvisited);
     waits->deadline_us = WAIT_NO_DEADLINE;
-    for (struct session *session; (session = take_next_session(waits, &unchecked)) != NULL;) {
+    waits->is_visiting = true;
+    while ((session = take_next_session(&unvisited, &waits->polled)) != NULL) {
         const struct wait *wait = &session->wait;
         if ((wait->kind->is_over != NULL && wait->kind->is_over(session, wait->state)) ||
             wait->deadline_us <= now_us)
@@ -106,24 +111,41 @@ void waits_check(struct waits *waits, uint64_t now_us)
         else
             note_deadline(waits, wait->deadline_us);
     }
+    waits->is_visiting = false;
 }
 
-void waits_end_all(struct waits *waits, const struct wait_kind *kind)
+static void end_waits(struct list *unvisited, struct list *list, const struct wait_kind *kind)
 {
-    struct list unchecked;
-    list_move_all(&waits->all, &unchecked);
-    for (struct session *session; (session = take_next_session(waits, &unchecked)) != NULL;) {
+    struct session *session;
+    while ((session = take_next_session(unvisited, list)) != NULL) {
         if (session->wait.kind == kind)
             resume_session(session);
     }
 }
 
-size_t waits_count_blocked(const struct waits *waits)
+void waits_end_all(struct waits *waits, const struct wait_kind *kind)
+{
+    ASSERT(!waits->is_visiting);
+    struct list polled, passive;
+    list_move_all(&waits->polled, &polled);
+    list_move_all(&waits->passive, &passive);
+    waits->is_visiting = true;
+    end_waits(&polled, &waits->polled, kind);
+    end_waits(&passive, &waits->passive, kind);
+    waits->is_visiting = false;
+}
+
+static size_t count_blocked(const struct list *list)
 {
     size_t count = 0;
-    for (const struct list *at = waits->all.next; at != &waits->all; at = at->next)
+    for (const struct list *at = list->next; at != list; at = at->next)
         count += session_is_blocked(CONTAINER_OF(at, struct session, wait.link));
     return count;
+}
+
+size_t waits_count_blocked(const struct waits *waits)
+{
+    return count_blocked(&waits->polled) + count_blocked(&waits->passive);
 }
 
 bool session_cancel_wait(struct session *session)

@@ -28,7 +28,8 @@ enum wait_at_stop {
     WAIT_STOP_KEEPS,   /* The connection stays open until the process ends. */
 };
 
-/* Each function may be NULL. `state` is the argument of session_wait. */
+/* Each function may be NULL, but session_wait needs `resume`. `state` is the argument of
+ * session_wait. */
 struct wait_kind {
     /* Returns whether the wait has ended. Called in each turn, after log entries were applied. */
     bool (*is_over)(struct session *session, void *state);
@@ -51,23 +52,31 @@ struct wait {
     const struct wait_kind *kind; /* NULL: the session does not wait */
     void *state;
     uint64_t deadline_us; /* in microseconds since boot */
-    struct list link;     /* on waits->all */
+    struct list link;     /* on waits->polled or waits->passive */
 };
 
-/* The waits of session_wait and session_delay, the oldest first. */
+/* The waits of session_wait and session_delay. */
 struct waits {
-    struct list all;
+    struct list polled;   /* waits with is_over or a deadline */
+    struct list passive;  /* the other waits, which cost nothing per turn */
     uint64_t deadline_us; /* not later than the earliest deadline */
+    bool is_visiting;     /* waits_check or waits_end_all has taken waits from their list */
 };
 
 void waits_init(struct waits *waits);
 
-/* Ends the waits that are over or whose deadline has passed. To be called in each turn. O(waits).
- */
-void waits_check(struct waits *waits, uint64_t now_us);
+/* Returns whether waits_check may find a wait that has ended. */
+static inline bool waits_need_check(const struct waits *waits)
+{
+    return !list_is_empty(&waits->polled);
+}
 
-/* Ends all waits of this kind, in the order in which they have begun. Must not be called by
- * the functions of a kind. O(waits). */
+/* waits_check ends the waits that are over or whose deadline has passed, and is called in each
+ * turn. O(polled waits). waits_end_all ends all waits of this kind. O(waits).
+ *
+ * Both begin with the oldest wait. They skip sessions that are about to be closed, and the waits
+ * that `resume` begins. The functions of a kind must not call them. */
+void waits_check(struct waits *waits, uint64_t now_us);
 void waits_end_all(struct waits *waits, const struct wait_kind *kind);
 
 /* Returns the number of blocked sessions among these waits. O(waits). */
@@ -87,7 +96,7 @@ void session_delay(struct session *session, const struct wait_kind *kind, uint64
 /* Returns whether the session has a wait with a deadline. */
 bool session_has_deadline(const struct session *session);
 
-/* Changes the deadline of session_wait or session_delay. */
+/* Changes the deadline of the wait. REQUIRES: session_has_deadline. */
 void session_set_deadline(struct session *session, uint64_t deadline_us);
 
 /* Ends the wait without calling any function of its kind. */
