@@ -52,7 +52,7 @@ struct home;
 
 /* Returns whether home_send may be called for this client now. If not, one of the limits above is
  * reached: the client must execute no further requests until this function returns true, which can
- * only happen after home_next_answer has returned an answer. */
+ * only happen after home_next_answer has returned an answer, or after home_forget_client. */
 bool home_accepts(const struct home *home, uint64_t client);
 
 /* Copies the request, and sends it to the leader of the shard, now or later. Returns its number,

@@ -420,6 +420,22 @@ static void all_clients_wait_while_the_home_is_full(void **state)
     server_client_free(other);
 }
 
+/* No answer arrives for the requests of a client that has disconnected. */
+static void clients_continue_when_the_client_that_filled_the_home_disconnects(void **state)
+{
+    struct remote *r = *state;
+    struct session *other = server_client_new(r->box.server);
+    box_feed(other, "GET a\r\n");
+    box_turn(&r->box);
+    r->home->refuses = true;
+    feed(r, "GET b\r\n");
+    assert_int_equal(r->home->count, 1);
+    r->home->refuses = false;
+    server_client_free(other);
+    box_turn(&r->box);
+    assert_int_equal(r->home->count, 2);
+}
+
 /* A message of a channel can stop and continue a client while its next request is held. */
 static void a_held_request_runs_once_although_the_client_was_stalled(void **state)
 {
@@ -557,6 +573,7 @@ int main(void)
         REMOTE_TEST(a_read_behind_a_replaced_write_is_sent_again_with_it),
         REMOTE_TEST(a_replaced_transaction_is_repeated_as_a_whole),
         REMOTE_TEST(all_clients_wait_while_the_home_is_full),
+        REMOTE_TEST(clients_continue_when_the_client_that_filled_the_home_disconnects),
         REMOTE_TEST(a_held_request_runs_once_although_the_client_was_stalled),
         REMOTE_TEST(an_aborted_request_of_a_disconnected_client_publishes_nothing),
         REMOTE_TEST(a_command_for_another_node_waits_for_replies_of_this_node),

@@ -609,6 +609,15 @@ static void handle_answer(struct session *session, const struct home_answer *ans
         forwarding_release(session);
 }
 
+/* To be called when requests have left the home, so that it may have room again. */
+static void retry_if_full(struct requests *requests)
+{
+    if (!requests->forwarding.is_full)
+        return;
+    requests->forwarding.is_full = false;
+    waits_end_all(&requests->sessions->waits, &held);
+}
+
 void forwarding_handle_answers(struct requests *requests)
 {
     struct forwarding *forwarding = &requests->forwarding;
@@ -623,10 +632,8 @@ void forwarding_handle_answers(struct requests *requests)
         else if (session != NULL)
             handle_answer(session, &answer);
     }
-    if (has_answers && forwarding->is_full) {
-        forwarding->is_full = false;
-        waits_end_all(&requests->sessions->waits, &held);
-    }
+    if (has_answers)
+        retry_if_full(requests);
 }
 
 void forwarding_forget_client(struct session *session)
@@ -634,6 +641,8 @@ void forwarding_forget_client(struct session *session)
     struct forwarded *forwarded = &pipeline_of(session)->forwarded;
     if (home_of_node(session) != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
         home_forget_client(home_of_node(session), session->id);
+    if (forwarded->address != NULL) /* The client has sent requests. */
+        retry_if_full(requests_of(session));
     forwarded->count = 0;
     forwarded->awaited_number = 0;
     buf_free(&forwarded->gather.elements);

@@ -30,7 +30,8 @@ struct requests;
 
 struct forwarding {
     struct home *home; /* NULL: requests are not forwarded */
-    /* The home accepts no requests. All held clients try again when it has returned an answer. */
+    /* The home accepts no requests. All held clients try again when it has returned an answer, or
+     * has dropped the requests of a client that has disconnected. */
     bool is_full;
     bool is_stopping; /* see forwarding_stop */
 };
