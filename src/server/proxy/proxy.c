@@ -362,12 +362,11 @@ static void report_blocked_requests(struct proxies *proxies)
 
 /* ---- results ---- */
 
-/* A transaction that is executed again may contain SUBSCRIBE or CLIENT REPLY OFF. These commands
+/* A transaction that is executed again may contain SUBSCRIBE or READONLY. These commands
  * belong to the connection of the client, not to the proxy. */
-static void end_session(struct session *session)
+static void undo_connection_commands(struct session *session)
 {
     session_stop_pushes(session);
-    session_set_reply_mode(session, REPLY_ON);
     session_set_option(session, SESSION_READONLY, false);
 }
 
@@ -421,7 +420,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
         keep_result(proxy, &result, gates, gate_count);
     else
         serving_answer(serving, proxy->served, proxy->origin.number, &result);
-    end_session(session);
+    undo_connection_commands(session);
     report_writer_reset(&proxy->report, (struct report_wishes){0});
     if (proxy->bytes.capacity + proxy->args.capacity > BYTES_KEPT_MAX) {
         buf_free(&proxy->bytes);

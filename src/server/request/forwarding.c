@@ -35,9 +35,9 @@ void forwarding_enable(struct session *session, bool is_on)
 {
     struct forwarded *forwarded = &pipeline_of(session)->forwarded;
     ASSERT(forwarded->count == 0 && forwarded->awaited_number == 0);
-    bool is_forwarded = is_on && !session->sessions->config->cluster_enabled;
-    forwarded->home = is_forwarded ? requests_of(session)->forwarding.home : NULL;
-    session_set_forwarded(session, forwarded->home != NULL);
+    forwarded->home = is_on ? requests_of(session)->forwarding.home : NULL;
+    session_set_forwarded(session,
+                          forwarded->home != NULL && !session->sessions->config->cluster_enabled);
 }
 
 void forwarding_stop(struct requests *requests)
@@ -58,21 +58,15 @@ bool forwarding_unblock_repeated(struct session *session, bool with_error)
 
 bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect)
 {
-    if (pipeline_of(session)->forwarded.home == NULL || redirect->reason != EXEC_REDIRECT_LEADER)
+    if (!session_is_forwarded(session) || redirect->reason != EXEC_REDIRECT_LEADER)
         return false;
     return !session_has_option(session, SESSION_FOLLOWS_REDIRECTS) || redirect->leader[0] == 0 ||
            redirect->shard == SHARD_ALL;
 }
 
-/* With `cluster-enabled yes`, forwarded.home is NULL, but local commands are still forwarded. */
-static struct home *home_of_node(const struct session *session)
-{
-    return requests_of(session)->forwarding.home;
-}
-
 bool forwarding_accepts_local_command(const struct session *session)
 {
-    return home_of_node(session) != NULL && !session->front_end->has_remote_clients;
+    return pipeline_of(session)->forwarded.home != NULL;
 }
 
 /* ---- holding requests ---- */
@@ -113,7 +107,7 @@ bool forwarding_must_hold(const struct session *session, const struct command *c
 {
     struct forwarded *forwarded = &pipeline_of(session)->forwarded;
     const struct requests *requests = requests_of(session);
-    ASSERT(forwarded->home != NULL && session->request_state == REQUEST_READY);
+    ASSERT(session_is_forwarded(session) && session->request_state == REQUEST_READY);
     if (forwarded->count > 0)
         return !can_follow(session, command);
     if (requests->forwarding.is_full)
@@ -191,7 +185,7 @@ static uint64_t send_for_client(struct session *session, uint32_t shard,
     request->name = session->labels[LABEL_NAME] == NULL
                         ? (struct bytes){0}
                         : bytes_of_string(session->labels[LABEL_NAME]);
-    return home_send(home_of_node(session), shard, session->id, request);
+    return home_send(forwarded->home, shard, session->id, request);
 }
 
 /* Returns whether the command has an effect that is not in the log, such as MIGRATE or FAILOVER.
@@ -302,7 +296,7 @@ static void send_and_wait(struct session *session, uint32_t shard)
  * until it does. */
 static bool has_room(struct session *session)
 {
-    if (home_accepts(home_of_node(session), session->id))
+    if (home_accepts(pipeline_of(session)->forwarded.home, session->id))
         return true;
     requests_of(session)->forwarding.is_full = true;
     return false;
@@ -639,10 +633,9 @@ void forwarding_handle_answers(struct requests *requests)
 void forwarding_forget_client(struct session *session)
 {
     struct forwarded *forwarded = &pipeline_of(session)->forwarded;
-    if (home_of_node(session) != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
-        home_forget_client(home_of_node(session), session->id);
-    if (forwarded->address != NULL) /* The client has sent requests. */
-        retry_if_full(requests_of(session));
+    if (forwarded->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
+        home_forget_client(forwarded->home, session->id);
+    retry_if_full(requests_of(session));
     forwarded->count = 0;
     forwarded->awaited_number = 0;
     buf_free(&forwarded->gather.elements);

@@ -39,7 +39,7 @@ struct forwarding {
 /* The requests of one session that other nodes execute. Only forwarding.c changes this struct. All
  * zero is valid. */
 struct forwarded {
-    struct home *home;       /* NULL: the requests of this client are not forwarded */
+    struct home *home;       /* NULL: not even local commands are forwarded */
     char *address;           /* the client's address as text; NULL: nothing was forwarded yet */
     uint32_t count;          /* unanswered requests for which the client does not wait */
     uint32_t window;         /* maximum of `count`; 0: not set yet */
@@ -59,8 +59,8 @@ struct forwarded {
  * yes`, it sends only the writes of records, and clients are redirected. */
 void forwarding_set_home(struct requests *requests, struct home *home);
 
-/* Turns forwarding on or off for a session that has no request under way. It is never on if this
- * node redirects its clients. */
+/* Turns forwarding on or off for a session that has no request under way. If this node
+ * redirects its clients, only local commands are forwarded (session_is_forwarded is false). */
 void forwarding_enable(struct session *session, bool is_on);
 
 /* To be called when the node begins to stop. A blocked request that its leader then ends gets no
@@ -79,8 +79,8 @@ bool forwarding_unblock_repeated(struct session *session, bool with_error);
  * (CLIENT CAPA) and the leader is known. */
 bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect);
 
-/* Returns whether the client's next request must be held. The caller has checked that the client
- * has `home` set. `command` is NULL if the command is unknown. */
+/* Returns whether the client's next request must be held. `command` is NULL if the command is
+ * unknown. REQUIRES: session_is_forwarded. */
 bool forwarding_must_hold(const struct session *session, const struct command *command);
 
 /* Holds the parsed request of the client. Discards its reply if it has begun. */
@@ -96,9 +96,9 @@ void forwarding_send_next(struct session *session);
 /* Sends a request that exec has returned because another node leads its shard. */
 void forwarding_send_returned(struct session *session);
 
-/* Returns whether forwarding_send_local_command is possible: this node has links, and the request
- * does not come from another node. Also true with `cluster-enabled yes`, where requests for keys
- * are redirected. */
+/* Returns whether forwarding_send_local_command is possible: this node has a home, and
+ * forwarding is enabled for the session. Also true with `cluster-enabled yes`, where requests for
+ * keys are redirected. */
 bool forwarding_accepts_local_command(const struct session *session);
 
 /* Sends a command with RUN_LOCAL that the leader of the shard must execute, such as WATCH, WAIT or

@@ -14,7 +14,6 @@ struct session *session_open(struct requests *requests, struct front_end *front_
     pipeline->request.session = session;
     session_init(session, requests->sessions, &pipeline->request, front_end, owner, peer);
     login_begin(requests->logins, session);
-    forwarding_enable(session, !front_end->has_remote_clients);
     return session;
 }
 

@@ -159,8 +159,8 @@ void order_note_error(struct session *session, struct bytes reply, bool is_muted
 
 void order_note_failed_write(struct session *session, bool is_muted)
 {
-    if (session->front_end->has_remote_clients || session->is_closing_soon)
-        return; /* The node with the connection receives the error. */
+    if (session->is_closing_soon)
+        return;
     if (!is_muted) {
         pipeline_of(session)->order.has_failed_write =
             session_describe_connection(session).input_size > 0 &&

@@ -522,6 +522,7 @@ struct connection *connection_new(struct connections *connections, struct conn *
     list_init(&connection->soft_link);
     connection->session =
         session_open(connections->requests, &connections->front_end, connection, peer);
+    forwarding_enable(connection->session, true);
     session_make_runnable(connection->session);
     return conn == NULL || attach_socket(connection, conn) ? connection : NULL;
 }

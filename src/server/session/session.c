@@ -317,7 +317,8 @@ void session_set_protocol(struct session *session, uint8_t protocol)
 
 void session_set_reply_mode(struct session *session, enum reply_mode mode)
 {
-    session->reply_mode = (uint8_t)mode;
+    if (!session->front_end->has_remote_clients)
+        session->reply_mode = (uint8_t)mode;
 }
 
 void session_set_login(struct session *session, struct login login)

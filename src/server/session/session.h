@@ -203,9 +203,11 @@ static inline bool session_has_option(const struct session *session, enum sessio
 
 void session_set_option(struct session *session, enum session_option option, bool is_on);
 void session_set_protocol(struct session *session, uint8_t protocol);
-void session_set_reply_mode(struct session *session, enum reply_mode mode);
 void session_set_login(struct session *session, struct login login);
 void session_set_tracking(struct session *session, struct client_tracking *tracking);
+
+/* No effect if another node has the connection, because that node needs every reply. */
+void session_set_reply_mode(struct session *session, enum reply_mode mode);
 
 /* Copies the text. An empty text removes the label. */
 void session_set_label(struct session *session, enum session_label label, struct bytes text);
