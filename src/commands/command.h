@@ -300,6 +300,10 @@ MUST_USE enum command_rename_err command_table_rename(struct command_table *tabl
  * these names. Valid until the next renaming. */
 const struct command_table *command_table_before_renames(const struct command_table *table);
 
+/* Returns the name under which clients find the command that was declared with this name. The
+ * result is empty if the command was removed. O(commands) if it was renamed, otherwise O(1). */
+struct bytes command_table_present_name(const struct command_table *table, struct bytes declared);
+
 /* Finds a command by its name, ignoring case. Returns NULL if there is no such command. O(1). */
 const struct command *command_table_find(const struct command_table *table, struct bytes name);
 

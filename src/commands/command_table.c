@@ -159,6 +159,20 @@ const struct command_table *command_table_before_renames(const struct command_ta
     return table->declared != NULL ? table->declared : table;
 }
 
+struct bytes command_table_present_name(const struct command_table *table, struct bytes declared)
+{
+    if (table->declared == NULL)
+        return declared;
+    const struct command *command = command_table_find(table->declared, declared);
+    if (command == command_table_find(table, declared))
+        return declared;
+    for (size_t i = 0; i < table->count; i++) {
+        if (table->rows[i].command == command)
+            return table->rows[i].name;
+    }
+    return (struct bytes){0};
+}
+
 static struct command_table *copy_table(const struct command_table *table)
 {
     struct command_table *copy = command_table_new();

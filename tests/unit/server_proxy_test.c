@@ -11,7 +11,8 @@ struct served {
     struct transport *transport;
     struct serving *serving;
     uint64_t last_number;
-    size_t cut_size; /* bytes that are missing at the end of the next requests */
+    size_t cut_size;    /* bytes that are missing at the end of the next requests */
+    struct bytes token; /* of the next requests */
     struct buf batch;
     struct buf answer; /* the last result of take_answer, with a terminator */
 };
@@ -70,6 +71,7 @@ static void request(struct served *s, uint64_t client, const char *const *lines,
                                                      : 0,
                                   .protocol = 2,
                                   .user = BYTES_LITERAL("default"),
+                                  .token = s->token,
                                   .commands = commands,
                                   .command_count = count};
     forward_request_encode(&bytes, &out);
@@ -218,6 +220,27 @@ static void a_transaction_with_a_command_that_cannot_be_queued_is_discarded(void
     }
 }
 
+static void rename_command(struct served *s, const char *name, const char *new_name)
+{
+    assert_int_equal(
+        command_table_rename(s->box.table, bytes_of_string(name), bytes_of_string(new_name)),
+        COMMAND_RENAME_OK);
+}
+
+static void transactions_and_tokens_work_with_other_names_for_exec_and_once(void **state)
+{
+    struct served *s = *state;
+    rename_command(s, "exec", "commit");
+    rename_command(s, "once", "single");
+    for (int has_token = 0; has_token <= 1; has_token++) {
+        s->token = bytes_of_string(has_token ? "t" : "");
+        REQUEST(s, 1, "GET a", "GET b");
+        assert_string_equal(take_answer(s), "*2\r\n$-1\r\n$-1\r\n");
+        REQUEST(s, 1, "GET a");
+        assert_string_equal(take_answer(s), "$-1\r\n");
+    }
+}
+
 #define SERVED_TEST(name) cmocka_unit_test_setup_teardown(name, open_served, close_served)
 
 int main(void)
@@ -229,6 +252,7 @@ int main(void)
         SERVED_TEST(a_request_that_would_close_a_connection_does_not_end_the_proxy),
         SERVED_TEST(an_incomplete_request_has_no_effect_and_the_next_one_is_executed),
         SERVED_TEST(a_transaction_with_a_command_that_cannot_be_queued_is_discarded),
+        SERVED_TEST(transactions_and_tokens_work_with_other_names_for_exec_and_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -206,12 +206,26 @@ static void refuse_request(struct proxies *proxies, const struct serving_task *t
     serving_answer(proxies->serving, task->client, task->number, &result);
 }
 
+/* The home writes EXEC and ONCE with their declared names (forward/request.h), whereas all other
+ * commands have the names that the client has used. */
+static void apply_renames(struct proxy *proxy, int argc, bool ends_transaction)
+{
+    const struct command_table *table = proxy->proxies->sessions->table;
+    struct bytes *argv = (void *)proxy->args.data;
+    if (ends_transaction)
+        argv[argc - 1] = command_table_present_name(table, argv[argc - 1]);
+    if (argc > 1 && bytes_equal(argv[0], BYTES_LITERAL("ONCE")))
+        argv[0] = command_table_present_name(table, argv[0]);
+}
+
 /* Reads the next command, and looks it up. Its arguments point into *rest. */
-static bool read_command(struct proxy *proxy, struct bytes *rest, struct forward_command *command)
+static bool read_command(struct proxy *proxy, struct bytes *rest, bool ends_transaction,
+                         struct forward_command *command)
 {
     size_t size = rest->size;
     if (!forward_read_command(rest, &proxy->args, command))
         return false;
+    apply_renames(proxy, command->argc, ends_transaction);
     parsed_request_init(&proxy->parsed, command->argv, command->argc, size - rest->size);
     if (serving_identity(proxy->served).client == RECORD_WRITER_CLIENT)
         lookup_record_write(command->argv[0], &proxy->parsed);
@@ -231,20 +245,21 @@ static bool read_commands(struct proxy *proxy, const struct forward_received *re
     struct session *session = proxy->session;
     struct bytes rest = request->commands;
     bool keeps_watches = (request->flags & FORWARD_HAS_WATCHES) != 0;
-    if ((request->flags & FORWARD_IS_TRANSACTION) != 0) {
+    bool is_transaction = (request->flags & FORWARD_IS_TRANSACTION) != 0;
+    if (is_transaction) {
         if (!keeps_watches)
             pipeline_end_transaction(session);
         session_begin_transaction(session);
     }
     for (uint32_t i = 1; i < request->command_count; i++) {
-        if (!read_command(proxy, &rest, last))
+        if (!read_command(proxy, &rest, false, last))
             return false;
         session_queue_command(session, last->argv, last->argc, &proxy->parsed);
     }
     buf_clear(&proxy->bytes);
     buf_append(&proxy->bytes, rest);
     rest = buf_bytes(&proxy->bytes);
-    if (!read_command(proxy, &rest, last) || rest.size > 0)
+    if (!read_command(proxy, &rest, is_transaction, last) || rest.size > 0)
         return false;
     const struct command *command = proxy->parsed.command;
     if (!keeps_watches && command != NULL && command_has_trait(command, TRAIT_WATCHES))
