@@ -85,7 +85,7 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
     }
     struct bytes key = object_key(object);
     c->env->notify(c, 'x', "expired", key);
-    c->env->expired_keys++;
+    c->counts.expired_keys++;
     uint64_t order = object->order;
     uint8_t name[256];
     size_t name_size = key.size;
@@ -117,7 +117,7 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
         uint64_t order = object->order;
         struct buf name = {0};
         buf_append(&name, key);
-        c->env->expired_subkeys +=
+        c->counts.expired_subkeys +=
             hot_expire_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
         object = table_find(&c->shard.keyspace->table, order, buf_bytes(&name));
         if (object == NULL || !object_is_present(object))
@@ -212,12 +212,12 @@ static struct object *find_object(struct call *c, struct bytes key, bool needs_v
     return object;
 }
 
-static void count_result(const struct call *c, bool exists)
+static void count_result(struct call *c, bool exists)
 {
     if (c->is_aborted)
         return;
-    c->env->keyspace_hits += exists;
-    c->env->keyspace_misses += !exists;
+    c->counts.hits += exists;
+    c->counts.misses += !exists;
 }
 
 static void count_lookup(struct call *c, bool exists, struct bytes key)
@@ -331,7 +331,7 @@ bool call_read_string_part(struct call *c, struct object *string, size_t from, s
                         to <= known_from + known.size;
         if (!is_known) {
             ASSERT(may_read_string_parts(c) && to <= head->size);
-            c->env->keyspace_hits--; /* the command runs again and counts the lookup again */
+            c->counts.hits--; /* the command runs again and counts the lookup again */
             c->missing_part.string = string;
             c->missing_part.from = from;
             c->missing_part.to = to;

@@ -96,8 +96,8 @@ enum call_thread {
     CALL_NEEDS_FIBER,   /* the command must return, and starts again on a fiber */
 };
 
-/* Functions and settings that exec/ provides to commands. Plain data: exec/ fills it in, and the
- * lookups of call.c return their counts in the last four fields. */
+/* Functions and settings that exec/ provides to commands. Plain data: exec/ fills it in, and
+ * commands only read it. */
 struct call_env {
     /* Suspends the run and reads the rows of a cold key. Returns false if the read failed; a later
      * call may succeed. */
@@ -115,7 +115,12 @@ struct call_env {
     bool refuses_writes;      /* writes are refused now; see call_may_store_result */
     bool has_many_shards;     /* there are several shards; a run can use the keys of only one */
     bool keeps_expired;       /* expired keys are not deleted now (CLIENT PAUSE) */
-    uint64_t keyspace_hits, keyspace_misses, expired_keys, expired_subkeys;
+};
+
+/* What the lookups of a call have found since call_take_counts, for INFO. */
+struct call_counts {
+    uint32_t hits, misses;
+    uint32_t expired_keys, expired_subkeys;
 };
 
 /* Commands read these fields. Only the files of this folder write them. */
@@ -156,6 +161,7 @@ struct call {
     /* call_expect_work returned false, because the command must run on a fiber. */
     bool needs_fiber;
     bool has_moved; /* call_expect_work has moved the command to a helper thread */
+    struct call_counts counts;
     struct call_part part;
     struct call_missing_part missing_part;
     struct call_lookups lookups; /* the last field, because call_init does not clear its array */

@@ -111,6 +111,14 @@ static inline void call_clear_lookups(struct call *c)
     c->lookups.count = 0;
 }
 
+/* Returns the counts of the lookups, and sets them to zero. */
+static inline struct call_counts call_take_counts(struct call *c)
+{
+    struct call_counts counts = c->counts;
+    c->counts = (struct call_counts){0};
+    return counts;
+}
+
 /* Sets the log index that the reply waits for; 0: none. */
 void call_set_gate(struct call *c, uint64_t index);
 

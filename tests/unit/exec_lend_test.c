@@ -83,6 +83,26 @@ static void lose_the_lead(struct fixture *f)
     box_turn(&f->box);
 }
 
+/* The command looks its keys up on the loop, and again after it has started on a fiber. */
+static void a_long_command_counts_each_lookup_once(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new();
+    exec_set_active_expiry(f->box.exec, false);
+    (void)box_call(&f->box, &f->a, "SET {1}expired v PX 1000");
+    f->box.now.boot_us += 2000000;
+    f->box.now.wall_us += 2000000;
+    box_turns(&f->box, 5);
+    exec_reset_counters(f->box.exec);
+    start(f, "ZUNION 3 {1}big {1}expired {1}missing");
+    finish(f);
+    struct exec_counters counters = exec_counters(f->box.exec);
+    assert_int_equal(counters.keyspace_hits, 1);
+    assert_int_equal(counters.keyspace_misses, 2);
+    assert_int_equal(counters.expired_keys, 1);
+    fixture_free(f);
+}
+
 static void a_short_command_on_a_big_value_does_not_move(void **state)
 {
     (void)state;
@@ -437,6 +457,7 @@ static void an_encoded_entry_counts_as_executed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_long_command_counts_each_lookup_once),
         cmocka_unit_test(a_short_command_on_a_big_value_does_not_move),
         cmocka_unit_test(other_shards_continue_during_a_long_command),
         cmocka_unit_test(waiting_results_do_not_delay_the_reads_of_other_shards),

@@ -324,6 +324,7 @@ static void create_key(struct run *run, struct bytes key, struct bytes value)
     ASSERT(es->hot->is_open);
     call_set_string(&inner, key, value, CALL_NO_EXPIRE);
     call_count_changes(&run->call, inner.changes);
+    exec_count_expired(run->exec, inner.counts);
     exec_add_gate(run, es, es->hot->open_index);
 }
 

@@ -107,10 +107,10 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     call_run(&c);
     exec_end_once(&once, es, request, &c);
     if (c.needs_fiber) {
-        exec_discard_lookups(exec);
+        exec_count_expired(exec, c.counts); /* The next start repeats the hits and misses. */
         return run_on_fiber(es, request);
     }
-    exec_collect_lookups(exec, request);
+    exec_collect_counts(exec, request, &c);
     counters_of(exec)->changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);

@@ -172,8 +172,6 @@ static void prepare_lent_call(struct lend *lend, struct call *c)
     lend->env = *c->env;
     lend->env.load_cold_key = load_cold_key_from_helper;
     lend->env.notify = hold_event;
-    lend->env.keyspace_hits = lend->env.keyspace_misses = 0;
-    lend->env.expired_keys = lend->env.expired_subkeys = 0;
     lend->loop_reply = c->reply;
     if (c->reply.bound != NULL)
         lend->bound = (struct reply_bound){.size_max = c->reply.bound->size_max};
@@ -216,10 +214,6 @@ void exec_return_command_to_loop(struct call *c)
     if (c->env == &lend->env)
         return_to_loop(run);
     call_set_env(c, lend->loop_env);
-    c->env->keyspace_hits += lend->env.keyspace_hits;
-    c->env->keyspace_misses += lend->env.keyspace_misses;
-    c->env->expired_keys += lend->env.expired_keys;
-    c->env->expired_subkeys += lend->env.expired_subkeys;
     (void)call_swap_reply(c, lend->loop_reply);
     if (lend->bound.is_exceeded)
         c->reply.bound->is_exceeded = true;

@@ -119,6 +119,6 @@ void exec_record_effect_of_run(struct run *run)
     struct exec_shard *es = run->shard;
     ASSERT(es->hot->is_open && !run->is_aborted);
     request_note_call(run->request, &run->call);
-    exec_collect_lookups(run->exec, run->request);
+    exec_collect_counts(run->exec, run->request, &run->call);
     exec_add_effect(es, run->request, es->hot->open_index, find_effect_facts(es, run));
 }

@@ -149,7 +149,7 @@ enum exec_result exec_resume_run(struct run *run)
     bool is_suspended = fiber_resume(run->fiber);
     exec_set_current_run(exec, NULL);
     ASSERT(is_suspended != run->has_ended);
-    exec_collect_lookups(exec, run->request);
+    exec_collect_counts(exec, run->request, &run->call);
     if (!is_suspended)
         return end_run(run);
     enum exec_result result = exec_wait_in_run(run->request);

@@ -11,15 +11,10 @@ enum {
     TTL_TRIES = 1000,
 };
 
-/* Returns all counters of exec, including those of other structs. The call_env counts hits, misses
- * and expired keys. */
+/* `freeing` includes the garbage that the helper thread has not received yet. */
 struct exec_counters exec_counters(const struct exec *exec)
 {
     struct exec_counters counters = exec->counters;
-    counters.keyspace_hits += exec->env.keyspace_hits;
-    counters.keyspace_misses += exec->env.keyspace_misses;
-    counters.expired_keys += exec->env.expired_keys;
-    counters.expired_subkeys += exec->env.expired_subkeys;
     counters.freeing += exec_sum_of_shards(exec, exec_garbage_count_of_shard);
     return counters;
 }
@@ -42,8 +37,6 @@ struct exec_delays exec_collect_new_delays(struct exec *exec)
 void exec_reset_counters(struct exec *exec)
 {
     exec->counters = (struct exec_counters){.freeing = exec->counters.freeing};
-    exec->env.keyspace_hits = exec->env.keyspace_misses = 0;
-    exec->env.expired_keys = exec->env.expired_subkeys = 0;
 }
 
 static uint64_t memory_of_shard(const struct exec_shard *es)

@@ -2,6 +2,7 @@
  * statement that increments it through counters_of. */
 #pragma once
 
+#include "commands/call_run.h"
 #include "exec/state/state.h"
 #include "forward/report.h"
 
@@ -15,22 +16,24 @@ static inline struct exec_delays *delays_of(struct exec *exec)
     return &exec->delays;
 }
 
-/* To be called when a request has run or is suspended. The call_env counts the lookups only until
- * then: those of a forwarded request are counted by its home, all others by this node. */
-static inline void exec_collect_lookups(struct exec *exec, const struct request *request)
+/* Counts the keys and fields that the lookups of a call have deleted because they had expired. */
+static inline void exec_count_expired(struct exec *exec, struct call_counts counts)
 {
-    struct call_env *env = &exec->env;
-    if (request->origin != NULL) {
-        report_add_lookups(request->origin->report, env->keyspace_hits, env->keyspace_misses);
-    } else {
-        exec->counters.keyspace_hits += env->keyspace_hits;
-        exec->counters.keyspace_misses += env->keyspace_misses;
-    }
-    env->keyspace_hits = env->keyspace_misses = 0;
+    exec->counters.expired_keys += counts.expired_keys;
+    exec->counters.expired_subkeys += counts.expired_subkeys;
 }
 
-/* Discards the lookups of a command that will start again. */
-static inline void exec_discard_lookups(struct exec *exec)
+/* Takes the counts of the call. To be called on the loop when the request has run or is suspended.
+ * The home of a forwarded request counts its hits and misses, and this node counts all others. */
+static inline void exec_collect_counts(struct exec *exec, const struct request *request,
+                                       struct call *c)
 {
-    exec->env.keyspace_hits = exec->env.keyspace_misses = 0;
+    struct call_counts counts = call_take_counts(c);
+    exec_count_expired(exec, counts);
+    if (request->origin != NULL) {
+        report_add_lookups(request->origin->report, counts.hits, counts.misses);
+    } else {
+        exec->counters.keyspace_hits += counts.hits;
+        exec->counters.keyspace_misses += counts.misses;
+    }
 }
