@@ -128,7 +128,7 @@ struct call {
     const struct bytes *argv;
     int argc;
     const struct command *command;
-    const struct command_table *table; /* used by the command COMMAND; may be NULL for others */
+    const struct command_table *table; /* for COMMAND and call_context */
     struct reply reply;
     int database;
     int64_t now_ms; /* Unix time from the log; never decreases (L10) */

@@ -299,6 +299,7 @@ struct object *hot_write_string(struct hot *hot, struct keyspace *keyspace, stru
 struct object *hot_set_expire(struct hot *hot, struct keyspace *keyspace, struct object *object,
                               int64_t expire_ms);
 void hot_delete_key(struct hot *hot, struct keyspace *keyspace, struct object *object);
+/* Like hot_delete_key. Eviction has its own function because a planted bug changes only it. */
 void hot_evict_key(struct hot *hot, struct keyspace *keyspace, struct object *object);
 void hot_delete_expired_key(struct hot *hot, struct keyspace *keyspace, struct object *object);
 

@@ -93,7 +93,6 @@ static void record_change(struct key_filter *keys, const struct row *row)
 
 /* Gives up the filter for good. Each lookup of a key that does not exist then reads LevelDB, which
  * is slow but correct. */
-/* Gives up the filter for good. */
 static void disable_filter(struct key_filter *keys)
 {
     ASSERT(keys->building != NULL && !keys->is_given_up);

@@ -10,8 +10,8 @@
  */
 enum {
     RDB_TEXT_MAX = 960 << 20,
-    RDB_PART_SIZE =
-        40, /* is added to the size of each part, because even an empty part needs memory */
+    /* Each part counts this many bytes more, because even an empty part needs memory. */
+    RDB_PART_SIZE = 40,
 };
 
 /* At the beginning, all fields except `rest` are zero. */

@@ -283,8 +283,8 @@ static void move_or_block(struct call *c, struct move how, int timeout_at)
         return;
     if (try_move(c, how) || call_block(c, timeout_ms, bytes_of(NULL, 0)))
         return;
-    if (c->block
-            .is_timed_out) /* a timeout has the same reply for all blocking commands, as in Redis */
+    /* A timeout has the same reply for all blocking commands, as in Redis. */
+    if (c->block.is_timed_out)
         reply_null_array(&c->reply);
     else
         reply_null(&c->reply);

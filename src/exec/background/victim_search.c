@@ -529,8 +529,8 @@ bool exec_search_victims(struct exec_shard *es, uint64_t wanted)
     uint64_t now_us = es->exec->now.boot_us;
     uint64_t keys = count_keys_with_size(es->hot, wanted);
     bool is_loading = search->loading.size > 0;
-    /* The background work does this, too, but not if a run holds the shard at the end of the turn.
-     */
+    /* The background work evicts loaded victims only if no run holds the shard at the end of the
+     * turn, so a request that needs room evicts them, too. */
     if (is_loading && search->examined_us != now_us)
         exec_evict_found_victims(es);
     if (search->rows.is_running || is_loading)

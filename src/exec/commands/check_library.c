@@ -19,8 +19,7 @@ enum {
 
 struct check {
     struct run *run;
-    uint64_t began_us; /* request.result.busy_us, which excludes the time in which the run is
-                          suspended */
+    uint64_t began_us; /* the busy time of the request, which excludes its suspensions */
     uint32_t ticks;
 };
 

@@ -37,8 +37,8 @@ struct evaluation {
     struct run *run;
     /* When the script started, and when it was last resumed (clock measure_us). */
     uint64_t began_us, slice_us;
-    uint64_t
-        checked_busy_us; /* request.result.busy_us when a command last caused a look at the clock */
+    /* The busy time of the request when a command last caused a check of the clock. */
+    uint64_t checked_busy_us;
     const struct bytes *argv; /* of EVAL or FCALL */
     int argc;
     bool is_function; /* true for FCALL; false for EVAL and EVALSHA */

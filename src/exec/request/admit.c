@@ -108,7 +108,7 @@ const char *exec_get_busy_error(const struct exec *exec)
 }
 
 /* Returns the first shard for which a request for all shards must still wait, or NULL. Such a
- * request uses only the shards that this node leads, as on a node of a Redis Cluster.  */
+ * request uses only the shards that this node leads, as on a node of a Redis Cluster. */
 static struct exec_shard *find_first_unready_shard(struct exec *exec, struct request *request)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {

@@ -58,8 +58,8 @@ void exec_set_notice_sender(struct exec *exec,
 
 struct exec_step {
     uint64_t id; /* differs for each step; 0: the event loop executes no request */
-    uint64_t home, incarnation,
-        number;          /* as in struct exec_origin; home 0: a client of this node */
+    /* These fields are those of struct exec_origin. home 0: a client of this node. */
+    uint64_t home, incarnation, number;
     const char *command; /* the name of the command */
 };
 

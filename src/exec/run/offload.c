@@ -88,7 +88,7 @@ static void remove_keys_from_memory(const struct call *c)
 }
 
 /* Discards the offload of an aborted run. If the helper thread is still working,
- * exec_handle_offload_job frees the work later. */
+ * end_offload_job frees the work later. */
 static void abandon_offload(struct offload *offload, const struct call *c)
 {
     ASSERT(c->is_aborted);

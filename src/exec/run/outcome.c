@@ -100,7 +100,7 @@ static struct effect_facts find_effect_facts(const struct exec_shard *es, const 
 }
 
 /* Returns the shard whose log gets the effect of a forwarded request, or NULL. The home sends a
- * command for all shards to each of them (request_only_shard(request)). */
+ * command for all shards to each of them (request_only_shard). */
 static struct exec_shard *shard_of_effect(const struct run *run)
 {
     uint32_t only = request_only_shard(run->request);

@@ -115,8 +115,8 @@ enum run_wake exec_wait_until_committed(struct run *run)
     call_clear_lookups(&run->call);
     exec_close_entry(es);
     run->changes_from = es->hot->tail;
-    ASSERT(run->call.shard.gate <=
-           shard_last_index(es->shard)); /* Otherwise the wait would not end. */
+    /* The wait for an entry that is not proposed would not end. */
+    ASSERT(run->call.shard.gate <= shard_last_index(es->shard));
     while (shard_applied_index(es->shard) < run->call.shard.gate && !es->stall.is_commit) {
         if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
             return RUN_ABORTED;

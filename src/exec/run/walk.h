@@ -21,9 +21,9 @@ struct walk {
 /* exec_start_row_read and exec_finish_row_read read the rows of the shard from `from` up to, but
  * not including, `to`, at most rows_max rows. The result shows the rows as they are when
  * exec_start_row_read is called. exec_finish_row_read suspends the run until the rows were read.
- * The caller must therefore copy the changes that are not applied yet between the two calls. It
- * must call exec_finish_row_read unless walk->is_lost. This function returns false if the run was
- * aborted, or if the read failed; a failed read is logged. */
+ * The caller must therefore copy the changes that are not applied yet between the two calls. The
+ * caller must call exec_finish_row_read unless walk->is_lost. exec_finish_row_read returns false if
+ * the run was aborted, or if the read failed; a failed read is logged. */
 void exec_start_row_read(struct walk *walk, struct run *run, struct exec_shard *es,
                          struct bytes from, struct bytes to, size_t rows_max);
 MUST_USE bool exec_finish_row_read(struct walk *walk, struct walk_rows *result);

@@ -7,7 +7,7 @@ struct exec_shard;
 
 struct effects {
     struct buf rows; /* the effects that the open entry will contain */
-    /* A home waits for the commit of an entry up to this index (REPORT_WISH_COMMIT). */
+    /* A home waits for the commit of the entries up to this index (REPORT_WISH_COMMIT). */
     uint64_t announced_index;
 };
 

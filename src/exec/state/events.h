@@ -24,9 +24,7 @@ struct event_queue {
 void exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
                        struct bytes key);
 
-/* Until the next call with NULL, new events of the shard are collected in the result of the
- * request.
- */
+/* Collects new events of the shard in the result of the request, until a call with NULL. */
 void exec_hold_events(struct exec_shard *es, struct request *request);
 
 /* Returns the log index for an event or message that belongs to no change; 0: it need not wait. */

@@ -11,8 +11,7 @@ void request_queues_init(struct request_queues *queues)
 
 void exec_make_request_ready(struct exec *exec, struct request *request)
 {
-    /* A finished request is STAGE_NEW and on the list exec->queues.finished. It must not run again.
-     */
+    /* A finished request is STAGE_NEW and on the list `finished`. It must not run again. */
     ASSERT(request->wait.stage != STAGE_NEW || list_is_empty(&request->wait.link));
     ASSERT(request->wait.loads_left == 0);
     request->wait.stage = STAGE_READY;
