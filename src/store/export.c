@@ -56,6 +56,8 @@ static void run_export_job(struct job *job)
 {
     struct store_export *export = CONTAINER_OF(job, struct store_export, job);
     const struct kv_ops *ops = export->kv->ops;
+    /* Without a snapshot, the iterator would return newer rows than the earlier chunks have. */
+    ASSERT(export->is_reading && export->snapshot != NULL);
     struct kv_iterator *iterator = ops->iterator_new(export->kv, export->snapshot);
     ops->seek(iterator, buf_bytes(&export->next));
     export->complete = add_rows(export, ops, iterator);
@@ -114,6 +116,7 @@ static void release_snapshot(struct store_export *export)
  * */
 static void abort_export(struct store_export *export, enum store_err err, struct bytes why)
 {
+    ASSERT(err != STORE_OK); /* The sender finds out about the abort only from export->err. */
     release_snapshot(export);
     export->err = err;
     export->complete = false;

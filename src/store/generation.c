@@ -37,6 +37,7 @@ static enum store_err report_disk_error(enum disk_err err, const struct buf *pat
 
 void generation_append_path(const struct generation_dir *dir, const char *name, struct buf *out)
 {
+    ASSERT(name[0] != 0); /* The result would name the directory of all generations. */
     buf_printf(out, "%s/%s", dir->path, name);
     buf_append_u8(out, 0);
 }
