@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "keyspace/hot.h"
+#include "types/all/types.h"
 
 void garbage_add_keyspace(struct garbage *garbage, struct keyspace *keyspace)
 {

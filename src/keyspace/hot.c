@@ -11,6 +11,7 @@
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
+#include "types/all/types.h"
 
 /* Creates the keyspace of an empty database. It is complete in memory, because it has no keys. */
 struct keyspace *hot_keyspace_new(uint32_t id, int database)

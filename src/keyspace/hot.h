@@ -28,11 +28,10 @@
 #include "codec/rows.h"
 #include "keyspace/garbage.h"
 #include "keyspace/key_filter.h"
+#include "keyspace/object.h"
 #include "keyspace/signals/signals.h"
 #include "keyspace/table.h"
 #include "keyspace/use.h"
-#include "keyspace/object.h"
-#include "types/all/types.h"
 #include "types/string/string.h"
 #include "types/value.h"
 

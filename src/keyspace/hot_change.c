@@ -10,6 +10,7 @@
 #include "keyspace/records.h"
 #include "keyspace/signals/waiters.h"
 #include "codec/row_key.h"
+#include "types/all/types.h"
 
 enum {
     /* While the open entry has fewer bytes than this, the rows of small strings are deleted one by

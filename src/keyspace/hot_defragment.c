@@ -4,6 +4,7 @@
  * are deleted, the remaining ones still occupy nearly all blocks, and objects of other sizes cannot
  * use the free places. */
 #include "keyspace/hot_internal.h"
+#include "types/all/types.h"
 
 enum {
     /* Larger allocations have pages of their own, so there is nothing to gain. */

@@ -8,6 +8,7 @@
 #include "keyspace/head_row.h"
 #include "keyspace/hot_internal.h"
 #include "codec/row_key.h"
+#include "types/all/types.h"
 
 struct object *hot_begin_load(struct hot *hot, struct keyspace *keyspace, uint64_t order,
                               struct bytes key, struct object *object)

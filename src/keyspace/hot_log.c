@@ -14,6 +14,7 @@
 #include "keyspace/records.h"
 #include "keyspace/signals/watch.h"
 #include "codec/row_key.h"
+#include "types/all/types.h"
 
 /*   M "databases" -> next_id:le32 id:le32{16}
  *   N ksid        -> keys:le64 expiring:le64 size:le64    */

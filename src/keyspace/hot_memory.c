@@ -5,6 +5,7 @@
  * some random objects are compared, and the one that the policy needs least is chosen. */
 #include "keyspace/hot_internal.h"
 #include "base/prng.h"
+#include "types/all/types.h"
 
 enum {
     KEY_OVERHEAD = 48,   /* of each key: the head of its object, and its part of the table */

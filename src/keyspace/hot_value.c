@@ -2,6 +2,7 @@
  * the type own the value. They may replace it, and they append the rows of changed elements
  * directly to the open entry. */
 #include "keyspace/hot_internal.h"
+#include "types/all/types.h"
 
 int64_t hot_earliest_expiry_ms(const struct object *object)
 {

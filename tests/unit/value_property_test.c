@@ -22,6 +22,7 @@
 #include "hot_box.h"
 #include "keyspace/slot.h"
 #include "random_commands.h"
+#include "types/all/types.h"
 #include "types/hash/hash.h"
 #include "types/set/set.h"
 

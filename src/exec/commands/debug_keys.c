@@ -17,6 +17,7 @@
 #include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
+#include "types/all/types.h"
 
 enum {
     RELOAD_SLICE = 1024,

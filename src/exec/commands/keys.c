@@ -15,6 +15,7 @@
 #include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
+#include "types/all/types.h"
 
 enum {
     KEYS_SLICE = 4096,

@@ -6,10 +6,11 @@
  * it is not known before its end for which entry they must wait, and whether the run is aborted. */
 #pragma once
 
-#include "exec/exec.h"
+#include "base/buf.h"
 
 struct entry;
 struct exec_shard;
+struct request;
 
 struct event_queue {
     struct buf queue; /* events and messages in log order; each waits until its entry is applied */

@@ -9,6 +9,7 @@
 #include "exec/state/state.h"
 #include "keyspace/head_row.h"
 #include "keyspace/signals/watch.h"
+#include "types/all/types.h"
 
 enum {
     BODY_SLICE_ROWS = 16384,
