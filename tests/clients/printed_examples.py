@@ -59,7 +59,7 @@ class Terminal:
         inspect = os.path.join(ROOT, os.environ.get("QUOIN_INSPECT", "utils/quoin-inspect"))
         links = {"src/quoin-server": program("quoin"), "utils/quoin-inspect": inspect,
                  "bin/python3": "/usr/bin/python3"}  # python3-redis is installed for it
-        for pattern in ("Makefile", "*/*.mk", "conf", "deps"):
+        for pattern in ("Makefile", "*/*.mk", "tests/counting", "conf", "deps"):
             links |= {path: os.path.join(ROOT, path) for path in glob.glob(pattern, root_dir=ROOT)}
         for path, target in links.items():
             os.makedirs(os.path.dirname(self.path(path)), exist_ok=True)
@@ -71,7 +71,7 @@ class Terminal:
         # `make run` does everything but compile: the program under test must not be replaced.
         self.environment = {**os.environ, "PATH": f"{self.path('bin')}:{os.environ['PATH']}",
                             "NODE_PATH": f"{ROOT}/build/clients/node_modules", "LC_ALL": "C",
-                            "QUOIN_SERVER": program("quoin"), "MAKEFLAGS": "BUILD_ALL=true",
+                            "QUOIN_SERVER": program("quoin"), "MAKEFLAGS": "MAKE=true",
                             "NO_COLOR": "1"}
 
     def path(self, name):

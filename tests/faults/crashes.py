@@ -49,7 +49,7 @@ def each_kind_of_crash_logs_the_version_the_request_and_the_stack_on_any_thread(
                 request = " ".join(f'"{word}"' for word in ["DEBUG", "FAULT", fault, *words])
                 for part in (f"quoin {version} ends because of {number.name} in thread {thread}\n",
                              f"request: {request}\n", text,
-                             " execute_run (" if fault != "stack" else "#30 "):
+                             " execute_on_fiber (" if fault != "stack" else "#30 "):
                     assert part in report, f"{part!r} is missing in\n{report}"
 
 
