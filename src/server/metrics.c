@@ -91,12 +91,12 @@ static void add_client_to_sums(struct client_sums *sums, const struct session *s
     if (unsent > sums->output_max)
         sums->output_max = unsent;
     sums->watching +=
-        !list_is_empty(&session->watches.watches) || pipeline_of(session)->forwarded.watch != 0;
+        !list_is_empty(&session->watches.watches) || pipeline_watches_at_leader(session);
     sums->subscribed += session_is_subscribed(session);
     if (!session_is_blocked(session))
         return;
     const struct request *request = session->request;
-    bool is_forwarded = pipeline_of(session)->forwarded.awaited_number != 0;
+    bool is_forwarded = pipeline_awaits_leader(session);
     bool is_in_exec = session->request_state == REQUEST_WAITING && exec_is_blocked(request);
     sums->blocked++;
     if (is_forwarded)

@@ -49,11 +49,6 @@ uint64_t client_seconds_since(const struct session *session, uint64_t then_us)
     return then_us == 0 || then_us > now_us ? 0 : (now_us - then_us) / 1000000;
 }
 
-static const char *text_or_empty(const char *text)
-{
-    return text == NULL ? "" : text;
-}
-
 static void append_identity(const struct session *session, const struct connection_figures *figures,
                             struct buf *out)
 {
@@ -62,7 +57,7 @@ static void append_identity(const struct session *session, const struct connecti
     session_format_local_address(session, local);
     buf_printf(out, "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=",
                (unsigned long long)session->id, peer, local, figures->fd,
-               text_or_empty(session->labels[LABEL_NAME]),
+               session_label(session, LABEL_NAME),
                (unsigned long long)client_seconds_since(session, session->created_us),
                (unsigned long long)client_seconds_since(session, figures->last_active_us));
     client_append_flags(session, out);
@@ -107,6 +102,6 @@ void client_append_line(const struct session *session, struct buf *out)
     buf_append(out, buf_bytes(&session->login.user->name));
     buf_printf(out, " redir=%lld resp=%u lib-name=%s lib-ver=%s",
                session->tracking == NULL ? -1LL : (long long)session->tracking->redirect,
-               session->protocol, text_or_empty(session->labels[LABEL_LIB_NAME]),
-               text_or_empty(session->labels[LABEL_LIB_VERSION]));
+               session->protocol, session_label(session, LABEL_LIB_NAME),
+               session_label(session, LABEL_LIB_VERSION));
 }

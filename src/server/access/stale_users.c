@@ -272,7 +272,6 @@ bool stale_users_prevent_request(const struct logins *logins, const struct sessi
 
 bool stale_users_delay_request(const struct logins *logins, struct session *session)
 {
-    ASSERT(session->request_state == REQUEST_READY);
     /* A single node only has to replay its log, and requests for its shards always wait for this.
      */
     bool waits_for_replay = (session->last_command->runs & RUN_LOCAL) == 0 &&

@@ -49,7 +49,7 @@ static void watch_at_leader(struct call *c, const struct exec_redirect *redirect
         session_spoil_watches(session);
         reply_ok(&c->reply);
     } else if (!list_is_empty(&session->watches.watches) ||
-               (pipeline_of(session)->forwarded.watch != 0 &&
+               (pipeline_watches_at_leader(session) &&
                 redirect->shard != pipeline_of(session)->forwarded.watch_shard)) {
         call_error(c, CALL_CROSS_SLOT);
     } else {
@@ -73,7 +73,7 @@ static void transaction_watch(struct call *c)
         exec_find_redirect(session->sessions->exec, c->command, c->argv, c->argc, accepts_replica);
     bool is_forwarded =
         redirect.reason != EXEC_REDIRECT_NONE && forwarding_applies(session, &redirect);
-    if (is_forwarded || pipeline_of(session)->forwarded.watch != 0) {
+    if (is_forwarded || pipeline_watches_at_leader(session)) {
         watch_at_leader(c, &redirect);
         return;
     }

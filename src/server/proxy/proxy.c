@@ -179,9 +179,7 @@ static bool set_session(struct proxy *proxy, const struct forward_received *requ
                               : sizeof(proxy->address) - 1;
     memcpy(proxy->address, request->address.data, address_size);
     proxy->address[address_size] = 0;
-    if (!bytes_equal(
-            bytes_of_string(session->labels[LABEL_NAME] == NULL ? "" : session->labels[LABEL_NAME]),
-            request->name))
+    if (!bytes_equal(bytes_of_string(session_label(session, LABEL_NAME)), request->name))
         session_set_label(session, LABEL_NAME, request->name);
     struct login login = session->login;
     if (!login.user->exists || !bytes_equal(buf_bytes(&login.user->name), request->user))

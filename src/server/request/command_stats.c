@@ -229,29 +229,30 @@ static void count_calls(struct requests *requests, struct command_stats *entry, 
 
 static struct log_limit slow_limit(struct requests *requests)
 {
-    return (struct log_limit){&requests->logs->slow,
-                              requests->sessions->config->slowlog_log_slower_than_us,
-                              requests->sessions->config->slowlog_max_len};
+    const struct config *config = requests->sessions->config;
+    return (struct log_limit){&requests->logs->slow, config->slowlog_log_slower_than_us,
+                              config->slowlog_max_len};
 }
 
 static struct log_limit request_limit(struct requests *requests)
 {
-    return (struct log_limit){&requests->logs->large_requests,
-                              requests->sessions->config->large_request_bytes,
-                              requests->sessions->config->large_request_max_len};
+    const struct config *config = requests->sessions->config;
+    return (struct log_limit){&requests->logs->large_requests, config->large_request_bytes,
+                              config->large_request_max_len};
 }
 
 static struct log_limit reply_limit(struct requests *requests)
 {
-    return (struct log_limit){&requests->logs->large_replies,
-                              requests->sessions->config->large_reply_bytes,
-                              requests->sessions->config->large_reply_max_len};
+    const struct config *config = requests->sessions->config;
+    return (struct log_limit){&requests->logs->large_replies, config->large_reply_bytes,
+                              config->large_reply_max_len};
 }
 
 uint32_t command_stats_slow_us(const struct requests *requests)
 {
-    int64_t slow_us = requests->sessions->config->slowlog_log_slower_than_us;
-    int64_t latency_ms = requests->sessions->config->latency_monitor_threshold_ms;
+    const struct config *config = requests->sessions->config;
+    int64_t slow_us = config->slowlog_log_slower_than_us;
+    int64_t latency_ms = config->latency_monitor_threshold_ms;
     if (slow_us < 0 || slow_us > UINT32_MAX)
         slow_us = UINT32_MAX;
     return (uint32_t)(latency_ms > 0 && latency_ms <= slow_us / 1000 ? latency_ms * 1000 : slow_us);
@@ -267,13 +268,14 @@ bool command_stats_needs_arguments(struct requests *requests, const struct reque
 static void record_execution(const struct session *session, struct command_stats *entry,
                              const struct bytes *argv, int argc, uint64_t busy_us)
 {
+    const struct config *config = requests->sessions->config;
     struct requests *requests = requests_of(session);
     count_calls(requests, entry, 1, busy_us);
     if (requests->stopwatch.measure_us == NULL)
         return;
     bool is_fast = (entry->command->flags & CMD_FAST) != 0;
-    if (requests->sessions->config->latency_monitor_threshold_ms > 0)
-        command_logs_add_delay(requests->logs, requests->sessions->config,
+    if (config->latency_monitor_threshold_ms > 0)
+        command_logs_add_delay(requests->logs, config,
                                is_fast ? LATENCY_FAST_COMMAND : LATENCY_COMMAND, busy_us,
                                requests->sessions->now.wall_us);
     log_if_above(session, slow_limit(requests), entry->command, argv, argc, busy_us);
@@ -325,14 +327,15 @@ void command_stats_record_request(struct session *session)
 
 void command_stats_show_request(struct session *session, const struct command *command)
 {
-    if (find_report(session) != NULL || pipeline_of(session)->is_shown)
+    struct pipeline *pipeline = pipeline_of(session);
+    if (find_report(session) != NULL || pipeline->is_shown)
         return;
     show_to_monitors(&(struct exec_inner){.session = session,
                                           .command = command,
                                           .argv = session->request->argv,
                                           .argc = session->request->argc,
                                           .database = session->database});
-    pipeline_of(session)->is_shown = true;
+    pipeline->is_shown = true;
 }
 
 void command_stats_record_refusal(struct session *session)

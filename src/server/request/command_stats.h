@@ -34,7 +34,7 @@ void command_stats_record(struct session *session, const struct request_record *
  * output_finish_reply. */
 void command_stats_record_request(struct session *session);
 
-/* To be called instead if the request is refused. Sets pipeline_of(session)->stats to NULL. */
+/* To be called instead if the request is refused. The request then does not count as executed. */
 void command_stats_record_refusal(struct session *session);
 
 /* Counts the error reply of a request. entry NULL: the request was not executed. is_error_counted:

@@ -23,6 +23,11 @@ static const char *const NO_LEADER =
 static const char *const UNKNOWN =
     "-INDETERMINATE This node could not find out whether the write was committed\r\n";
 
+static struct forwarded *forwarded_of(const struct session *session)
+{
+    return &pipeline_of(session)->forwarded;
+}
+
 void forwarding_set_home(struct requests *requests, struct home *home)
 {
     ASSERT(requests->forwarding.home == NULL && requests->sessions->count == 0);
@@ -33,7 +38,7 @@ void forwarding_set_home(struct requests *requests, struct home *home)
 
 void forwarding_enable(struct session *session, bool is_on)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     ASSERT(forwarded->count == 0 && forwarded->awaited_number == 0);
     forwarded->home = is_on ? requests_of(session)->forwarding.home : NULL;
     session_set_forwarded(session,
@@ -47,13 +52,13 @@ void forwarding_stop(struct requests *requests)
 
 void forwarding_end_watches(struct session *session)
 {
-    pipeline_of(session)->forwarded.watch = 0;
+    forwarded_of(session)->watch = 0;
 }
 
 bool forwarding_unblock_repeated(struct session *session, bool with_error)
 {
     return output_awaits_repeated_replies(&session->output) &&
-           home_unblock(pipeline_of(session)->forwarded.home, session->id, with_error);
+           home_unblock(forwarded_of(session)->home, session->id, with_error);
 }
 
 bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect)
@@ -66,7 +71,7 @@ bool forwarding_applies(const struct session *session, const struct exec_redirec
 
 bool forwarding_accepts_local_command(const struct session *session)
 {
-    return pipeline_of(session)->forwarded.home != NULL;
+    return forwarded_of(session)->home != NULL;
 }
 
 /* ---- holding requests ---- */
@@ -82,10 +87,10 @@ static bool is_independent(const struct session *session, const struct command *
            !results_must_be_awaited(session, command);
 }
 
-/* Returns whether the request can be sent behind other forwarded requests. */
+/* Returns whether the request can be sent after other forwarded requests. */
 static bool can_follow(const struct session *session, const struct command *command)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     struct refusal refusal = {.command = command, .container = session->last_container};
     struct request request = *session->request;
     uint32_t shard;
@@ -105,15 +110,14 @@ static bool may_have_lost_replies(const struct session *session)
 
 bool forwarding_must_hold(const struct session *session, const struct command *command)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
-    const struct requests *requests = requests_of(session);
-    ASSERT(session_is_forwarded(session) && session->request_state == REQUEST_READY);
+    struct forwarded *forwarded = forwarded_of(session);
+    ASSERT(session_is_forwarded(session));
     if (forwarded->count > 0)
         return !can_follow(session, command);
-    if (requests->forwarding.is_full)
+    if (requests_of(session)->forwarding.is_full)
         return true;
     return may_have_lost_replies(session) &&
-           forwarded->lost_leaderships != exec_lost_leaderships(requests->sessions->exec);
+           forwarded->lost_leaderships != exec_lost_leaderships(session->sessions->exec);
 }
 
 static bool have_messages_arrived(struct session *session, void *state)
@@ -126,7 +130,6 @@ static const struct wait_kind held = {.is_over = have_messages_arrived};
 
 void forwarding_hold(struct session *session)
 {
-    ASSERT(session->request_state == REQUEST_READY);
     if (session->output.is_reply_open) {
         output_clear_unfinished_reply(&session->output);
         output_finish_reply(&session->output, NULL, 0);
@@ -176,15 +179,13 @@ static struct forward_command *describe_queue(const struct request *request, int
 static uint64_t send_for_client(struct session *session, uint32_t shard,
                                 struct forward_request *request)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     if (forwarded->address == NULL) { /* a system call returns the address */
         forwarded->address = mem_alloc(NET_ADDRESS_TEXT_SIZE);
         session_format_peer_address(session, forwarded->address);
     }
     request->address = bytes_of_string(forwarded->address);
-    request->name = session->labels[LABEL_NAME] == NULL
-                        ? (struct bytes){0}
-                        : bytes_of_string(session->labels[LABEL_NAME]);
+    request->name = bytes_of_string(session_label(session, LABEL_NAME));
     return home_send(forwarded->home, shard, session->id, request);
 }
 
@@ -220,7 +221,7 @@ static bool runs_script(const struct request *request)
 /* Sends the client's request. Returns its number. */
 static uint64_t send_request(struct session *session, uint32_t shard)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     const struct request *request = session->request;
     struct forward_command only = {request->argv, request->argc};
     bool is_transaction = request->queue != NULL;
@@ -258,7 +259,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
 /* Sends the request, and lets the client continue with the next one. */
 static void send_without_waiting(struct session *session, uint32_t shard)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     if (forwarded->count == 0 && forwarded->window == 0)
         forwarded->window = WINDOW_START;
     (void)send_request(session, shard);
@@ -275,17 +276,24 @@ static bool unblock_at_leader(struct session *session, void *state, const char *
 {
     (void)state;
     if (is_blocked_at_leader(session))
-        home_unblock(pipeline_of(session)->forwarded.home, session->id, error != NULL);
+        home_unblock(forwarded_of(session)->home, session->id, error != NULL);
     return is_blocked_at_leader(session);
 }
 
 static const struct wait_kind answer_wait = {.is_blocked = is_blocked_at_leader,
                                              .unblock = unblock_at_leader};
 
+void forwarding_end_blocked_request(struct session *session)
+{
+    if ((pipeline_awaits_leader(session) && is_blocked_at_leader(session)) ||
+        output_awaits_repeated_replies(&session->output))
+        home_unblock(forwarded_of(session)->home, session->id, true);
+}
+
 /* Sends the request. The client waits for the answer. */
 static void send_and_wait(struct session *session, uint32_t shard)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     ASSERT(forwarded->count == 0 && forwarded->awaited_number == 0);
     session_wait_for(session, &answer_wait);
     forwarded->shard = shard;
@@ -296,7 +304,7 @@ static void send_and_wait(struct session *session, uint32_t shard)
  * until it does. */
 static bool has_room(struct session *session)
 {
-    if (home_accepts(pipeline_of(session)->forwarded.home, session->id))
+    if (home_accepts(forwarded_of(session)->home, session->id))
         return true;
     requests_of(session)->forwarding.is_full = true;
     return false;
@@ -306,7 +314,7 @@ void forwarding_send_next(struct session *session)
 {
     uint32_t shard;
     bool has_shard = exec_find_shard(session->sessions->exec, session->request, &shard);
-    ASSERT(has_shard && pipeline_of(session)->forwarded.count > 0);
+    ASSERT(has_shard && forwarded_of(session)->count > 0);
     send_without_waiting(session, shard);
 }
 
@@ -318,7 +326,7 @@ static void begin_gathering(struct session *session)
     const struct exec *exec = session->sessions->exec;
     bool is_scan = command_has_trait(request->command, TRAIT_CURSOR);
     uint32_t first = is_scan ? exec_shard_of_cursor(exec, request->argv[1]) : 0;
-    pipeline_of(session)->forwarded.gather_end = is_scan ? first + 1 : exec_shard_count(exec);
+    forwarded_of(session)->gather_end = is_scan ? first + 1 : exec_shard_count(exec);
     send_and_wait(session, first);
 }
 
@@ -326,7 +334,7 @@ static void begin_gathering(struct session *session)
  * complete. */
 static bool continue_gathering(struct session *session, const struct home_answer *answer)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     bool is_complete = gather_add(&forwarded->gather, reply_of_answer(answer)) ||
                        forwarded->shard + 1 == forwarded->gather_end;
     if (is_complete)
@@ -357,7 +365,7 @@ void forwarding_send_returned(struct session *session)
 {
     struct request *request = session->request;
     uint32_t shard = request->result.redirect.shard;
-    ASSERT(session->request_state == REQUEST_READY && pipeline_of(session)->forwarded.count == 0);
+    ASSERT(session->request_state == REQUEST_READY && forwarded_of(session)->count == 0);
     output_clear_unfinished_reply(&session->output);
     if (has_lost_watches(session)) {
         fail_transaction(session);
@@ -377,7 +385,6 @@ void forwarding_send_returned(struct session *session)
 
 void forwarding_send_local_command(struct session *session, uint32_t shard)
 {
-    ASSERT(session->request_state == REQUEST_READY);
     if (output_is_gated(&session->output) || order_awaits_messages(session) || !has_room(session))
         forwarding_hold(session);
     else
@@ -445,7 +452,7 @@ void forwarding_keep_request(struct session *session, int database)
 {
     const struct request *request = session->request;
     const struct exec_gate *gate = &request->result.gates[0];
-    ASSERT(session->output.keeps_requests && request->result.gate_count > 0);
+    ASSERT(session_is_forwarded(session) && request->result.gate_count > 0);
     /* FORWARD_HAS_WATCHES without a number: EXEC replies nil, because nobody knows whether the
      * watched keys have changed. */
     bool has_watches = request->queue != NULL && request->watches != NULL &&
@@ -469,35 +476,33 @@ void forwarding_keep_request(struct session *session, int database)
                                    .arguments = find_large_arguments(session, &taken)};
     kept_requests_add(&session->output.kept, request, &options);
     output_separate_next_reply(&session->output, (request->command->flags & CMD_BLOCKING) != 0);
-    pipeline_of(session)->forwarded.lost_leaderships =
-        exec_lost_leaderships(session->sessions->exec);
+    forwarded_of(session)->lost_leaderships = exec_lost_leaderships(session->sessions->exec);
 }
 
-static void set_properties_of_repeat(const struct requests *requests, struct kept_request *kept)
+static void set_properties_of_repeat(const struct sessions *sessions, struct kept_request *kept)
 {
     struct forward_request *request = &kept->request;
     struct bytes name =
         request->command_count > 0 ? request->commands[0].argv[0] : (struct bytes){0};
-    const struct command *command = command_table_find(requests->sessions->table, name);
+    const struct command *command = command_table_find(sessions->table, name);
     if (is_sent_only_once(command))
         request->flags |= FORWARD_IS_SENT_ONCE;
     request->may_block = may_block(command);
     for (int i = 0; i < request->command_count; i++)
         request->runs_script |=
-            is_script(command_table_find(requests->sessions->table, request->commands[i].argv[0]));
+            is_script(command_table_find(sessions->table, request->commands[i].argv[0]));
     request->was_executed = true;
     request->wishes.slow_us = UINT32_MAX; /* The first execution was recorded. */
-    request->waited_us = requests->sessions->now.boot_us - kept->arrived_us;
+    request->waited_us = sessions->now.boot_us - kept->arrived_us;
 }
 
 void forwarding_repeat_requests(struct session *session)
 {
     struct output *output = &session->output;
-    while (output->unsent_repeats > 0 &&
-           home_accepts(pipeline_of(session)->forwarded.home, session->id)) {
+    while (output->unsent_repeats > 0 && home_accepts(forwarded_of(session)->home, session->id)) {
         struct kept_request kept;
         kept_requests_read_first(&output->kept, &kept);
-        set_properties_of_repeat(requests_of(session), &kept);
+        set_properties_of_repeat(session->sessions, &kept);
         (void)send_for_client(session, kept.shard, &kept.request);
         kept_request_free(&kept);
         output_remove_repeated_request(output);
@@ -509,7 +514,7 @@ void forwarding_repeat_requests(struct session *session)
 /* Adapts the number of requests that may be under way to the size of the replies. */
 static void adapt_window(struct session *session, size_t reply_size)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     size_t fitting = OUTPUT_STALL_BYTES / (reply_size + 1) + 1;
     if (forwarded->window < WINDOW_MAX)
         forwarded->window++;
@@ -519,12 +524,13 @@ static void adapt_window(struct session *session, size_t reply_size)
 
 static void append_reply(struct session *session, const struct home_answer *answer)
 {
+    struct forwarded *forwarded = forwarded_of(session);
     struct bytes reply = reply_of_answer(answer);
-    ASSERT(pipeline_of(session)->forwarded.count > 0 && !session->output.is_reply_open);
+    ASSERT(forwarded->count > 0 && !session->output.is_reply_open);
     results_record_pipelined(session, answer, reply);
     buf_append(output_begin_raw_reply(&session->output), reply);
     output_finish_reply(&session->output, NULL, 0);
-    pipeline_of(session)->forwarded.count--;
+    forwarded->count--;
     adapt_window(session, reply.size);
 }
 
@@ -545,7 +551,7 @@ static bool is_withheld(const struct session *session, struct bytes reply)
 /* Completes the request for which the client waits. */
 static void complete_request(struct session *session, const struct home_answer *answer)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     struct request *request = session->request;
     ASSERT(session->request_state == REQUEST_WAITING &&
            forwarded->awaited_number == answer->number);
@@ -584,7 +590,7 @@ static void handle_answer(struct session *session, const struct home_answer *ans
         session->request->leader_reply_us = session->sessions->now.boot_us;
     if (answer->index != 0)
         session_note_write(session, answer->shard);
-    if (answer->number == pipeline_of(session)->forwarded.awaited_number) {
+    if (answer->number == forwarded_of(session)->awaited_number) {
         complete_request(session, answer);
         return;
     }
@@ -632,7 +638,7 @@ void forwarding_handle_answers(struct requests *requests)
 
 void forwarding_forget_client(struct session *session)
 {
-    struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    struct forwarded *forwarded = forwarded_of(session);
     if (forwarded->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
         home_forget_client(forwarded->home, session->id);
     retry_if_full(requests_of(session));

@@ -67,6 +67,11 @@ void forwarding_enable(struct session *session, bool is_on);
  * reply, like one that is blocked on this node. */
 void forwarding_stop(struct requests *requests);
 
+/* For a node that stops: asks the leader to end the request that is blocked there, if there is one.
+ * Only the leader can decide this, because a BLPOP may have taken an element whose reply is on its
+ * way. */
+void forwarding_end_blocked_request(struct session *session);
+
 /* Ends the watches at another node. That node learns this with the next WATCH or EXEC. */
 void forwarding_end_watches(struct session *session);
 
@@ -89,7 +94,7 @@ void forwarding_hold(struct session *session);
 /* Lets a held client continue. No effect on other clients. */
 void forwarding_release(struct session *session);
 
-/* Sends the request behind other forwarded requests of the client (forwarded.count > 0).
+/* Sends the request after other forwarded requests of the client (forwarded.count > 0).
  * forwarding_must_hold has returned false for it. */
 void forwarding_send_next(struct session *session);
 

@@ -57,7 +57,6 @@ void sessions_abandon_orphans(struct front_end *front_end)
 
 void session_reset(struct session *session)
 {
-    ASSERT(session->request_state == REQUEST_READY);
     pipeline_end_transaction(session);
     session_stop_pushes(session);
     session_reset_settings(session);

@@ -3,6 +3,11 @@
 #include "base/mutants.h"
 #include "server/request/requests.h"
 
+static struct order *order_of(const struct session *session)
+{
+    return &pipeline_of(session)->order;
+}
+
 /* ---- kinds of requests ---- */
 
 /* Returns whether the command has an effect that is not part of a log entry. */
@@ -32,10 +37,9 @@ static bool has_command(const struct request *request, bool (*matches)(const str
     return request->queue == NULL && matches(request->command);
 }
 
-static bool publishes_events(const struct requests *requests)
+static bool publishes_events(const struct config *config)
 {
-    return config_has_event_class(requests->sessions->config, 'K') ||
-           config_has_event_class(requests->sessions->config, 'E');
+    return config_has_event_class(config, 'K') || config_has_event_class(config, 'E');
 }
 
 /* ---- holding requests ---- */
@@ -44,10 +48,10 @@ static bool publishes_events(const struct requests *requests)
  * writes and messages needs only one commit. Only a single node cannot lose the entry. */
 static bool can_queue_message(const struct session *session)
 {
-    struct pipeline *pipeline = pipeline_of(session);
+    const struct order *order = order_of(session);
     const struct exec *exec = session->sessions->exec;
-    return pipeline->order.newest.index != 0 && !pipeline->order.has_other_shards &&
-           exec_is_single_node(exec) && exec_can_queue_message(exec, pipeline->order.newest);
+    return order->newest.index != 0 && !order->has_other_shards && exec_is_single_node(exec) &&
+           exec_can_queue_message(exec, order->newest);
 }
 
 bool order_holds_local_command(const struct session *session, const struct command *command)
@@ -60,9 +64,9 @@ bool order_holds_local_command(const struct session *session, const struct comma
 
 static bool could_reorder_messages(const struct session *session)
 {
-    const struct requests *requests = requests_of(session);
-    return !topics_is_empty(&requests->pubsub->topics) && !NODE_MUTANT(shards_reorder_messages) &&
-           (pipeline_of(session)->order.has_queued_messages || publishes_events(requests) ||
+    const struct topics *topics = &requests_of(session)->pubsub->topics;
+    return !topics_is_empty(topics) && !NODE_MUTANT(shards_reorder_messages) &&
+           (order_of(session)->has_queued_messages || publishes_events(session->sessions->config) ||
             has_command(session->request, may_publish));
 }
 
@@ -75,7 +79,7 @@ static bool could_repeat_requests(const struct session *session)
 
 bool order_holds_request(const struct session *session)
 {
-    const struct order *order = &pipeline_of(session)->order;
+    const struct order *order = order_of(session);
     const struct exec *exec = session->sessions->exec;
     uint32_t shard;
     ASSERT(output_is_gated(&session->output));
@@ -91,7 +95,7 @@ bool order_holds_request(const struct session *session)
 
 bool order_awaits_messages(struct session *session)
 {
-    struct order *order = &pipeline_of(session)->order;
+    struct order *order = order_of(session);
     const struct exchange *exchange = &requests_of(session)->pubsub->exchange;
     if (!order->has_sent_messages || NODE_MUTANT(forwarded_requests_overtake_messages))
         return false;
@@ -105,7 +109,7 @@ bool order_awaits_messages(struct session *session)
 
 void order_end_pipeline(struct session *session)
 {
-    pipeline_of(session)->order.has_failed_write = false;
+    order_of(session)->has_failed_write = false;
 }
 
 /* ---- completed requests ---- */
@@ -118,7 +122,7 @@ static void note_sent_messages(struct order *order)
 
 void order_note_gates(struct session *session, const struct exec_gate *gates, int gate_count)
 {
-    struct order *order = &pipeline_of(session)->order;
+    struct order *order = order_of(session);
     if (!output_is_gated(&session->output)) {
         order->newest.index = 0;
         order->has_other_shards = order->has_queued_messages = false;
@@ -131,14 +135,15 @@ void order_note_gates(struct session *session, const struct exec_gate *gates, in
             order->newest = *gate;
     }
     if (requests_of(session)->pubsub->exchange.link_count > 0 &&
-        publishes_events(requests_of(session)))
+        publishes_events(session->sessions->config))
         note_sent_messages(order);
 }
 
 void order_note_messages(struct session *session)
 {
-    pipeline_of(session)->order.has_queued_messages = true;
-    note_sent_messages(&pipeline_of(session)->order);
+    struct order *order = order_of(session);
+    order->has_queued_messages = true;
+    note_sent_messages(order);
 }
 
 static bool has_code(struct bytes reply, const char *code)
@@ -162,9 +167,8 @@ void order_note_failed_write(struct session *session, bool is_muted)
     if (session->is_closing_soon)
         return;
     if (!is_muted) {
-        pipeline_of(session)->order.has_failed_write =
-            session_describe_connection(session).input_size > 0 &&
-            !NODE_MUTANT(messages_follow_failed_writes);
+        order_of(session)->has_failed_write = session_describe_connection(session).input_size > 0 &&
+                                              !NODE_MUTANT(messages_follow_failed_writes);
         return;
     }
     if (NODE_MUTANT(failed_muted_writes_are_hidden))
@@ -193,13 +197,14 @@ int64_t order_publish(struct session *session, const struct exec_message *messag
     if (in_transaction)
         exec_store_message(session->request, message);
     else
-        exec_queue_message(session->sessions->exec, pipeline_of(session)->order.newest, message);
+        exec_queue_message(session->sessions->exec, order_of(session)->newest, message);
     return count;
 }
 
 bool order_take_sent_messages(struct session *session)
 {
-    bool has_sent = pipeline_of(session)->order.has_sent_messages;
-    pipeline_of(session)->order.has_sent_messages = false;
+    struct order *order = order_of(session);
+    bool has_sent = order->has_sent_messages;
+    order->has_sent_messages = false;
     return has_sent;
 }

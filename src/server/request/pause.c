@@ -32,7 +32,7 @@ static const struct wait_kind paused = {.is_blocked = wait_is_always_blocked};
 bool pause_delay_if_needed(const struct pause *pause, struct session *session,
                            const struct command *command)
 {
-    ASSERT(pause_is_active(pause) && session->request_state == REQUEST_READY);
+    ASSERT(pause_is_active(pause));
     bool runs_transaction =
         (command->runs & RUN_QUEUE) != 0 && session_can_run_transaction(session);
     const struct request *request = session->request;

@@ -132,8 +132,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_ARITY;
     if ((command->flags & CMD_PROTECTED) != 0 && !may_use_debug(session))
         return REFUSAL_DEBUG;
-    if (requests_of(session)->logins->stale_users.are_stale &&
-        stale_users_prevent_request(requests_of(session)->logins, session, command))
+    const struct logins *logins = requests_of(session)->logins;
+    if (logins->stale_users.are_stale && stale_users_prevent_request(logins, session, command))
         return REFUSAL_STALE_USERS;
     if (lacks_login(session, command))
         return REFUSAL_AUTH;

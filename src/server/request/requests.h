@@ -76,6 +76,30 @@ static inline struct requests *requests_of(const struct session *session)
     return pipeline_of(session)->requests;
 }
 
+/* Returns whether requests for which the session does not wait are unanswered at other nodes. */
+static inline bool pipeline_has_forwarded_requests(const struct session *session)
+{
+    return pipeline_of(session)->forwarded.count > 0;
+}
+
+/* Returns whether a request before the current one has no reply yet that may be sent. */
+static inline bool pipeline_has_pending_replies(const struct session *session)
+{
+    return pipeline_has_forwarded_requests(session) || output_is_gated(&session->output);
+}
+
+/* Returns whether the current request waits for the answer of another node. */
+static inline bool pipeline_awaits_leader(const struct session *session)
+{
+    return pipeline_of(session)->forwarded.awaited_number != 0;
+}
+
+/* Returns whether the session watches keys at another node. */
+static inline bool pipeline_watches_at_leader(const struct session *session)
+{
+    return pipeline_of(session)->forwarded.watch != 0;
+}
+
 /* Discards the queue of MULTI, and the watches on this node and on another one. */
 static inline void pipeline_end_transaction(struct session *session)
 {

@@ -40,9 +40,9 @@ static uint8_t find_tracking_wishes(const struct session *session, bool only_rea
 
 void results_prepare_request(struct session *session, struct forward_request *out)
 {
+    const struct pipeline *pipeline = pipeline_of(session);
     const struct requests *requests = requests_of(session);
-    out->note =
-        (struct forward_note){pipeline_of(session)->stats, pipeline_of(session)->parsed->size};
+    out->note = (struct forward_note){pipeline->stats, pipeline->parsed->size};
     if (out->runs_script) {
         out->wishes.slow_us = command_stats_slow_us(requests);
         out->wishes.flags = !monitors_exist(requests->monitors) ? 0 : REPORT_WISH_ALL;

@@ -2,7 +2,7 @@
  * checks whether the client may run it. Then there are three ways:
  *
  *   - Inside MULTI, the request is queued.
- *   - A command that needs no shard is executed by its function in server/.
+ *   - A command that needs no shard is executed by its function in server/commands/ or admin/.
  *   - All other commands are executed by exec.
  *
  * At the end, session_finish_request completes the reply and reports this to the front end. */
@@ -23,7 +23,6 @@
 
 static void execute_without_shard(struct session *session, const struct command *command)
 {
-    ASSERT(session->request_state == REQUEST_READY);
     struct sessions *sessions = session->sessions;
     const struct call_setup setup = {
         .argv = session->request->argv,
@@ -45,6 +44,7 @@ static void execute_without_shard(struct session *session, const struct command 
 static void finish_exec_request(struct session *session)
 {
     struct request *request = session->request;
+    struct tracking *tracking = requests_of(session)->tracking;
     stats_count(session->sessions->stats, STAT_REQUEST_US, request->result.busy_us);
     if (request->result.redirect.reason != EXEC_REDIRECT_NONE && !request->result.is_culprit &&
         forwarding_applies(session, &request->result.redirect)) {
@@ -60,15 +60,14 @@ static void finish_exec_request(struct session *session)
             reply_error(&request->reply, FORWARDING_ABORTED);
         else
             redirect_write_error(&request->result.redirect, session, &request->reply);
-    } else if (requests_of(session)->tracking->clients > 0 && request->queue == NULL) {
-        tracking_record_command(requests_of(session)->tracking, session, request->command,
-                                request->argv, request->argc,
+    } else if (tracking->clients > 0 && request->queue == NULL) {
+        tracking_record_command(tracking, session, request->command, request->argv, request->argc,
                                 request->result.gate_count == 0 ? NULL : &request->result.gates[0]);
     }
     int database = session->database;
     session_set_database(session, request->result.database);
     command_stats_record_request(session);
-    bool is_kept = session->output.keeps_requests && !request->result.is_undone &&
+    bool is_kept = session_is_forwarded(session) && !request->result.is_undone &&
                    !(NODE_MUTANT(muted_writes_are_not_kept) && session_mutes_reply(session));
     if (is_kept && !is_redirected && !changes_records)
         forwarding_order_behind_writes(session);
@@ -96,7 +95,7 @@ static void finish_exec_request(struct session *session)
  * again. A read that exec returns is held until then (forwarding_send_returned). */
 static bool may_read_replicas(const struct session *session)
 {
-    if (pipeline_of(session)->forwarded.watch != 0 && !NODE_MUTANT(watching_clients_read_replicas))
+    if (pipeline_watches_at_leader(session) && !NODE_MUTANT(watching_clients_read_replicas))
         return false;
     if (session_is_forwarded(session) && output_is_gated(&session->output))
         return false;
@@ -128,10 +127,10 @@ static const struct wait_kind exec_wait = {
  * needs a shard. */
 static void pass_to_exec(struct session *session, const struct command *command)
 {
-    ASSERT(session->request_state == REQUEST_READY && (command->runs & RUN_LOCAL) == 0);
+    ASSERT((command->runs & RUN_LOCAL) == 0);
     struct request *request = session->request;
     request->command = command;
-    if (pipeline_of(session)->forwarded.count > 0) {
+    if (pipeline_has_forwarded_requests(session)) {
         forwarding_send_next(session);
         return;
     }
@@ -155,12 +154,12 @@ static void pass_to_exec(struct session *session, const struct command *command)
 static void execute_transaction(struct session *session, const struct command *command)
 {
     struct request *request = session->request;
-    ASSERT(session_can_run_transaction(session) && request->queue == NULL);
+    ASSERT(request->queue == NULL);
     request->queue = transaction_finish_queue(session->transaction);
     request->queue_count = session->transaction->count;
     request->watches = list_is_empty(&session->watches.watches) ? NULL : &session->watches;
     request->command = command;
-    if (pipeline_of(session)->forwarded.watch != 0)
+    if (pipeline_watches_at_leader(session))
         forwarding_send_local_command(session, pipeline_of(session)->forwarded.watch_shard);
     else
         pass_to_exec(session, command);
@@ -168,7 +167,6 @@ static void execute_transaction(struct session *session, const struct command *c
 
 static void queue_request(struct session *session, const struct command *command)
 {
-    ASSERT(session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0);
     const struct request *request = session->request;
     struct reply reply = session_begin_reply(session);
     struct exec_redirect redirect = {.reason = EXEC_REDIRECT_NONE};
@@ -203,8 +201,8 @@ static void execute_local_command(struct session *session, const struct command 
 
 static void execute_command(struct session *session, const struct command *command)
 {
-    if (pause_is_active(&requests_of(session)->pause) &&
-        pause_delay_if_needed(&requests_of(session)->pause, session, command))
+    const struct pause *pause = &requests_of(session)->pause;
+    if (pause_is_active(pause) && pause_delay_if_needed(pause, session, command))
         return;
     if (session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0) {
         queue_request(session, command);
@@ -219,10 +217,11 @@ static void execute_command(struct session *session, const struct command *comma
 
 static void execute_request(struct session *session)
 {
+    struct pipeline *pipeline = pipeline_of(session);
     ASSERT(session->request_state == REQUEST_READY);
-    struct parsed_request *parsed = pipeline_of(session)->parsed;
+    struct parsed_request *parsed = pipeline->parsed;
     const struct command *command = parsed->command, *container = parsed->container;
-    pipeline_of(session)->stats = parsed->stats;
+    pipeline->stats = parsed->stats;
     session_note_command(session, command, container);
     struct refusal refusal = {.command = command, .container = container};
     if (command != NULL && (command->runs & RUN_WRAPS) != 0 && session->request->token == NULL &&
@@ -260,12 +259,13 @@ static void execute_request(struct session *session)
 void session_execute(struct session *session, const struct bytes *argv, int argc,
                      struct parsed_request *parsed)
 {
+    struct request *request = session->request;
     ASSERT(parsed->is_looked_up);
-    session->request->argv = argv;
-    session->request->argc = argc;
-    session->request->token = NULL;
-    session->request->command = NULL;
-    session->request->hashed = parsed->hashed;
+    request->argv = argv;
+    request->argc = argc;
+    request->token = NULL;
+    request->command = NULL;
+    request->hashed = parsed->hashed;
     pipeline_of(session)->parsed = parsed;
     session_begin_request(session);
     session_continue(session);

@@ -141,7 +141,7 @@ static void handle_output_change(struct connection *connection)
     if (connection->link != NULL)
         request_written_report(connection, has_output && !can_write);
     bool awaits_reply =
-        session->request_state == REQUEST_WAITING || pipeline_of(session)->forwarded.count > 0;
+        session->request_state == REQUEST_WAITING || pipeline_has_forwarded_requests(session);
     /* Muted and lost replies have no bytes, but their requests may have to be executed again. */
     bool is_decided = !output_is_gated(&session->output) || NODE_MUTANT(closing_drops_lost_writes);
     if (session->is_closing && !awaits_reply && unsent_size(connection) == 0 && is_decided)
@@ -235,11 +235,9 @@ static void close_socket(struct connection *connection)
 static bool has_unfinished_requests(const struct connection *connection)
 {
     const struct session *session = connection->session;
-    bool waits_here = session->request_state == REQUEST_WAITING &&
-                      pipeline_of(session)->forwarded.awaited_number == 0;
+    bool waits_here = session->request_state == REQUEST_WAITING && !pipeline_awaits_leader(session);
     size_t waiting_size = waits_here ? input_current(&connection->input)->parsed.size : 0;
-    return input_size(&connection->input) > waiting_size ||
-           pipeline_of(session)->forwarded.count > 0 || output_is_gated(&session->output);
+    return input_size(&connection->input) > waiting_size || pipeline_has_pending_replies(session);
 }
 
 static void handle_broken_socket(struct connection *connection)
@@ -436,7 +434,7 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
 static void handle_output(struct session *session)
 {
     struct connection *connection = connection_of(session);
-    if (connection->awaits_answers && pipeline_of(session)->forwarded.count == 0) {
+    if (connection->awaits_answers && !pipeline_has_forwarded_requests(session)) {
         connection->awaits_answers = false;
         session_make_runnable(session);
     }

@@ -20,7 +20,7 @@ static struct connection *first_connection(struct list *list)
 static bool waits_for_reply(const struct session *session)
 {
     return session->request_state != REQUEST_NONE || session_unsent_size(session) > 0 ||
-           pipeline_of(session)->forwarded.count > 0 || output_is_gated(&session->output);
+           pipeline_has_pending_replies(session);
 }
 
 static void move_to_list(struct list *list, struct connection *connection)

@@ -148,7 +148,7 @@ static void handle_missing_request(struct connection *connection)
 {
     struct session *session = connection->session;
     order_end_pipeline(session);
-    if (pipeline_of(session)->forwarded.count > 0) {
+    if (pipeline_has_forwarded_requests(session)) {
         connection->awaits_answers = connection->is_input_ended || connection->has_bad_input;
         return;
     }

@@ -2,7 +2,6 @@
  * this time to connect to another node. So each connection is closed as soon as the requests that
  * have begun are answered. Only the client that has sent SHUTDOWN stays connected: as with Redis,
  * the end of its connection shows that the process has ended. */
-#include "forward/home.h"
 #include "server/request/requests.h"
 #include "server/resp/accept.h"
 
@@ -17,7 +16,7 @@ static enum wait_at_stop wait_at_stop(const struct session *session)
 /* Returns whether the waiting request may never be answered. */
 static bool waits_without_end(const struct acceptor *acceptor, const struct session *session)
 {
-    if (pipeline_of(session)->forwarded.awaited_number != 0 &&
+    if (pipeline_awaits_leader(session) &&
         acceptor->sessions->now.boot_us - acceptor->stopping_us < UNBLOCK_WAIT_US)
         return false;
     return session_is_blocked(session) || session->request->result.is_culprit ||
@@ -28,16 +27,7 @@ static bool waits_without_end(const struct acceptor *acceptor, const struct sess
 static bool awaits_reply(const struct acceptor *acceptor, const struct session *session)
 {
     return (session->request_state == REQUEST_WAITING && !waits_without_end(acceptor, session)) ||
-           pipeline_of(session)->forwarded.count > 0 || output_is_gated(&session->output);
-}
-
-/* A forwarded BLPOP may have taken an element whose reply is on its way. So the leader decides
- * whether the request is still blocked (forwarding_stop). */
-static void unblock_at_leader(struct session *session)
-{
-    if ((pipeline_of(session)->forwarded.awaited_number != 0 && session_is_blocked(session)) ||
-        output_awaits_repeated_replies(&session->output))
-        home_unblock(pipeline_of(session)->forwarded.home, session->id, true);
+           pipeline_has_pending_replies(session);
 }
 
 /* Closes the client after the replies that may be sent now. A request that still waits is cancelled
@@ -71,7 +61,7 @@ bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait)
             continue;
         if (!session->is_closing)
             session_close_after_output(session);
-        unblock_at_leader(session);
+        forwarding_end_blocked_request(session);
         if (may_wait && awaits_reply(acceptor, session))
             is_done = false;
         else if (!session->is_closing_soon)

@@ -206,6 +206,12 @@ void session_set_protocol(struct session *session, uint8_t protocol);
 void session_set_login(struct session *session, struct login login);
 void session_set_tracking(struct session *session, struct client_tracking *tracking);
 
+/* Returns "" if the label is not set. */
+static inline const char *session_label(const struct session *session, enum session_label label)
+{
+    return session->labels[label] == NULL ? "" : session->labels[label];
+}
+
 /* No effect if another node has the connection, because that node needs every reply. */
 void session_set_reply_mode(struct session *session, enum reply_mode mode);
 
