@@ -57,7 +57,6 @@ static uint64_t count_distinct_hashes(struct buf *hashes)
 {
     size_t size = sizeof(uint64_t), count = hashes->size / size;
     uint64_t different = 0;
-    ASSERT(hashes->size % size == 0);
     if (count > 0)
         qsort(hashes->data, count, size, compare_hashes);
     for (size_t i = 0; i < count; i++)
@@ -138,14 +137,15 @@ static const struct metric client_rows[] = {
 static void collect_clients(void *context, struct metric_output *out)
 {
     const struct connections *connections = context;
-    struct client_sums sums = {.connected = connections->sessions->count,
+    struct sessions *sessions = connections->sessions;
+    struct client_sums sums = {.connected = sessions->count,
                                .tracking = connections->requests->tracking->clients,
-                               .clients_max = connections->sessions->config->maxclients};
+                               .clients_max = sessions->config->maxclients};
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &connections->sessions->all)
+    LIST_FOR_EACH(node, after, &sessions->all)
     add_client_to_sums(&sums, CONTAINER_OF(node, struct session, all_link));
-    sums.blocked_requests = exec_blocked_count(connections->sessions->exec) +
-                            waits_count_blocked(&connections->sessions->waits);
+    sums.blocked_requests =
+        exec_blocked_count(sessions->exec) + waits_count_blocked(&sessions->waits);
     sums.key_count = count_distinct_hashes(&sums.keys);
     sums.key_on_none_count = count_distinct_hashes(&sums.keys_on_none);
     metrics_put(out, &sums);
@@ -296,10 +296,11 @@ static const struct metric percentile_rows[] = {
 static void collect_percentiles(void *context, struct metric_output *out)
 {
     const struct connections *connections = context;
-    const struct config_list *percentiles = &connections->sessions->config->latency_percentiles;
+    struct sessions *sessions = connections->sessions;
+    const struct config_list *percentiles = &sessions->config->latency_percentiles;
     struct buf name = {0};
     struct list *node, *after;
-    LIST_FOR_EACH(node, after, &connections->sessions->stats->commands_used)
+    LIST_FOR_EACH(node, after, &sessions->stats->commands_used)
     {
         const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
         for (size_t i = 0; entry->latency != NULL && i < percentiles->count; i++) {
@@ -357,9 +358,10 @@ static const struct metric_table tracking_table = {.section = SECTION_STATS, .ro
 
 void server_metrics_add(struct metrics *metrics, struct connections *connections)
 {
+    struct sessions *sessions = connections->sessions;
     metrics_add_all(metrics, server_tables, COUNT_OF(server_tables), connections);
-    metrics_add_all(metrics, stats_tables, COUNT_OF(stats_tables), connections->sessions->stats);
+    metrics_add_all(metrics, stats_tables, COUNT_OF(stats_tables), sessions->stats);
     metrics_add(metrics, &pubsub_table, connections->requests->pubsub);
-    metrics_add(metrics, &denial_table, &connections->sessions->users);
+    metrics_add(metrics, &denial_table, &sessions->users);
     metrics_add(metrics, &tracking_table, connections->requests->tracking);
 }

@@ -148,6 +148,7 @@ void server_set_serving(struct server *server, struct serving *serving)
 void server_set_home(struct server *server, struct home *home)
 {
     forwarding_set_home(&server->requests, home);
+    script_kills_set_home(&server->requests.script_kills, home);
     tracking_set_home(&server->tracking, home);
 }
 

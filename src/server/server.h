@@ -1,5 +1,5 @@
 /* The part of the program that serves clients: connections, pipelines, transactions, replies that
- * wait at gates, and the commands that need no shard (PING, CLIENT, CONFIG, INFO …). It owns the
+ * wait at gates, and the commands that need no shard (PING, CLIENT, CONFIG, ACL …). It owns the
  * clients and their buffers, and borrows everything else. Only the loop thread calls it.
  *
  * A turn calls, in this order:
@@ -7,8 +7,8 @@
  *   server_receive                  accepts connections and reads requests
  *   server_execute                  parses requests and executes them, for each connection at most
  *                                   CONNECTION_REQUESTS_PER_TURN
- *   server_handle_applied_entries   finds the replies that may be sent because their log entries
- *                                   are applied
+ *   server_handle_applied_entries   ends waits, and finds the replies that may be sent because
+ *                                   their log entries are applied
  *   server_write                    writes replies, and closes connections
  *
  * No phase visits all clients, so idle connections cost nothing. */

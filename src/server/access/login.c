@@ -8,11 +8,13 @@
 
 void login_begin(struct logins *logins, struct session *session)
 {
-    session_set_login(session, (struct login){.user = logins->sessions->users.standard,
-                                              .is_authenticated =
-                                                  !logins->stale_users.are_stale &&
-                                                  users_is_login_optional(&logins->sessions->users),
-                                              .is_unconfirmed = stale_users_doubt_login(logins)});
+    struct users *users = &logins->sessions->users;
+    struct login login = {
+        .user = users->standard,
+        .is_authenticated = !logins->stale_users.are_stale && users_is_login_optional(users),
+        .is_unconfirmed = stale_users_doubt_login(logins),
+    };
+    session_set_login(session, login);
 }
 
 static bool has_forbidden_monitor(const struct session *session)
@@ -103,15 +105,16 @@ static void end_connection(struct session *session)
 static void apply_user_changes(void *context)
 {
     struct logins *logins = context;
+    struct sessions *sessions = logins->sessions;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &logins->sessions->all)
+    LIST_FOR_EACH(at, after, &sessions->all)
     {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (has_lost_login(session) || has_forbidden_monitor(session) ||
             has_lost_subscription(session))
             end_connection(session);
     }
-    users_forget_changes(&logins->sessions->users);
+    users_forget_changes(&sessions->users);
 }
 
 static void apply_user_record(void *context, const struct record *record)
@@ -133,8 +136,8 @@ void logins_init(struct logins *logins, struct sessions *sessions, struct pubsub
 void logins_doubt_new(struct logins *logins)
 {
     ASSERT(logins->stale_users.are_stale);
-    for (struct list *at = logins->sessions->all.prev; at != &logins->sessions->all;
-         at = at->prev) {
+    struct sessions *sessions = logins->sessions;
+    for (struct list *at = sessions->all.prev; at != &sessions->all; at = at->prev) {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->created_us != 0)
             return;
@@ -145,14 +148,15 @@ void logins_doubt_new(struct logins *logins)
 void logins_confirm(struct logins *logins)
 {
     ASSERT(!logins->stale_users.are_stale);
+    struct sessions *sessions = logins->sessions;
     struct list *at, *after;
-    LIST_FOR_EACH(at, after, &logins->sessions->all)
+    LIST_FOR_EACH(at, after, &sessions->all)
     {
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (!session->login.is_unconfirmed || session->is_closing_soon)
             continue;
         bool is_authenticated =
-            session->login.is_authenticated || users_is_login_optional(&logins->sessions->users);
+            session->login.is_authenticated || users_is_login_optional(&sessions->users);
         session_set_login(session, (struct login){session->login.user, is_authenticated, false});
         protected_mode_apply(session);
     }

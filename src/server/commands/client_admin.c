@@ -62,15 +62,6 @@ void client_admin_list(struct call *c)
     buf_free(&out);
 }
 
-/* Closes the connection of the client. If it is the caller itself, it first receives its reply. */
-static void kill_client(struct session *session, const struct session *caller)
-{
-    if (session == caller)
-        session_close_after_output(session);
-    else
-        session_close_soon(session);
-}
-
 /* CLIENT KILL address, or CLIENT KILL filter value …. By default, the first form can also close the
  * caller's own connection, but the second form cannot. */
 void client_admin_kill(struct call *c)
@@ -80,7 +71,7 @@ void client_admin_kill(struct call *c)
     if (filter == NULL)
         return;
     int64_t killed = 0;
-    struct session *caller = NULL;
+    bool kills_caller = false;
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &c->session->sessions->all)
     {
@@ -89,9 +80,9 @@ void client_admin_kill(struct call *c)
             continue;
         killed++;
         if (session == c->session)
-            caller = session;
+            kills_caller = true;
         else
-            kill_client(session, c->session);
+            session_close_soon(session);
     }
     client_filter_free(filter);
     if (c->argc > 3)
@@ -100,8 +91,8 @@ void client_admin_kill(struct call *c)
         reply_ok(&c->reply);
     else
         call_error(c, "ERR No such client");
-    if (caller != NULL)
-        kill_client(caller, c->session);
+    if (kills_caller)
+        session_close_after_output(c->session); /* It first receives its reply. */
 }
 
 void client_admin_pause(struct call *c)
@@ -131,13 +122,12 @@ void client_admin_unpause(struct call *c)
     pause_execute_end(&requests_of(c->session)->pause, c);
 }
 
-static bool unblock_client(const struct sessions *sessions, int64_t id, const char *error)
+static bool unblock_client(struct session *session, const char *error)
 {
-    struct session *session = session_find(sessions, (uint64_t)id);
     /* A blocking command whose element was lost with the leadership waits at the next leader. */
-    if (session != NULL && output_awaits_repeated_replies(&session->output))
+    if (output_awaits_repeated_replies(&session->output))
         return forwarding_unblock_repeated(session, error != NULL);
-    return session != NULL && session_unblock(session, error);
+    return session_unblock(session, error);
 }
 
 void client_admin_unblock(struct call *c)
@@ -155,5 +145,6 @@ void client_admin_unblock(struct call *c)
         return;
     bool is_error = c->argc == 4 && call_is_word(c, 3, "error");
     const char *error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
-    reply_int(&c->reply, unblock_client(c->session->sessions, id, error));
+    struct session *session = session_find(c->session->sessions, (uint64_t)id);
+    reply_int(&c->reply, session != NULL && unblock_client(session, error));
 }

@@ -13,7 +13,7 @@
 #include "keyspace/records.h"
 #include "rdb/rdb.h"
 #include "script/library.h"
-#include "server/request/script_kill.h"
+#include "server/request/requests.h"
 #include "server/session/session.h"
 
 enum {
@@ -454,7 +454,7 @@ static void function_stats(struct call *c)
 
 static void function_kill(struct call *c)
 {
-    script_kill_execute(c, true);
+    script_kill_execute(&requests_of(c->session)->script_kills, c, true);
 }
 
 static void function_help(struct call *c)

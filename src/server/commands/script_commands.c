@@ -8,7 +8,7 @@
 #include "exec/records/stored_scripts.h"
 #include "script/engine.h"
 #include "server/request/record_wait.h"
-#include "server/request/script_kill.h"
+#include "server/request/requests.h"
 #include "server/session/session.h"
 
 /* Applications load many scripts one after the other. */
@@ -92,7 +92,7 @@ static void script_show(struct call *c)
 
 static void script_kill(struct call *c)
 {
-    script_kill_execute(c, false);
+    script_kill_execute(&requests_of(c->session)->script_kills, c, false);
 }
 
 static void script_debug(struct call *c)

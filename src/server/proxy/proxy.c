@@ -355,7 +355,7 @@ static void handle_block(struct session *session, const struct exec_gate *gate)
 }
 
 /* Sends the states of the blocked requests to their homes. A state that depends on changes which
- * are not committed must wait: it would be wrong behind a leader that does not have them. */
+ * are not committed must wait: it would be wrong at a later leader that does not have them. */
 static void report_blocked_requests(struct proxies *proxies)
 {
     struct list *at, *after;

@@ -268,8 +268,8 @@ bool command_stats_needs_arguments(struct requests *requests, const struct reque
 static void record_execution(const struct session *session, struct command_stats *entry,
                              const struct bytes *argv, int argc, uint64_t busy_us)
 {
-    const struct config *config = requests->sessions->config;
     struct requests *requests = requests_of(session);
+    const struct config *config = requests->sessions->config;
     count_calls(requests, entry, 1, busy_us);
     if (requests->stopwatch.measure_us == NULL)
         return;

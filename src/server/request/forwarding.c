@@ -419,7 +419,7 @@ static struct buf *find_large_arguments(struct session *session, struct buf *tak
     return is_taken ? taken : NULL;
 }
 
-void forwarding_order_behind_writes(struct session *session)
+void forwarding_order_after_writes(struct session *session)
 {
     struct exec_gate gate;
     struct request *request = session->request;

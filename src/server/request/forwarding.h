@@ -11,7 +11,7 @@
  *     command that exec has suspended.
  *
  * Replies to a client are sent in the order of its requests. So while forwarded.count is not 0,
- * any request that is not sent in the first way is *held*: it stays parsed, but is not executed. A
+ * any request that is not sent in the first way is *held*: it is delayed (session/wait.h). A
  * request is also held if replies of earlier requests wait at the gate of a lost leadership. These
  * requests may have to be executed again, and must then come first. server/request/order.h has
  * further reasons to hold a request. */
@@ -118,7 +118,7 @@ bool forwarding_find_written_shard(const struct session *session, uint32_t *shar
  * waits for its log entry, the reply waits for this entry, too, unless it waits for a later one
  * already. If the entry is lost, both requests are executed again. Otherwise
  * the reply would be older than the effect of the write before it. */
-void forwarding_order_behind_writes(struct session *session);
+void forwarding_order_after_writes(struct session *session);
 
 /* Keeps the executed request until its gates are open (output_finish_reply). `database` was
  * selected before the request. May take the memory of the arguments, so that the input is empty

@@ -61,7 +61,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
                                   .context = options->context,
                                   .stopwatch = {.measure_us = options->measure_us}};
     pause_init(&requests->pause, options->sessions->exec, &options->sessions->waits);
-    script_kills_init(requests, options->rpc);
+    script_kills_init(&requests->script_kills, options->sessions->exec, options->rpc);
     struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
                                        .check_again = permissions_check_waiting_request,
                                        .refuse_queued = permissions_refuse_queued_command,

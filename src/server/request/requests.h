@@ -1,5 +1,4 @@
-/* The components that the requests of all sessions pass through, and the pipeline of one session.
- */
+/* The components that all requests pass through, and the pipeline of one session. */
 #pragma once
 
 #include "base/stopwatch.h"

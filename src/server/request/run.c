@@ -70,7 +70,7 @@ static void finish_exec_request(struct session *session)
     bool is_kept = session_is_forwarded(session) && !request->result.is_undone &&
                    !(NODE_MUTANT(muted_writes_are_not_kept) && session_mutes_reply(session));
     if (is_kept && !is_redirected && !changes_records)
-        forwarding_order_behind_writes(session);
+        forwarding_order_after_writes(session);
     if (is_kept && request->result.gate_count > 0)
         forwarding_keep_request(session, database);
     if (request->queue != NULL) {
@@ -217,8 +217,8 @@ static void execute_command(struct session *session, const struct command *comma
 
 static void execute_request(struct session *session)
 {
-    struct pipeline *pipeline = pipeline_of(session);
     ASSERT(session->request_state == REQUEST_READY);
+    struct pipeline *pipeline = pipeline_of(session);
     struct parsed_request *parsed = pipeline->parsed;
     const struct command *command = parsed->command, *container = parsed->container;
     pipeline->stats = parsed->stats;
@@ -259,8 +259,8 @@ static void execute_request(struct session *session)
 void session_execute(struct session *session, const struct bytes *argv, int argc,
                      struct parsed_request *parsed)
 {
-    struct request *request = session->request;
     ASSERT(parsed->is_looked_up);
+    struct request *request = session->request;
     request->argv = argv;
     request->argc = argc;
     request->token = NULL;

@@ -7,16 +7,20 @@
 #include "commands/call.h"
 #include "rpc/rpc.h"
 
-struct requests;
+struct exec;
+struct home;
 
 struct script_kills {
-    struct rpc *rpc;
+    struct exec *exec;
+    struct rpc *rpc;   /* NULL: there are no other nodes */
+    struct home *home; /* NULL: requests are not forwarded */
     uint64_t last_number;
     struct list waiting; /* struct script_kill */
 };
 
-/* Registers RPC_KILL. */
-void script_kills_init(struct requests *requests, struct rpc *rpc);
+/* Both functions borrow their arguments. script_kills_init registers RPC_KILL. */
+void script_kills_init(struct script_kills *kills, struct exec *exec, struct rpc *rpc);
+void script_kills_set_home(struct script_kills *kills, struct home *home);
 
 /* Implements both commands. In a transaction, the reply has only the result of this node. */
-void script_kill_execute(struct call *c, bool is_function);
+void script_kill_execute(struct script_kills *kills, struct call *c, bool is_function);

@@ -33,17 +33,15 @@ static bool has_too_many_clients(const struct acceptor *acceptor)
            (size_t)acceptor->sessions->config->maxclients;
 }
 
-static void admit(struct acceptor *acceptor, int fd)
+static void add_plain_connection(struct acceptor *acceptor, int fd)
 {
-    ASSERT(fd >= 0);
     struct conn conn;
     conn_init(&conn, fd, SOURCE_CLIENT, (uint32_t)acceptor->sessions->config->tcp_keepalive);
     acceptor_add_connection(acceptor, &conn);
 }
 
-static void admit_tls(struct acceptor *acceptor, int fd)
+static void begin_tls_connection(struct acceptor *acceptor, int fd)
 {
-    ASSERT(fd >= 0);
     if (!has_too_many_clients(acceptor)) {
         handshakes_begin(acceptor, fd);
         return;
@@ -153,7 +151,7 @@ static void accept_connections(struct acceptor *acceptor, struct listener *liste
     for (int i = 0;
          i < ACCEPTS_PER_TURN && accept_connection(acceptor, &acceptor->listeners, listener, &fd);
          i++)
-        admit(acceptor, fd);
+        add_plain_connection(acceptor, fd);
 }
 
 static void accept_tls_connections(struct acceptor *acceptor, struct listener *listener)
@@ -162,7 +160,7 @@ static void accept_tls_connections(struct acceptor *acceptor, struct listener *l
     int limit = handshakes_accept_limit(acceptor);
     for (int i = 0;
          i < limit && accept_connection(acceptor, &acceptor->tls_listeners, listener, &fd); i++)
-        admit_tls(acceptor, fd);
+        begin_tls_connection(acceptor, fd);
     handshakes_update_listeners(acceptor);
 }
 

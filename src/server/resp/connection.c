@@ -46,7 +46,6 @@ static bool is_above_limit(uint64_t size, uint64_t limit)
 static void check_output_limits(struct connection *connection)
 {
     struct session *session = connection->session;
-    ASSERT(!session->is_closing_soon);
     struct sessions *sessions = session->sessions;
     const struct config_output_limit *limit = session_output_limit(session);
     size_t unsent = unsent_size(connection);
@@ -117,7 +116,6 @@ static bool is_write_blocked(const struct connection *connection)
  * requested. */
 static void request_written_report(struct connection *connection, bool is_blocked)
 {
-    ASSERT(connection->link != NULL);
     bool waits = is_blocked || connection->session->is_closing || connection->is_stalled ||
                  !list_is_empty(&connection->soft_link);
     if (!waits || connection->awaits_written || !io_link_has_unreported_output(connection->link))

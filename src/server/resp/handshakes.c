@@ -185,8 +185,8 @@ static struct handshake *oldest_handshake(struct acceptor *acceptor)
     return list_is_empty(all) ? NULL : CONTAINER_OF(all->next, struct handshake, link);
 }
 
-/* The start time of a handshake cannot be set when the connection is accepted:
- * acceptor->sessions->now still has the time of the previous turn then, which may be long ago. */
+/* The start time of a handshake cannot be set when the connection is accepted: the known time
+ * is then still that of the previous turn, which may be long ago. */
 static void set_start_times_of_new_handshakes(struct acceptor *acceptor)
 {
     struct list *all = &acceptor->handshakes.all;

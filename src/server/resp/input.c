@@ -130,7 +130,7 @@ static enum input_err parse_requests(struct input *input)
                 continue;
             return INPUT_OK;
         }
-        /* An empty request behind other requests is parsed and removed when they are finished. */
+        /* An empty request after other requests is parsed and removed when they are finished. */
         if (input->count > 0)
             return INPUT_OK;
         if (err != RESP_EMPTY)

@@ -31,13 +31,13 @@ static void move_to_list(struct list *list, struct connection *connection)
 
 static void free_idle_buffers(struct connections *connections)
 {
+    uint64_t now_us = connections->sessions->now.boot_us;
     for (int i = 0; i < VISITS_MAX; i++) {
         struct connection *connection = first_connection(&connections->active);
-        if (connection == NULL ||
-            connection->last_active_us + IDLE_AFTER_US > connections->sessions->now.boot_us)
+        if (connection == NULL || connection->last_active_us + IDLE_AFTER_US > now_us)
             return;
         if (waits_for_reply(connection->session)) {
-            connection->last_active_us = connections->sessions->now.boot_us;
+            connection->last_active_us = now_us;
             move_to_list(&connections->active, connection);
             continue;
         }
@@ -51,13 +51,14 @@ static void free_idle_buffers(struct connections *connections)
 
 static void close_timed_out_clients(struct connections *connections)
 {
-    uint64_t timeout_us = (uint64_t)connections->sessions->config->timeout * 1000000;
+    struct sessions *sessions = connections->sessions;
+    uint64_t now_us = sessions->now.boot_us;
+    uint64_t timeout_us = (uint64_t)sessions->config->timeout * 1000000;
     for (int i = 0; i < VISITS_MAX && timeout_us > 0; i++) {
         struct connection *connection = first_connection(&connections->idle);
-        if (connection == NULL ||
-            connection->last_active_us + timeout_us > connections->sessions->now.boot_us)
+        if (connection == NULL || connection->last_active_us + timeout_us > now_us)
             return;
-        stats_count(connections->sessions->stats, STAT_TIMEOUT_CLOSES, 1);
+        stats_count(sessions->stats, STAT_TIMEOUT_CLOSES, 1);
         list_remove(&connection->age_link); /* the next client becomes the first of the list */
         session_close_soon(connection->session);
     }
@@ -65,20 +66,19 @@ static void close_timed_out_clients(struct connections *connections)
 
 static void close_clients_over_soft_limit(struct connections *connections)
 {
+    uint64_t now_us = connections->sessions->now.boot_us;
     struct list *node, *after;
     LIST_FOR_EACH(node, after, &connections->over_soft)
     {
         struct connection *connection = CONTAINER_OF(node, struct connection, soft_link);
         struct session *session = connection->session;
         uint64_t limit_us = (uint64_t)session_output_limit(session)->soft_seconds * 1000000;
-        if (session->is_closing_soon ||
-            connection->over_soft_us + limit_us > connections->sessions->now.boot_us)
+        if (session->is_closing_soon || connection->over_soft_us + limit_us > now_us)
             continue; /* later clients may have a shorter limit */
         stats_count(connections->sessions->stats, STAT_OUTPUT_LIMIT_CLOSES, 1);
         session_log_close_reason(
             session, LOG_LEVEL_WARNING,
-            "its unsent replies exceed the soft client-output-buffer-limit for too "
-            "long");
+            "its unsent replies exceed the soft client-output-buffer-limit for too long");
         session_close_soon(session);
     }
 }
@@ -99,13 +99,15 @@ void connections_collect_io_counters(struct connections *connections)
 
 void connections_maintain(struct connections *connections)
 {
-    if (connections->sessions->now.boot_us < connections->next_maintenance_us)
+    struct sessions *sessions = connections->sessions;
+    uint64_t now_us = sessions->now.boot_us;
+    if (now_us < connections->next_maintenance_us)
         return;
-    connections->next_maintenance_us = connections->sessions->now.boot_us + MAINTENANCE_EVERY_US;
+    connections->next_maintenance_us = now_us + MAINTENANCE_EVERY_US;
     connections_collect_io_counters(connections);
-    stats_add_sample(connections->sessions->stats, connections->sessions->now.boot_us);
+    stats_add_sample(sessions->stats, now_us);
     free_idle_buffers(connections);
-    buf_pool_trim(&connections->sessions->pool);
+    buf_pool_trim(&sessions->pool);
     close_timed_out_clients(connections);
     close_clients_over_soft_limit(connections);
 }

@@ -120,14 +120,12 @@ static bool has_sent_tls(const struct connection *connection)
 static void close_foreign_client(struct connection *connection, const char *why)
 {
     struct session *session = connection->session;
-    struct sessions *sessions = session->sessions;
-    uint64_t now_us = sessions->now.boot_us;
-    ASSERT(connection->connections->foreign_logged_us <= now_us);
+    uint64_t now_us = session->sessions->now.boot_us;
+    uint64_t *logged_us = &connection->connections->foreign_logged_us;
     session_close_soon(session);
-    bool is_due = connection->connections->foreign_logged_us == 0 ||
-                  now_us - connection->connections->foreign_logged_us >= FOREIGN_LOG_EVERY_US;
+    bool is_due = *logged_us == 0 || now_us - *logged_us >= FOREIGN_LOG_EVERY_US;
     if (is_due)
-        connection->connections->foreign_logged_us = now_us;
+        *logged_us = now_us;
     session_log_close_reason(session, is_due ? LOG_LEVEL_WARNING : LOG_LEVEL_VERBOSE, why);
 }
 

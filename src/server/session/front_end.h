@@ -1,6 +1,6 @@
 /* A front end receives requests, and sends their replies: server/resp/ for connections with the
  * Redis protocol, and server/proxy/ for requests that other nodes forward. It creates a session for
- * each of its clients, and calls session_execute (server/request/run.h). Everything behind the
+ * each of its clients, and calls session_execute (server/request/run.h). Everything below the
  * session is the same for all front ends. */
 #pragma once
 

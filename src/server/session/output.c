@@ -76,7 +76,6 @@ static struct output_barrier *barrier_at(const struct output *output, uint32_t p
 
 static void grow_barriers(struct output *output)
 {
-    ASSERT(output->barrier_count == output->barrier_capacity);
     uint32_t capacity = output->barrier_capacity == 0 ? BARRIERS_MIN : output->barrier_capacity * 2;
     struct output_barrier *barriers = mem_alloc(capacity * sizeof(*barriers));
     for (uint32_t i = 0; i < output->barrier_count; i++)
@@ -124,7 +123,6 @@ static void add_barriers(struct output *output, const struct exec_gate *gates, i
                          enum item_kind kind)
 {
     bool is_push = kind == ITEM_PUSH, is_muted = kind == ITEM_MUTED;
-    ASSERT(gate_count == 0 || gates != NULL);
     const struct output_barrier *last = last_barrier(output);
     bool is_part = gate_count > 1;
     bool is_alike = gate_count == 1 && last != NULL && !output->begins_barrier &&
@@ -237,9 +235,9 @@ static void move_to_front(struct output *output)
 /* Converts a stream position to an offset in `front`. */
 static size_t offset_in_front(const struct output *output, uint64_t position)
 {
-    uint64_t behind = output->start + output->head - position;
-    ASSERT(behind <= unsent_size_of_front(output));
-    return output->front.size - (size_t)behind;
+    uint64_t distance = output->start + output->head - position;
+    ASSERT(distance <= unsent_size_of_front(output));
+    return output->front.size - (size_t)distance;
 }
 
 /* Updates the stream positions after the items in `front` have grown by `more` bytes. If they have
@@ -408,7 +406,7 @@ static enum exec_gate_state gate_state_of_barrier(const struct output_barrier *b
     return is_half ? EXEC_GATE_UNKNOWN : state;
 }
 
-/* Returns whether a write waits behind the first barrier. */
+/* Returns whether a write waits after the first barrier. */
 static bool has_later_write(const struct output *output)
 {
     for (uint32_t i = 1; i < output->barrier_count; i++) {
@@ -432,7 +430,7 @@ static bool can_repeat_requests(const struct output *output, const struct output
 }
 
 /* Removes the lost replies of the first barrier. The barrier remains, and holds back everything
- * behind it until the new replies are there. */
+ * after it until the new replies have arrived. */
 static void begin_repeating_requests(struct output *output)
 {
     struct output_barrier *barrier = barrier_at(output, 0);

@@ -17,8 +17,8 @@
  *     shares its barriers with no other item, because its result depends on all its gates.
  *   - An item without a gate has a barrier only if it follows items that wait, to end their range.
  *   - A muted reply (CLIENT REPLY) with a gate is an item without bytes. So its request is executed
- *     again like any other, and later replies wait for it. It shares a barrier only with other
- * muted replies.
+ *     again like any other, and later replies wait for it. It shares a barrier only with
+ *     other muted replies.
  *
  * The functions of codec/resp_reply.h append the open reply to `buf`. They keep offsets into `buf`
  * while the request waits, so the bytes before the open reply must not move. But a finished item
@@ -162,11 +162,11 @@ void output_delay_pushes(struct output *output);
  * If output->keeps_requests is true, there is no TRYAGAIN. The lost replies are removed instead,
  * and the caller must execute their requests again: it removes the first output->unsent_repeats
  * requests from output->kept, and passes each new reply to output_add_repeated_reply. Everything
- * behind the lost replies waits until then. There is one exception: a read is not repeated, and
+ * after the lost replies waits until then. There is one exception: a read is not repeated, and
  * gets the error CLUSTERDOWN, if a later write of the client may have taken effect.
  *
  * Replies without a gate are not replaced. They follow no lost write of their shard
- * (forwarding_order_behind_writes), and the state of the connection that they report (MULTI,
+ * (forwarding_order_after_writes), and the state of the connection that they report (MULTI,
  * SELECT, HELLO) is still valid. */
 bool output_check_gates(struct output *output, const struct exec *exec);
 

@@ -123,7 +123,7 @@ void session_close_soon(struct session *session)
 {
     if (session->is_closing_soon)
         return;
-    ASSERT(!session->is_closed && list_is_empty(&session->closing_link));
+    ASSERT(list_is_empty(&session->closing_link));
     ASSERT(!session->front_end->has_remote_clients);
     session->is_closing_soon = true;
     remove_from_work_lists(session);
