@@ -163,7 +163,7 @@ static void shutdown_is_recorded_for_the_node(void **state)
     server_client_free(other);
 }
 
-static void shutdown_can_be_aborted_by_another(void **state)
+static void shutdown_can_be_aborted_by_another_client(void **state)
 {
     struct fixture *f = *state;
     struct session *other = server_client_new(f->box.server);
@@ -281,7 +281,7 @@ int main(void)
         FIXTURE_TEST(time_and_lolwut_reply),
         FIXTURE_TEST(acl_has_one_user_and_the_categories),
         FIXTURE_TEST(shutdown_is_recorded_for_the_node),
-        FIXTURE_TEST(shutdown_can_be_aborted_by_another),
+        FIXTURE_TEST(shutdown_can_be_aborted_by_another_client),
         FIXTURE_TEST(a_client_may_disconnect_during_its_shutdown),
         cmocka_unit_test_setup_teardown(slow_commands_are_kept_newest_first, open_slow,
                                         close_fixture),

@@ -117,7 +117,7 @@ static void kill_refuses_unknown_options(void **state)
     assert_false(server_client_is_closed(f->client));
 }
 
-static void a_killed_client_s_waiting_request_is_cancelled(void **state)
+static void the_waiting_request_of_a_killed_client_is_cancelled(void **state)
 {
     struct fixture *f = *state;
     struct session *second = server_client_new(f->box.server);
@@ -276,7 +276,7 @@ int main(void)
         FIXTURE_TEST(kill_excludes_the_caller_by_default),
         FIXTURE_TEST(the_old_form_of_kill_takes_an_address),
         FIXTURE_TEST(kill_refuses_unknown_options),
-        FIXTURE_TEST(a_killed_client_s_waiting_request_is_cancelled),
+        FIXTURE_TEST(the_waiting_request_of_a_killed_client_is_cancelled),
         FIXTURE_TEST(replies_can_be_switched_off),
         FIXTURE_TEST(skip_suppresses_one_reply),
         FIXTURE_TEST(a_pause_delays_writes_but_not_reads),

@@ -363,7 +363,7 @@ static void a_read_is_not_sent_again_if_a_later_write_may_have_taken_effect(void
 }
 
 /* The reply of the GET shows a change of another client, whose log entry is not lost. */
-static void a_read_behind_a_replaced_write_is_sent_again_with_it(void **state)
+static void a_read_after_a_replaced_write_is_sent_again_with_it(void **state)
 {
     struct remote *r = *state;
     size_t from = 0;
@@ -523,7 +523,7 @@ static void large_replies_reduce_the_number_of_requests_under_way(void **state)
     buf_free(&large);
 }
 
-static void a_client_that_disconnects_is_forgotten(void **state)
+static void the_home_drops_the_requests_of_a_client_that_disconnects(void **state)
 {
     struct remote *r = *state;
     struct session *other = server_client_new(r->box.server);
@@ -570,7 +570,7 @@ int main(void)
         REMOTE_TEST(a_committed_write_is_not_sent_again),
         REMOTE_TEST(a_write_with_an_unknown_result_is_not_sent_again),
         REMOTE_TEST(a_read_is_not_sent_again_if_a_later_write_may_have_taken_effect),
-        REMOTE_TEST(a_read_behind_a_replaced_write_is_sent_again_with_it),
+        REMOTE_TEST(a_read_after_a_replaced_write_is_sent_again_with_it),
         REMOTE_TEST(a_replaced_transaction_is_repeated_as_a_whole),
         REMOTE_TEST(all_clients_wait_while_the_home_is_full),
         REMOTE_TEST(clients_continue_when_the_client_that_filled_the_home_disconnects),
@@ -578,7 +578,7 @@ int main(void)
         REMOTE_TEST(an_aborted_request_of_a_disconnected_client_publishes_nothing),
         REMOTE_TEST(a_command_for_another_node_waits_for_replies_of_this_node),
         REMOTE_TEST(large_replies_reduce_the_number_of_requests_under_way),
-        REMOTE_TEST(a_client_that_disconnects_is_forgotten),
+        REMOTE_TEST(the_home_drops_the_requests_of_a_client_that_disconnects),
         REMOTE_TEST(muted_replies_of_other_nodes_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

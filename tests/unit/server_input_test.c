@@ -136,7 +136,7 @@ static const char *ask_all(struct fixture *f, struct session *client, struct buf
     return answer;
 }
 
-static void a_request_behind_auth_has_the_limits_of_the_user(void **state)
+static void a_request_after_auth_has_the_limits_of_the_user(void **state)
 {
     struct fixture *f = *state;
     EXPECT(f, "config set requirepass secret\r\n", "+OK\r\n");
@@ -148,7 +148,7 @@ static void a_request_behind_auth_has_the_limits_of_the_user(void **state)
     server_client_free(client);
 }
 
-static void a_request_behind_reset_has_the_limits_of_a_new_client(void **state)
+static void a_request_after_reset_has_the_limits_of_a_new_client(void **state)
 {
     struct fixture *f = *state;
     EXPECT(f, "config set requirepass secret\r\nauth secret\r\n", "+OK\r\n+OK\r\n");
@@ -183,8 +183,8 @@ int main(void)
         cmocka_unit_test(requests_do_not_depend_on_how_the_input_arrives),
         cmocka_unit_test(a_request_with_very_many_arguments_keeps_its_place),
         cmocka_unit_test(an_error_is_forgotten_when_the_rules_change),
-        FIXTURE_TEST(a_request_behind_auth_has_the_limits_of_the_user),
-        FIXTURE_TEST(a_request_behind_reset_has_the_limits_of_a_new_client),
+        FIXTURE_TEST(a_request_after_auth_has_the_limits_of_the_user),
+        FIXTURE_TEST(a_request_after_reset_has_the_limits_of_a_new_client),
         FIXTURE_TEST(a_protocol_error_is_reported_after_the_requests_before_it),
         FIXTURE_TEST(empty_and_inline_requests_may_be_mixed_with_others),
     };

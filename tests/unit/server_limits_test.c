@@ -31,7 +31,7 @@ static void a_turn_executes_at_most_1024_requests_of_a_client(void **state)
     }
 }
 
-static void clients_take_turns(void **state)
+static void a_long_pipeline_does_not_delay_other_clients(void **state)
 {
     struct fixture *f = *state;
     struct session *other = server_client_new(f->box.server);
@@ -120,7 +120,7 @@ static void set_output_limit(struct fixture *f, uint64_t hard, uint64_t soft, ui
         (struct config_output_limit){.hard = hard, .soft = soft, .soft_seconds = seconds};
 }
 
-static void output_above_the_hard_limit_closes_at_once(void **state)
+static void output_above_the_hard_limit_closes_the_connection_at_once(void **state)
 {
     struct fixture *f = *state;
     set_output_limit(f, 10000, 0, 0);
@@ -150,7 +150,7 @@ static void a_suppressed_reply_has_no_limit(void **state)
     EXPECT(f, "client reply skip\r\nbig 10001\r\nping\r\n", "+PONG\r\n");
 }
 
-static void output_above_the_soft_limit_closes_after_its_time(void **state)
+static void output_above_the_soft_limit_closes_the_connection_after_its_time(void **state)
 {
     struct fixture *f = *state;
     set_output_limit(f, 0, 10000, 2);
@@ -175,7 +175,7 @@ static void output_that_falls_below_the_soft_limit_in_time_closes_nothing(void *
     assert_true(server_client_is_closed(f->client));
 }
 
-static void a_request_above_the_query_limit_closes(void **state)
+static void a_request_above_the_query_limit_closes_the_connection(void **state)
 {
     struct fixture *f = *state;
     static char bytes[2000];
@@ -215,7 +215,7 @@ static void expect_protocol_error(struct fixture *f, const char *text, const cha
     server_client_free(client);
 }
 
-static void protocol_errors_have_redis_s_texts(void **state)
+static void protocol_errors_have_the_texts_of_redis(void **state)
 {
     struct fixture *f = *state;
     f->box.config.proto_max_bulk_len = 1024 * 1024;
@@ -381,19 +381,19 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         FIXTURE_TEST(a_turn_executes_at_most_1024_requests_of_a_client),
-        FIXTURE_TEST(clients_take_turns),
+        FIXTURE_TEST(a_long_pipeline_does_not_delay_other_clients),
         FIXTURE_TEST(a_client_with_more_than_1_mib_unsent_is_stalled),
         FIXTURE_TEST(exactly_1_mib_unsent_does_not_stall),
         FIXTURE_TEST(a_pipeline_stalls_while_the_output_is_full),
         FIXTURE_TEST(output_that_waits_at_gates_counts_as_unsent),
-        FIXTURE_TEST(output_above_the_hard_limit_closes_at_once),
+        FIXTURE_TEST(output_above_the_hard_limit_closes_the_connection_at_once),
         FIXTURE_TEST(a_reply_is_truncated_at_the_hard_limit_and_nothing_follows_it),
         FIXTURE_TEST(a_suppressed_reply_has_no_limit),
-        FIXTURE_TEST(output_above_the_soft_limit_closes_after_its_time),
+        FIXTURE_TEST(output_above_the_soft_limit_closes_the_connection_after_its_time),
         FIXTURE_TEST(output_that_falls_below_the_soft_limit_in_time_closes_nothing),
-        FIXTURE_TEST(a_request_above_the_query_limit_closes),
+        FIXTURE_TEST(a_request_above_the_query_limit_closes_the_connection),
         FIXTURE_TEST(a_protocol_error_is_reported_after_the_replies_before_it),
-        FIXTURE_TEST(protocol_errors_have_redis_s_texts),
+        FIXTURE_TEST(protocol_errors_have_the_texts_of_redis),
         FIXTURE_TEST(empty_requests_are_skipped),
         FIXTURE_TEST(a_client_without_pipelines_keeps_no_buffers),
         FIXTURE_TEST(a_pipelining_client_keeps_its_buffers_until_it_idles),

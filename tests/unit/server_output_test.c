@@ -404,7 +404,7 @@ static void a_reply_of_which_one_gate_opens_and_one_is_replaced_is_indeterminate
     }
 }
 
-static void a_lost_gate_of_several_does_not_hide_behind_the_reply_in_front(void **state)
+static void one_lost_gate_of_a_reply_is_detected_despite_an_earlier_reply(void **state)
 {
     (void)state;
     struct exec *exec = fake_exec_new();
@@ -851,7 +851,7 @@ int main(void)
         cmocka_unit_test(a_read_at_a_lost_gate_gets_tryagain),
         cmocka_unit_test(a_reply_without_a_gate_survives_the_loss_of_those_around_it),
         cmocka_unit_test(a_reply_of_which_one_gate_opens_and_one_is_replaced_is_indeterminate),
-        cmocka_unit_test(a_lost_gate_of_several_does_not_hide_behind_the_reply_in_front),
+        cmocka_unit_test(one_lost_gate_of_a_reply_is_detected_despite_an_earlier_reply),
         cmocka_unit_test(a_reply_with_a_lost_gate_does_not_wait_for_its_others),
         cmocka_unit_test(a_lost_reply_is_replaced_while_the_next_one_is_being_written),
         cmocka_unit_test(an_open_reply_can_be_cleared_after_a_long_one_was_replaced),

@@ -158,7 +158,7 @@ static void while_a_request_waits_its_client_is_not_read_and_the_loop_sleeps(voi
     (void)close(fd);
 }
 
-static void a_lost_connection_cancels_what_waits(void **state)
+static void a_lost_connection_cancels_its_waiting_request(void **state)
 {
     struct net *net = *state;
     struct linger reset = {.l_onoff = 1};
@@ -265,7 +265,7 @@ int main(void)
         NET_TEST(a_large_argument_is_read_and_written_in_pieces),
         NET_TEST(a_client_that_does_not_read_is_stalled_until_it_does),
         NET_TEST(while_a_request_waits_its_client_is_not_read_and_the_loop_sleeps),
-        NET_TEST(a_lost_connection_cancels_what_waits),
+        NET_TEST(a_lost_connection_cancels_its_waiting_request),
         NET_TEST(kill_by_address_closes_the_socket),
         NET_TEST(many_clients_connect_and_disconnect),
         NET_TEST(a_shutdown_sends_the_released_replies),
@@ -278,7 +278,7 @@ int main(void)
         THREADED_TEST(a_large_argument_is_read_and_written_in_pieces),
         THREADED_TEST(a_client_that_does_not_read_is_stalled_until_it_does),
         THREADED_TEST(while_a_request_waits_its_client_is_not_read_and_the_loop_sleeps),
-        THREADED_TEST(a_lost_connection_cancels_what_waits),
+        THREADED_TEST(a_lost_connection_cancels_its_waiting_request),
         THREADED_TEST(kill_by_address_closes_the_socket),
         THREADED_TEST(many_clients_connect_and_disconnect),
         THREADED_TEST(a_shutdown_sends_the_released_replies),
