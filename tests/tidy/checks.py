@@ -168,6 +168,17 @@ def no_tabs(tree):
             for number, line in enumerate(tree.read(path).split("\n"), 1) if "\t" in line]
 
 
+def python_files_compile(tree):
+    """Otherwise a syntax error shows only when its program runs, late in `make test`."""
+    complaints = []
+    for path in tree.only_chosen(path for path in tree.paths if path.endswith(".py")):
+        try:
+            compile(tree.read(path), path, "exec")
+        except SyntaxError as error:
+            complaints.append((path, error.lineno, error.msg))
+    return complaints
+
+
 def no_trailing_blanks(tree):
     complaints = []
     for path in tree.text_paths():
@@ -344,6 +355,7 @@ CHECKS = [
     words_are_plain,
     no_notes_to_self,
     no_tabs,
+    python_files_compile,
     no_trailing_blanks,
     nothing_mutable_is_global,
     durable_calls_are_steps,
