@@ -382,6 +382,7 @@ void home_handle_snapshot(struct home *home, uint32_t shard_id, uint64_t index)
 static void handle_welcome(struct home *home, struct home_shard *shard,
                            const struct forward_message *message)
 {
+    ASSERT(message->epoch == shard->epoch); /* L8: the index belongs to this epoch */
     if (shard->is_entered)
         return;
     shard->is_entered = true;

@@ -29,6 +29,7 @@ static void suspect_request(struct home_request *request)
 
 void home_handle_lost_node(struct home *home, uint64_t node)
 {
+    ASSERT(node != 0); /* In sent_to, 0 means that the request was not sent. */
     for (struct hash_node *at = NULL; (at = hash_index_next(&home->requests, at)) != NULL;) {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_number);
         if (request->suspicion.sent_to == node)

@@ -95,6 +95,7 @@ void transport_free(struct transport *transport)
 
 bool transport_open_link(struct transport *transport, uint64_t node)
 {
+    ASSERT(node != 0); /* 0 marks an unused channel. */
     transport_close_link(transport, node);
     for (size_t i = 0; i < TRANSPORT_NODES; i++) {
         struct channel *channel = &transport->channels[i];

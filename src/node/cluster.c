@@ -131,6 +131,7 @@ static void handle_link_down(struct node *node, const struct peers_input *input)
  * acknowledged, so its answers must not count. */
 static bool is_from_member(const struct node *node, uint32_t group, const struct peers_input *input)
 {
+    ASSERT(group < node->shard_count); /* The caller has checked the received number (L11). */
     const struct members *members = shard_members(node->shards[group]);
     if (NODE_MUTANT(replaced_disks_count))
         return true;

@@ -39,6 +39,7 @@ static void verify_rows(struct entry_parts_in *in)
 
 bool entry_parts_add(struct entry_parts_in *in, struct bytes part)
 {
+    ASSERT(in->received <= in->size); /* The check of part.size relies on this. */
     if (in->payload == NULL || part.size == 0 || part.size > in->size - in->received)
         return false;
     memcpy(in->payload + in->received, part.data, part.size);

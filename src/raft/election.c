@@ -215,6 +215,7 @@ static bool must_refuse_all_votes(const struct raft *raft, const struct raft_vot
  * 3.4). */
 static bool may_vote_for(const struct raft *raft, raft_node candidate)
 {
+    ASSERT(candidate != 0); /* In hard.vote, 0 means that this node has not voted. */
     if (RAFT_MUTANT(raft, vote_twice_in_a_term))
         return raft->role == RAFT_FOLLOWER;
     return raft->hard.vote == candidate || (raft->hard.vote == 0 && raft->leader == 0);

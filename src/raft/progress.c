@@ -61,6 +61,7 @@ void raft_peer_wait_for_snapshot(struct raft_peer *peer)
 
 bool raft_window_is_full(const struct raft *raft, const struct raft_peer *peer)
 {
+    ASSERT(peer->window_count <= raft->config.inflight_max);
     return peer->window_count == raft->config.inflight_max;
 }
 

@@ -122,6 +122,7 @@ static void freeze_rows_when_due(struct fsm *fsm, const struct fsm_flush_policy 
 static void submit_flush_when_synced(struct fsm *fsm, uint64_t wal_synced_index,
                                      struct worker *worker)
 {
+    ASSERT(fsm->flush_state == FSM_FLUSH_FROZEN); /* L2: at most one flush at a time */
     ASSERT(fsm->flush.applied_index <= store_applied(fsm->store).applied_index);
     if (fsm->flush.applied_index > wal_synced_index && !NODE_MUTANT(flush_ahead_of_log))
         return;
@@ -141,6 +142,7 @@ static void end_maintenance(struct job *job)
  * moves the rows of a large flush to tables, or reads the rows that a sweep will delete. */
 static void submit_maintenance(struct fsm *fsm, uint64_t now_ms, struct worker *worker)
 {
+    ASSERT(fsm->work == NULL); /* Otherwise fsm_is_busy would miss a running job. */
     fsm->work = store_maintenance_begin(fsm->store, now_ms);
     if (fsm->work == NULL)
         return;

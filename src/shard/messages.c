@@ -104,6 +104,7 @@ static bool raises_commit(const struct shard *shard, const struct raft_message *
 static void handle_append(struct shard *shard, uint64_t boot_us, struct raft_message *message,
                           const struct entry_view *entries)
 {
+    ASSERT(!shard->is_frozen); /* The log must not change while a snapshot is published (L5). */
     struct raft_membership *changes = NULL;
     uint32_t count = 0;
     for (uint32_t i = 0; i < message->append.count; i++)

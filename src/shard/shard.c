@@ -249,6 +249,7 @@ void shard_set_apply_backlog_max(struct shard *shard, uint64_t size)
  * still applies an entry that it has prepared, because LevelDB receives no rows before that. */
 static bool must_pause_applying(const struct shard *shard)
 {
+    ASSERT(!shard->has_lost_rows); /* A shard without rows applies nothing. */
     return shard->lead_term == 0 && shard->apply_backlog_max != 0 &&
            !store_has_preparation(shard->fsm.store) &&
            store_buffered_bytes(shard->fsm.store) >= shard->apply_backlog_max;

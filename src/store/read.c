@@ -123,6 +123,7 @@ static void append_result(struct store_read *read, enum row_op op, struct bytes 
 
 static void read_stored_key(struct store_read *read, struct bytes key, struct buf *value)
 {
+    ASSERT(read->err == STORE_OK); /* An earlier error must not be overwritten. */
     struct store_read_source *source = read->source;
     bool found = false;
     buf_clear(value);

@@ -194,6 +194,7 @@ static bool delete_rows_with_prefix(struct slice *slice, const struct buf *prefi
 /* Deletes the rows that the G row names. Returns true if the edits include the last of them. */
 static bool delete_named_rows(struct slice *slice, const struct row_key *named)
 {
+    ASSERT(named->kind == ROW_KIND_SWEEP); /* Any other row names data that is in use. */
     struct buf prefix = {0};
     if (named->sweep == ROW_SWEEP_OBJECT)
         row_key_append_element_prefix(&prefix, named->object);

@@ -50,6 +50,7 @@ bool store_sweep_is_pending(const struct store *store)
 
 static void set_error(struct store *store, enum store_err err, const struct buf *error)
 {
+    ASSERT(err != STORE_OK); /* Otherwise the store would not open LevelDB again (L2). */
     store->err = err;
     buf_clear(&store->error);
     buf_append(&store->error, buf_bytes(error));

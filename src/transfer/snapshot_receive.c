@@ -180,6 +180,7 @@ static void publish_snapshot(struct transfer *transfer, uint32_t id, struct rece
 static void process_received_rows(struct transfer *transfer, uint32_t id,
                                   struct receiving *receiving)
 {
+    ASSERT(!receiving->import.is_busy); /* A running job reads receiving->writing. */
     uint64_t still_us = transfer->now_us - receiving->moved_us;
     uint64_t row_max = transfer->limits.row_max + ROWS_KEY_MAX + ROWS_HEADER_SIZE;
     grant_credit(transfer, receiving, receiving->writing.size);

@@ -54,6 +54,7 @@ static void update_spare_max(struct wal *wal)
 
 static bool has_too_many_spares(const struct wal *wal)
 {
+    ASSERT(!wal->busy);
     return wal->writer.spare_count > wal->writer.spare_max;
 }
 
@@ -80,6 +81,7 @@ static bool should_prepare_segment(const struct wal *wal)
  * this segment would keep its disk space, and the next start would have to read it. */
 static bool should_leave_segment(const struct wal *wal)
 {
+    ASSERT(!wal->busy); /* While a job runs, the writer belongs to the WAL thread. */
     const struct wal_writer *writer = &wal->writer;
     return writer->size > writer->segment_size && wal->needed > writer->segment &&
            wal->in_flight == NULL && !wal->prepare_refused;

@@ -528,6 +528,7 @@ static void end_task(struct job *job)
 /* Returns whether the collecting batch is small and fits into the current segment. */
 static bool is_small_write(const struct wal *wal)
 {
+    ASSERT(!wal->busy); /* While a job runs, the writer belongs to the WAL thread. */
     uint64_t size = wal_batch_size(wal->collecting);
     return size <= WAL_WRITE_INLINE_MAX && size <= wal->writer.size - wal->writer.offset;
 }
