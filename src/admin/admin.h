@@ -32,5 +32,5 @@ bool admin_needs_turn(const struct admin *admin);
 
 struct shutdown_request admin_shutdown_request(const struct admin *admin);
 
-/* Returns whether this node describes itself as a replica of Redis (role.h). */
+/* Returns whether this node describes itself as a replica of Redis (cluster/role.h). */
 bool admin_is_replica(const struct admin *admin);

@@ -139,8 +139,6 @@ MUST_USE bool node_limit_clock_skew(struct node *node);
  * next turn. */
 void node_flush_late_messages(struct node *node);
 
-/* scripts.c: exchanges scripts that are to be stored */
-
 /* forward.c: requests that one node forwards to another */
 /* REQUIRES: exec and the server exist. */
 void node_open_forwarding(struct node *node);

@@ -1,9 +1,9 @@
-/* Replicas ask their leader for its commit index (exec/state/freshness.h). The leader
+/* ReadIndex: replicas request the commit index of their leader (exec/state/freshness.h). The leader
  * answers only after it has confirmed its leadership (L9), by its lease or by a heartbeat round.
  * Otherwise a former leader could report an old index.
  *
- *   request   shard:le32 round:le64
- *   answer     shard:le32 round:le64 commit:le64; commit 0: this node does not lead the shard
+ *   request  shard:le32 round:le64
+ *   answer   shard:le32 round:le64 commit:le64; commit 0: this node does not lead the shard
  *
  * `round` is a time of the replica's clock, which the leader only returns.
  * A request without a useful answer is repeated by exec/ as a new round. */

@@ -1,6 +1,5 @@
 /* The messages of the current raft_ready, and the answers that wait until term and vote are
- * durable.
- */
+ * durable. */
 #include "raft/internal.h"
 
 /* Returns the place for an answer, or NULL if the list is full. A newer answer replaces an older

@@ -139,6 +139,7 @@ uint32_t script_flags(const struct script *script)
 
 /* ---- the first line of a script, such as "#!lua flags=no-writes,allow-stale" ---- */
 
+/* Parses a list such as "no-writes,allow-stale". */
 static bool parse_flags(struct script *script, struct bytes list, struct buf *error)
 {
     while (list.size > 0) {

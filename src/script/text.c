@@ -64,7 +64,6 @@ size_t script_first_line_size(struct bytes text)
     return end == NULL ? text.size : (size_t)(end - text.data);
 }
 
-/* Parses a list such as "no-writes,allow-stale". */
 bool script_is_valid_name(struct bytes name)
 {
     for (size_t i = 0; i < name.size; i++) {

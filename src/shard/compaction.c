@@ -153,8 +153,8 @@ static void advance_mark(struct shard *shard)
 {
     ASSERT(shard->compaction.state == SHARD_MARK_WRITTEN);
     ASSERT(wal_synced_batch(shard->wal) >= shard->compaction.batch);
-    ASSERT(shard->compaction.marking.index >
-           shard->compaction.mark.index); /* L3: the mark never decreases */
+    /* L3: the mark never decreases. */
+    ASSERT(shard->compaction.marking.index > shard->compaction.mark.index);
     shard->compaction.mark = shard->compaction.marking;
     shard->compaction.state = SHARD_MARK_NONE;
     set_compaction_limit(shard);

@@ -43,8 +43,8 @@ void fsm_close(struct fsm *fsm); /* blocks; REQUIRES: no job is in progress */
 void fsm_apply(struct fsm *fsm, struct entry *entry, uint64_t now_ms);
 
 /* Returns true if the next committed entry can be applied now. If the entry is large, submits a job
- * to the worker and returns false. If the queue of the worker is
- * full, the entry is applied without preparation. */
+ * to the worker and returns false. If the queue of the worker is full, the entry is applied
+ * without preparation. */
 MUST_USE bool fsm_prepare_entry(struct fsm *fsm, struct entry *entry, struct worker *worker);
 
 struct fsm_flush_policy {
@@ -64,9 +64,9 @@ struct fsm_flush_policy {
 bool fsm_submit_due_jobs(struct fsm *fsm, const struct fsm_flush_policy *policy, uint64_t now_ms,
                          uint64_t wal_synced_index, struct worker *worker);
 
-/* Submits the next chunk of an export to the reader worker.
- * Returns false if the export was aborted (export->err has the reason), or if the queue of the
- * worker is full (export->err is STORE_OK): try again in a later turn. */
+/* Submits the next chunk of an export to the reader worker. Returns false if the export was aborted
+ * (export->err has the reason), or if the queue of the worker is full (export->err is STORE_OK):
+ * try again in a later turn. */
 MUST_USE bool fsm_submit_export_read(struct fsm *fsm, struct store_export *export, size_t bytes_max,
                                      struct worker *readers);
 
@@ -79,8 +79,7 @@ MUST_USE bool fsm_import_adopt(struct fsm *fsm, struct store_import *import);
 
 /* Returns the error text of a flush that has failed since the last call, or empty bytes. The text
  * is valid until the next fsm_submit_due_jobs. Errors of exports and imports are in their own
- * structs.
- */
+ * structs. */
 struct bytes fsm_take_flush_error(struct fsm *fsm);
 
 bool fsm_is_busy(const struct fsm *fsm);    /* true while a job of this shard is in progress */

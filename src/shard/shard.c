@@ -73,8 +73,8 @@ static void reset_log(struct shard *shard)
 {
     struct store_meta applied = store_applied(shard->fsm.store);
     ASSERT(raft_base_index(shard->raft) == applied.applied_index);
-    ASSERT(applied.applied_index >=
-           shard->compaction.mark.index); /* L3: the mark never decreases */
+    /* L3: the mark never decreases. */
+    ASSERT(applied.applied_index >= shard->compaction.mark.index);
     entry_log_fini(&shard->replaced);
     shard->replaced = shard->log;
     entry_log_init(&shard->log, applied.applied_index);

@@ -176,7 +176,7 @@ bool shard_may_execute(const struct shard *shard);
  * disk is stalled. */
 void shard_set_electable(struct shard *shard, bool is_electable);
 
-/* Sets how badly this node would lead the shard; see raft_set_sickness and health/sickness.h. */
+/* Sets how badly this node would lead the shard; see raft_set_sickness and health/health.h. */
 void shard_set_sickness(struct shard *shard, uint8_t sickness);
 
 /* Leader only: transfers leadership to a voter that can take over immediately. `to`: only to this

@@ -91,8 +91,8 @@ static uint64_t newest_filled_batch(const struct wal *wal)
     return wal_collecting_batch(wal) - (wal_collected_bytes(wal) == 0);
 }
 
-/* The number of other voters is the lowest of all shards,
- * because a client waits for all its writes together. */
+/* The number of other voters is the lowest of all shards, because a client waits for all its
+ * writes together. */
 struct durable_state durability_check(const struct cluster_state *cluster,
                                       struct durable_point *point)
 {

@@ -137,8 +137,8 @@ static bool parse_timeout(struct call *c, int position, struct copies_wait *wait
     return true;
 }
 
-/* Lets the client wait for all writes that were executed until now. The reply is
- * written at the earliest at the end of this turn, when these writes may be applied.
+/* Lets the client wait for all writes that were executed until now. The reply is written at the
+ * earliest at the end of this turn, when these writes may be applied.
  *
  * Inside a transaction or script, no command may wait. So the reply is written at once, with the
  * present numbers. They do not include the writes of the transaction itself. */
