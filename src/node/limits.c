@@ -144,6 +144,7 @@ static void write_event_letters(const struct config *config, char *events)
 
 struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_work_min)
 {
+    int64_t busy_ms = limits->config->busy_reply_threshold_ms;
     struct exec_limits result = {
         .entry_size_max = limits->config->entry_max,
         .string_size_max = limits->config->proto_max_bulk_len,
@@ -151,7 +152,8 @@ struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_wo
         .long_work_min = long_work_min,
         .databases = (int)limits->config->databases,
         .memory_max = limits->memory_max,
-        .busy_threshold_us = (uint64_t)limits->config->busy_reply_threshold_ms * 1000,
+        .busy_threshold_us =
+            (uint64_t)(busy_ms < INT64_MAX / 1000 ? busy_ms : INT64_MAX / 1000) * 1000,
         .token_ttl_ms = (uint64_t)limits->config->once_ttl_s * 1000,
         .tokens_max = (uint64_t)limits->config->once_max,
         .is_cluster = limits->config->cluster_enabled,

@@ -448,6 +448,17 @@ def an_endless_script_is_reported_and_killed(_):
         asks(other, ("GET a", None), ("SET a 1", "OK"))
 
 
+@test(only="quoin")
+def a_busy_threshold_of_more_microseconds_than_64_bits_have_never_ends(_):
+    wrapping_ms = 2**64 // 1000 + 1
+    with Server(busy_reply_threshold=wrapping_ms) as server, server.client() as r, \
+            server.client() as other:
+        r.send("EVAL", "for i = 1, 2e7 do end return 1", 0)
+        while not r.has_input(wait=0):
+            ask(other, "GET a", None)
+        same(r.read(), 1)
+
+
 @test
 def a_script_that_has_not_ended_leaves_nothing_after_a_crash(_):
     if ON_REDIS:
