@@ -7,8 +7,7 @@ const char protected_mode_error[] =
     "this mode it accepts connections from the same machine only. To connect from other machines: "
     "1) set a password with 'requirepass' or 'ACL SETUSER default' (recommended), or 2) disable "
     "protected mode with 'CONFIG SET protected-mode no' on the server itself or 'protected-mode "
-    "no' "
-    "in its configuration file, if only trusted machines can reach the server.\r\n";
+    "no' in its configuration file, if only trusted machines can reach the server.\r\n";
 
 const char protected_mode_reason[] =
     "it comes from another machine, and protected-mode is on without a password";

@@ -12,12 +12,16 @@ enum {
     WARNING_US = 3 * 1000 * 1000,
     /* Users are confirmed every second. After this time, a confirmation is missing. */
     OVERDUE_US = 1500 * 1000,
-    /* A waiting request may become one for another node at any time, so it is checked this often.
-     */
+    /* A waiting request is checked this often, because it may become one for another node. */
     RETRY_EVERY_US = 100 * 1000,
     /* A node that does not lag confirms its users within this time after it has found a leader. */
     CONFIRM_MAX_US = 1000 * 1000,
 };
+
+static uint64_t now_us(const struct logins *logins)
+{
+    return logins->sessions->now.boot_us;
+}
 
 /* ---- whether the users are stale ---- */
 
@@ -39,7 +43,7 @@ void stale_users_confirm(struct logins *logins, uint64_t time_us, bool has_leade
     if (time_us > stale->confirmed_us)
         stale->confirmed_us = time_us;
     if (!stale->are_stale || !stale->has_leader)
-        stale->leader_since_us = logins->sessions->now.boot_us;
+        stale->leader_since_us = now_us(logins);
     stale->has_leader = has_leader;
 }
 
@@ -54,12 +58,12 @@ static bool are_stale_at(const struct logins *logins, uint64_t time_us)
 
 bool stale_users_are_old(const struct logins *logins)
 {
-    return are_stale_at(logins, logins->sessions->now.boot_us + WARNING_US);
+    return are_stale_at(logins, now_us(logins) + WARNING_US);
 }
 
 static bool has_timeout_passed(const struct logins *logins, uint64_t since_us)
 {
-    return logins->sessions->now.boot_us >=
+    return now_us(logins) >=
            since_us + (uint64_t)logins->sessions->config->forward_timeout_ms * 1000;
 }
 
@@ -68,7 +72,7 @@ static const struct wait_kind users_wait = {0};
 static void retry_waiting_requests(struct logins *logins)
 {
     struct stale_users *stale = &logins->stale_users;
-    stale->retry_us = logins->sessions->now.boot_us + RETRY_EVERY_US;
+    stale->retry_us = now_us(logins) + RETRY_EVERY_US;
     waits_end_all(&logins->sessions->waits, &users_wait);
 }
 
@@ -90,10 +94,10 @@ static void continue_staleness(struct logins *logins)
     struct stale_users *stale = &logins->stale_users;
     if (stale->since_us == 0) {
         stale->are_stale = true;
-        stale->since_us = stale->leader_since_us = logins->sessions->now.boot_us;
+        stale->since_us = stale->leader_since_us = now_us(logins);
         logins_doubt_new(logins);
     }
-    if (logins->sessions->now.boot_us >= stale->retry_us)
+    if (now_us(logins) >= stale->retry_us)
         retry_waiting_requests(logins);
     if (stale->is_logged || !has_timeout_passed(logins, stale->since_us))
         return;
@@ -106,7 +110,7 @@ static void continue_staleness(struct logins *logins)
 void stale_users_update(struct logins *logins)
 {
     struct stale_users *stale = &logins->stale_users;
-    if (are_stale_at(logins, logins->sessions->now.boot_us)) {
+    if (are_stale_at(logins, now_us(logins))) {
         continue_staleness(logins);
     } else if (stale->are_stale) {
         end_staleness(logins);
@@ -121,10 +125,9 @@ bool stale_users_doubt_login(struct logins *logins)
     struct stale_users *stale = &logins->stale_users;
     if (stale->are_stale)
         return true;
-    if (stale->confirmed_us == 0 ||
-        logins->sessions->now.boot_us <= stale->confirmed_us + OVERDUE_US)
+    if (stale->confirmed_us == 0 || now_us(logins) <= stale->confirmed_us + OVERDUE_US)
         return false;
-    stale->doubted_us = logins->sessions->now.boot_us;
+    stale->doubted_us = now_us(logins);
     return true;
 }
 
@@ -144,8 +147,7 @@ static bool expects_replica_read(const struct logins *logins, const struct sessi
 {
     const struct stale_users *stale = &logins->stale_users;
     return session_has_option(session, SESSION_READONLY) && stale->has_leader &&
-           may_wait(logins, session) &&
-           session->sessions->now.boot_us < stale->leader_since_us + CONFIRM_MAX_US;
+           may_wait(logins, session) && now_us(logins) < stale->leader_since_us + CONFIRM_MAX_US;
 }
 
 static bool is_only_configured(const struct user *user)
@@ -219,8 +221,7 @@ static bool is_for_other_node(const struct session *session, const struct comman
         request.queue = transaction_finish_queue(session->transaction);
         request.queue_count = session->transaction->count;
     }
-    /* The transaction of a client that watches keys on this node runs in the shard of these keys.
-     */
+    /* If the client watches keys on this node, its transaction runs in their shard. */
     if (request.queue != NULL && !list_is_empty(&session->watches.watches))
         return false;
     if ((command->runs & RUN_LOCAL) != 0 ||
@@ -272,8 +273,7 @@ bool stale_users_prevent_request(const struct logins *logins, const struct sessi
 
 bool stale_users_delay_request(const struct logins *logins, struct session *session)
 {
-    /* A single node only has to replay its log, and requests for its shards always wait for this.
-     */
+    /* A single node only has to replay its log, and requests for keys always wait for this. */
     bool waits_for_replay = (session->last_command->runs & RUN_LOCAL) == 0 &&
                             exec_is_single_node(logins->sessions->exec);
     if (!may_wait(logins, session) && !waits_for_replay)

@@ -10,12 +10,17 @@
 #include "server/request/finish.h"
 #include "server/request/requests.h"
 
+static struct pubsub *pubsub_of(const struct session *session)
+{
+    return requests_of(session)->pubsub;
+}
+
 /* ---- SUBSCRIBE and UNSUBSCRIBE ---- */
 
 /* Activates the subscriptions that the request has created. */
 static void activate_subscriptions(struct session *session, enum topic_kind kind)
 {
-    const struct topics *topics = &requests_of(session)->pubsub->topics;
+    const struct topics *topics = &pubsub_of(session)->topics;
     for (int i = 1; i < session->request->argc; i++) {
         struct subscription *own = subscriber_find_subscription(
             topics, session_find_or_add_subscriber(session), kind, session->request->argv[i]);
@@ -53,7 +58,7 @@ static void subscribe(struct call *c, enum topic_kind kind)
         [TOPIC_SHARD_CHANNEL] = complete_ssubscribe,
     };
     struct session *session = c->session;
-    struct topics *topics = &requests_of(session)->pubsub->topics;
+    struct topics *topics = &pubsub_of(session)->topics;
     bool is_new = false;
     for (int i = 1; i < c->argc; i++) {
         struct subscription *own =
@@ -67,13 +72,13 @@ static void subscribe(struct call *c, enum topic_kind kind)
     if (c->in_transaction)
         return;
     session_make_reply_push(session);
-    if (!is_new || !pubsub_wait_for_nodes(requests_of(session)->pubsub, session, ends[kind]))
+    if (!is_new || !pubsub_wait_for_nodes(pubsub_of(session), session, ends[kind]))
         activate_subscriptions(session, kind);
 }
 
 static void unsubscribe_one(struct call *c, enum topic_kind kind, struct bytes name)
 {
-    struct topics *topics = &requests_of(c->session)->pubsub->topics;
+    struct topics *topics = &pubsub_of(c->session)->topics;
     struct subscription *own = subscriber_find_subscription(
         topics, session_find_or_add_subscriber(c->session), kind, name);
     if (own != NULL)
@@ -83,7 +88,7 @@ static void unsubscribe_one(struct call *c, enum topic_kind kind, struct bytes n
 
 static void unsubscribe_all(struct call *c, enum topic_kind kind)
 {
-    struct topics *topics = &requests_of(c->session)->pubsub->topics;
+    struct topics *topics = &pubsub_of(c->session)->topics;
     struct list *own = &session_find_or_add_subscriber(c->session)->topics[kind];
     if (list_is_empty(own))
         pubsub_reply_subscription(&c->reply, c->session, false, kind, NULL);
@@ -113,7 +118,7 @@ static void unsubscribe(struct call *c, enum topic_kind kind)
         return;
     session_make_reply_push(c->session);
     if (session_find_or_add_subscriber(c->session)->by_name.count < before)
-        (void)pubsub_wait_for_nodes(requests_of(c->session)->pubsub, c->session,
+        (void)pubsub_wait_for_nodes(pubsub_of(c->session), c->session,
                                     session_finish_delayed_reply);
 }
 
@@ -193,25 +198,26 @@ static void publish_to_shard_channel(struct call *c)
 /* Returns the number of subscribers that PUBSUB reports. With cluster-enabled, this is the number
  * on this node, because clients of the cluster protocol add up the numbers of all nodes. Otherwise
  * it is the total of all nodes. */
-static int64_t subscriber_count(const struct requests *requests, const struct topic *topic)
+static int64_t subscriber_count(const struct pubsub *pubsub, const struct topic *topic)
 {
     if (topic == NULL)
         return 0;
     int64_t count = topic->active_count;
-    for (uint32_t i = 0; i < topic->remote_count && !requests->sessions->config->cluster_enabled;
-         i++)
+    if (pubsub->sessions->config->cluster_enabled)
+        return count;
+    for (uint32_t i = 0; i < topic->remote_count; i++)
         count += topic->remotes[i].count;
     return count;
 }
 
 static void reply_channels(struct call *c, enum topic_kind kind)
 {
-    const struct requests *requests = requests_of(c->session);
-    const struct list *all = &requests->pubsub->topics.all[kind];
+    const struct pubsub *pubsub = pubsub_of(c->session);
+    const struct list *all = &pubsub->topics.all[kind];
     size_t mark = reply_defer(&c->reply), count = 0;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct topic *topic = CONTAINER_OF(at, struct topic, link);
-        if (subscriber_count(requests, topic) == 0 ||
+        if (subscriber_count(pubsub, topic) == 0 ||
             (c->argc == 3 && !glob_match(c->argv[2], topic_name(topic), false)))
             continue;
         reply_bulk(&c->reply, topic_name(topic));
@@ -223,12 +229,12 @@ static void reply_channels(struct call *c, enum topic_kind kind)
 /* Replies with names and numbers in one array. RESP3 has maps, but Redis does not use one here. */
 static void reply_subscriber_counts(struct call *c, enum topic_kind kind)
 {
-    const struct requests *requests = requests_of(c->session);
+    const struct pubsub *pubsub = pubsub_of(c->session);
     reply_array(&c->reply, 2 * ((size_t)c->argc - 2));
     for (int i = 2; i < c->argc; i++) {
         reply_bulk(&c->reply, c->argv[i]);
-        reply_int(&c->reply, subscriber_count(requests, topics_find(&requests->pubsub->topics, kind,
-                                                                    c->argv[i])));
+        reply_int(&c->reply,
+                  subscriber_count(pubsub, topics_find(&pubsub->topics, kind, c->argv[i])));
     }
 }
 
@@ -267,11 +273,11 @@ static void pubsub_shardnumsub(struct call *c)
 /* PUBSUB NUMPAT. As in Redis, returns the number of distinct patterns, not of their subscribers. */
 static void pubsub_numpat(struct call *c)
 {
-    const struct requests *requests = requests_of(c->session);
-    const struct list *all = &requests->pubsub->topics.all[TOPIC_PATTERN];
+    const struct pubsub *pubsub = pubsub_of(c->session);
+    const struct list *all = &pubsub->topics.all[TOPIC_PATTERN];
     int64_t count = 0;
     for (const struct list *at = all->next; at != all; at = at->next)
-        count += subscriber_count(requests, CONTAINER_OF(at, struct topic, link)) > 0;
+        count += subscriber_count(pubsub, CONTAINER_OF(at, struct topic, link)) > 0;
     reply_int(&c->reply, count);
 }
 

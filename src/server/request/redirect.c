@@ -14,12 +14,19 @@ static bool uses_slots(const struct session *session)
            !session_has_option(session, SESSION_FOLLOWS_REDIRECTS);
 }
 
+/* Returns 0 if the client does not use TLS, or if the leader's port for TLS is unknown. */
+static uint16_t find_tls_port(const struct session *session, uint32_t shard)
+{
+    if (session == NULL || !session->peer.has_tls)
+        return 0;
+    const struct requests *requests = requests_of(session);
+    return requests->find_tls_port == NULL ? 0 : requests->find_tls_port(requests->context, shard);
+}
+
 static void write_redirect_to_leader(const struct exec_redirect *redirect,
                                      const struct session *session, struct reply *reply)
 {
-    uint16_t port = 0;
-    if (session != NULL && session->peer.has_tls && requests_of(session)->find_tls_port != NULL)
-        port = requests_of(session)->find_tls_port(requests_of(session)->context, redirect->shard);
+    uint16_t port = find_tls_port(session, redirect->shard);
     const char *colon = strrchr(redirect->leader, ':');
     char code[sizeof("MOVED 16383")] = "REDIRECT";
     if (uses_slots(session))
