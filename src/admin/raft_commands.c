@@ -170,6 +170,7 @@ static const struct command raft_subcommands[] = {
         .arity = -2,
         .flags = CHANGE,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_USES_APPLIED,
         .function = raft_snapshot,
         .arguments = shard_arguments,
     },

@@ -94,6 +94,8 @@ enum command_trait {
     TRAIT_CHANNELS = 1 << 15,         /* ACL checks all arguments as channels (SUBSCRIBE) */
     TRAIT_CHANNEL_PATTERNS = 1 << 16, /* ACL checks all arguments as patterns (PSUBSCRIBE) */
     TRAIT_SETS_CACHING = 1 << 17,     /* applies to the next request (CLIENT CACHING) */
+
+    TRAIT_USES_APPLIED = 1 << 18, /* RUN_LOCAL, and uses what this node has applied (INFO, SAVE) */
 };
 
 /* Which arguments may be passwords or user names. SLOWLOG, MONITOR and the log hide them. */

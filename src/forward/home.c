@@ -322,6 +322,21 @@ uint64_t home_answered_index(const struct home *home, uint32_t shard)
     return home->shards[shard].answered_index;
 }
 
+void home_set_barrier(struct home *home)
+{
+    for (uint32_t id = 0; id < home->options.shard_count; id++)
+        home->shards[id].barrier_index = home->shards[id].answered_index;
+}
+
+bool home_has_passed_barrier(const struct home *home)
+{
+    for (uint32_t id = 0; id < home->options.shard_count; id++) {
+        if (home->shards[id].applied < home->shards[id].barrier_index)
+            return false;
+    }
+    return true;
+}
+
 /* ---- reads of the replica ---- */
 
 bool home_samples_reads(const struct home *home, uint32_t shard)

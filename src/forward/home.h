@@ -121,6 +121,11 @@ uint64_t home_find_writer(const struct home *home, uint32_t shard, uint64_t inde
 /* Returns the index of the newest log entry with the effect of an answered request; 0: none. */
 uint64_t home_answered_index(const struct home *home, uint32_t shard);
 
+/* A barrier is passed when this node has applied the effects of all requests that had a result when
+ * the barrier was set. A new barrier replaces the earlier one. Both functions are O(shards). */
+void home_set_barrier(struct home *home);
+bool home_has_passed_barrier(const struct home *home);
+
 /* Returns the number of requests that have no result yet. */
 size_t home_open_count(const struct home *home);
 

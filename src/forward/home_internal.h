@@ -25,6 +25,7 @@ struct home_shard {
     struct home_trouble trouble;
     struct buf read_sample;
     uint64_t answered_index; /* the newest entry that a result has named */
+    uint64_t barrier_index;  /* answered_index at the last home_set_barrier */
     /* A result has waited in vain for this entry. Until it is applied, no other result waits. */
     uint64_t late_index;
     struct list unapplied; /* answered requests that wait until their entries are applied */

@@ -137,6 +137,17 @@ uint64_t home_find_writer(const struct home *home, uint32_t shard, uint64_t inde
     return 0;
 }
 
+void home_set_barrier(struct home *home)
+{
+    (void)home;
+}
+
+bool home_has_passed_barrier(const struct home *home)
+{
+    (void)home;
+    return true;
+}
+
 uint64_t home_answered_index(const struct home *home, uint32_t shard)
 {
     (void)home, (void)shard;

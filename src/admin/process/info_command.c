@@ -35,6 +35,7 @@ const struct command info_commands[] = {
         .arity = -1,
         .flags = CMD_LOADING | CMD_STALE | CMD_SENTINEL,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_USES_APPLIED,
         .function = info_command,
         .arguments = info_arguments,
         .history = info_history,

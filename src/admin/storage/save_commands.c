@@ -101,6 +101,7 @@ const struct command save_commands[] = {
         .arity = 1,
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_NO_ASYNC_LOADING | CMD_NO_MULTI,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_USES_APPLIED,
         .function = save,
     },
     {
@@ -112,6 +113,7 @@ const struct command save_commands[] = {
         .arity = -1,
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_NO_ASYNC_LOADING,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_USES_APPLIED,
         .function = save_in_background,
         .arguments = bgsave_arguments,
         .history = bgsave_history,
@@ -125,6 +127,7 @@ const struct command save_commands[] = {
         .arity = 1,
         .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_NO_ASYNC_LOADING,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_USES_APPLIED,
         .function = rewrite_log,
     },
     {

@@ -588,8 +588,10 @@ static void handle_answer(struct session *session, const struct home_answer *ans
 {
     if (!NODE_MUTANT(replicas_ignore_leader_replies))
         session->request->leader_reply_us = session->sessions->now.boot_us;
-    if (answer->index != 0)
+    if (answer->index != 0) {
         session_note_write(session, answer->shard);
+        pipeline_of(session)->order.has_forwarded_write = true;
+    }
     if (answer->number == forwarded_of(session)->awaited_number) {
         complete_request(session, answer);
         return;

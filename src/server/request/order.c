@@ -1,6 +1,7 @@
 #include "server/request/order.h"
 
 #include "base/mutants.h"
+#include "forward/home.h"
 #include "server/request/requests.h"
 
 static struct order *order_of(const struct session *session)
@@ -105,6 +106,27 @@ bool order_awaits_messages(struct session *session)
     if (!order->has_sent_messages)
         order->message_epoch = 0;
     return order->has_sent_messages;
+}
+
+static bool are_writes_applied(struct session *session, void *state)
+{
+    (void)state;
+    return home_has_passed_barrier(requests_of(session)->forwarding.home);
+}
+
+bool order_delay_until_applied(struct session *session)
+{
+    enum { DELAY_MAX_US = 1000 * 1000 }; /* A node that lags far behind must still answer INFO. */
+    static const struct wait_kind kind = {.is_over = are_writes_applied};
+    struct order *order = &pipeline_of(session)->order;
+    if (!order->has_forwarded_write)
+        return false;
+    order->has_forwarded_write = false;
+    home_set_barrier(requests_of(session)->forwarding.home);
+    if (are_writes_applied(session, NULL))
+        return false;
+    session_delay(session, &kind, session->sessions->now.boot_us + DELAY_MAX_US);
+    return true;
 }
 
 void order_end_pipeline(struct session *session)

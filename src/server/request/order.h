@@ -37,6 +37,8 @@ struct order {
     /* A write has failed for lack of a leader, and requests that were received before this failure
      * are not executed yet. */
     bool has_failed_write;
+    /* Another node has executed a write since the last order_delay_until_applied. */
+    bool has_forwarded_write;
 };
 
 /* Return whether the client's request must be held. order_holds_local_command is for the commands
@@ -48,6 +50,11 @@ bool order_holds_request(const struct session *session);
 /* Returns whether the client's request must be held before it is sent to another node, because
  * messages of the client are on their way. REQUIRES: no reply of the client waits at a gate. */
 bool order_awaits_messages(struct session *session);
+
+/* A leader answers a write before this node has applied it. So that INFO and SAVE include the
+ * client's own writes, delays the request until they are applied, for at most a second. Returns
+ * false if there is nothing to wait for. */
+bool order_delay_until_applied(struct session *session);
 
 /* To be called when all requests that were received are executed. */
 void order_end_pipeline(struct session *session);

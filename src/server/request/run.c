@@ -190,6 +190,8 @@ static void execute_local_command(struct session *session, const struct command 
         forwarding_hold(session);
         return;
     }
+    if (command_has_trait(command, TRAIT_USES_APPLIED) && order_delay_until_applied(session))
+        return;
     execute_without_shard(session, command);
     request_add_busy_time(session->request, stopwatch_lap_us(&requests_of(session)->stopwatch));
     stats_count(session->sessions->stats, STAT_REQUEST_US, session->request->result.busy_us);
