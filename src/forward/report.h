@@ -46,7 +46,8 @@ enum report_flag {
     REPORT_IS_REFUSED = 1 << 0,       /* The leader has refused the request without executing it. */
     REPORT_IS_ERROR_COUNTED = 1 << 1, /* The reply is the error of one of the commands. */
     REPORT_IS_INCOMPLETE = 1 << 2,    /* Commands or wished arguments are missing. */
-    REPORT_FLAGS = (1 << 3) - 1,
+    REPORT_IS_TRUNCATED = 1 << 3,     /* The reply has exceeded reply_size_max of the request. */
+    REPORT_FLAGS = (1 << 4) - 1,
 };
 
 /* Plain data: the leader fills it in. All zero is valid: the request has done nothing. */

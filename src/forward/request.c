@@ -66,6 +66,7 @@ void forward_request_encode(struct buf *out, const struct forward_request *reque
     put_u32(out, (uint32_t)request->command_count + is_transaction);
     put_u8(out, request->wishes.flags);
     put_u32(out, request->wishes.slow_us);
+    put_u32(out, request->reply_size_max);
     append_text(out, request->user);
     append_text(out, request->address);
     append_text(out, request->name);
@@ -122,6 +123,7 @@ bool forward_request_decode(struct bytes bytes, struct forward_received *out)
     out->command_count = read_u32(&fields);
     out->wishes.flags = read_u8(&fields);
     out->wishes.slow_us = read_u32(&fields);
+    out->reply_size_max = read_u32(&fields);
     out->user = read_text(&fields);
     out->address = read_text(&fields);
     out->name = read_text(&fields);

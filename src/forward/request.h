@@ -50,6 +50,9 @@ struct forward_request {
     /* How long the client had waited before home_send, in microseconds: usually 0. The home adds
      * the time until the request is sent. */
     uint64_t waited_us;
+    /* The client's hard output limit in bytes; 0: none. The leader does not build a larger reply,
+     * but sets REPORT_IS_TRUNCATED. */
+    uint32_t reply_size_max;
     /* This node has executed the request already, but its log entry was lost. With
      * FORWARD_IS_SENT_ONCE, the answer is then HOME_UNKNOWN. */
     bool was_executed;
@@ -80,6 +83,7 @@ struct forward_received {
     uint64_t waited_us;
     /* The last command is the request itself. A transaction has its queued commands and EXEC. */
     uint32_t command_count;
+    uint32_t reply_size_max; /* as in struct forward_request */
     struct report_wishes wishes;
     struct bytes user, address, name;
     struct bytes block_state; /* as in struct forward_request; any bytes */

@@ -23,7 +23,8 @@ struct proxy {
     struct serving_client *served;
     struct exec_origin origin; /* of the running request */
     struct report_writer report;
-    struct buf bytes, args; /* its encoded command, and the arguments in these bytes */
+    struct config_output_limit limit; /* of the reply: the client's limit, or that of a message */
+    struct buf bytes, args;           /* its encoded command, and the arguments in these bytes */
     struct parsed_request parsed;
     struct list results; /* struct gated_result */
     char address[NET_ADDRESS_TEXT_SIZE];
@@ -60,6 +61,12 @@ static size_t unwritten_size(const struct session *session)
     return 0;
 }
 
+static const struct config_output_limit *output_limit(const struct session *session)
+{
+    const struct proxy *proxy = session->owner;
+    return &proxy->limit;
+}
+
 static void format_address(const struct session *session, bool is_own,
                            char text[static NET_ADDRESS_TEXT_SIZE])
 {
@@ -80,6 +87,7 @@ void proxies_init(struct proxies *proxies, struct requests *requests)
                                                          .handle_output = handle_output,
                                                          .handle_block = handle_block,
                                                          .unwritten_size = unwritten_size,
+                                                         .output_limit = output_limit,
                                                          .format_address = format_address,
                                                          .describe = describe};
     proxies->requests = requests;
@@ -288,6 +296,9 @@ static void start_request(struct proxies *proxies, const struct serving_task *ta
         .report = &proxy->report,
     };
     report_writer_reset(&proxy->report, task->request.wishes);
+    uint32_t size_max = task->request.reply_size_max;
+    proxy->limit.hard =
+        size_max > 0 && size_max < FORWARD_MESSAGE_MAX ? size_max : FORWARD_MESSAGE_MAX;
     struct forward_command command;
     if (read_commands(proxy, &task->request, &command)) {
         session_execute(proxy->session, command.argv, command.argc, &proxy->parsed);
@@ -419,6 +430,8 @@ static void end_request(struct session *session, const struct exec_gate *gates, 
         .database = (uint32_t)session->database,
         .is_recorded = session->request->result.is_recorded,
     };
+    if (output_is_truncated(&session->output) && proxy->limit.hard < FORWARD_MESSAGE_MAX)
+        result.report.flags |= REPORT_IS_TRUNCATED;
     uint32_t shard = serving_identity(proxy->served).shard;
     for (int i = 0; i < gate_count; i++) {
         result.shows_other_shards |= gates[i].shard != shard;

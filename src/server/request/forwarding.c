@@ -229,6 +229,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
     struct forward_command *commands = is_transaction ? describe_queue(request, &count) : &only;
     bool only_reads = (request->command->runs & RUN_LOCAL) == 0 &&
                       exec_request_only_reads(session->sessions->exec, request);
+    uint64_t output_max = session_output_limit(session)->hard;
     struct forward_request out = {
         .flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                            (is_transaction ? FORWARD_IS_TRANSACTION : 0) |
@@ -242,6 +243,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
         .database = (uint32_t)session->database,
         .watch = forwarded->watch,
         .may_block = may_block(request->command),
+        .reply_size_max = output_max > UINT32_MAX ? 0 : (uint32_t)output_max,
         .waited_us = session->sessions->now.boot_us - session->arrived_us,
         .user = buf_bytes(&session->login.user->name),
         .block_state = buf_bytes(&request->block_state),
@@ -592,6 +594,8 @@ static void handle_answer(struct session *session, const struct home_answer *ans
         session_note_write(session, answer->shard);
         pipeline_of(session)->order.has_forwarded_write = true;
     }
+    if ((answer->report.flags & REPORT_IS_TRUNCATED) != 0)
+        output_mark_truncated(&session->output);
     if (answer->number == forwarded_of(session)->awaited_number) {
         complete_request(session, answer);
         return;

@@ -8,6 +8,7 @@
 #include "exec/exec.h"
 #include "net/address.h"
 
+struct config_output_limit;
 struct session;
 
 /* What CLIENT LIST and INFO show of a connection. Sizes are in bytes.
@@ -35,6 +36,8 @@ struct front_end_functions {
     void (*handle_block)(struct session *session, const struct exec_gate *gate);
     /* Returns the bytes that have left the output of the session, but are not written yet. */
     size_t (*unwritten_size)(const struct session *session);
+    /* Only with has_remote_clients: returns the limit that the client's node has sent. */
+    const struct config_output_limit *(*output_limit)(const struct session *session);
     /* Moves the buffer with the arguments of the request to *out, which is empty, if the buffer has
      * nothing else. Otherwise returns false. NULL: always false. */
     bool (*take_arguments)(struct session *session, struct buf *out);

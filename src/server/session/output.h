@@ -115,6 +115,12 @@ struct buf *output_begin_raw_reply(struct output *output);
  * true, and the caller must close the client. */
 struct reply output_begin_reply(struct output *output, uint8_t protocol, uint64_t unsent_max);
 
+/* To be called before a reply is appended that another node has truncated at the same limit. */
+static inline void output_mark_truncated(struct output *output)
+{
+    output->bound.is_exceeded = true;
+}
+
 static inline bool output_is_truncated(const struct output *output)
 {
     return output->bound.is_exceeded;

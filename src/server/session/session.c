@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
-#include "forward/message.h"
 
 void front_end_init(struct front_end *front_end, const struct front_end_functions *functions,
                     bool has_remote_clients)
@@ -165,10 +164,8 @@ void session_make_runnable(struct session *session)
 
 const struct config_output_limit *session_output_limit(const struct session *session)
 {
-    /* The home applies the configured limits. A larger reply than this cannot be sent there. */
-    static const struct config_output_limit of_remote_client = {.hard = FORWARD_MESSAGE_MAX};
     if (session->front_end->has_remote_clients)
-        return &of_remote_client;
+        return session->front_end->functions->output_limit(session);
     enum config_client_class class =
         session_is_subscribed(session) ? CONFIG_CLIENT_PUBSUB : CONFIG_CLIENT_NORMAL;
     return &session->sessions->config->client_output_buffer_limit[class];
