@@ -559,6 +559,8 @@ static void complete_request(struct session *session, const struct home_answer *
            forwarded->awaited_number == answer->number);
     forwarded->awaited_number = 0;
     session_end_wait(session);
+    if (forwarded->gather_end == 0)
+        output_delay_pushes(&session->output); /* Messages about the request follow its reply. */
     if (request->queue == NULL)
         results_record_awaited(session, answer);
     if (forwarded->gather_end != 0 && continue_gathering(session, answer))
