@@ -125,6 +125,12 @@ MEMORY_ONLY_RUN := "tests/protocol/differential.py --memory-only --commands 5000
                    $(foreach file,databases dump events expiry functions hash_expiry keys \
                    scripts strings tracking transactions,"tests/protocol/$(file).py --memory-only")
 CLIENTS_RUN  := $(sort $(wildcard tests/clients/*.py))
+# `make test` runs one of SHARES parts of these programs through a follower. The commit decides which.
+FOLLOWER_ALL := $(PROTOCOL_RUN) $(CLIENTS_RUN)
+SHARES       := 6
+SHARE        ?= $(shell echo $$((0x$$(git rev-parse --short HEAD 2>/dev/null || echo 0) % $(SHARES) + 1)))
+via_follower  = $(patsubst %,"% --via-follower",$1)
+FOLLOWER_SHARE = $(shell printf '%s\n' $(FOLLOWER_ALL) | awk 'NR % $(SHARES) + 1 == $(SHARE)')
 # The crash matrix in three parts, because each may take minutes. Only the last one uses no real clock.
 FAULTS_RUN   := $(TRAPS) $(filter-out %/crash_matrix_test %_trace,$(STEPS)) $(sort $(wildcard tests/faults/*.py)) \
                 $(foreach runs,one lives,"$(BUILD)/faults/crash_matrix_test $(runs)")
@@ -137,7 +143,7 @@ FAULTS_BUILT := $(SERVER) $(COUNTING) $(INSPECT) $(TRAPS) $(STEPS) $(TOOLS) $(PR
 
 # --- Targets: one word for each kind of test ---------------------------------------------------
 
-.PHONY: check test tidy unit sim sim-mutants tla protocol clients faults diff soak
+.PHONY: check test tidy unit sim sim-mutants tla protocol clients follower faults diff soak
 
 check: deps-test ## a first verdict in three minutes: style, a short simulation, the quick unit and protocol tests
 	@$(MAKE) -s all $(UNIT) $(BUILD)/sim/sim_node
@@ -147,7 +153,9 @@ check: deps-test ## a first verdict in three minutes: style, a short simulation,
 # The clients of the benchmark are only compiled. The programs in the background use no real clock.
 test: deps-clients ## everything that must hold before a commit; ends with "N passed, N failed"
 	@$(MAKE) -s $(FAULTS_BUILT) $(UNIT) $(FUZZ) $(SIM) $(FORWARD_TRACE) $(BENCH)
+	@echo "Part $(SHARE) of $(SHARES) also runs through a follower; alone: make follower SHARE=$(SHARE)"
 	@$(RUN) $(TIDY_RUN) $(UNIT) $(PROTOCOL_RUN) $(MEMORY_ONLY_RUN) $(CLIENTS_RUN) $(FAULTS_RUN) \
+	    $(call via_follower,$(FOLLOWER_SHARE)) \
 	    --background $(FUZZ) $(SIM_RUN) $(TLA_RUN) $(MATRIX_RUN) $(OR_NAME)
 
 tidy: all ## the house style and the structure, as far as a tool can check them
@@ -174,6 +182,10 @@ clients: deps-clients ## redis-cli, client libraries, job queues and web session
 	@$(MAKE) -s $(SERVER)
 	@$(RUN) $(CLIENTS_RUN) $(OR_NAME)
 
+follower: deps-clients ## all protocol and client tests through a follower of three nodes; SHARE=n: one part
+	@$(MAKE) -s all $(COUNTING)
+	@$(RUN) $(call via_follower,$(if $(filter file,$(origin SHARE)),$(FOLLOWER_ALL),$(FOLLOWER_SHARE))) $(OR_NAME)
+
 faults: $(FAULTS_BUILT) ## kill -9, full disk, damaged files, data beyond memory
 	@$(RUN) $(FAULTS_RUN) --background $(MATRIX_RUN) $(OR_NAME)
 
@@ -191,7 +203,9 @@ diff: $(SERVER) ## COMMANDS=n random commands of each family, and CASES=n with s
 	    tests/protocol/connections_differential.py --cases $(CASES) --protocol $$protocol --seed $$seed || exit 1; \
 	done) $(OR_NAME)
 
-soak: $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM) ## the fault tests at full size, more seeds, a long comparison
+soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, and `make follower`
+	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM)
+	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(OR_NAME)
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) $(MATRIX_RUN) tests/protocol/churn.py \
 	    "tests/protocol/differential.py --commands $(COMMANDS)" \
 	    "tests/protocol/connections_differential.py --cases $(CASES)" \

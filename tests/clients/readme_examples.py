@@ -112,7 +112,7 @@ def nodes_with_host_names_open_their_client_port_when_all_are_running(_):
         assert "localhost" in str(nodes.ask_leader("RAFT", "MEMBERS"))
 
 
-@test
+@test(single_node="The node is a member of a cluster")
 def a_single_node_is_a_member_with_the_address_that_it_announces(_):
     with Server(cluster_secret="secret", cluster_announce_ip="127.0.0.2") as server, \
             server.client() as client:

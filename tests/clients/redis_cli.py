@@ -93,6 +93,7 @@ def scans_find_the_biggest_keys(server, r):
 @test
 def statistics_and_latencies_are_shown_until_they_are_stopped(server, r):
     r("SET", "k", "v")
+    assert b"db0:keys=1," in r("INFO", "keyspace")
     with Terminal(server, "--stat", "-i", "0.05") as terminal:
         keys, clients, blocked = terminal.expect(r"\n(\d+) +\S+M +(\d+) +(\d+) .*\n.*\n").groups()
         same((keys, int(clients) >= 2, blocked), ("1", True, "0"))

@@ -69,6 +69,12 @@ def a_lock_has_one_owner_at_a_time(server, r):
             other.release()
 
 
+def publish_when_subscribed(db, message):
+    wait_for(lambda: (db.pubsub_numsub("news")[0][1], db.pubsub_numpat()) == (1, 1),
+             what="the subscriptions")
+    same(db.publish("news", message), 2)
+
+
 @test
 def a_thread_receives_messages_across_a_restart(server, r):
     received, failures = [], []
@@ -79,10 +85,10 @@ def a_thread_receives_messages_across_a_restart(server, r):
         subscription.psubscribe(**{"n*": received.append})
         thread = subscription.run_in_thread(
             sleep_time=0.1, exception_handler=lambda error, *_: failures.append(error))
-        wait_for(lambda: db.publish("news", "first") == 2, what="the subscriptions")
+        publish_when_subscribed(db, "first")
         wait_for(lambda: len(received) == 2, what="two messages")
         server.restart(hard=True)
-        wait_for(lambda: db.publish("news", "second") == 2, what="repeated subscriptions")
+        publish_when_subscribed(db, "second")
         wait_for(lambda: len(received) == 4, what="messages after the restart")
         same({message["data"] for message in received}, {b"first", b"second"})
         same({type(error) for error in failures}, {redis.ConnectionError})

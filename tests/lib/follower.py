@@ -9,7 +9,7 @@ because the nodes balance their leaderships.
 """
 
 import os
-import shutil
+import re
 import time
 
 from resp import Client, ConnectionClosed, Error
@@ -50,7 +50,7 @@ class Companions:
                 *without_own_resources(self.front.words), *self.words(node), directory=directory,
                 port=self.ports[node][0], counting=self.front.counting, start=False, **directives)
             if self.front.file:
-                self.servers[node].file = shutil.copy(self.front.file, directory)
+                self.servers[node].file = copy_without_own_resources(self.front.file, directory)
             self.servers[node].start(wait=False)
         return self.words(FRONT)
 
@@ -71,16 +71,25 @@ class Companions:
         locked INFO away from the default user, the elected leaders stay."""
         deadline = time.monotonic() + LEADER_SECONDS
         while not isinstance(info := self.call(FRONT, "INFO", "raft"), Error):
-            leaders = leaders_in(info)
+            leaders = field_of_shards(info, "leader")  # 0: none
             wrong = [(shard, leader) for shard, leader in enumerate(leaders)
                      if leader != LEADERS[shard % len(LEADERS)]]
             if leaders and not wrong:
+                self.call(FRONT, "CONFIG", "GET", "shards")  # waits until it knows the users
                 return
             for shard, leader in wrong:
                 if leader:
                     self.call(leader, "RAFT", "TRANSFER", shard, LEADERS[shard % len(LEADERS)])
             assert time.monotonic() < deadline, f"the leaders are {leaders}\n{self.last_words()}"
             time.sleep(0.005)
+
+    def wait_until_applied(self, client):
+        """Returns when node 1, which `client` is connected to, has applied all of shard 0."""
+        goal = field_of_shards(self.call(LEADERS[0], "INFO", "raft"), "last")[0]
+        deadline = time.monotonic() + LEADER_SECONDS
+        while field_of_shards(client("INFO", "raft"), "applied")[0] < goal:
+            assert time.monotonic() < deadline, f"node 1 has not applied index {goal}"
+            time.sleep(0.002)
 
     def call(self, node, *words):
         password = self.front.directives.get("requirepass")
@@ -121,7 +130,12 @@ def without_own_resources(words):
     return kept
 
 
-def leaders_in(info):
-    """The leader of each shard in the text of INFO raft; 0 if there is none."""
-    return [int(line.split(b",leader=")[1].split(b",")[0])
-            for line in info.splitlines() if line.startswith(b"shard") and b",leader=" in line]
+def copy_without_own_resources(path, directory):
+    with open(path) as original, open(os.path.join(directory, "copy.conf"), "w") as copy:
+        copy.writelines(line for line in original if line.split(" ")[0] not in OF_ONE_PROCESS)
+    return copy.name
+
+
+def field_of_shards(info, name):
+    """This number of each shard, from the text of INFO raft."""
+    return list(map(int, re.findall(rf"^shard\d+:.*\b{name}=(\d+)", info.decode(), re.MULTILINE)))

@@ -40,7 +40,7 @@ import traceback
 
 sys.dont_write_bytecode = True  # before the import below, which would write it
 
-from follower import BuildsCluster, Companions  # noqa: E402
+from follower import LEADERS, BuildsCluster, Companions  # noqa: E402
 from resp import Client, ConnectionClosed, Error, Simple, typed  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -110,6 +110,16 @@ class Server:
     def is_redis(self):
         """Anything that is not Quoin."""
         return self.target != "quoin"
+
+    @property
+    def leader(self):
+        """The Server that executes the requests for shard 0, and so expires and evicts its keys."""
+        return self.companions.servers[LEADERS[0]] if self.companions else self
+
+    @property
+    def nodes(self):
+        """This Server, and with --via-follower the other nodes of its cluster."""
+        return [self, *self.companions.servers.values()] if self.companions else [self]
 
     @property
     def data(self):

@@ -120,7 +120,7 @@ def what_waits_is_counted_when_it_is_answered(server, r):
         same((counts(r, "blpop"), "BLPOP q 0" in logged(r)), ((1, 0, 0), True))
         waiting("BLPOP", "q", "0.01")
         same(counts(r, "blpop"), (2, 0, 0))
-        waiting.send("WAIT", 1, 0)
+        waiting.send("WAIT", 3, 0)
         wait_for(lambda: parse_info(r("INFO", "clients"))["blocked_clients"] == "1")
         same(counts(r, "wait"), (0, 0, 0))
     log_slow_ones(r)
@@ -142,6 +142,7 @@ def resetstat_begins_all_statistics_anew(server, r):
     fields = ("expired_keys", "keyspace_hits", "keyspace_misses", "total_error_replies",
               "total_connections_received", "total_net_output_bytes")
     before = parse_info(r("INFO", "stats"))
+    before["expired_keys"] = server.leader.info("stats")["expired_keys"]
     assert min(int(before[field]) for field in fields if "error" not in field) > 0, before
     r("NOSUCH")
     ask(r, "CONFIG RESETSTAT", "OK")
@@ -196,7 +197,7 @@ def info_tells_of_clients_that_wait_and_for_what(server, r):
     same(parse_info(r("INFO", "clients"))["total_blocking_keys"], "0")
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="Each node reports its own work")
 def what_is_freed_in_the_background_is_counted(r):
     def is_done():
         return parse_info(r("INFO", "memory"))["lazyfree_pending_objects"] == "0"
@@ -207,7 +208,7 @@ def what_is_freed_in_the_background_is_counted(r):
     same(parse_info(r("INFO", "memory"))["lazyfreed_objects"], "3")
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="Each node reports its own work")
 def the_time_that_keys_have_left_is_estimated(r):
     asks(r, ("SET a 1 PX 100000", "OK"), ("SET b 1 PX 50000", "OK"), ("SET c 1", "OK"))
     average = int(re.search(rb"avg_ttl=(\d+)", r("INFO", "keyspace")).group(1))
@@ -224,7 +225,7 @@ def the_average_of_the_longest_times_to_live_does_not_overflow(_):
 
 
 @test
-def sockets_and_the_loop_are_counted(r):
+def sockets_and_the_loop_are_counted(server, r):
     ask(r, "CONFIG RESETSTAT", "OK")
     for _ in range(10):
         r("PING")
@@ -232,6 +233,7 @@ def sockets_and_the_loop_are_counted(r):
     found = {name: value for name, value in parse_info(r("INFO", "stats")).items()}
     assert 11 <= int(found["total_reads_processed"]) <= 13, found
     assert 11 <= int(found["total_writes_processed"]) <= 13, found
+    found = server.leader.info("stats")
     assert 20000 <= int(found["eventloop_duration_cmd_sum"]) <= int(found["eventloop_duration_sum"])
 
 

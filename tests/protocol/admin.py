@@ -270,7 +270,7 @@ def answers(port, host="127.0.0.1"):
         return False
 
 
-@test
+@test(single_node="The node is a member of a cluster")
 def port_and_bind_change_while_it_runs(_):
     with Server() as server, server.client() as old, socket.socket() as taken:
         first, second = server.port, free_port()
@@ -452,7 +452,7 @@ def slowlog_keeps_slow_commands(r):
         r("CONFIG", "SET", "slowlog-log-slower-than", "10000", "slowlog-max-len", "128")
 
 
-@test
+@test(single_node="The node is a member of a cluster")
 def role_answers_for_a_server_alone(r):
     role = r("ROLE")
     same((role[0], role[2]), (b"master", []))

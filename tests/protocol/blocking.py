@@ -146,7 +146,7 @@ def who_reads_for_a_group_hears_that_it_is_gone(server, r):
         r("FLUSHALL")
 
 
-@test
+@test(single_node="Commands for the connection in a transaction")
 def an_ended_wait_takes_nothing_that_came_later(server, r):
     client, = park(server, r, "BLPOP k 0")
     number = dict(word.split("=", 1) for word in next(

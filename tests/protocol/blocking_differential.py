@@ -198,8 +198,9 @@ class Stage:
         return self.clients[who].read(), self.released()
 
     def blocked(self):
-        """Who waits, once the shard has answered what came before."""
-        _, listed = self.control.pipeline(("EXISTS", "a"), ("CLIENT", "LIST"))
+        """Who waits, once the shard has answered what came before. The reply to DBSIZE waits for
+        all earlier writes."""
+        _, listed = self.control.pipeline(("DBSIZE",), ("CLIENT", "LIST"))
         flags = {}
         for line in listed.decode().splitlines():
             fields = dict(word.split("=", 1) for word in line.split(" "))

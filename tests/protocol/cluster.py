@@ -27,7 +27,7 @@ def cluster_lines(client):
 
 # --- Without the cluster protocol ---
 
-@test(only="quoin")
+@test(only="quoin", single_node="The node is a member of a cluster")
 def a_plain_server_refuses_cluster_but_answers_raft(r):
     asks(r, ("CLUSTER SLOTS", DISABLED), ("CLUSTER HELP", DISABLED), ("CLUSTER INFO", DISABLED),
          ("CLUSTER COUNTKEYSINSLOT 1", DISABLED), ("READONLY", DISABLED), ("READWRITE", DISABLED),
@@ -40,7 +40,7 @@ def a_plain_server_refuses_cluster_but_answers_raft(r):
         E("ERR this node has no cluster-secret, so no other node can connect"))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The node is a member of a cluster")
 def raft_refuses_what_makes_no_sense(r):
     asks(r,
          ("RAFT ADD 0 a:1", E("ERR node must be a number from 1 to 2147483647")),
@@ -67,7 +67,8 @@ def raft_refuses_what_makes_no_sense(r):
 
 @test(only="quoin")
 def raft_snapshot_moves_the_mark_to_what_was_applied(_):
-    with Server(flush_bytes="1gb", flush_age_ms=3600000) as server, server.client() as client:
+    with Server(flush_bytes="1gb", flush_age_ms=3600000, log_tail=0) as server, \
+            server.client() as client:
         for i in range(100):
             ask(client, f"SET k{i} v", "OK")
         before = shard_line(server.info("raft"))
@@ -341,8 +342,9 @@ def a_follower_refuses_changes_inside_a_transaction(_):
 @test(only="quoin")
 def the_last_of_the_shared_nodes_is_stopped(_):
     global NODES
+    running = nodes()
     try:
-        nodes().stop()
+        running.stop()
     finally:
         NODES.delete()
         NODES = None

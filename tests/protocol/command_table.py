@@ -198,12 +198,13 @@ def requests(client):
                     yield full_name, form
 
 
-def check_places(client, what):
-    """Each key that is somewhere is found where its slot belongs."""
+def check_places_and_delete(client, what):
+    """Each key that is somewhere is found where its slot belongs. FLUSHALL would be slower, because
+    it writes to every shard."""
     names = client("KEYS", "*")
     same((what, client("DBSIZE")), (what, len(names)))
     for name in names:
-        same((what, name, client("EXISTS", name)), (what, name, 1))
+        same((what, name, client("EXISTS", name), client("DEL", name)), (what, name, 1, 1))
 
 
 @test(only="quoin")
@@ -213,11 +214,9 @@ def keys_of_several_shards_are_refused_by_every_command(_):
     refused = set()
     with Server(shards=64, appendfsync="no") as server, server.client(protocol=3) as client:
         for name, form in requests(client):
-            ask(client, "FLUSHALL", "OK")
             good = client(*request(name, form, together)[0])
             assert not (isinstance(good, Error) and good.startswith(b"CROSSSLOT")), (name, form)
-            check_places(client, (name, form))
-            ask(client, "FLUSHALL", "OK")
+            check_places_and_delete(client, (name, form))
             bad = client(*request(name, form, apart)[0])
             assert isinstance(bad, Error), (name, form, bad)
             if not isinstance(good, Error) or re.match(rb"(?!ERR)|ERR no such key", good):
@@ -243,7 +242,7 @@ def a_key_behind_an_option_is_found_wherever_it_stands(_):
              ("XADD {a}s 1-1 f v", b"1-1"), ("XGROUP CREATE {a}s streams 0", "OK"),
              ("XREADGROUP COUNT 1 GROUP streams c STREAMS {a}s >",
               [[b"{a}s", [[b"1-1", [b"f", b"v"]]]]]))
-        check_places(client, "all")
+        check_places_and_delete(client, "all")
 
 
 @test

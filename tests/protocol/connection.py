@@ -318,11 +318,19 @@ def a_connection_that_does_not_touch_leaves_keys_as_old_as_they_are(server, r):
          ("MULTI", "OK"), ("GET multi", "QUEUED"), ("EXEC", [b"v"]),
          (("EVAL", "return redis.call('GET', KEYS[1])", "1", "script"), b"v"))
     same([is_old(key) for key in keys], [True] * 6 + [False, True])
-    asks(r, ("CLIENT NO-TOUCH OFF", "OK"), ("MULTI", "OK"), ("CLIENT NO-TOUCH ON", "QUEUED"),
-         ("GET later", "QUEUED"), ("CLIENT NO-TOUCH OFF", "QUEUED"), ("EXEC", ["OK", b"v", "OK"]))
-    assert is_old("later")
-    ask(r, "GET later", b"v")
+    asks(r, ("CLIENT NO-TOUCH OFF", "OK"), ("GET later", b"v"))
     assert not is_old("later")
+
+
+@test(single_node="Commands for the connection in a transaction")
+def no_touch_applies_to_the_later_commands_of_its_transaction(r):
+    ask(r, "SET text v", "OK")
+    asks(r, (("RESTORE", "k", 0, r("DUMP", "text"), "IDLETIME", 1000), "OK"), ("MULTI", "OK"),
+         ("CLIENT NO-TOUCH ON", "QUEUED"), ("GET k", "QUEUED"), ("CLIENT NO-TOUCH OFF", "QUEUED"),
+         ("EXEC", ["OK", b"v", "OK"]))
+    assert r("OBJECT", "IDLETIME", "k") >= 1000
+    ask(r, "GET k", b"v")
+    assert r("OBJECT", "IDLETIME", "k") < 1000
 
 
 def field(client, section, name):
@@ -332,15 +340,20 @@ def field(client, section, name):
 @test
 def while_writes_are_paused_the_data_stands_still(server, r):
     reads = "#!lua flags=no-writes\nreturn redis.call('EXISTS', KEYS[1])"
-    asks(r, ("SET kept 1", "OK"), ("SET brief 1 PX 50", "OK"), ("CONFIG RESETSTAT", "OK"),
-         ("CLIENT PAUSE 60000 WRITE", "OK"))
+
+    def expired():
+        return int(server.leader.info("stats")["expired_keys"])
+
+    before = expired()
+    same(r.pipeline(("SET", "kept", 1), ("SET", "brief", 1, "PX", 300),
+                    ("CLIENT", "PAUSE", 60000, "WRITE")), [b"OK"] * 3)
     wait_for(lambda: r("PTTL", "brief") == -2)
     time.sleep(0.25)  # active expiry would have come twice
     asks(r, ("DBSIZE", 2), ("GET brief", None), ("EXISTS brief kept", 1), ("KEYS *", [b"kept"]),
          (("EVAL", reads, "1", "brief"), 0),
          (("EVALSHA", r("SCRIPT", "LOAD", reads), "1", "kept"), 1),
          ("MULTI", "OK"), (("EVAL", reads, "1", "kept"), "QUEUED"), ("EXEC", [1]))
-    same((field(r, "stats", "expired_keys"), field(r, "clients", "blocked_clients")), ("0", "0"))
+    same((expired(), field(r, "clients", "blocked_clients")), (before, "0"))
     with server.client() as writer, server.client() as script:
         writer.send("SET", "k", "v")
         script.send("EVAL", "return 1", 0)
@@ -350,7 +363,7 @@ def while_writes_are_paused_the_data_stands_still(server, r):
              ["eval", "set"])
         asks(r, ("DBSIZE", 2), ("CLIENT UNPAUSE", "OK"))
         same((writer.read(), script.read()), (b"OK", 1))
-    wait_for(lambda: field(r, "stats", "expired_keys") == "1")
+    wait_for(lambda: expired() == before + 1)
     same((r("DBSIZE"), field(r, "clients", "blocked_clients")), (2, "0"))
 
 

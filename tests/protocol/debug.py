@@ -77,7 +77,7 @@ def populate_creates_strings(r):
          ("DEBUG POPULATE x", E("ERR value is out of range, must be positive")))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="DEBUG")
 def populate_fills_several_shards(_):
     with Server(shards=4, entry_max="1mb") as server, server.client() as r:
         asks(r, ("DEBUG POPULATE 1 k 2000000", E("ERR the change does not fit…")),
@@ -124,9 +124,9 @@ def a_large_populate_does_not_block_the_loop(server, r):
 @test(only="quoin")
 def long_work_decides_which_commands_move_to_a_helper_thread(_):
     def moves(r):
-        before = parse_info(r("INFO", "stats"))["suspended_runs"]
+        before = server.leader.info("stats")["suspended_runs"]
         same(len(r("SMEMBERS", "set")), 50)
-        return parse_info(r("INFO", "stats"))["suspended_runs"] != before
+        return server.leader.info("stats")["suspended_runs"] != before
 
     with Server() as server, server.client() as r:
         r("SADD", "set", *range(50))
@@ -202,7 +202,7 @@ def error_and_log_use_the_text_of_the_client(server, r):
     asks(r, (("DEBUG", "ERROR", "MYCODE my text"), E("MYCODE my text")),
          (("DEBUG", "ERROR", "a\nb"), E("a b")), (("DEBUG", "ERROR", ""), E("")),
          ("DEBUG LOG a-line", "OK"))
-    assert "DEBUG LOG: a-line" in server.log()
+    assert "DEBUG LOG: a-line" in server.leader.log()
 
 
 @test(only="quoin")
@@ -214,7 +214,7 @@ def what_quoin_cannot_do_is_an_error(r):
                                    f"'{name}'. Try DEBUG HELP."))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="DEBUG")
 def a_crash_loses_nothing(_):
     with Server() as server:
         with server.client() as r:

@@ -29,7 +29,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import families  # noqa: E402
 from families import _valkey  # noqa: E402
-from quoin import IS_OLD_REFERENCE, OPTIONS_REST, REFERENCE, Server, shorten  # noqa: E402
+from quoin import IS_OLD_REFERENCE, OPTIONS, OPTIONS_REST, REFERENCE, Server, shorten  # noqa: E402
 from resp import ConnectionClosed, Error, encode, to_bytes, typed  # noqa: E402
 
 CASE_COMMANDS = 400
@@ -352,6 +352,8 @@ def alike(words, left, right):
         return (left < 0) == (right < 0) and abs(left - right) <= CLOCK_SLACK[name]
     if name == "debug":
         return True  # what counts is that everything is there afterwards
+    if name == "wait" and OPTIONS.via_follower and left == 0:
+        return right in (0, 1, 2)  # the other nodes are replicas
     if name in ("client", "info") and both_describe(words, left, right):
         return True
     if name == "keys":

@@ -38,7 +38,7 @@ def each_policy_keeps_the_data_at_the_limit(_):
             same(fill(r, 8000, "k", "EX", "1000"), 0)
             keys = r("DBSIZE")
             assert 2000 < keys < 5500, (policy, keys)
-            assert figure(server, "evicted_keys") >= 8000 - keys
+            assert figure(server.leader, "evicted_keys") >= 8000 - keys
             same(server.info("memory")["maxmemory_policy"], policy)
 
 
@@ -63,12 +63,12 @@ def the_size_is_right_after_keys_were_evicted_that_had_left_memory(_):
             for begin in range(0, 12000, 100):
                 r.pipeline(*[one for number in range(begin, begin + 100)
                              for one in mixed_values(f"{prefix}{number}", number)])
-            assert figure(server, "evicted_keys") > 2000
-            assert 4 << 20 < figure(server, "data_size") <= 6 << 20
+            assert figure(server.leader, "evicted_keys") > 2000
+            assert 4 << 20 < figure(server.leader, "data_size") <= 6 << 20
             same(r("CONFIG", "SET", "maxmemory-policy", "noeviction"), b"OK")
             for begin in range(0, 12000, 1000):
                 r("DEL", *[f"{prefix}{number}" for number in range(begin, begin + 1000)])
-            same((figure(server, "data_size"), r("DBSIZE")), (0, 0))
+            same((figure(server.leader, "data_size"), r("DBSIZE")), (0, 0))
 
 
 @contextlib.contextmanager
@@ -102,13 +102,17 @@ def commands_that_need_memory_are_refused(r):
     ask(r, "SET x y", "OK")
 
 
-@test
-def a_transaction_gets_the_error_as_well(server, r):
+@test(single_node="Only the leader refuses")
+def a_write_is_refused_when_it_is_queued(r):
     discarded = E("EXECABORT Transaction discarded because of previous errors.")
     with full(r):
         asks(r, ("MULTI", "OK"), ("SET x y", OOM), ("EXEC", discarded),
              ("MULTI", "OK"), ("GET k", "QUEUED"), ("EXEC", [b"v"]))
-    asks(r, ("DEL list", 1), ("MULTI", "OK"), ("SET x y", "QUEUED"), ("GET k", "QUEUED"))
+
+
+@test
+def a_transaction_gets_the_error_as_well(server, r):
+    asks(r, ("MULTI", "OK"), ("SET x y", "QUEUED"), ("GET k", "QUEUED"))
     with server.client() as other, full(other):
         ask(r, "EXEC", E("EXECABORT Transaction discarded because of: " + OOM))
     ask(r, "EXISTS x", 0)

@@ -101,12 +101,12 @@ def an_expired_key_is_in_no_listing(r):
 
 
 @test
-def keys_die_by_themselves(r):
+def keys_die_by_themselves(server, r):
     r.pipeline(*[("SET", f"k{i}", "v", "PX", 20 + i % 50) for i in range(2000)])
     ask(r, "SET stays v", "OK")
     wait_for(lambda: r("DBSIZE") == 1, 10, "the death of 2000 keys")
     ask(r, "GET stays", b"v")
-    assert int(parse_info(r("INFO", "stats"))["expired_keys"]) >= 2000
+    assert int(server.leader.info("stats")["expired_keys"]) >= 2000
 
 
 @test

@@ -174,7 +174,7 @@ def in_a_cluster_no_cluster_is_refused(_):
                  (refused, refused) if is_cluster == "yes" else (1, 1))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="Each node reports its own work")
 def a_running_function_can_be_seen_replaced_and_killed(r, s):
     same(r("FUNCTION", "LOAD", library("loop", function("loop", "while true do end"))), b"loop")
     s.send("FCALL", "loop", 1, "k", "arg")

@@ -91,7 +91,7 @@ def commandlog_has_large_requests_and_replies(r):
         r("CONFIG", "SET", names[0], 1048576, names[1], 1048576)
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="Each node reports its own work")
 def latency_shows_waits_for_values_on_disk(_):
     with Server(latency_monitor_threshold=1) as server:
         with server.client() as client:

@@ -66,12 +66,13 @@ def a_pipeline_of_a_million_commands_is_answered_in_order(server, r):
     count = 1000000
     before = server.rss_bytes()
     most = 0
-    data = b"".join(encode("SET", f"k{i % 100}", i) if i % 2 else encode("ECHO", i)
+    echo_every = 2000 if server.companions else 2  # at a follower, it waits for the writes before
+    data = b"".join(encode("SET", f"k{i % 100}", i) if i % echo_every else encode("ECHO", i)
                     for i in range(count))
     sender = send_in_background(r, data)
     for i in range(count):
         reply = r.read()
-        if reply != (b"OK" if i % 2 else b"%d" % i):
+        if reply != (b"OK" if i % echo_every else b"%d" % i):
             raise AssertionError(f"reply {i} is {reply!r}")
         if i % 50000 == 0:
             most = max(most, server.rss_bytes() - before)

@@ -24,7 +24,7 @@ def scan(client, command, *options):
             return keys
 
 
-@test
+@test(single_node="The memory-only mode")
 def a_restart_begins_empty_and_nothing_is_on_disk(_):
     with Server(memory_only="yes") as server:
         with server.client() as client:
@@ -44,7 +44,7 @@ def a_restart_begins_empty_and_nothing_is_on_disk(_):
             same(client("ACL", "USERS"), [b"default"])
 
 
-@test
+@test(single_node="The memory-only mode")
 def info_and_config_tell_that_writes_are_not_durable(_):
     with Server(memory_only="yes") as server, server.client() as client:
         info = server.info("persistence")
@@ -54,7 +54,7 @@ def info_and_config_tell_that_writes_are_not_durable(_):
                                        "appendonly is disabled."))
 
 
-@test
+@test(single_node="The memory-only mode")
 def the_log_may_be_longer_than_its_segments(_):
     """The log drops its bytes, but still begins new segments."""
     with Server(memory_only="yes", wal_segment_size="1mb") as server, server.client() as client:
@@ -73,7 +73,7 @@ def start_error(**directives):
         return failure.output
 
 
-@test
+@test(single_node="The memory-only mode")
 def a_member_of_a_cluster_and_a_directory_with_data_are_refused(_):
     assert "remove the directive cluster-secret or memory-only" in start_error(cluster_secret="x")
     assert "remove the directive cluster or memory-only" in \
@@ -88,7 +88,7 @@ def a_member_of_a_cluster_and_a_directory_with_data_are_refused(_):
             assert "has data of a server without this directive" in failure.output
 
 
-@test
+@test(single_node="The memory-only mode")
 def an_iteration_returns_every_key_once_while_the_database_grows(_):
     with Server(memory_only="yes", shards=3) as server, server.client() as client:
         fill(client, 3000)
@@ -106,7 +106,7 @@ def an_iteration_returns_every_key_once_while_the_database_grows(_):
         assert client("RANDOMKEY").split(b":")[0] in (b"key", b"more")
 
 
-@test
+@test(single_node="The memory-only mode")
 def the_keys_of_a_slot_are_found(_):
     with Server(memory_only="yes", shards=2, cluster_enabled="yes") as server, \
             server.client() as client:
@@ -122,7 +122,7 @@ def the_keys_of_a_slot_are_found(_):
         same(len(scan(client, "CLUSTERSCAN")), 2100)
 
 
-@test
+@test(single_node="The memory-only mode")
 def expired_keys_and_fields_are_deleted_without_a_read(_):
     with Server(memory_only="yes") as server, server.client() as client:
         fill(client, 20000)

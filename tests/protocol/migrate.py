@@ -326,7 +326,7 @@ def a_client_that_leaves_does_not_stop_it(_):
         wait_for(lambda: other("EXISTS", "k") == 0, 10, "the end of the key")
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="A node that stops")
 def a_stop_does_not_wait_for_a_target(_):
     with Server() as server, Target(hang) as target, server.client() as client:
         ask(client, "SET k v", "OK")

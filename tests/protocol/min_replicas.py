@@ -26,7 +26,7 @@ def check_only_writes_are_refused(client):
     asks(client, ("PUBLISH c m", 0), ("ACL SETUSER anna", "OK"), ("GET k", b"old"))
 
 
-@test
+@test(single_node="The node is a member of a cluster")
 def a_single_node_has_no_replicas(_):
     with Server(shards=2) as server, server.client() as r, server.client() as s:
         assert "min_slaves_good_slaves" not in server.info("replication")

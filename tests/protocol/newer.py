@@ -691,11 +691,13 @@ def polygons_of_every_size_miss_no_member(r):
 
 @test
 def info_counts_expired_fields(r, server):
-    asks(r, ("CONFIG RESETSTAT", "OK"), ("HSET h a 1 b 2 c 3", 3),
-         ("HPEXPIRE h 1 FIELDS 2 a b", [1, 1]))
-    wait_for(lambda: server.info("stats")["expired_subkeys"] == "2")
-    asks(r, ("HLEN h", 1), ("CONFIG RESETSTAT", "OK"))
-    same(server.info("stats")["expired_subkeys"], "0")
+    with server.leader.client() as admin:
+        ask(admin, "CONFIG RESETSTAT", "OK")
+        asks(r, ("HSET h a 1 b 2 c 3", 3), ("HPEXPIRE h 1 FIELDS 2 a b", [1, 1]))
+        wait_for(lambda: server.leader.info("stats")["expired_subkeys"] == "2")
+        ask(r, "HLEN h", 1)
+        ask(admin, "CONFIG RESETSTAT", "OK")
+    same(server.leader.info("stats")["expired_subkeys"], "0")
 
 
 main()

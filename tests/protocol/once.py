@@ -249,10 +249,19 @@ def fill(client, count, *options):
 
 @test(only="quoin")
 def no_policy_evicts_a_token(_):
+    check_that_no_policy_evicts_a_token({"maxdata": "2mb"}, {})
+
+
+@test(only="quoin", single_node="The memory-only mode")
+def no_policy_evicts_a_token_in_the_memory_only_mode(_):
+    check_that_no_policy_evicts_a_token({"memory_only": "yes"})
+
+
+def check_that_no_policy_evicts_a_token(*all_limits):
     policies = [f"{keys}-{order}" for keys in ("volatile", "allkeys")
                 for order in ("lru", "lfu", "random")] + ["volatile-ttl", "allkeys-lhd"]
     first = [("ONCE", f"t{i}", "INCR", "n") for i in range(200)]
-    for limits in ({"maxdata": "2mb"}, {}, {"memory_only": "yes"}):
+    for limits in all_limits:
         with Server(maxmemory="1mb", appendfsync="no", notify_keyspace_events="Ee",
                     **limits) as server, server.client() as client, server.client() as listener:
             listener("SUBSCRIBE", "__keyevent@0__:evicted")
@@ -262,7 +271,7 @@ def no_policy_evicts_a_token(_):
                 fill(client, 800, "EX", 9999)
                 same((limits, policy, client.pipeline(*first), client("EXISTS", "n")),
                      (limits, policy, list(range(1, 201)), 0))
-            evicted = int(server.info("stats")["evicted_keys"])
+            evicted = int(server.leader.info("stats")["evicted_keys"])
             assert evicted > 0
             assert all(listener.read()[2].startswith(b"key") for _ in range(evicted))
 
@@ -285,7 +294,7 @@ def stored_replies_do_not_take_the_room_of_keys(_):
             same(server.info("stats")["evicted_keys"], "0")
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The memory-only mode")
 def without_a_disk_tokens_get_a_quarter_of_maxmemory(_):
     large = b"x" * 50000
     with Server(maxmemory="2mb", maxmemory_policy="allkeys-lru", memory_only="yes") as server, \
@@ -304,7 +313,9 @@ def a_repeat_gets_its_reply_while_writes_are_refused(_):
     for directive, value, error in (("maxdata", 1, "OOM…"), ("disk-reserve", 1 << 60, "MISCONF…")):
         with Server() as server, server.client() as client:
             ask(client, "ONCE t INCR n", 1)
-            ask(client, f"CONFIG SET {directive} {value}", "OK")
+            for node in server.nodes:
+                with node.client() as admin:
+                    ask(admin, f"CONFIG SET {directive} {value}", "OK")
             wait_for(lambda: isinstance(client("SET", "a", 1), Error), what="refused writes")
             asks(client, ("ONCE t INCR n", 1), ("ONCE new INCR n", E(error)), ("GET n", b"1"))
 

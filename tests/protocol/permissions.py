@@ -47,8 +47,10 @@ def block(leader, client, request):
     wait_for(lambda: blocked_count(leader) > before, what=f"{request} to wait")
 
 
-def blocked_count(leader):
-    return int(parse_info(leader("INFO", "clients"))["blocked_requests"])
+def blocked_count(node):
+    """A follower counts its client as blocked when the leader has reported this."""
+    info = parse_info(node("INFO", "clients"))
+    return max(int(info["blocked_requests"]), int(info["blocked_clients"]))
 
 
 def expect_end(client):
@@ -211,7 +213,7 @@ def exec_checks_its_commands_again(r, server):
     assert [b"multi", b"client|id"] in [entry[5:8:2] for entry in r("ACL", "LOG")]
 
 
-@test
+@test(single_node="Commands for the connection in a transaction")
 def commands_behind_auth_in_a_transaction_need_the_permissions_of_the_new_user(r, s):
     set_user(r, "anna", "reset", "on", ">pw", "+get", "~*")
     queue(s, "SET a 1", "AUTH anna pw", "SET a 2", "GET a")

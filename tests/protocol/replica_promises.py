@@ -174,8 +174,9 @@ def a_connection_reads_its_own_writes_while_its_node_gains_and_loses_the_lead(_)
 
 @test(only="quoin")
 def the_nodes_are_stopped(_):
+    running = nodes()
     try:
-        nodes().stop()
+        running.stop()
     finally:
         NODES.delete()
 

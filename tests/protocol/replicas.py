@@ -294,8 +294,9 @@ def a_follower_without_a_leader_answers_no_reads_after_a_while(_):
 
 @test(only="quoin")
 def the_nodes_are_stopped(_):
+    running = nodes()
     try:
-        nodes().stop()
+        running.stop()
     finally:
         NODES.delete()
 

@@ -114,6 +114,8 @@ def replies_about_the_server_have_the_kinds_of_the_reference(server):
     with Server(target=REFERENCE) as reference:
         for protocol in (2, 3):
             found, expected = kinds(server, protocol), kinds(reference, protocol)
+            if server.companions:
+                del found["ROLE"]  # lists the other nodes
             for request in found:
                 same((protocol, request, found[request]), (protocol, request, expected[request]))
 

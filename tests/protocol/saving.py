@@ -75,7 +75,7 @@ def a_client_that_leaves_during_save_harms_nobody(server, r):
     asks(r, ("SAVE", "OK"), ("GET a", b"1"))
 
 
-@test
+@test(single_node="Each node reports its own work")
 def memory_stats_adds_up(r):
     r.pipeline(*[("SET", f"k{i}", "x" * 100) for i in range(1000)])
     found = dict(zip(*[iter(r("MEMORY", "STATS"))] * 2))
@@ -97,7 +97,7 @@ def memory_reports_and_purges(r3):
     assert b"PURGE" in r3("MEMORY", "HELP")
 
 
-@test
+@test(single_node="The node is a member of a cluster")
 def a_master_alone_stays_a_master(r):
     asks(r, ("REPLICAOF NO ONE", "OK"), ("SLAVEOF no one", "OK"),
          ("FAILOVER", E("ERR FAILOVER requires connected replicas.")),

@@ -77,7 +77,7 @@ def a_transaction_with_a_killed_script_is_discarded(r, s):
     asks(r, ("KEYS *", [b"here"]), ("SELECT 1", "OK"), ("DBSIZE", 0))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="Several leaders")
 def a_transaction_that_reads_all_shards_gets_busy_from_a_script_of_another_shard(_):
     with Server(shards=2, busy_reply_threshold=20) as server, server.client() as r, \
             server.client() as s:
@@ -88,7 +88,7 @@ def a_transaction_that_reads_all_shards_gets_busy_from_a_script_of_another_shard
         was_killed(s)
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="Only the leader refuses")
 def while_a_script_blocks_the_only_shard_most_commands_get_busy(server, r, s):
     with server.client() as queued:
         asks(queued, ("MULTI", "OK"), ("PING", "QUEUED"))
@@ -149,7 +149,7 @@ def the_zeros_that_a_script_adds_to_strings_have_a_limit(r):
     ask(r, ["EVAL", loop % "'setbit', 'k', 8e5, 1", 0, 10000], None)
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The memory-only mode")
 def the_memory_only_mode_undoes_nothing(_):
     with Server(memory_only="yes", shards=16, busy_reply_threshold=20) as server, \
             server.client() as r, server.client() as s:

@@ -442,7 +442,8 @@ def an_endless_script_is_reported_and_killed(_):
         waiting.send("GET", "a")
         same(waiting.read(), BUSY.encode())
         ask(other, ["SET", "a", 1], BUSY)
-        ask(other, "PING", BUSY)
+        with server.leader.client() as at_leader:
+            ask(at_leader, "PING", BUSY)
         ask(other, "SCRIPT KILL", "OK")
         assert b"Script killed by user with SCRIPT KILL" in r.read()
         asks(other, ("GET a", None), ("SET a 1", "OK"))

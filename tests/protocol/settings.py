@@ -263,7 +263,7 @@ def a_restarted_node_pauses_writes_and_can_end_a_pause_of_all(_):
                 same((writer.read(), waiting.read()), (b"OK", b"PONG"))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The node is a member of a cluster")
 def a_restart_ends_the_pause_of_a_single_node(_):
     with Server() as server:
         with server.client() as client:

@@ -301,7 +301,7 @@ def redis_cli_connects(server):
         same((program, done.stdout, done.stderr), (program, b"PONG\n", b""))
 
 
-@test
+@test(single_node="The node is a member of a cluster")
 def ports_are_opened_and_closed_at_runtime(_):
     port, tls_port = free_ports(2)
     with Server(port=port) as server, server.client() as plain:
@@ -332,7 +332,7 @@ def ports_are_opened_and_closed_at_runtime(_):
         assert is_refused(server)
 
 
-@test
+@test(single_node="The node is a member of a cluster")
 def a_failed_change_of_the_ports_keeps_the_old_ones(_):
     FILES.make("lost")
     values = directives(tls_cert_file=FILES["lost.crt"], tls_key_file=FILES["lost.key"])

@@ -16,11 +16,15 @@ NEGATIVE = E("ERR timeout is negative")
 HOUR = 3600 * 1000
 
 
+def replicas_of(server):
+    return 2 if server.companions else 0
+
+
 def syncs(client):
     return int(parse_info(client("INFO", "persistence"))["wal_syncs"])
 
 
-@test
+@test(single_node="The node is a member of a cluster")
 def wait_counts_nobody_for_a_server_alone(r):
     asks(r, ("SET k v", "OK"), ("WAIT 0 100", 0), ("WAIT -1 0", 0), ("WAIT 0 0", 0))
     begin = time.monotonic()
@@ -46,13 +50,13 @@ def waitaof_refuses_bad_arguments(r):
          ("WAITAOF 0 0", E("ERR wrong number of arguments for 'waitaof' command")))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The node is a member of a cluster")
 def an_acknowledged_write_is_on_the_disk_already_with_appendfsync_always(_):
     with Server(appendfsync="always") as server, server.client() as client:
         asks(client, ("SET k v", "OK"), ("WAITAOF 0 0 0", [1, 0]), ("WAITAOF 1 0 0", [1, 0]))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The node is a member of a cluster")
 def waitaof_syncs_what_appendfsync_does_not(_):
     with Server(appendfsync="no") as server, server.client() as client:
         ask(client, "WAITAOF 1 0 5000", [1, 0])
@@ -64,7 +68,7 @@ def waitaof_syncs_what_appendfsync_does_not(_):
             ask(client, "WAITAOF 0 0 0", [1, 0])
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The node is a member of a cluster")
 def waitaof_covers_what_stands_before_it_in_the_pipeline(_):
     for count in (1, 4):
         with Server(appendfsync="no", shards=count) as server, server.client() as client:
@@ -81,15 +85,15 @@ def waitaof_covers_what_stands_before_it_in_the_pipeline(_):
 
 
 @test(only="quoin")
-def waitaof_gives_up_in_time(r):
+def waitaof_gives_up_in_time(server, r):
     begin = time.monotonic()
     ask(r, "SET k v", "OK")
-    ask(r, "WAITAOF 1 1 200", [1, 0])
+    ask(r, "WAITAOF 1 3 200", [1, replicas_of(server)])
     assert 0.15 < time.monotonic() - begin < 5
-    asks(r, ("WAIT 3 1", 0), ("PING", "PONG"))
+    asks(r, ("WAIT 3 1", replicas_of(server)), ("PING", "PONG"))
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The node is a member of a cluster")
 def inside_a_transaction_nothing_waits_and_nothing_of_it_is_held(_):
     with Server(appendfsync="no") as server, server.client() as client:
         ask(client, "WAITAOF 1 0 0", [1, 0])
@@ -101,10 +105,10 @@ def inside_a_transaction_nothing_waits_and_nothing_of_it_is_held(_):
 @test
 def who_waits_counts_as_blocked_and_can_be_unblocked(server):
     with server.client() as waits, server.client() as other:
-        for words, reply in ((("TIMEOUT",), 0), ((), 0),
+        for words, reply in ((("TIMEOUT",), replicas_of(server)), ((), replicas_of(server)),
                              (("ERROR",), b"UNBLOCKED client unblocked via CLIENT UNBLOCK")):
             number = waits("CLIENT", "ID")
-            waits.send("WAIT", 1, HOUR)
+            waits.send("WAIT", 3, HOUR)
             wait_for(lambda: parse_info(other("INFO", "clients"))["blocked_clients"] == "1", 5,
                      "a blocked client")
             assert not waits.has_input()
@@ -118,7 +122,7 @@ def who_waits_counts_as_blocked_and_can_be_unblocked(server):
 def a_client_that_leaves_while_it_waits_is_forgotten(server):
     with server.client() as other:
         waits = server.client()
-        waits.send("WAIT", 1, HOUR)
+        waits.send("WAIT", 3, HOUR)
         wait_for(lambda: parse_info(other("INFO", "clients"))["blocked_clients"] == "1", 5,
                  "a blocked client")
         waits.close()

@@ -13,7 +13,7 @@ def entries(tree):
     text = tree.read(GUIDE)
     start = text.index(SECTION)
     end = (text + "\n## ").index("\n## ", start)
-    return {match.group(1).replace("`", "").rstrip(":."): text.count("\n", 0, match.start()) + 1
+    return {match.group(1).replace("`", "").rstrip(":.,"): text.count("\n", 0, match.start()) + 1
             for match in ENTRY.finditer(text, start, end)}
 
 

@@ -40,7 +40,7 @@ def some(names, count=6):
 # --- Who uses whom --------------------------------------------------------------------------------
 
 def read_layers(tree):
-    """folder -> the folders and interface headers that it may use; and complaints about the file itself."""
+    """folder -> the folders and headers that it may use; and complaints about the file itself."""
     allowed, complaints = {}, []
     for number, line in enumerate(tree.read(LAYERS).splitlines(), 1):
         folder, colon, names = line.split("#")[0].partition(":")

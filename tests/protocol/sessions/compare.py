@@ -10,6 +10,7 @@ import re
 
 import differential
 import families
+from quoin import OPTIONS
 from resp import Error, Push, Simple, typed
 
 from . import known
@@ -194,6 +195,8 @@ class Judge:
         """The fields that both servers have, of the connections of the case."""
         lines = text.removeprefix("txt:").splitlines()
         clients = [dict(word.split("=", 1) for word in line.split(" ")) for line in lines]
+        if OPTIONS.via_follower:  # Only the leader knows that a watched key has changed.
+            clients = [{**one, "flags": one["flags"].replace("d", "") or "N"} for one in clients]
         return sorted([side.ids[int(fields["id"])], *[fields[name] for name in FIELDS],
                        str(side.ids.get(int(fields["redir"]), fields["redir"]))]
                       for fields in clients if int(fields["id"]) in side.ids)

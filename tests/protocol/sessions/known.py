@@ -6,6 +6,7 @@ these two."""
 from collections import namedtuple
 
 import families
+from quoin import OPTIONS
 from resp import Error, Simple
 
 SUBSCRIBED = (b"subscribe", b"psubscribe", b"ssubscribe")
@@ -127,8 +128,15 @@ def waits_for_nodes(found):
 
 def lists_own_functions(found):
     text = [" ".join(map(str, words[:2])).upper() for words in found.step]
-    return "FUNCTION LIST" in text and len(text) > 1 and \
+    is_late = found.words[0] == "EXEC" and found.right == []  # the reply waits for all nodes
+    return "FUNCTION LIST" in text and len(text) > 1 and not is_late and \
         any(one in ("FUNCTION LOAD", "FUNCTION DELETE", "FUNCTION FLUSH") for one in text)
+
+
+def configures_cluster(found):
+    if len(found.step) > 1 and "is not allowed inside MULTI" in repr(found.right):
+        raise families.Undefined
+    return False
 
 
 def is_invalidation(item):
@@ -180,6 +188,14 @@ ROWS = [
     ("0 MULTI; 0 FUNCTION LOAD #!lua~name=a|redis.register_function('a',function()return(1)end); "
      "0 FUNCTION LIST; 0 EXEC", "FUNCTION LIST shows committed libraries", lists_own_functions),
 ]
+if OPTIONS.via_follower:
+    # A follower executes PSUBSCRIBE after the commit, so it agrees with the reference here.
+    ROWS = [
+        ("0 MULTI; 0 CONFIG SET notify-keyspace-events KA; 0 EXEC",
+         "a setting of the cluster cannot change inside a transaction", configures_cluster),
+        *[row for row in ROWS if "0 SET k v; 0 PSUBSCRIBE *; 0 EXEC" not in row[0]],
+    ]
+
 
 def omits_new(words, left, right):
     return str(words[0]).upper() == "CONFIG" and repr(left) == repr(right).replace("An", "A")

@@ -5,6 +5,7 @@ import select
 import time
 
 from families import _valkey
+from quoin import OPTIONS
 from resp import ConnectionClosed
 
 from . import compare
@@ -82,10 +83,10 @@ def fence(sides):
     """Returns when both servers have executed what was sent before, and have sent the results.
 
     A server sends its second reply in a later turn of its event loop than the results of the
-    requests that arrived before the first one."""
-    for _ in range(2):
+    requests that arrived before the first one. At a follower, DBSIZE also waits for the leader."""
+    for request in ("PING", "DBSIZE", "PING") if OPTIONS.via_follower else ("PING", "PING"):
         for side in sides:
-            side.control.send("PING")
+            side.control.send(request)
         for side in sides:
             side.control.read()
 
@@ -160,6 +161,8 @@ class Talk:
         for side in self.sides:
             side.control.pipeline(*[request for number in range(16)
                                     for request in (("SELECT", number), ("EXISTS", *keys))])
+            if side.server.companions:
+                side.server.companions.wait_until_applied(side.control)
 
     def results(self):
         """For each server and connection what it has received."""

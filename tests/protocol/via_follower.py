@@ -1,0 +1,53 @@
+#!/usr/bin/env python3
+"""The switch --via-follower itself (lib/follower.py), and differences that only it can show."""
+
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from nodes import shard_line  # noqa: E402
+from quoin import OPTIONS, E, Server, ask, asks, main, same, test  # noqa: E402
+
+OPTIONS.via_follower = True
+
+
+def leaders(server, count):
+    return [int(shard_line(server.info("raft"), shard)["leader"]) for shard in range(count)]
+
+
+@test(only="quoin")
+def other_nodes_lead_also_after_a_restart_and_end_with_the_server():
+    with Server(shards=2) as server:
+        same(leaders(server, 2), [2, 3])
+        before = [node.pid for node in server.nodes]
+        server.restart(hard=True)
+        same(leaders(server, 2), [2, 3])
+        same(shard_line(server.leader.info("raft"))["role"], "leader")
+        assert not set(before) & {node.pid for node in server.nodes}
+    assert all(node.process.poll() is not None for node in server.nodes)
+
+
+@test(only="quoin")
+def the_crash_of_another_node_is_noticed():
+    with Server() as server:
+        server.leader.process.kill()
+        server.leader.process.wait()
+        assert server.has_died()
+
+
+@test(only="quoin")
+def a_follower_queues_a_write_that_its_leader_will_refuse(r):
+    asks(r, ("SET k v", "OK"), ("CONFIG SET maxdata 1", "OK"), ("MULTI", "OK"),
+         ("SET x y", "QUEUED"), ("EXEC", E("EXECABORT Transaction discarded because of: OOM…")),
+         ("CONFIG SET maxdata 0", "OK"))
+
+
+@test(only="quoin")
+def commands_for_the_connection_take_effect_after_their_transaction(r, s):
+    ask(r, "ACL SETUSER anna on >pw +get ~*", "OK")
+    asks(s, ("MULTI", "OK"), ("AUTH anna pw", "QUEUED"), ("SET a 1", "QUEUED"),
+         ("EXEC", ["OK", "OK"]), ("SET a 2", E("NOPERM …")), ("GET a", b"1"))
+
+
+main()
