@@ -124,20 +124,6 @@ def check(meter, cases, items, is_cold, verdict=judge):
 
 
 @test
-def every_command_has_a_case_or_a_reason_to_have_none(r):
-    found = set()
-    for row in r("COMMAND"):
-        found.update([subcommand[0].decode() for subcommand in row[9]] or [row[0].decode()])
-    measured = {case[0].split(":")[0] for case in cost_cases.ALL + cost_cases.CROWDS}
-    exempt = set(" ".join(cost_cases.EXEMPT.values()).split()) | set(cost_cases.DOCUMENTED)
-    missing = ", ".join(sorted(found - measured - exempt))
-    assert not missing, (f"nothing is known about the cost of {missing}: add a case with n items, "
-                         "or a reason to have none, to tests/lib/cost_cases.py")
-    stale = ", ".join(sorted((measured | exempt) - found) + sorted(measured & exempt))
-    assert not stale, f"cost_cases.py names what does not exist, or is measured and exempt: {stale}"
-
-
-@test
 def what_is_in_memory_costs_no_more_than_linear(server):
     check(Meter(server), cost_cases.ALL, ITEMS, False)
 
