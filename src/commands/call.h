@@ -96,6 +96,12 @@ enum call_thread {
     CALL_NEEDS_FIBER,   /* the command must return, and starts again on a fiber */
 };
 
+/* The directives that command functions read. Plain data: node/limits.c fills it in. */
+struct call_limits {
+    uint64_t string_size_max; /* proto-max-bulk-len */
+    uint64_t hll_sparse_max;  /* hll-sparse-max-bytes */
+};
+
 /* Functions and settings that exec/ provides to commands. Plain data: exec/ fills it in, and
  * commands only read it. */
 struct call_env {
@@ -107,17 +113,16 @@ struct call_env {
     enum call_thread (*begin_long_work)(struct call *c);
     void (*end_long_work)(struct call *c);
     void (*notify)(struct call *c, char event_class, const char *event, struct bytes key);
-    void *context;            /* the run, if it can be suspended; otherwise NULL */
-    uint64_t long_work_min;   /* see call_expect_work; usually CALL_LONG_WORK */
-    uint64_t string_size_max; /* proto-max-bulk-len */
-    uint64_t hll_sparse_max;  /* hll-sparse-max-bytes */
-    int databases;            /* number of databases that clients can use */
-    bool refuses_writes;      /* writes are refused now; see call_may_store_result */
-    bool has_many_shards;     /* there are several shards; a run can use the keys of only one */
-    bool keeps_expired;       /* expired keys are not deleted now (CLIENT PAUSE) */
+    void *context;          /* the run, if it can be suspended; otherwise NULL */
+    uint64_t long_work_min; /* see call_expect_work; usually CALL_LONG_WORK */
+    int databases;          /* number of databases that clients can use */
+    bool refuses_writes;    /* writes are refused now; see call_may_store_result */
+    bool has_many_shards;   /* there are several shards; a run can use the keys of only one */
+    bool keeps_expired;     /* expired keys are not deleted now (CLIENT PAUSE) */
+    struct call_limits limits;
 };
 
-/* What the lookups of a call have found since call_take_counts, for INFO. */
+/* What a call has counted for INFO since call_take_counts. exec_collect_counts adds it up. */
 struct call_counts {
     uint32_t hits, misses;
     uint32_t expired_keys, expired_subkeys;
@@ -274,7 +279,7 @@ struct object *call_find_head(struct call *c, struct bytes key);
 uint64_t call_count_elements(struct call *c, struct bytes key);
 
 /* Looks up a string. Replies WRONGTYPE and returns false if the key has another type. *object is
- * NULL if there is no such key. */
+ * NULL if there is no such key. string_size and string_value (keyspace/object.h) read it. */
 bool call_find_string(struct call *c, struct bytes key, struct object **object);
 
 /* For RUN_PARTS commands: finds the bytes [from, to) of a string, which need not be in memory. `to`

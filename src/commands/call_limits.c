@@ -5,7 +5,7 @@
 
 bool call_check_string_size(struct call *c, uint64_t size)
 {
-    if (size <= c->env->string_size_max && size <= STRING_SIZE_MAX)
+    if (size <= c->env->limits.string_size_max && size <= STRING_SIZE_MAX)
         return true;
     call_error(c, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
     return false;

@@ -74,7 +74,8 @@ static void reply_with_repetitions(struct call *c, const struct collection_type 
     size_t begin = out->size;
     begin_members_reply(c, count, with_option);
     for (; count > 0 && !reply_is_truncated(&c->reply); count--) {
-        if (out->size - begin > c->env->string_size_max || out->size - begin > STRING_SIZE_MAX) {
+        if (out->size - begin > c->env->limits.string_size_max ||
+            out->size - begin > STRING_SIZE_MAX) {
             out->size = begin;
             call_error(c, "ERR the reply exceeds the maximum allowed size (proto-max-bulk-len)");
             return;

@@ -125,14 +125,14 @@ enum command_group {
 
 /* The flags of key arguments in Redis. COMMAND INFO and COMMAND GETKEYSANDFLAGS reply them. */
 enum key_flag {
-    KEY_RO = 1 << 0,
-    KEY_RW = 1 << 1,
-    KEY_OW = 1 << 2,
-    KEY_RM = 1 << 3,
-    KEY_ACCESS = 1 << 4,
-    KEY_UPDATE = 1 << 5,
-    KEY_INSERT = 1 << 6,
-    KEY_DELETE = 1 << 7,
+    KEY_RO = 1 << 0,     /* the value is only read */
+    KEY_RW = 1 << 1,     /* the value is read and changed */
+    KEY_OW = 1 << 2,     /* the value is overwritten */
+    KEY_RM = 1 << 3,     /* the key is removed */
+    KEY_ACCESS = 1 << 4, /* data of the value is replied or copied; needs the ACL right to read */
+    KEY_UPDATE = 1 << 5, /* data is replaced; this and the next two need the ACL right to write */
+    KEY_INSERT = 1 << 6, /* data is only added */
+    KEY_DELETE = 1 << 7, /* data is deleted */
     KEY_NOT_KEY = 1 << 8,
     KEY_INCOMPLETE = 1 << 9,
     KEY_VARIABLE_FLAGS = 1 << 10,

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/turn_time.h"
+#include "commands/call.h"
 #include "exec/exec.h"
 #include "forward/home.h"
 #include "keyspace/hot.h"
@@ -12,9 +13,8 @@
 #include "types/value.h"
 
 struct exec_limits {
-    uint64_t entry_size_max;  /* the directive entry-max */
-    uint64_t string_size_max; /* the directive proto-max-bulk-len */
-    uint64_t hll_sparse_max;
+    uint64_t entry_size_max; /* the directive entry-max */
+    struct call_limits commands;
     int databases;       /* the directive databases */
     uint64_t memory_max; /* maximum bytes of keys and values in memory, for all shards together */
     /* Maximum bytes of all keys and values, in memory or not. 0: no limit. */

@@ -125,6 +125,14 @@ static struct type_env type_limits_of(const struct config *config)
     };
 }
 
+static struct call_limits call_limits_of(const struct config *config)
+{
+    return (struct call_limits){
+        .string_size_max = config->proto_max_bulk_len,
+        .hll_sparse_max = config->hll_sparse_max_bytes,
+    };
+}
+
 /* Writes the letters of the event classes that are published. Without K or E there is no channel
  * for any event. */
 static void write_event_letters(const struct config *config, char *events)
@@ -147,8 +155,7 @@ struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_wo
     int64_t busy_ms = limits->config->busy_reply_threshold_ms;
     struct exec_limits result = {
         .entry_size_max = limits->config->entry_max,
-        .string_size_max = limits->config->proto_max_bulk_len,
-        .hll_sparse_max = limits->config->hll_sparse_max_bytes,
+        .commands = call_limits_of(limits->config),
         .long_work_min = long_work_min,
         .databases = (int)limits->config->databases,
         .memory_max = limits->memory_max,

@@ -162,13 +162,13 @@ BOX_UNUSED static void box_init(struct exec_box *box, uint32_t shards)
                              .shard_count = shards,
                              .has_peers = box->has_peers};
     assert_true(log_init(&box->log, LOG_LEVEL_NOTHING, NULL));
-    box->limits = (struct exec_limits){.entry_size_max = 1 << 24,
-                                       .string_size_max = 1 << 24,
-                                       .databases = HOT_DATABASES,
-                                       .hll_sparse_max = 3000,
-                                       .memory_max = 1 << 30,
-                                       .backlog_max = 1 << 28,
-                                       .types = type_env_default(0)};
+    box->limits =
+        (struct exec_limits){.entry_size_max = 1 << 24,
+                             .commands = {.string_size_max = 1 << 24, .hll_sparse_max = 3000},
+                             .databases = HOT_DATABASES,
+                             .memory_max = 1 << 30,
+                             .backlog_max = 1 << 28,
+                             .types = type_env_default(0)};
     box->now = (struct turn_time){.boot_us = 1000000, .wall_us = 1700000000000000};
     box->table = command_table_new();
     command_table_add_all(box->table);

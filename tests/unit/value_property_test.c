@@ -434,9 +434,8 @@ static struct world *world_new(uint64_t seed)
     world->now_ms = 1000;
     world->env = (struct call_env){.load_cold_key = never_cold,
                                    .notify = ignore_event,
-                                   .string_size_max = 1 << 24,
                                    .databases = 16,
-                                   .hll_sparse_max = 100};
+                                   .limits = {.string_size_max = 1 << 24, .hll_sparse_max = 100}};
     world->command_name = "none";
     world->table = command_table_new();
     command_table_add_all(world->table);

@@ -18,8 +18,8 @@ bool bitmap_parse_offset(struct call *c, int position, unsigned step, uint64_t *
         text = bytes_of(text.data + 1, text.size - 1);
     bool is_valid = number_parse_i64(text, &value) && value >= 0 &&
                     (!counts_steps || !__builtin_mul_overflow(value, (int64_t)step, &value));
-    uint64_t size_max =
-        c->env->string_size_max < STRING_SIZE_MAX ? c->env->string_size_max : STRING_SIZE_MAX;
+    uint64_t configured = c->env->limits.string_size_max;
+    uint64_t size_max = configured < STRING_SIZE_MAX ? configured : STRING_SIZE_MAX;
     if (!is_valid || (uint64_t)value / 8 >= size_max) {
         call_error(c, "ERR bit offset is not an integer or out of range");
         return false;

@@ -126,13 +126,12 @@ const char *exec_get_write_refusal(const struct exec *exec)
 
 void exec_set_limits(struct exec *exec, struct exec_limits limits)
 {
-    ASSERT(limits.entry_size_max > 0 && limits.string_size_max > 0);
+    ASSERT(limits.entry_size_max > 0 && limits.commands.string_size_max > 0);
     ASSERT(limits.databases > 0 && limits.databases <= HOT_DATABASES);
     exec->limits = limits;
     if (limits.long_work_min != 0 || exec->env.long_work_min == 0)
         exec->env.long_work_min = limits.long_work_min == 0 ? CALL_LONG_WORK : limits.long_work_min;
-    exec->env.string_size_max = limits.string_size_max;
-    exec->env.hll_sparse_max = limits.hll_sparse_max;
+    exec->env.limits = limits.commands;
     exec->env.databases = limits.databases;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         exec_take_shard_back(&exec->shards[id]);
