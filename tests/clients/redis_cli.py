@@ -167,7 +167,7 @@ def replies_are_formatted(server, r):
 
 
 @test(only="quoin")
-def what_needs_the_replication_stream_of_redis_reports_an_error(server, r):
+def options_that_need_the_replication_stream_of_redis_report_an_error(server, r):
     path = os.path.join(server.directory, "dump.rdb")
     for words in (["--rdb", path], ["--functions-rdb", path], ["--replica"]):
         text = cli(server, *words, code=1)

@@ -198,7 +198,7 @@ def leaders_frozen_shortly_answer_nothing_old(_):
 
 
 @test
-def what_waits_in_a_frozen_leaders_socket_gets_no_old_answer(_):
+def a_read_in_the_socket_of_a_frozen_leader_gets_no_stale_reply(_):
     """Its lease ran out while it slept, and the clock is read after the input (L9)."""
     for _ in range(3 * SOAK):
         with Cluster(3) as cluster:
@@ -206,7 +206,7 @@ def what_waits_in_a_frozen_leaders_socket_gets_no_old_answer(_):
 
 
 @test
-def nor_does_it_when_no_node_tells_the_thawed_leader_of_its_fall(_):
+def a_thawed_leader_that_is_cut_off_sends_no_stale_reply(_):
     """Nothing but its own clock can say so: what its peers sent is held back."""
     for _ in range(3 * SOAK):
         with Cluster(3) as cluster:
@@ -289,7 +289,7 @@ def leaders_cut_off_for_a_moment_do_no_harm(_):
 
 
 @test
-def leaders_whom_nobody_hears_are_replaced(_):
+def leaders_that_cannot_send_are_replaced(_):
     def cut(cluster, leader, _draw):
         for other in cluster.followers(leader):
             cluster.links.cut_one_way(leader, other)
@@ -297,7 +297,7 @@ def leaders_whom_nobody_hears_are_replaced(_):
 
 
 @test
-def leaders_who_hear_nobody_are_replaced(_):
+def leaders_that_cannot_receive_are_replaced(_):
     def cut(cluster, leader, _draw):
         for other in cluster.followers(leader):
             cluster.links.cut_one_way(other, leader)
@@ -305,7 +305,7 @@ def leaders_who_hear_nobody_are_replaced(_):
 
 
 @test
-def a_follower_who_hears_nobody_disturbs_nobody(_):
+def a_follower_that_cannot_receive_does_not_disturb_the_leader(_):
     def cut(cluster, leader, draw):
         victim = draw.choice(cluster.followers(leader))
         for other in cluster.followers(victim):

@@ -228,7 +228,7 @@ def a_damaged_identity_is_refused():
 
 
 @test
-def rotten_rows_are_refused_or_never_served():
+def damaged_rows_are_refused_or_never_served():
     with filled(flush_bytes="64kb", flush_age_ms=50) as server:
         tables = files(server, ".ldb")
         if not tables:
@@ -259,7 +259,7 @@ def rotten_rows_are_refused_or_never_served():
 
 
 @test
-def a_locked_directory_is_refused_and_the_holder_goes_on():
+def a_locked_directory_is_refused_and_its_server_continues():
     with filled() as server:
         server.start()
         second = Server(start=False, directory=server.directory)

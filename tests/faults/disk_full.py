@@ -225,7 +225,7 @@ def cold_keys_are_read_for_as_long_as_the_disk_is_full():
 
 
 @test
-def the_automatic_reserve_is_enough_for_what_must_still_be_written():
+def the_automatic_reserve_is_enough_for_the_pending_writes():
     with SmallDisk() as disk:
         with Server(directory=disk.root, maxmemory="16mb", appendfsync="no") as server, \
                 server.client() as client:

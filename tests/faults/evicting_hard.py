@@ -122,7 +122,7 @@ def the_limit_falls_far_below_the_data(_):
 
 
 @test
-def what_is_larger_than_the_limit_is_written_and_evicted(_):
+def data_larger_than_the_limit_is_written_and_evicted(_):
     script = "for i = 1, 30 do redis.call('SET', KEYS[1] .. i, ARGV[1], 'EX', 1000) end return 1"
     for mode in MODES:
         with Server(**mode) as server, server.client(timeout=60) as r:

@@ -85,7 +85,7 @@ def data_of_eight_times_the_memory_is_written_and_read_back():
 
 
 @test
-def absent_keys_are_absent_beside_cold_ones():
+def missing_keys_are_reported_as_missing_among_cold_keys():
     with Server(maxmemory="2mb", appendfsync="everysec") as server:
         with server.client() as client:
             fill(client, 3000)

@@ -114,7 +114,7 @@ def a_running_server_is_not_looked_at():
 
 
 @test
-def what_is_no_directory_or_no_call_is_told():
+def a_missing_directory_and_wrong_arguments_are_errors():
     same(run("/nowhere/at/all").returncode, 2)
     same(run().returncode, 2)
     same(run("--yaml", "/tmp").returncode, 2)
@@ -133,7 +133,7 @@ def a_fresh_server_that_was_stopped_skips_the_replay():
 
 
 @test
-def a_stopped_server_has_its_rows_counted_and_its_index_told():
+def the_rows_and_the_index_of_a_stopped_server_are_reported():
     with filled(shards=3) as server:
         with server.client() as client:
             ask(client, ("RPUSH", "list", *[f"element{n}" for n in range(400)]), 400)
@@ -173,7 +173,7 @@ def a_killed_server_replays_as_many_entries_as_foretold():
 
 
 @test
-def a_server_killed_behind_a_flush_replays_only_what_is_above_it():
+def a_server_killed_after_a_flush_replays_only_later_entries():
     with filled(flush_age_ms=20) as server:
         wait_for(lambda: "flushed=0," not in server.info("raft")["shard0"])
         fill(server, COUNT, 50)
@@ -185,7 +185,7 @@ def a_server_killed_behind_a_flush_replays_only_what_is_above_it():
 
 
 @test
-def a_torn_tail_is_told_and_cut_by_the_start_not_by_us():
+def a_torn_tail_is_reported_and_only_the_start_cuts_it():
     with filled() as server:
         server.kill()
         path = last_segment(server)
@@ -199,7 +199,7 @@ def a_torn_tail_is_told_and_cut_by_the_start_not_by_us():
 
 
 @test
-def damage_before_the_tail_is_told_with_file_and_offset():
+def damage_before_the_tail_is_reported_with_file_and_offset():
     with filled() as server:
         server.kill()
         path = last_segment(server)
@@ -214,7 +214,7 @@ def damage_before_the_tail_is_told_with_file_and_offset():
 
 
 @test
-def a_missing_current_is_told():
+def a_missing_current_is_reported():
     with filled() as server:
         server.kill()
         os.remove([path for path in files(server, "CURRENT") if "gen-" not in path][0])
@@ -224,7 +224,7 @@ def a_missing_current_is_told():
 
 
 @test
-def a_log_that_is_gone_is_told():
+def a_missing_log_is_reported():
     for how in ("files", "folder"):
         with filled() as server:
             server.stop()
@@ -237,7 +237,7 @@ def a_log_that_is_gone_is_told():
 
 
 @test
-def a_missing_or_damaged_identity_is_told():
+def a_missing_or_damaged_identity_is_reported():
     with filled() as server:
         server.kill()
         path = os.path.join(server.data, "quoin.id")
@@ -250,7 +250,7 @@ def a_missing_or_damaged_identity_is_told():
 
 
 @test
-def a_generation_that_an_install_left_is_told():
+def a_leftover_generation_of_an_install_is_reported():
     with filled() as server:
         same(server.stop(), 0)
         generation = os.path.join(server.data, "shard-0000", "gen-00000001")
@@ -264,7 +264,7 @@ def a_generation_that_an_install_left_is_told():
 
 
 @test
-def rotten_rows_are_found_although_a_start_may_not_meet_them():
+def damaged_rows_are_found_even_if_a_start_would_not_read_them():
     with filled(flush_bytes="64kb", flush_age_ms=50) as server:
         with server.client() as client:
             for number in range(2000):

@@ -168,7 +168,7 @@ def a_member_that_pauses_under_load_gets_entries_and_no_rows(_):
 
 
 @test
-def what_the_log_keeps_anyway_does_not_count_as_piled_up_behind_an_install(_):
+def the_log_tail_does_not_count_towards_install_log_max(_):
     with Cluster(3, log_tail="64mb", install_log_max="16mb") as cluster:
         away = leave_behind(cluster, 90)
         log_size = int(cluster.shard(cluster.wait_for_leader())["log_bytes"])
@@ -180,7 +180,7 @@ def what_the_log_keeps_anyway_does_not_count_as_piled_up_behind_an_install(_):
 
 
 @test
-def an_install_is_given_up_when_too_much_piles_up_behind_it_and_made_again_later(_):
+def an_install_is_aborted_at_install_log_max_and_repeated_later(_):
     with Cluster(3, log_tail="64kb", install_log_max="16mb") as cluster:
         away = leave_behind(cluster, 30)
         for other in cluster.nodes:

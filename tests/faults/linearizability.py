@@ -57,13 +57,13 @@ def a_stale_read_is_refused():
 
 
 @test
-def a_read_beside_a_write_may_see_either_value():
+def a_read_concurrent_with_a_write_may_see_either_value():
     for value in (b"a", b"b"):
         good((0, 1, "SET a", OK), (2, 9, "SET b", OK), (3, 4, "GET", value))
 
 
 @test
-def a_read_may_not_go_back_behind_another_read():
+def a_read_may_not_be_older_than_an_earlier_read():
     bad((0, 1, "SET a", OK), (2, 9, "SET b", OK), (3, 4, "GET", b"b"), (5, 6, "GET", b"a"))
 
 
@@ -101,7 +101,7 @@ def an_unknown_write_does_not_appear_twice():
 
 
 @test
-def an_unknown_write_does_not_appear_before_it_was_asked_for():
+def an_unknown_write_does_not_appear_before_it_was_sent():
     bad((0, 1, "GET", b"a"), (2, None, "SET a"))
 
 
@@ -160,7 +160,7 @@ def an_unknown_exec_runs_late_only_while_the_value_is_the_watched_one():
 
 
 @test
-def getset_and_del_answer_what_was_there():
+def getset_and_del_reply_from_the_previous_value():
     good((0, 1, "GETSET a", None), (2, 3, "GETSET b", b"a"), (4, 5, "DEL", 1), (6, 7, "DEL", 0))
     bad((0, 1, "GETSET a", None), (2, 3, "GETSET b", None))
     bad((0, 1, "SET a", OK), (2, 3, "DEL", 0))
@@ -182,7 +182,7 @@ def an_error_that_depends_on_the_value_is_held_to_it():
 
 
 @test
-def what_failed_has_no_effect():
+def a_failed_operation_has_no_effect():
     history = build((0, 1, "SET a", OK), (4, 5, "GET", b"b"))
     history.invoke(9, "SET", b"k", b"b", now=2).failed()
     assert violations(history), "a refused write was seen and accepted"
@@ -203,7 +203,7 @@ def keys_are_checked_each_for_itself():
 
 
 @test
-def a_first_value_can_be_given():
+def a_history_can_have_an_initial_value():
     history = build((0, 1, "GET", b"a"))
     check(history, {b"k": b"a"})
     assert violations(history, {b"k": b"b"})
@@ -257,7 +257,7 @@ def small_histories_are_judged_as_by_trying_all_orders():
 
 
 @test
-def any_value_at_first_accepts_what_some_value_explains():
+def an_unknown_initial_value_accepts_every_history_that_some_value_explains():
     """The windows of reports rest on it: a contradiction with any value is one with each."""
     draw = random.Random(2)
     explained = 0

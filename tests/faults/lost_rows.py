@@ -101,7 +101,7 @@ def comes_back(cluster, victim, reason):
 
 
 @test
-def each_loss_of_rows_is_made_good_and_told(_):
+def each_loss_of_rows_is_repaired_and_logged(_):
     with Cluster(3) as cluster:
         fill(cluster, "old")
         mark_all(cluster)
@@ -137,7 +137,7 @@ def each_loss_of_rows_is_made_good_and_told(_):
 
 
 @test
-def what_belongs_to_others_is_no_loss_and_refused(_):
+def rows_of_another_owner_are_refused_and_not_treated_as_lost(_):
     with Cluster(3) as cluster:
         fill(cluster, "own")
         mark_all(cluster)
@@ -180,12 +180,12 @@ def fill_tables(client):
 
 
 @test
-def a_member_whose_rows_turn_out_rotten_hands_over_and_gets_them_anew(_):
+def a_member_with_damaged_rows_transfers_its_leadership_and_receives_a_snapshot(_):
     gets_rotten_rows_anew(lambda server: files(server, ".ldb"), "Corruption")
 
 
 @test
-def a_member_whose_large_values_turn_out_rotten_gets_them_anew(_):
+def a_member_with_damaged_large_values_receives_a_snapshot(_):
     gets_rotten_rows_anew(value_files, "values-.*is damaged")
 
 
@@ -225,12 +225,12 @@ def gets_rotten_rows_anew(choose, reason):
 
 
 @test
-def alone_what_can_be_read_is_answered_and_the_rest_is_an_error_at_once(_):
+def a_single_node_serves_readable_keys_and_fails_the_others_at_once(_):
     answers_what_can_be_read(lambda server: files(server, ".ldb"), "Corruption")
 
 
 @test
-def alone_one_rotten_large_value_is_one_error(_):
+def on_a_single_node_one_damaged_large_value_is_one_error(_):
     same(answers_what_can_be_read(value_files, "values-.*is damaged"), 1)
 
 

@@ -25,7 +25,7 @@ SKEW_MAX_MS = 500  # clock-skew-max
 # --- Disks --------------------------------------------------------------------------------------
 
 @test
-def a_leader_whose_disk_does_not_answer_leaves_leading_to_others(_):
+def a_leader_with_a_stalled_disk_is_replaced(_):
     with preloaded("broken_disk.so", "BROKEN_DISK") as (cluster, rules):
         work = Workload(cluster, clients=4)
         for _round in range(2):
@@ -42,7 +42,7 @@ def a_leader_whose_disk_does_not_answer_leaves_leading_to_others(_):
 
 
 @test
-def a_follower_whose_disk_does_not_answer_slows_nobody(_):
+def a_follower_with_a_stalled_disk_does_not_delay_writes(_):
     with preloaded("broken_disk.so", "BROKEN_DISK") as (cluster, rules):
         leader = cluster.wait_for_leader()
         stuck = cluster.followers(leader)[0]
@@ -83,7 +83,7 @@ def a_leader_whose_disk_answers_last_is_replaced_when_others_can_follow(_):
 # --- Handing over to who is dead ----------------------------------------------------------------
 
 @test
-def a_transfer_that_fails_does_not_cost_the_lease_for_good(_):
+def the_leader_gets_a_new_lease_after_a_failed_transfer(_):
     with Cluster(3) as cluster:
         leader = cluster.wait_for_leader()
         term = cluster.term()
@@ -105,7 +105,7 @@ def a_transfer_that_fails_does_not_cost_the_lease_for_good(_):
 # --- A leader that is cut off -------------------------------------------------------------------
 
 @test
-def what_saw_a_write_that_was_lost_is_not_answered(_):
+def a_read_of_a_lost_write_is_not_answered(_):
     """Only the write itself may have taken effect. The read waits for another leader."""
     with Cluster(3) as cluster:
         leader = cluster.wait_for_leader()
@@ -135,7 +135,7 @@ def filled(cluster):
 
 
 @test
-def lost_rows_come_back_from_the_others(_):
+def lost_rows_are_restored_from_other_members(_):
     """The promises are whole, so it goes on under its number; then it must lead by itself."""
     with Cluster(3) as cluster:
         filled(cluster)
@@ -157,7 +157,7 @@ def lost_rows_come_back_from_the_others(_):
 
 
 @test
-def who_lost_its_promises_does_not_start_under_its_number(_):
+def a_node_that_lost_its_log_does_not_start_under_its_number(_):
     with Cluster(3) as cluster:
         filled(cluster)
         leader = cluster.wait_for_leader()
@@ -217,7 +217,7 @@ def elect_nobody(lose):
 
 
 @test
-def a_value_larger_than_what_goes_over_a_link_at_once_arrives(_):
+def a_value_larger_than_the_limit_of_a_link_is_replicated(_):
     """Rows for a member that was away, one of them larger than the window of the stream."""
     with Cluster(3, log_tail="64kb", flush_bytes="64kb", wal_segment_size="1mb") as cluster:
         leader = cluster.wait_for_leader()
@@ -285,7 +285,7 @@ def a_change_of_members_is_flushed_and_marked_at_once(_):
 
 
 @test
-def the_weakest_way_to_sync_among_the_voters_is_told(_):
+def the_weakest_appendfsync_of_the_voters_is_reported(_):
     with Cluster(3) as cluster:
         def weakest():
             infos = [cluster.info(number, "persistence") for number in cluster.nodes]

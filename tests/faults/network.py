@@ -105,7 +105,7 @@ def a_cut_holds_bytes_back_until_it_is_healed():
 
 
 @test
-def a_cut_one_way_lets_the_other_way_pass():
+def a_cut_in_one_direction_does_not_affect_the_other():
     with Pair() as pair:
         pair.links.cut_one_way(1, 2)
         pair.there.sendall(b"one")
@@ -151,7 +151,7 @@ def narrow_ways_take_time_by_the_byte():
 
 
 @test
-def who_is_not_there_closes_the_connection():
+def a_connection_to_a_missing_listener_is_closed():
     with Pair() as pair:
         pair.listener.close()
         late = pair.dial(1)
@@ -206,7 +206,7 @@ def raised(kind, action):
 
 
 @test
-def clients_go_where_they_are_sent():
+def clients_follow_redirects():
     with Stand(3, leader=2) as stand:
         for _ in range(5):
             client = Follower(stand, patience=5)
@@ -216,7 +216,7 @@ def clients_go_where_they_are_sent():
 
 
 @test
-def clients_give_up_when_nobody_leads_and_say_that_nothing_happened():
+def clients_report_no_effect_if_there_is_no_leader():
     with Stand(2, leader=0) as stand:
         client = Follower(stand, patience=0.1)
         assert raised(Failed, lambda: client("SET", "k", "v"))
@@ -224,7 +224,7 @@ def clients_give_up_when_nobody_leads_and_say_that_nothing_happened():
 
 
 @test
-def clients_do_not_repeat_what_may_have_happened():
+def clients_do_not_repeat_a_request_with_an_unknown_result():
     """A server that takes the request and closes."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(10)

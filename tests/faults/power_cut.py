@@ -71,7 +71,7 @@ def die_in_a_flush(disk, server):
 
 
 @test
-def a_flush_found_in_the_page_cache_is_durable_before_the_log_lets_go_of_it(_):
+def a_flush_found_in_the_page_cache_is_synced_before_the_log_is_compacted(_):
     with PowerDisk() as disk, Server(directory=disk.root, start=False, **DIRECTIVES) as server:
         die_in_a_flush(disk, server)
         server.start()
@@ -105,7 +105,7 @@ def writes_behind_a_flush_found_in_the_page_cache_leave_no_hole(_):
 
 
 @test
-def what_a_start_has_found_is_durable_whatever_appendfsync_says(_):
+def a_start_syncs_the_data_that_it_finds_with_every_appendfsync(_):
     for mode in ("everysec", "no"):
         with PowerDisk() as disk, \
                 Server(directory=disk.root, appendfsync=mode, **DIRECTIVES) as server:
@@ -143,7 +143,7 @@ class ManyLives:
 
 
 @test
-def the_power_may_go_at_any_moment_of_a_start_behind_a_kill(_):
+def the_power_may_fail_at_any_moment_of_a_start_after_a_kill(_):
     draw = random.Random()
     with PowerDisk() as disk, Server(directory=disk.root, **DIRECTIVES) as server:
         lives = ManyLives(disk, server, draw)

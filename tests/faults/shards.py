@@ -68,7 +68,7 @@ def commands_on_keys_of_several_slots_are_refused_with_several_shards():
 
 
 @test
-def a_block_over_several_slots_is_refused_whole():
+def a_transaction_over_several_slots_is_refused_completely():
     with Server(shards=4) as server, server.client() as client:
         ask(client, "MULTI", "OK")
         replies = [client("SET", "a", 1), client("SET", "b", 1), client("EXEC")]
@@ -80,7 +80,7 @@ def a_block_over_several_slots_is_refused_whole():
 
 
 @test
-def blocks_that_look_at_all_shards_do_not_wait_for_each_other():
+def transactions_that_read_all_shards_do_not_deadlock():
     with Server(shards=4) as server, server.client() as filler:
         fill(filler)
         ask(filler, "DEBUG RELOAD", "OK")
@@ -99,7 +99,7 @@ def blocks_that_look_at_all_shards_do_not_wait_for_each_other():
 
 
 @test
-def with_one_shard_everything_goes_together():
+def with_one_shard_commands_may_use_keys_of_any_slots():
     with Server(shards=1) as server, server.client() as client:
         asks(client, ("MSET a 1 b 2", "OK"), ("MGET a b", [b"1", b"2"]), ("MULTI", "OK"),
              ("SET x 1", "QUEUED"), ("SET y 1", "QUEUED"), ("EXEC", ["OK", "OK"]), ("DEL a b x", 3))
@@ -115,7 +115,7 @@ def swapdb_is_refused_with_several_shards_and_does_nothing():
 
 
 @test
-def the_number_of_shards_is_fixed_when_the_data_is_made():
+def the_number_of_shards_is_fixed_at_the_first_start():
     with Server(shards=4) as server:
         server.stop()
         server.directives["shards"] = 8

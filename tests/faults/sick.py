@@ -104,7 +104,7 @@ def if_all_nodes_are_sick_one_of_them_keeps_leading_and_errors_name_it(_):
 
 
 @test
-def a_node_that_cannot_write_its_log_says_so_and_without_a_majority_writes_are_refused(_):
+def a_node_that_cannot_write_its_log_reports_it_and_without_a_majority_writes_are_refused(_):
     with preloaded("broken_disk.so", "BROKEN_DISK", forward_timeout=1000) as (cluster, rules):
         first = cluster.wait_for_leader()
         rule(rules[first], "write /wal/ 28")

@@ -40,7 +40,7 @@ class Writer(threading.Thread):
 
 
 @test
-def a_server_under_load_stops_and_keeps_what_it_acknowledged(_):
+def a_server_under_load_stops_and_keeps_its_acknowledged_writes(_):
     with Server(appendfsync="always") as server:
         writers = [Writer(server, number) for number in range(8)]
         time.sleep(0.5)

@@ -109,7 +109,7 @@ def a_long_script_takes_all_the_time_that_it_ran(r):
 
 
 @test
-def what_waits_is_counted_when_it_is_answered(server, r):
+def a_blocked_command_is_counted_when_it_is_answered(server, r):
     log_everything(r)
     with server.client() as waiting:
         waiting.send("BLPOP", "q", 0)
@@ -177,7 +177,7 @@ def a_key_that_a_command_reads_is_a_hit_or_a_miss(r):
 
 
 @test
-def info_tells_of_clients_that_wait_and_for_what(server, r):
+def info_reports_blocked_clients_and_their_keys(server, r):
     requests = ("BLPOP q q2 0", "BLPOP q 10", "XREAD BLOCK 0 STREAMS s $",
                 "XREADGROUP GROUP g c BLOCK 0 STREAMS st >", "WAIT 1 10000",
                 "BLMOVE q3 q4 LEFT LEFT 5", "BLPOP q 0")
@@ -198,7 +198,7 @@ def info_tells_of_clients_that_wait_and_for_what(server, r):
 
 
 @test(only="quoin", single_node="Each node reports its own work")
-def what_is_freed_in_the_background_is_counted(r):
+def objects_freed_in_the_background_are_counted(r):
     def is_done():
         return parse_info(r("INFO", "memory"))["lazyfree_pending_objects"] == "0"
 
@@ -209,7 +209,7 @@ def what_is_freed_in_the_background_is_counted(r):
 
 
 @test(only="quoin", single_node="Each node reports its own work")
-def the_time_that_keys_have_left_is_estimated(r):
+def the_average_ttl_is_estimated(r):
     asks(r, ("SET a 1 PX 100000", "OK"), ("SET b 1 PX 50000", "OK"), ("SET c 1", "OK"))
     average = int(re.search(rb"avg_ttl=(\d+)", r("INFO", "keyspace")).group(1))
     assert 50000 < average < 100000, average

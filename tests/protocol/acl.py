@@ -59,7 +59,7 @@ def bad_rules_change_nothing(r):
 
 
 @test
-def a_user_may_do_what_its_rules_say(r, s):
+def the_rules_of_a_user_decide_its_permissions(r, s):
     anna(r, "+@all", "-get", "~a*", "%R~ro*", "resetchannels", "&ch*")
     asks(s, ("AUTH anna no", WRONG),
          ("AUTH anna pw", "OK"), ("ACL WHOAMI", b"anna"), ("SET a 1", "OK"),
@@ -105,7 +105,7 @@ def a_denied_client_cannot_fill_the_memory(r, s):
 
 
 @test
-def rights_that_are_taken_away_end_connections(r, s, t):
+def revoked_permissions_close_connections(r, s, t):
     anna(r, "+@all", "~*", "&news")
     same((s("AUTH", "anna", "pw"), t("AUTH", "anna", "pw")), (b"OK", b"OK"))
     same(s("SUBSCRIBE", "news"), [b"subscribe", b"news", 1])

@@ -68,7 +68,7 @@ def info_has_all_fields_of_redis(server):
 
 
 @test
-def info_shows_the_sections_asked_for(r):
+def info_shows_the_requested_sections(r):
     def sections(*names):
         return re.findall(r"^# (\w+)", r("INFO", *names).decode(), re.MULTILINE)
 
@@ -109,7 +109,7 @@ def info_counts_commands_and_errors(r):
 
 
 @test
-def info_tells_latencies_of_commands_in_percentiles(r):
+def info_reports_latencies_of_commands_in_percentiles(r):
     ask(r, "CONFIG RESETSTAT", "OK")
     for _ in range(50):
         ask(r, "GET a", None)
@@ -122,7 +122,7 @@ def info_tells_latencies_of_commands_in_percentiles(r):
 
 
 @test(only="quoin")
-def info_says_that_what_was_answered_is_saved(r):
+def info_reports_acknowledged_writes_as_saved(r):
     ask(r, "SET a 1", "OK")
     found = parse_info(r("INFO", "persistence"))
     same((found["aof_enabled"], found["aof_last_write_status"]), ("1", "ok"))
@@ -163,7 +163,7 @@ OTHERWISE = {"cluster-announce-hostname", "latency-tracking-info-percentiles",
 
 
 @test(only="quoin")
-def config_checks_and_keeps_what_it_ignores(r):
+def config_checks_and_stores_directives_without_effect(r):
     with open(os.path.join(ROOT, "src/config/table.c")) as table:
         names = re.findall(r'^    IGNORED_\w+\("([^"]+)"', table.read(), re.MULTILINE)
     words = ("maybe", "900", "-5", "1kb", "100000000000000000000", "900 1 300", "", "yes", "no")
@@ -198,7 +198,7 @@ def config_get_takes_patterns(r):
 
 
 @test
-def config_get_knows_what_tools_ask_for(r):
+def config_get_has_the_directives_that_tools_query(r):
     found = dict(zip(*[iter(r("CONFIG", "GET", "*"))] * 2))
     for name, value in {b"save": b"", b"databases": b"16", b"maxmemory-policy": b"noeviction",
                         b"timeout": b"0", b"proto-max-bulk-len": b"536870912",
@@ -255,7 +255,7 @@ def start_only_directives_are_refused(r):
 
 
 @test(only="quoin")
-def a_directive_without_effect_is_told_of_once(_):
+def a_directive_without_effect_is_logged_once(_):
     with Server() as server, server.client() as r:
         asks(r, ("CONFIG SET repl-timeout 33 hz 20", "OK"), ("CONFIG SET repl-timeout 34", "OK"),
              ("CONFIG GET repl-timeout", [b"repl-timeout", b"34"]))
@@ -302,7 +302,7 @@ def config_refuses_unknown_words(r):
 
 
 @test
-def config_rewrite_keeps_what_was_set(_):
+def config_rewrite_stores_the_changed_directives(_):
     with Server(start=False) as server:
         path = os.path.join(server.directory, "test.conf")
         with open(path, "w") as file:
@@ -380,7 +380,7 @@ def command_finds_keys(r):
 
 
 @test
-def command_docs_tells_in_words(r):
+def command_docs_describes_commands(r):
     found = r("COMMAND", "DOCS", "get", "set")
     same(found[0::2], [b"get", b"set"])
     get = dict(zip(found[1][0::2], found[1][1::2]))
@@ -459,7 +459,7 @@ def role_answers_for_a_server_alone(r):
 
 
 @test
-def acl_tells_who_one_is(r):
+def acl_whoami_and_acl_cat_reply(r):
     ask(r, "ACL WHOAMI", b"default")
     assert b"read" in r("ACL", "CAT") and b"get" in r("ACL", "CAT", "string")
 
@@ -486,7 +486,7 @@ def shutdown_refuses_unknown_words(r):
 
 
 @test
-def sigterm_ends_the_process_cleanly_and_keeps_what_was_answered(_):
+def sigterm_ends_the_process_cleanly_and_keeps_acknowledged_writes(_):
     with Server(appendonly="yes") as server:
         with server.client() as client:
             client.pipeline(*[("SET", f"k{i}", i) for i in range(1000)])
@@ -497,7 +497,7 @@ def sigterm_ends_the_process_cleanly_and_keeps_what_was_answered(_):
 
 
 @test
-def what_stands_before_a_shutdown_in_a_pipeline_is_done(_):
+def requests_before_a_shutdown_in_a_pipeline_are_executed(_):
     with Server(appendonly="yes") as server, server.client() as client:
         client.send_raw(encode("SET", "a", "1") + encode("PING") + encode("SHUTDOWN"))
         assert b"+OK\r\n+PONG\r\n".startswith(client.read_until_closed())

@@ -56,7 +56,7 @@ def bitcount_of_bytes_and_bits(r):
 
 
 @test
-def bitcount_refuses_what_it_does_not_know(r):
+def bitcount_refuses_invalid_arguments(r):
     asks(r, ("SET k foobar", "OK"), ("BITCOUNT k 1 2 FOO", SYNTAX),
          ("BITCOUNT k 1 2 BIT 3", SYNTAX), ("BITCOUNT k x y FOO", NOT_INT),
          ("BITCOUNT k 1 y FOO", NOT_INT))
@@ -72,7 +72,7 @@ def bitpos_finds_the_first_bit(r):
 
 
 @test
-def bitpos_takes_a_string_to_go_on_with_zeros_unless_it_has_an_end(r):
+def bitpos_pads_a_string_with_zeros_unless_it_has_an_end(r):
     r("SET", "k", b"\xff\xff")
     asks(r, ("BITPOS k 0", 16), ("BITPOS k 0 0", 16), ("BITPOS k 0 1", 16), ("BITPOS k 0 2", -1),
          ("BITPOS k 0 0 -1", -1), ("BITPOS k 0 0 -1 BIT", -1), ("BITPOS none 0", 0),
@@ -82,7 +82,7 @@ def bitpos_takes_a_string_to_go_on_with_zeros_unless_it_has_an_end(r):
 
 
 @test
-def bitpos_refuses_what_it_does_not_know(r):
+def bitpos_refuses_invalid_arguments(r):
     asks(r, ("SET k foobar", "OK"), ("BITPOS k 2", E("ERR The bit argument must be 1 or 0.")),
          ("BITPOS k x", NOT_INT), ("BITPOS k 1 x", NOT_INT), ("BITPOS k 1 0 x", NOT_INT),
          ("BITPOS k 1 0 x FOO", SYNTAX), ("BITPOS k 1 x x FOO", NOT_INT),
@@ -133,7 +133,7 @@ def bitfield_reads_and_writes_integers(r):
 
 
 @test
-def bitfield_overflows_as_told_until_told_otherwise(r):
+def bitfield_keeps_an_overflow_mode_until_the_next_one(r):
     asks(r, ("BITFIELD k SET u8 0 255 INCRBY u8 0 1", [0, 0]), ("BITFIELD k SET u8 0 250", [0]),
          ("BITFIELD k OVERFLOW SAT INCRBY u8 0 10 INCRBY u8 0 -300", [255, 0]),
          ("BITFIELD k OVERFLOW FAIL INCRBY u8 0 -1 SET u8 0 256 GET u8 0", [None, None, 0]),
@@ -188,7 +188,7 @@ def arguments_are_looked_at_before_the_key(r, server):
 
 
 @test
-def a_bit_that_is_what_it_was_does_not_disturb_a_watch(r, server):
+def an_unchanged_bit_does_not_abort_a_watch(r, server):
     if server.is_redis:
         return  # since 7.2
     with server.client() as other:

@@ -57,7 +57,7 @@ def a_key_of_another_type_does_not_end_the_waiting(server, r):
 
 
 @test
-def who_was_passed_over_keeps_the_place(server, r):
+def a_blocked_client_keeps_its_place_while_the_key_has_another_type(server, r):
     first, second = park(server, r, "BLPOP k 0", "BLPOP k 0")
     asks(r, ("SET k 1", "OK"), ("DEL k", 1), ("ZADD k 1 m", 1), ("DEL k", 1), ("RPUSH k a", 1))
     same(first.read(), [b"k", b"a"])
@@ -127,7 +127,7 @@ def the_type_is_wrong_when_it_was_before_the_waiting(r):
 
 
 @test
-def a_target_of_another_type_is_told_when_there_is_something_to_move(server, r):
+def a_target_of_another_type_is_an_error_when_an_element_arrives(server, r):
     client, = park(server, r, "BLMOVE k to LEFT LEFT 0")
     asks(r, ("SET to 1", "OK"), ("RPUSH k v", 1))
     same(client.read(), WRONG_TYPE.encode())
@@ -135,7 +135,7 @@ def a_target_of_another_type_is_told_when_there_is_something_to_move(server, r):
 
 
 @test(only="quoin")
-def who_reads_for_a_group_hears_that_it_is_gone(server, r):
+def a_blocked_reader_gets_an_error_when_its_group_is_deleted(server, r):
     for end, text in (("DEL s", NO_GROUP), ("XGROUP DESTROY s g", NO_GROUP),
                       ("RENAME s t", NO_GROUP), ("PEXPIREAT s 1", NO_GROUP),
                       ("FLUSHDB", NO_GROUP), ("SWAPDB 0 1", NO_GROUP), ("SET s 1", WRONG_TYPE)):
@@ -147,7 +147,7 @@ def who_reads_for_a_group_hears_that_it_is_gone(server, r):
 
 
 @test(single_node="Commands for the connection in a transaction")
-def an_ended_wait_takes_nothing_that_came_later(server, r):
+def an_ended_wait_takes_no_later_element(server, r):
     client, = park(server, r, "BLPOP k 0")
     number = dict(word.split("=", 1) for word in next(
         line for line in r("CLIENT", "LIST").decode().splitlines() if "cmd=blpop" in line
@@ -159,7 +159,7 @@ def an_ended_wait_takes_nothing_that_came_later(server, r):
 
 
 @test(only="quoin")
-def who_needs_several_elements_leaves_them_to_the_next(server, r):
+def a_client_that_needs_more_elements_does_not_block_later_clients(server, r):
     """In the order of arrival, each client gets what it needs as soon as there is enough."""
     clients = park(server, r, "BLMOVEM k to LEFT RIGHT 0 EXACTLY 3 BULK",
                    "BLMOVEM k to LEFT RIGHT 0 EXACTLY 2 BULK", "BLPOP k 0", "BLPOP k 0")
@@ -174,7 +174,7 @@ def who_needs_several_elements_leaves_them_to_the_next(server, r):
 
 
 @test(only="quoin")
-def a_request_for_a_number_of_elements_takes_what_there_is(server, r):
+def a_request_with_a_count_takes_the_available_elements(server, r):
     client, = park(server, r, "BLMOVEM k to LEFT RIGHT 0 COUNT 3 BULK")
     ask(r, "RPUSH k a b", 2)
     same(client.read(), [b"a", b"b"])

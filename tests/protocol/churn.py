@@ -48,7 +48,7 @@ def one_key_is_created_and_deleted_right_after_a_start(_):
 
 
 @test(only="quoin")
-def followers_that_were_restarted_follow_a_key_that_comes_and_goes(_):
+def restarted_followers_apply_repeated_creations_and_deletions_of_a_key(_):
     with Nodes(3, appendfsync="no") as nodes:
         nodes.on_leader("SET", "some", "key")
         for number in (1, 2, 3):

@@ -41,7 +41,7 @@ def a_plain_server_refuses_cluster_but_answers_raft(r):
 
 
 @test(only="quoin", single_node="The node is a member of a cluster")
-def raft_refuses_what_makes_no_sense(r):
+def raft_refuses_invalid_arguments(r):
     asks(r,
          ("RAFT ADD 0 a:1", E("ERR node must be a number from 1 to 2147483647")),
          ("RAFT ADD x a:1", E("ERR node must be a number from 1 to 2147483647")),
@@ -66,7 +66,7 @@ def raft_refuses_what_makes_no_sense(r):
 
 
 @test(only="quoin")
-def raft_snapshot_moves_the_mark_to_what_was_applied(_):
+def raft_snapshot_moves_the_mark_to_the_applied_index(_):
     with Server(flush_bytes="1gb", flush_age_ms=3600000, log_tail=0) as server, \
             server.client() as client:
         for i in range(100):
@@ -123,7 +123,7 @@ def slots_as_told(reply):
 
 
 @test(only="quoin")
-def slots_name_the_leader_first_and_then_who_leads_nothing(_):
+def slots_list_the_leader_and_then_the_nodes_that_lead_no_shard(_):
     for number in nodes().running():
         with nodes()[number].client() as client, nodes()[number].client(protocol=3) as client3:
             # A lead may move at any moment, so the two are compared until they are of one moment.
@@ -203,7 +203,7 @@ def replicas_follow_the_leader_of_the_first_shard(_):
 
 
 @test(only="quoin")
-def info_and_links_tell_the_state(_):
+def cluster_info_and_links_report_the_state(_):
     with nodes()[1].client() as client, nodes()[1].client(protocol=3) as client3:
         text = client3("CLUSTER", "INFO")
         assert isinstance(text, Verbatim), text
@@ -250,7 +250,7 @@ def keys_of_a_slot_are_counted_and_listed_by_its_leader(_):
 
 
 @test(only="quoin")
-def hello_and_info_say_cluster(_):
+def hello_and_info_report_cluster_mode(_):
     with nodes()[2].client() as client:
         hello = client("HELLO", "2")
         same(hello[hello.index(b"mode") + 1], b"cluster")
@@ -268,7 +268,7 @@ def redis_cli_finds_its_way(_):
 
 
 @test(only="quoin")
-def info_raft_tells_about_shards_peers_and_links(_):
+def info_raft_reports_shards_peers_and_links(_):
     roles = []
     for number in (1, 2, 3):
         info = nodes().raft(number)
@@ -300,7 +300,7 @@ def info_raft_tells_about_shards_peers_and_links(_):
 
 
 @test(only="quoin")
-def members_are_told_alike_by_all(_):
+def all_nodes_report_the_same_members(_):
     for number in (1, 2, 3):
         found = nodes().members(number)
         same(list(found), [1, 2, 3])

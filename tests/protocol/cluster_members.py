@@ -144,7 +144,7 @@ def a_new_member_is_called_a_voter_when_it_votes_in_every_shard(_):
 
 
 @test(only="quoin")
-def a_node_that_joins_is_listed_and_can_be_given_up(_):
+def a_joining_node_is_listed_and_can_be_removed(_):
     with Nodes(1, count=2) as nodes:
         same(nodes.on_leader("SET", "a", "0"), b"OK")  # it leads, and takes changes of members
         address = f"{nodes.address(2)}@{nodes.peer_port(2)}"
@@ -187,7 +187,7 @@ def a_node_that_moved_before_it_was_joined_is_found_where_it_is_now(_):
 # --- Shrinking ---
 
 @test(only="quoin")
-def a_removed_node_is_not_heard_and_comes_back_only_when_it_is_added(_):
+def a_removed_node_is_ignored_until_it_is_added_again(_):
     with Nodes(3) as nodes:
         same(nodes.on_leader("SET", "a", "1"), b"OK")
         leader = nodes.leader()
@@ -245,7 +245,7 @@ def a_member_whose_directory_was_emptied_is_refused_under_its_number(_):
 
 
 @test(only="quoin")
-def a_dead_node_is_removed_and_the_rest_goes_on_alone(_):
+def a_dead_node_is_removed_and_the_rest_continues(_):
     with Nodes(3) as nodes:
         same(nodes.on_leader("SET", "a", "1"), b"OK")
         leader = nodes.leader()
@@ -317,7 +317,7 @@ def refused(text, **directives):
 
 
 @test(only="quoin")
-def starts_that_make_no_sense_say_why(_):
+def invalid_starts_report_the_reason(_):
     port = free_port()
     listed = f"1=127.0.0.1:{port},2=127.0.0.1:{free_port()}"
     refused("cluster: needs a cluster-secret, the same on all nodes", port=port, node=1,
@@ -339,7 +339,7 @@ def starts_that_make_no_sense_say_why(_):
 
 
 @test(only="quoin")
-def a_directory_belongs_to_the_number_it_was_made_with(_):
+def a_directory_belongs_to_the_node_that_created_it(_):
     with Nodes(1) as nodes:
         same(nodes.on_leader("SET", "a", "1"), b"OK")
         same(nodes[1].stop(), 0)

@@ -60,7 +60,7 @@ def a_new_member_that_replays_an_old_member_list_keeps_the_link_to_its_leader(_)
 
 
 @test(only="quoin")
-def a_member_that_was_away_elects_a_leader_that_it_never_heard_of(_):
+def a_member_that_was_down_votes_for_a_node_that_was_added_meanwhile(_):
     with Nodes(3, count=4) as nodes:
         same(nodes.on_leader("SET", "a", "1"), b"OK")
         nodes[1].kill()
@@ -74,7 +74,7 @@ def a_member_that_was_away_elects_a_leader_that_it_never_heard_of(_):
 
 
 @test(only="quoin")
-def a_member_that_was_away_while_all_others_were_replaced_is_found_by_them(_):
+def members_that_replaced_all_others_connect_to_a_member_that_was_down(_):
     with Nodes(3, count=5) as nodes:
         same(nodes.on_leader("SET", "a", "1"), b"OK")
         nodes[3].kill()
@@ -89,7 +89,7 @@ def a_member_that_was_away_while_all_others_were_replaced_is_found_by_them(_):
 
 
 @test(only="quoin")
-def a_number_that_came_back_with_a_new_disk_is_believed_by_a_member_that_was_away(_):
+def a_member_that_was_down_accepts_a_reused_number_with_a_new_disk(_):
     """Node 3 knows the disk of before under the number 1, and node 1 must dial it."""
     with Nodes(3, count=4) as nodes:
         same(nodes.on_leader("SET", "a", "1"), b"OK")

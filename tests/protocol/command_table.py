@@ -91,7 +91,7 @@ def key_spec(spec):
 
 
 @test(only="quoin")
-def every_command_is_told_as_redis_tells_it(r):
+def command_info_describes_every_command_like_redis(r):
     with Server(target="redis") as redis, redis.client() as client:
         theirs, ours = rows_of(client), rows_of(r)
         known = dict(KNOWN_70 if IS_OLD_REFERENCE else KNOWN_VALKEY)
@@ -232,7 +232,7 @@ def keys_of_several_shards_are_refused_by_every_command(_):
 
 
 @test(only="quoin")
-def a_key_behind_an_option_is_found_wherever_it_stands(_):
+def a_key_after_an_option_is_found_at_every_position(_):
     with Server(shards=64) as server, server.client() as client:
         asks(client, ("RPUSH a 2 1", 2), ("SORT a STORE b", CROSSSLOT), ("EXISTS b", 0),
              ("SORT a LIMIT 0 STORE STORE a", E("ERR value is not an integer or out of range")),

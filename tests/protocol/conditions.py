@@ -35,7 +35,7 @@ def digest_is_xxh3_in_16_hexadecimal_digits(r):
 
 
 @test
-def set_ifeq_sets_what_is_equal(r):
+def set_ifeq_replaces_an_equal_value(r):
     asks(r, ("SET k a", "OK"), ("SET k b IFEQ x", None), ("GET k", b"a"), ("SET k b IFEQ a", "OK"),
          ("GET k", b"b"), ("SET k c ifeq b", "OK"), ("SET none x IFEQ y", None), ("EXISTS none", 0),
          ("SET n 12", "OK"), ("SET n 13 IFEQ 12", "OK"), ("SET n 14 IFEQ 013", None))
@@ -43,7 +43,7 @@ def set_ifeq_sets_what_is_equal(r):
 
 
 @test
-def set_ifne_sets_what_is_not_equal_or_not_there(r):
+def set_ifne_sets_a_different_or_missing_value(r):
     asks(r, ("SET k a IFNE x", "OK"), ("SET k b IFNE a", None), ("SET k b IFNE x", "OK"),
          ("GET k", b"b"))
     ask(r, ["SET", "none", "x", "IFNE", ""], "OK")
@@ -63,14 +63,14 @@ def set_compares_digests_without_case(r):
 
 
 @test
-def set_with_get_tells_the_old_value_whether_set_or_not(r):
+def set_with_get_returns_the_old_value_whether_set_or_not(r):
     asks(r, ("SET k a", "OK"), ("SET k b IFEQ x GET", b"a"), ("GET k", b"a"),
          ("SET k b GET IFEQ a", b"a"), ("GET k", b"b"), ("SET none x IFEQ y GET", None),
          ("EXISTS none", 0), ("SET none x IFNE y GET", None), ("GET none", b"x"))
 
 
 @test
-def comparisons_go_with_expiries_and_nothing_else(r):
+def comparisons_combine_with_expiries_but_not_with_other_conditions(r):
     asks(r, ("SET k a", "OK"), ("SET k b IFEQ a EX 1000", "OK"), ("TTL k", 1000),
          ("SET k c EX 50 IFEQ x", None), ("TTL k", 1000), ("SET k c KEEPTTL IFEQ b", "OK"),
          ("TTL k", 1000), ("SET k d IFEQ c", "OK"), ("TTL k", -1))
@@ -103,7 +103,7 @@ def delex_deletes_if_the_condition_holds(r):
 
 
 @test
-def delex_looks_at_its_arguments_first(r):
+def delex_checks_its_arguments_first(r):
     wrong = E("ERR wrong number of arguments for 'delex' command")
     asks(r, ("DELEX", wrong), ("DELEX k IFEQ", wrong), ("DELEX k IFEQ a b", wrong),
          ("DELEX k FOO a", E("ERR Invalid condition…")))
@@ -113,7 +113,7 @@ def delex_looks_at_its_arguments_first(r):
 
 
 @test
-def delifeq_deletes_what_is_equal(r):
+def delifeq_deletes_an_equal_value(r):
     asks(r, ("SET k abc123", "OK"), ("DELIFEQ k xyz", 0), ("DELIFEQ k abc123", 1),
          ("DELIFEQ k abc123", 0), ("SET n 10", "OK"), ("DELIFEQ n 010", 0), ("DELIFEQ n 10", 1),
          ("DELIFEQ k", E("ERR wrong number…")), ("DELIFEQ k a b", E("ERR wrong number…")))
@@ -139,7 +139,7 @@ def msetex_sets_all_or_nothing(r):
 
 
 @test
-def msetex_refuses_what_it_does_not_know(r):
+def msetex_refuses_invalid_arguments(r):
     for count in ("0", "-1", "x", "", "2147483648", "1.5"):
         ask(r, ["MSETEX", count, "a", "1"], E("ERR invalid numkeys value"))
     asks(r, ("MSETEX 2 a 1", E("ERR wrong number of key-value pairs")),
@@ -152,7 +152,7 @@ def msetex_refuses_what_it_does_not_know(r):
 
 
 @test
-def msetex_tells_where_its_keys_are(r):
+def msetex_reports_its_key_positions(r):
     same(r("COMMAND", "GETKEYS", "MSETEX", "3", "a", "b", "c", "d", "e", "f", "NX"),
          [b"a", b"c", b"e"])
     same(r("COMMAND", "GETKEYSANDFLAGS", "MSETEX", "2", "a", "1", "b", "2", "KEEPTTL"),

@@ -51,7 +51,7 @@ def an_unknown_command_is_named_with_its_arguments(r):
 
 
 @test
-def hello_tells_about_the_server(r):
+def hello_reports_the_server(r):
     found = r("HELLO")
     same(found[0::2], [b"server", b"version", b"proto", b"id", b"mode", b"role", b"modules"])
     same((found[1], found[5], found[9], found[11], found[13]),
@@ -72,7 +72,7 @@ def hello_3_switches_to_maps_and_hello_2_back(r):
 
 
 @test
-def hello_refuses_what_it_does_not_know(r):
+def hello_refuses_invalid_arguments(r):
     same(r("HELLO", 3, "SETNAME", "a b", "x"),  # the first error counts
          b"ERR Client names cannot contain spaces, newlines or special characters.")
     asks(r, ("HELLO 4", E("NOPROTO unsupported protocol version")),
@@ -252,7 +252,7 @@ def client_list_and_kill_have_the_filters_of_valkey_9(_):
 
 
 @test
-def client_kill_spares_oneself_unless_told(server, r):
+def client_kill_skips_the_caller_by_default(server, r):
     with server.client() as one:
         one("PING")
         assert r("CLIENT", "KILL", "TYPE", "normal") >= 1
@@ -267,7 +267,7 @@ def client_kill_spares_oneself_unless_told(server, r):
 
 
 @test
-def client_kill_refuses_what_it_does_not_know(r):
+def client_kill_refuses_invalid_arguments(r):
     asks(r, ("CLIENT KILL TYPE foo", E("ERR Unknown client type 'foo'")),
          ("CLIENT KILL ID x", E("ERR client-id should be greater than 0")),
          ("CLIENT KILL ID 0", E("ERR client-id should be greater than 0")),
@@ -338,7 +338,7 @@ def field(client, section, name):
 
 
 @test
-def while_writes_are_paused_the_data_stands_still(server, r):
+def the_data_does_not_change_while_writes_are_paused(server, r):
     reads = "#!lua flags=no-writes\nreturn redis.call('EXISTS', KEYS[1])"
 
     def expired():
@@ -426,7 +426,7 @@ def before_a_password_requests_are_small(_):
 
 
 @test
-def a_password_may_be_set_and_taken_away_while_running(_):
+def a_password_can_be_set_and_removed_at_runtime(_):
     with Server() as server, server.client() as client:
         asks(client, ("AUTH x", E("ERR AUTH <password> called without any password configured for "
                                   "the default user. Are you sure your configuration is correct?")),
@@ -491,7 +491,7 @@ def idle_connections_are_closed_after_timeout(_):
 
 
 @test
-def connections_come_and_go_in_parallel(server):
+def connections_open_and_close_in_parallel(server):
     failures = []
 
     def come_and_go():

@@ -20,7 +20,7 @@ def each_of_sixteen_databases_has_its_own_keys(r):
 
 
 @test
-def select_refuses_what_is_no_database(r):
+def select_refuses_an_invalid_database(r):
     asks(r, ("SELECT 16", E("ERR DB index is out of range")),
          ("SELECT -1", E("ERR DB index is out of range")), ("SELECT x", NOT_INT),
          ("SELECT 1.5", NOT_INT), (("SELECT", ""), NOT_INT),
@@ -47,7 +47,7 @@ def flushdb_empties_one_database_and_flushall_all(r):
 
 
 @test
-def flushing_knows_sync_and_async(r):
+def flush_commands_accept_sync_and_async(r):
     for name in ("FLUSHDB", "FLUSHALL"):
         for option in ("SYNC", "async"):
             asks(r, ("SET k v", "OK"), (f"{name} {option}", "OK"), ("DBSIZE", 0))
@@ -56,7 +56,7 @@ def flushing_knows_sync_and_async(r):
 
 
 @test
-def what_is_written_after_a_flush_stays(r):
+def keys_written_after_a_flush_are_kept(r):
     r.pipeline(*[("SET", f"k{i}", "old" * 1000) for i in range(2000)])
     ask(r, "FLUSHALL", "OK")
     asks(r, ("SET k5 new", "OK"), ("DBSIZE", 1), ("GET k5", b"new"), ("GET k6", None),
@@ -73,7 +73,7 @@ def swapdb_exchanges_two_databases_for_everyone(server, r):
 
 
 @test
-def swapdb_refuses_what_is_no_database(r):
+def swapdb_refuses_an_invalid_database(r):
     asks(r, ("SWAPDB 0 x", E("ERR invalid second DB index")),
          ("SWAPDB x 0", E("ERR invalid first DB index")),
          ("SWAPDB 0 16", E("ERR DB index is out of range")),

@@ -206,7 +206,7 @@ def error_and_log_use_the_text_of_the_client(server, r):
 
 
 @test(only="quoin")
-def what_quoin_cannot_do_is_an_error(r):
+def unsupported_debug_subcommands_are_errors(r):
     for words in ("DICT-RESIZING 0", "PAUSE-CRON 1", "CHANGE-REPL-ID", "LISTPACK a", "DIGEST x",
                   "QUICKLIST-PACKED-THRESHOLD 100b", "REPLYBUFFER RESIZING 0"):
         name = words.split()[0]

@@ -113,7 +113,7 @@ def redis_py_reads_info_and_configuration(server, r):
 
 
 @test(only="quoin")
-def redis_py_s_cluster_client_finds_keys_that_do_not_stand_first(_):
+def the_cluster_client_of_redis_py_finds_keys_after_the_first_argument(_):
     with Server(cluster_enabled="yes", shards=4) as server:
         db = redis.RedisCluster(host="127.0.0.1", port=server.port, decode_responses=True)
         for name in ("a", "b", "c", "d", "e", "f"):  # of several shards

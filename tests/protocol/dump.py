@@ -83,7 +83,7 @@ def a_payload_cut_or_changed_anywhere_is_refused(_):
 
 
 @test
-def damage_under_a_good_checksum_is_refused_or_gives_a_sound_value(_):
+def a_damaged_dump_without_a_checksum_is_refused_or_gives_a_valid_value(_):
     """A checksum of 0 is none: the value's own form has to be checked."""
     draw = random.Random(7)
     with Server(target="quoin", appendfsync="no") as quoin, quoin.client() as client:
@@ -283,7 +283,7 @@ def only_a_hash_with_an_expiry_inside_needs_redis_7_4(r):
 
 
 @test
-def fields_go_on_dying_after_dump_restore_and_copy(r):
+def fields_keep_their_expiry_after_dump_restore_and_copy(r):
     for count in (3, 1000):
         fields = [f"f{i}" for i in range(count)]
         r("HSET", "h", *[word for field in fields for word in (field, "v" * 20)])

@@ -55,7 +55,7 @@ def mixed_values(key, number):
 
 
 @test
-def the_size_is_right_after_keys_were_evicted_that_had_left_memory(_):
+def the_size_is_right_after_cold_keys_were_evicted(_):
     # The second prefix puts all keys into one cluster slot.
     for policy, prefix in [("allkeys-lru", "k"), ("allkeys-lhd", "{k}")]:
         with Server(maxmemory="2mb", maxdata="6mb", maxmemory_policy=policy) as server, \
@@ -119,7 +119,7 @@ def a_transaction_gets_the_error_as_well(server, r):
 
 
 @test
-def a_script_may_write_if_it_says_so(r):
+def the_flags_of_a_script_decide_whether_it_may_write_at_the_limit(r):
     write = "return redis.call('SET', KEYS[1], 'v')"
     with full(r):
         same(r("EVAL", "return redis.call('GET', KEYS[1])", 1, "k"), b"v")

@@ -25,7 +25,7 @@ def every_expire_command_sets_the_same_clock(r):
 
 
 @test
-def what_is_absent_has_no_clock(r):
+def a_missing_key_has_no_ttl(r):
     asks(r, ("TTL n", -2), ("PTTL n", -2), ("EXPIRETIME n", -2), ("PEXPIRETIME n", -2),
          ("EXPIRE n 100", 0), ("PEXPIREAT n 99999999999999", 0), ("PERSIST n", 0))
 
@@ -120,7 +120,7 @@ def a_key_dies_at_its_time_and_not_before(r):
 
 
 @test
-def a_new_value_lives_on_after_the_old_time(r):
+def a_replaced_expiry_does_not_delete_the_key(r):
     asks(r, ("SET k v PX 800", "OK"), ("SET k w", "OK"), ("SET l v PX 800", "OK"),
          ("PEXPIRE l 100000", 1), ("SET m v PX 800", "OK"), ("PERSIST m", 1),
          ("SET n v PX 800", "OK"), ("RENAME n o", "OK"), ("SET n new", "OK"))
@@ -129,7 +129,7 @@ def a_new_value_lives_on_after_the_old_time(r):
 
 
 @test
-def expiry_survives_a_restart_and_goes_on_meanwhile(_):
+def expiry_survives_a_restart_and_continues_meanwhile(_):
     with Server(appendfsync="always", appendonly="yes") as server:
         with server.client() as client:
             asks(client, ("SET long v EX 1000", "OK"), ("SET short v PX 100", "OK"),

@@ -26,7 +26,7 @@ def replies_come_in_the_order_of_requests(r):
 
 
 @test
-def an_error_in_a_pipeline_stands_at_its_place(r):
+def an_error_in_a_pipeline_keeps_its_position(r):
     found = r.pipeline(("SET", "a", 1), ("NOSUCH",), ("GET", "a"), ("GET",), ("GET", "a"))
     same([found[0], found[2], found[4]], [b"OK", b"1", b"1"])
     assert found[1].startswith(b"ERR unknown command") and found[3].startswith(b"ERR wrong number")
@@ -81,7 +81,7 @@ def empty_arrays_are_passed_over(r):
 
 
 @test
-def a_value_of_16_megabytes_goes_both_ways(r):
+def a_value_of_16_megabytes_is_written_and_read(r):
     value = os.urandom(1 << 20) * 16
     ask(r, ("SET", "big", value), "OK")
     same(r("GET", "big") == value, True)

@@ -142,7 +142,7 @@ def a_library_cannot_keep_the_memory_of_other_scripts(r):
 
 
 @test(only="quoin")
-def what_a_library_may_need_is_limited(r):
+def the_resources_of_a_library_are_limited(r):
     ask(r, "FUNCTION FLUSH", "OK")
     many = "for i = 1, %d do redis.register_function('f' .. i, function() end) end"
     for code, error in ((library("a" * 70000, function("f", "")), b"Library names can have"),

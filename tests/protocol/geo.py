@@ -100,7 +100,7 @@ def search_by_radius_and_by_box(r):
 
 
 @test
-def a_search_without_an_order_goes_by_cells(r):
+def a_search_without_an_order_is_sorted_by_cells(r):
     """Nobody promises that order, but applications have it in their tests."""
     places = """13.40 52.52 berlin 14.42 50.09 prague 16.37 48.21 vienna 21.01 52.23 warsaw
         11.58 48.14 munich 9.99 53.55 hamburg 8.54 47.38 zurich 9.19 45.46 milan 19.94 50.06 krakow
@@ -120,7 +120,7 @@ def a_search_without_an_order_goes_by_cells(r):
 
 
 @test
-def search_tells_distance_hash_and_place(r):
+def search_returns_distance_hash_and_coordinates(r):
     sicily(r)
     asks(r, ("GEOSEARCH g FROMLONLAT 15 37 BYRADIUS 200 km ASC WITHCOORD WITHHASH WITHDIST",
              [[b"Catania", b"56.4413", HASHES[b"Catania"], CATANIA],

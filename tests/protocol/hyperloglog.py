@@ -27,7 +27,7 @@ def pfadd_makes_an_empty_one(r):
 
 
 @test
-def pfadd_tells_whether_anything_was_new(r):
+def pfadd_returns_whether_a_register_changed(r):
     asks(r, ("PFADD k a b c", 1), ("PFADD k a b c", 0), ("PFADD k c d", 1), ("PFCOUNT k", 4),
          ("PFADD k a", 0), ("PFCOUNT k", 4))
 
@@ -74,7 +74,7 @@ def counts_are_near(r):
 
 
 @test
-def several_keys_are_counted_together_and_left_alone(r):
+def several_keys_are_counted_together_without_changing_them(r):
     asks(r, ("PFADD a 1 2 3", 1), ("PFADD b 3 4", 1), ("PFCOUNT a b none", 4), ("PFCOUNT a a", 3))
     add_numbers(r, "c", 5000)
     before = r("MGET", "a", "b", "c")
@@ -125,14 +125,14 @@ def damaged_values_are_found_out(r):
 
 
 @test
-def a_kept_count_is_believed_until_something_is_added(r):
+def a_cached_count_is_used_until_an_element_is_added(r):
     r("SET", "k", b"HYLL\x01" + bytes(3) + (77).to_bytes(8, "little") + b"\x7f\xff")
     asks(r, ("PFCOUNT k", 77), ("PFCOUNT k none", 0), ("PFADD k", 0), ("PFCOUNT k", 77),
          ("PFADD k x", 1), ("PFCOUNT k", 1))
 
 
 @test
-def registers_above_what_a_hash_gives_do_no_harm(r):
+def impossibly_high_registers_do_no_harm(r):
     r("SET", "k", b"HYLL" + bytes(11) + b"\x80" + b"\xff" * 12288)
     assert isinstance(r("PFCOUNT", "k"), int)
     same(r("PFADD", "k", "x"), 0)

@@ -37,7 +37,7 @@ def only_a_single_star_matches_the_empty_key(r):
 
 
 @test
-def del_and_unlink_count_what_was_there(r):
+def del_and_unlink_count_the_keys_that_existed(r):
     for name in ("DEL", "UNLINK"):
         asks(r, ("MSET a 1 b 2 c 3", "OK"), (f"{name} a x b a", 2), (f"{name} a", 0),
              ("EXISTS a b c", 1), ("DEL c", 1))
@@ -49,7 +49,7 @@ def exists_and_touch_count_repetitions(r):
 
 
 @test
-def type_names_what_a_key_holds(r):
+def type_returns_the_type_of_a_key(r):
     asks(r, ("TYPE k", "none"), ("SET k v", "OK"), ("TYPE k", "string"))
 
 
@@ -176,7 +176,7 @@ def scan_filters_by_pattern_and_type(r):
 
 
 @test
-def scan_finds_what_stays_while_others_come_and_go(r):
+def scan_finds_lasting_keys_while_others_are_added_and_deleted(r):
     fill(r, 400)
     cursor, found, step = b"0", set(), 0
     while True:
@@ -193,7 +193,7 @@ def scan_finds_what_stays_while_others_come_and_go(r):
 
 
 @test
-def scan_refuses_what_it_does_not_know(r):
+def scan_refuses_invalid_arguments(r):
     bad_cursor = E("ERR invalid cursor")
     asks(r, ("SCAN x", bad_cursor), ("SCAN 1x", bad_cursor), ("SCAN -", bad_cursor),
          ("SCAN --1", bad_cursor), (("SCAN", " 1"), bad_cursor),
@@ -213,7 +213,7 @@ def a_cursor_from_nowhere_does_no_harm(r):
 
 
 @test
-def object_tells_about_a_key(r):
+def object_reports_a_key(r):
     asks(r, ("OBJECT REFCOUNT n", None), ("OBJECT IDLETIME n", None), ("SET k v", "OK"),
          ("OBJECT REFCOUNT k", 1), ("OBJECT ENCODING k", b"embstr"),
          ("OBJECT FREQ k", E("ERR An LFU maxmemory policy is not selected, access frequency not "

@@ -144,7 +144,7 @@ def most_bytes(server):
 
 
 @test
-def a_reply_that_outgrows_the_hard_output_limit_is_not_made_to_its_end(_):
+def a_reply_is_aborted_when_it_exceeds_the_hard_output_limit(_):
     mget = encode("MGET", *["k"] * 400)
     requests = {"MGET": mget, "EXEC": encode("MULTI") + encode("GET", "k") * 400 + encode("EXEC"),
                 "EXEC of MGET": encode("MULTI") + mget + encode("SET", "l", 1) + encode("EXEC")}
@@ -162,7 +162,7 @@ def a_reply_that_outgrows_the_hard_output_limit_is_not_made_to_its_end(_):
 
 
 @test(only="quoin")
-def a_reply_to_a_script_is_not_made_larger_than_its_memory(_):
+def a_reply_to_a_script_does_not_exceed_its_memory(_):
     script = "return {redis.pcall('mget', unpack(ARGV)), redis.call('strlen', 'k')}"
     with Server() as server, server.client(timeout=120) as r:
         ask(r, ("SET", "k", b"v" * MIB), "OK")
@@ -225,7 +225,7 @@ def places_of_arguments_count_like_their_bytes(_):
 
 
 @test
-def memory_of_closed_connections_comes_back(server, r):
+def memory_of_closed_connections_is_freed(server, r):
     def burst():
         clients = [server.client() for _ in range(50)]
         for client in clients:
@@ -276,7 +276,7 @@ def a_pattern_of_sort_may_name_a_key_that_is_too_long(_):
 
 
 @test
-def a_text_of_17_megabytes_may_stand_anywhere(r):
+def a_text_of_17_megabytes_is_accepted_as_field_member_or_value(r):
     big = b"b" * (17 * MIB)
     asks(r, ("HSET hash f v", 1), ("ZADD zset 1 m", 1))
     asks(r, (["HGET", "hash", big], None), (["ZSCORE", "zset", big], None))

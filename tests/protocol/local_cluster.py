@@ -180,7 +180,7 @@ def a_directory_of_something_else_is_refused(_):
 
 
 @test
-def nothing_started_and_unknown_nodes_are_told(_):
+def a_missing_cluster_and_unknown_nodes_are_reported(_):
     with Bench() as bench:
         bench.refused("there is no local cluster", "status")
         bench.good("start", 1)
@@ -193,7 +193,7 @@ def nothing_started_and_unknown_nodes_are_told(_):
 
 
 @test
-def a_server_that_is_not_built_is_told(_):
+def a_server_that_is_not_built_is_reported(_):
     with Bench() as bench:
         bench.refused("the server is not built", "start", 1, QUOIN_SERVER="/nowhere/server")
 
@@ -234,7 +234,7 @@ def the_secret_is_random_kept_and_hidden(_):
 
 
 @test
-def three_nodes_are_told_of_each_other(_):
+def three_nodes_get_the_same_member_list(_):
     with Bench(3, FAKE) as bench:
         bench.good("start", 3)
         same(bench.states(), [("running", "leader"), ("running", "follower"),
@@ -262,7 +262,7 @@ def three_real_nodes_form_a_cluster_and_survive_the_loss_of_one(_):
 
 
 @test
-def a_start_brings_back_only_what_is_dead(_):
+def a_start_restarts_only_dead_nodes(_):
     with Bench(3, FAKE) as bench:
         bench.good("start", 3)
         pids = [bench.pid(number) for number in (1, 2, 3)]

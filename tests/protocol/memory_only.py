@@ -45,7 +45,7 @@ def a_restart_begins_empty_and_nothing_is_on_disk(_):
 
 
 @test(single_node="The memory-only mode")
-def info_and_config_tell_that_writes_are_not_durable(_):
+def info_and_config_report_that_writes_are_not_durable(_):
     with Server(memory_only="yes") as server, server.client() as client:
         info = server.info("persistence")
         same((info["memory_only"], info["aof_enabled"]), ("1", "0"))

@@ -153,7 +153,7 @@ def arguments_are_checked_as_in_redis(server, r):
 
 
 @test
-def who_cannot_be_reached_gets_nothing(r):
+def an_unreachable_target_is_an_error_and_the_key_is_kept(r):
     ask(r, "SET k v", "OK")
     asks(r, (("MIGRATE", HOST, free_port(), "k", 0, 1000), WRITING),
          (("MIGRATE", HOST, "x", "k", 0, 1000), WRITING),
@@ -175,7 +175,7 @@ def a_target_that_hangs_or_breaks_takes_nothing(r):
 
 
 @test
-def what_the_target_says_is_passed_on(r):
+def errors_of_the_target_are_returned(r):
     ask(r, "SET k v", "OK")
     error = E("ERR Target instance replied with error: NOPE really")
     for lines in ((b"-NOPE really", b"+OK"), (b"+OK", b"-NOPE really"),
@@ -195,7 +195,7 @@ def garbage_is_no_consent(r):
 
 
 @test
-def only_what_the_target_took_is_deleted(r):
+def only_keys_that_the_target_accepted_are_deleted(r):
     for count, lines in ((3, (b"+OK", b"+OK", b"-NO", b"+OK")), (3, (b"+OK", b"+OK"))):
         r.pipeline(*[("SET", f"{{t}}{number}", number) for number in range(count)])
         with Target(answering(*lines)) as target:
@@ -225,7 +225,7 @@ def copy_keeps_and_replace_replaces(r):
 
 
 @test
-def passwords_are_given(r):
+def passwords_are_sent_to_the_target(r):
     with Server(requirepass="secret") as target:
         to = ("MIGRATE", HOST, target.port)
         refusal = "ERR Target instance replied with error: "
@@ -296,7 +296,7 @@ def other_shards_are_served_while_a_target_hangs(_):
 
 
 @test(only="quoin")
-def the_shard_of_the_key_stands_still_meanwhile(_):
+def the_shard_of_the_key_is_held_during_the_transfer(_):
     with Server() as server, Target(hang) as target:
         with server.client() as moving, server.client() as other:
             asks(other, ("SET k v", "OK"))
@@ -341,7 +341,7 @@ def a_stop_does_not_wait_for_a_target(_):
 
 
 @test(only="quoin")
-def what_was_sent_was_committed(_):
+def only_committed_values_are_sent(_):
     """A write that stands before it in the pipeline is not seen by the target too early."""
     with Server() as server, Server(target="redis") as target:
         with server.client() as client, target.client() as there:
@@ -353,7 +353,7 @@ def what_was_sent_was_committed(_):
 
 
 @test(only="quoin")
-def a_lost_lead_ends_it_and_nothing_is_deleted(_):
+def a_lost_leadership_aborts_the_transfer_and_deletes_nothing(_):
     with Cluster(3, shards=1) as cluster, Target(hang) as target:
         leader = cluster.wait_for_leader()
         other = next(number for number in cluster.nodes if number != leader)
@@ -370,7 +370,7 @@ def a_lost_lead_ends_it_and_nothing_is_deleted(_):
 
 
 @test(only="quoin")
-def big_values_move_whole(_):
+def big_values_are_moved_completely(_):
     count = 200000
     with Server(appendfsync="everysec") as server, Server(appendfsync="everysec") as target:
         with server.client(timeout=60) as client, target.client(timeout=60) as there:

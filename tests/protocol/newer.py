@@ -60,7 +60,7 @@ def increx_replies_doubles_in_resp3(r3):
 
 
 @test
-def increx_refuses_what_is_out_of_bounds(r):
+def increx_refuses_results_out_of_bounds(r):
     asks(r, ("SET n 9 EX 1000", "OK"), ("INCREX n UBOUND 10", [10, 1]),
          ("INCREX n UBOUND 10 EX 5", [10, 0]), ("TTL n", 1000),
          ("INCREX n BYINT -20 LBOUND -5 PERSIST", [10, 0]), ("TTL n", 1000),
@@ -111,7 +111,7 @@ def increx_checks_its_options(r):
 
 
 @test(only="quoin")
-def increx_knows_the_conditions_of_valkey(r):
+def increx_accepts_the_conditions_of_valkey(r):
     asks(r, ("INCREX n XX", [0, 0]), ("EXISTS n", 0), ("INCREX n NX EX 100", [1, 1]),
          ("INCREX n NX PERSIST", [1, 0]), ("TTL n", 100), ("INCREX n XX SATURATE", [2, 1]),
          ("INCREX n NX XX", SYNTAX))
@@ -282,7 +282,7 @@ def delivered(r, count=4):
 
 
 @test
-def xnack_releases_what_is_pending(r):
+def xnack_releases_pending_entries(r):
     delivered(r)
     asks(r, ("XNACK s g FAIL IDS 2 3-0 9-0", 1), ("XNACK s g SILENT IDS 1 1-0", 1),
          ("XNACK s g FATAL IDS 1 2-0", 1), ("XNACK s g FAIL IDS 1 5-0", 0))
@@ -297,7 +297,7 @@ def xnack_releases_what_is_pending(r):
 
 
 @test
-def what_xnack_has_released_can_be_claimed_at_once(r):
+def entries_released_by_xnack_can_be_claimed_at_once(r):
     delivered(r)
     asks(r, ("XNACK s g FAIL IDS 2 1-0 2-0", 2), ("XNACK s g FATAL IDS 1 3-0", 1),
          ("XCLAIM s g d 1000000 1-0 4-0 JUSTID", [b"1-0"]),
@@ -378,7 +378,7 @@ def claimed(reply):
 
 
 @test
-def xreadgroup_claims_what_is_idle_before_new_entries(r):
+def xreadgroup_claims_idle_entries_before_new_entries(r):
     delivered(r, 1)
     r("XREADGROUP", "GROUP", "g", "d", "COUNT", 2, "STREAMS", "s", ">")
     time.sleep(0.5)
@@ -409,7 +409,7 @@ def xreadgroup_claim_checks_its_arguments(r):
 
 
 @test
-def who_waits_with_claim_gets_what_becomes_idle(server, r):
+def a_client_blocked_with_claim_gets_entries_that_become_idle(server, r):
     """Also an entry that another client has got after the waiting began."""
     delivered(r, 5)
     read = ["XREADGROUP", "GROUP", "g", "d", "BLOCK", 20000, "CLAIM"]
@@ -633,7 +633,7 @@ def bitcount_needs_no_end(r):
 
 
 @test
-def zscan_leaves_out_the_scores_if_asked(r):
+def zscan_noscores_omits_the_scores(r):
     asks(r, ("ZADD z 1 a 2 b", 2), ("ZSCAN z 0 NOSCORES", [b"0", [b"a", b"b"]]),
          ("ZSCAN z 0 noscores MATCH b", [b"0", [b"b"]]), ("ZSCAN z 0 NOVALUES", SYNTAX),
          ("HSET h f v", 1), ("HSCAN h 0 NOSCORES", SYNTAX))

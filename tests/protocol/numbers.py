@@ -43,7 +43,7 @@ def counters_stop_at_64_bits(r):
 
 
 @test
-def what_is_no_integer_is_refused_as_a_value(r):
+def invalid_integers_are_refused_as_values(r):
     for value in ("", " 1", "1 ", "+1", "01", "1.0", "x", "0x10", str(MAX + 1), str(MIN - 1), "-0",
                   "-", "--1", "1\0", "1e3", "9" * 30):
         asks(r, (("SET", "k", value), "OK"), ("INCR k", NOT_INT), ("DECRBY k 5", NOT_INT),
@@ -51,7 +51,7 @@ def what_is_no_integer_is_refused_as_a_value(r):
 
 
 @test
-def what_is_no_integer_is_refused_as_an_argument(r):
+def invalid_integers_are_refused_as_arguments(r):
     for value in ("", " 1", "1 ", "+1", "01", "1.0", "x", str(MAX + 1), str(MIN - 1), "-0"):
         asks(r, (("INCRBY", "k", value), NOT_INT), (("DECRBY", "k", value), NOT_INT))
     ask(r, "EXISTS k", 0)
@@ -68,13 +68,13 @@ def floats_are_added_in_long_precision(r):
 
 
 @test
-def a_float_that_is_whole_reads_as_an_integer(r):
+def a_float_without_a_fraction_reads_as_an_integer(r):
     asks(r, ("SET k 10.50", "OK"), ("INCRBYFLOAT k 0.5", b"11"), ("INCR k", 12),
          ("INCRBYFLOAT k -12", b"0"), ("INCRBYFLOAT k -0.5", b"-0.5"), ("INCR k", NOT_INT))
 
 
 @test
-def what_is_no_float_is_refused(r):
+def invalid_floats_are_refused(r):
     for value in ("", " 1", "1 ", "x", "1.5x", "nan", "1,5", "--1", "1e", "\0"):
         asks(r, (("INCRBYFLOAT", "k", value), NOT_FLOAT), (("SET", "v", value), "OK"),
              ("INCRBYFLOAT v 1", NOT_FLOAT), ("GET v", value.encode()))

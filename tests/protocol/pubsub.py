@@ -42,7 +42,7 @@ def messages_reach_channels_and_patterns(r, s):
 
 
 @test(only="quoin")  # as Redis 7.2; newer Valkey servers return an error
-def who_has_no_subscription_is_told_so(s):
+def unsubscribing_without_subscriptions_returns_nil_and_zero(s):
     same((s("UNSUBSCRIBE"), s("PUNSUBSCRIBE"), s("SUNSUBSCRIBE")),
          ([b"unsubscribe", None, 0], [b"punsubscribe", None, 0], [b"sunsubscribe", None, 0]))
 
@@ -106,7 +106,7 @@ def with_resp3_a_message_to_the_publisher_follows_the_reply(r3):
 
 
 @test
-def with_resp3_messages_are_pushes_beside_replies(r, s):
+def with_resp3_messages_are_pushes_between_replies(r, s):
     s("HELLO", 3)
     s.send("SUBSCRIBE", "a")
     same(typed(s.read()), typed(Push([b"subscribe", b"a", 1])))
@@ -172,7 +172,7 @@ def numbers_of_subscribers_are_an_array_in_resp3_too(r3, s):
 
 
 @test
-def pubsub_reports_who_subscribes(r, s, t):
+def pubsub_reports_channels_and_subscribers(r, s, t):
     subscribe(s, "SUBSCRIBE", "news", "sport")
     subscribe(t, "SUBSCRIBE", "news")
     subscribe(s, "PSUBSCRIBE", "n*", "m*")

@@ -156,7 +156,7 @@ def a_follower_that_was_frozen_returns_no_data_that_is_too_old(_):
 
 
 @test(only="quoin")
-def a_connection_reads_its_own_writes_while_its_node_gains_and_loses_the_lead(_):
+def a_connection_reads_its_own_writes_while_its_node_gains_and_loses_the_leadership(_):
     has_ended = threading.Event()
 
     def move_the_lead():

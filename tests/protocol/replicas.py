@@ -75,7 +75,7 @@ def a_replica_cannot_be_populated(_):
 
 
 @test(only="quoin")
-def what_writes_or_blocks_is_sent_to_the_leader(_):
+def writes_and_blocking_commands_are_sent_to_the_leader(_):
     with reader(followers()[0]) as client:
         for words in ("SET {a}k x", "DEL {a}k", "GETEX {a}k", "GETDEL {a}k", "SORT {a}l STORE {a}m",
                       "BLPOP {a}l 1", "BLPOP {a}none 1", "XREAD BLOCK 1000 STREAMS {a}none $",
@@ -132,7 +132,7 @@ def expired_keys_are_hidden_by_followers_and_deleted_by_the_leader(_):
 
 
 @test(only="quoin")
-def what_a_follower_shows_never_goes_back(_):
+def a_follower_never_returns_an_older_state_than_before(_):
     """Under writes, over kill -9 of the follower, and when leadership moves."""
     leader = nodes().leader()
     follower = followers()[0]
@@ -173,7 +173,7 @@ def move_the_lead_to(number):
 
 
 @test(only="quoin")
-def a_watch_at_a_replica_allows_no_write_and_own_writes_outlast_the_lead(_):
+def a_watch_at_a_replica_allows_no_write_and_own_writes_outlast_the_leadership(_):
     old, new = nodes().leader(), followers()[0]
     write = (("MULTI",), ("SET", "{a}watched", "lost"), ("EXEC",))
     with reader(new) as client:
@@ -191,7 +191,7 @@ def a_watch_at_a_replica_allows_no_write_and_own_writes_outlast_the_lead(_):
 # --- What tools see ---
 
 @test(only="quoin")
-def one_node_says_that_it_is_the_master(_):
+def one_node_reports_the_role_master(_):
     leader = nodes().leader()
     nodes().wait_until_alike()
     port = nodes().port(leader)
@@ -214,7 +214,7 @@ def one_node_says_that_it_is_the_master(_):
 
 
 @test(only="quoin")
-def wait_ends_when_the_lead_moves(_):
+def wait_ends_when_the_leadership_moves(_):
     for words in (("WAIT", 5, 0), ("WAITAOF", 0, 5, 0)):
         leader = nodes().leader()
         with nodes()[leader].client() as client, nodes()[leader].client() as other:

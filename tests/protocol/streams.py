@@ -96,7 +96,7 @@ def xadd_nomkstream_adds_only_where_there_is_one(r):
 
 
 @test
-def fields_come_back_as_they_were_given(r):
+def fields_are_returned_as_they_were_added(r):
     wide = [f"{i}" for i in range(200)]
     asks(r, (["XADD", "s", "1-1", "", "", "a\r\nb", "\0\xff"], b"1-1"),
          (["XADD", "s", "1-2", "a", "1", "a", "2"], b"1-2"), (["XADD", "s", "1-3"] + wide, b"1-3"),
@@ -107,7 +107,7 @@ def fields_come_back_as_they_were_given(r):
 
 
 @test
-def ranges_go_both_ways_and_leave_their_ends_out_when_asked(r):
+def ranges_can_be_reversed_and_exclusive(r):
     names = ["1-1", "1-2", "2-0", "3-5"]
     fill(r, "s", *names)
     asks(r, ("XRANGE s - +", entries(*names)), ("XREVRANGE s + -", entries(*reversed(names))),
@@ -140,7 +140,7 @@ def many_entries_are_found_from_any_side(r):
 
 
 @test
-def xdel_removes_what_is_there_and_the_stream_stays(r):
+def xdel_removes_existing_entries_and_keeps_the_stream(r):
     fill(r, "s", "1-1", "1-2", "1-3")
     asks(r, ("XDEL s 1-2 1-2 9-9", 1), ("XDEL s 1-1 x", BAD_ID), ("XLEN s", 2),
          ("XDEL s 1-1 1-3", 2), ("XLEN s", 0), ("EXISTS s", 1), ("TYPE s", "stream"),
@@ -164,7 +164,7 @@ def xtrim_leaves_the_newest(r):
 
 
 @test
-def xtrim_refuses_what_does_not_go_together(r):
+def xtrim_refuses_conflicting_options(r):
     asks(r, ("XTRIM s MAXLEN -1", E("ERR The MAXLEN argument must be >= 0.")),
          ("XTRIM s MAXLEN x", NOT_INT), ("XTRIM s MINID x", BAD_ID), ("XTRIM s FOO 1", SYNTAX),
          ("XTRIM s MAXLEN 1 MINID 2", E("ERR syntax error, MAXLEN and MINID options at the same "
@@ -190,7 +190,7 @@ def xsetid_moves_the_last_id(r):
 
 
 @test
-def xsetid_stays_above_what_was_deleted(r):
+def xsetid_refuses_ids_below_deleted_entries(r):
     low = E("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
     fill(r, "s", "7-0", "9-0")
     asks(r, ("XDEL s 9-0", 1), ("XSETID s 8-0", low), ("XSETID s 6-0", low),
@@ -218,7 +218,7 @@ def other_types_are_refused(r):
 
 
 @test
-def xread_gives_what_came_behind_an_id(r):
+def xread_returns_the_entries_after_an_id(r):
     fill(r, "s", "1-1", "1-2", "2-0")
     fill(r, "t", "5-0")
     asks(r, ("XREAD STREAMS s 1-1", [[b"s", entries("1-2", "2-0")]]),
@@ -301,7 +301,7 @@ def a_group_gives_each_entry_once(r):
 
 
 @test
-def what_is_acknowledged_is_pending_no_more(r):
+def acknowledged_entries_are_no_longer_pending(r):
     fill(r, "s", "1-0", "2-0", "3-0")
     asks(r, ("XGROUP CREATE s g 0", "OK"),
          ("XREADGROUP GROUP g c STREAMS s >", [[b"s", entries("1-0", "2-0", "3-0")]]),
@@ -344,7 +344,7 @@ def xclaim_takes_over(r):
 
 
 @test
-def xautoclaim_goes_through_all_that_is_pending(r):
+def xautoclaim_iterates_over_all_pending_entries(r):
     names = [f"{i}-0" for i in range(1, 6)]
     fill(r, "s", *names)
     asks(r, ("XGROUP CREATE s g 0", "OK"),
@@ -357,7 +357,7 @@ def xautoclaim_goes_through_all_that_is_pending(r):
 
 
 @test
-def a_consumer_takes_what_is_pending_for_it_along(r):
+def deleting_a_consumer_deletes_its_pending_entries(r):
     fill(r, "s", "1-0", "2-0")
     asks(r, ("XGROUP CREATE s g 0", "OK"),
          ("XREADGROUP GROUP g a STREAMS s >", [[b"s", entries("1-0", "2-0")]]),
@@ -382,7 +382,7 @@ def a_group_waits_for_an_entry(r, server):
 
 
 @test
-def a_group_that_goes_wakes_who_waits_for_it(r, server):
+def deleting_a_group_wakes_its_blocked_readers(r, server):
     ask(r, "XGROUP CREATE s g $ MKSTREAM", "OK")
     with server.client() as other:
         found = []
@@ -402,7 +402,7 @@ def read_and_lag(r):
 
 
 @test
-def the_lag_is_told_while_it_is_known(r):
+def the_lag_is_reported_while_it_is_known(r):
     fill(r, "s", "1-0", "2-0", "3-0", "4-0")
     ask(r, "XGROUP CREATE s g 0", "OK")
     for count, read, lag in ((1, 1, 3), (2, 3, 1)):
@@ -411,7 +411,7 @@ def the_lag_is_told_while_it_is_known(r):
 
 
 @test(only="quoin")
-def the_lag_counts_what_is_there(r):
+def the_lag_counts_only_existing_entries(r):
     """It is how many entries are still to be delivered, or null, whatever was deleted or trimmed.
     Redis 7.2.4 counted those, too (redis#13338, #13473, #13958)."""
     for remove in ("XDEL s 3-0", "XTRIM s MAXLEN 1"):
@@ -458,7 +458,7 @@ def check_lag(r, draw):
 
 
 @test
-def consumers_are_there_once_they_asked(r, server):
+def the_first_read_creates_a_consumer(r, server):
     """Whether something came or not, and when."""
     asks(r, ("XGROUP CREATE s g $ MKSTREAM", "OK"), ("XGROUP CREATE t g $ MKSTREAM", "OK"),
          ("XREADGROUP GROUP g waiter BLOCK 1 STREAMS s t > >", NULL_ARRAY),
@@ -475,7 +475,7 @@ def consumers_are_there_once_they_asked(r, server):
 
 
 @test
-def what_groups_do_is_no_change_for_who_watches(r, server):
+def changes_of_groups_do_not_abort_a_watch(r, server):
     with server.client() as other:
         for words in ("XREADGROUP GROUP g c STREAMS s >", "XACK s g 1-0", "XGROUP CREATE s h 0",
                       "XCLAIM s g d 0 2-0", "XAUTOCLAIM s g e 0 0", "XGROUP SETID s g 0",
@@ -826,7 +826,7 @@ def copies_and_renamed_streams_remember_too(r):
 
 
 @test(only="quoin")
-def what_producers_sent_survives_reload_and_restart():
+def idempotent_ids_survive_reload_and_restart():
     with Server() as other:
         with other.client() as c:
             c("XADD", "s", "*", "f", "v")

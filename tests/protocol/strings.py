@@ -23,12 +23,12 @@ def set_and_get(r):
 
 
 @test
-def set_nx_sets_only_what_is_absent(r):
+def set_nx_sets_only_a_missing_key(r):
     asks(r, ("SET k a NX", "OK"), ("SET k b NX", None), ("GET k", b"a"))
 
 
 @test
-def set_xx_sets_only_what_is_there(r):
+def set_xx_sets_only_an_existing_key(r):
     asks(r, ("SET k a XX", None), ("EXISTS k", 0), ("SET k a", "OK"), ("SET k b XX", "OK"),
          ("GET k", b"b"))
 
@@ -47,13 +47,13 @@ def set_options_have_no_case_and_any_order(r):
 
 
 @test
-def set_drops_an_expiry_unless_told_to_keep_it(r):
+def set_removes_an_expiry_except_with_keepttl(r):
     asks(r, ("SET k v EX 100", "OK"), ("SET k w KEEPTTL", "OK"), ("TTL k", 100),
          ("SET k w", "OK"), ("TTL k", -1))
 
 
 @test
-def set_with_every_way_to_say_an_expiry(r):
+def set_accepts_every_form_of_expiry(r):
     now = int(time.time())
     asks(r, ("SET k v EX 100", "OK"), ("TTL k", 100), ("SET k v PX 100000", "OK"), ("TTL k", 100),
          (f"SET k v EXAT {now + 100}", "OK"), ("EXPIRETIME k", now + 100),
@@ -127,7 +127,7 @@ def setex_and_psetex_set_with_an_expiry(r):
 
 
 @test
-def getdel_takes_the_value_away(r):
+def getdel_returns_and_deletes_the_value(r):
     asks(r, ("SET k v", "OK"), ("GETDEL k", b"v"), ("GETDEL k", None), ("EXISTS k", 0))
 
 
@@ -148,7 +148,7 @@ def getex_reads_and_changes_the_expiry(r):
 
 
 @test
-def getex_refuses_what_set_refuses(r):
+def getex_refuses_the_same_expiries_as_set(r):
     ask(r, "SET k v", "OK")
     for options in ("EX 1 PX 1", "EX", "PERSIST EX 1", "NX", "KEEPTTL", "EX 10 PERSIST", "GET"):
         ask(r, f"GETEX k {options}", SYNTAX)

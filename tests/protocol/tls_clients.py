@@ -94,7 +94,7 @@ def blocked(client):
 
 
 @test
-def clients_are_killed_and_say_goodbye(server):
+def killed_clients_receive_the_final_message_of_tls(server):
     with server.client() as plain:
         killed = tls(server)
         ask(plain, ("CLIENT", "KILL", "ID", killed("CLIENT", "ID")), 1)
@@ -164,7 +164,7 @@ def clients_with_tls_are_refused_at_the_plain_port(server):
 
 
 @test
-def tls_auth_clients_decides_who_needs_a_certificate(server):
+def tls_auth_clients_decides_whether_a_certificate_is_required(server):
     with server.client() as plain:
         for mode, refused in (("yes", [False, True, True]), ("optional", [False, True, False]),
                               ("no", [False, False, False])):

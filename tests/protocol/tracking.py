@@ -34,7 +34,7 @@ def track(client, *options):
 
 
 @test
-def a_client_is_told_once_of_a_key_that_it_has_read(r, s):
+def a_client_gets_one_invalidation_for_a_key_that_it_has_read(r, s):
     track(s)
     asks(s, ("GET k", None), ("GET k", None), ("MGET k l", [None, None]))
     asks(r, ("SET k 1", "OK"), ("SET k 2", "OK"), ("SET other 1", "OK"))
@@ -99,7 +99,7 @@ def noloop_leaves_out_the_changes_of_the_client_itself(r, s):
 
 
 @test
-def a_client_with_noloop_is_told_of_later_changes_to_what_it_wrote_and_read(r, s):
+def a_client_with_noloop_gets_invalidations_for_later_changes_of_its_keys(r, s):
     track(s, "NOLOOP")
     same(s.pipeline(["SET", "k", 1], ["GET", "k"]), [b"OK", b"1"])
     ask(r, "SET k 2", "OK")
@@ -110,7 +110,7 @@ def a_client_with_noloop_is_told_of_later_changes_to_what_it_wrote_and_read(r, s
 
 
 @test
-def bcast_tells_of_all_keys_with_a_prefix(r, s, t):
+def bcast_invalidates_all_keys_with_a_prefix(r, s, t):
     track(s, "BCAST", "PREFIX", "user:", "PREFIX", "news:")
     track(t, "BCAST")
     asks(r, ("SET user:1 a", "OK"))
@@ -124,7 +124,7 @@ def bcast_tells_of_all_keys_with_a_prefix(r, s, t):
 
 
 @test
-def bcast_tells_of_each_key_once(r, s):
+def bcast_invalidates_each_key_once(r, s):
     track(s, "BCAST")
     asks(r, ("SET b 1", "OK"), ("SET a 1", "OK"))
     told(s, [b"b"], [b"a"])
@@ -166,7 +166,7 @@ def with_bcast_noloop_does_not_apply_to_the_changes_of_scripts(r, s):
 
 
 @test
-def messages_go_to_one_other_client_at_most(r, s):
+def redirect_accepts_only_one_client(r, s):
     receiver = str(s("CLIENT", "ID"))
     ask(r, f"CLIENT TRACKING ON REDIRECT {receiver} REDIRECT {receiver}",
         E("ERR A client can only redirect to a single other client"))
@@ -257,7 +257,7 @@ def the_key_limit_invalidates_after_the_reply(_):
 
 
 @test(only="quoin")
-def what_a_transaction_starts_after_its_client_has_left_is_undone(_):
+def modes_that_a_transaction_starts_after_its_client_has_left_are_ended(_):
     with Server() as server, server.client() as r:
         fill(r)
         for command in 3 * (("SUBSCRIBE", "a"), ("CLIENT", "TRACKING", "ON", "BCAST")):
@@ -352,7 +352,7 @@ def one_element_of_a_large_collection_is_a_change(r, s):
 # --- Three nodes ---
 
 @test(only="quoin")
-def caches_on_every_node_hear_of_changes_and_of_lost_leaders(_):
+def caches_on_every_node_are_invalidated_by_changes_and_lost_leaders(_):
     with Nodes(3, cluster_enabled="no") as nodes:
         clients = {number: nodes[number].client() for number in nodes.running()}
         for client in clients.values():

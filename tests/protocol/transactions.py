@@ -36,7 +36,7 @@ def discard_forgets_the_queue(r):
 
 
 @test
-def multi_does_not_nest_and_watch_stands_before_it(r):
+def multi_and_watch_are_refused_inside_multi(r):
     asks(r, ("MULTI", "OK"), ("MULTI", E("ERR MULTI calls can not be nested")),
          ("WATCH a", E("ERR WATCH inside MULTI is not allowed")), ("SET a 1", "QUEUED"),
          ("EXEC", ["OK"]))
@@ -52,7 +52,7 @@ def an_error_while_queueing_discards_the_block(r):
 
 
 @test
-def an_error_at_exec_stands_at_its_place_and_the_rest_runs(r):
+def an_error_at_exec_keeps_its_position_and_the_rest_runs(r):
     asks(r, ("SET a x", "OK"), ("MULTI", "OK"), ("SET b 1", "QUEUED"), ("INCR a", "QUEUED"),
          ("SET c 1", "QUEUED"))
     found = r("EXEC")
@@ -87,7 +87,7 @@ def a_watched_key_that_changed_stops_the_block(server, r):
 
 
 @test
-def a_watched_key_that_was_only_read_lets_the_block_run(server, r):
+def reading_a_watched_key_does_not_abort_the_transaction(server, r):
     with server.client() as other:
         for request in ("GET k", "EXISTS k", "TTL k", "STRLEN k", "TYPE k", "SET k v NX",
                         "SETNX k v", "DEL nosuch", "PERSIST k", "SET other 1", "TOUCH k",
@@ -163,7 +163,7 @@ def a_watched_key_that_expires_stops_the_block(r):
 
 
 @test
-def a_key_already_expired_when_watched_lets_the_block_run(server, r):
+def a_key_already_expired_when_watched_does_not_abort_the_transaction(server, r):
     asks(r, ("DEBUG SET-ACTIVE-EXPIRE 0", "OK"))
     try:
         ask(r, "SET k v PX 1", "OK")
@@ -294,7 +294,7 @@ def a_flush_or_swap_of_a_key_that_was_seen_alive_stops_the_block(server, r):
 
 
 @test
-def time_stands_still_in_a_block_and_in_a_script(r):
+def time_does_not_advance_in_a_transaction_or_script(r):
     busy = ("local first = redis.call('TIME') local i = 0 while i < 3e6 do i = i + 1 end "
             "local last = redis.call('TIME') return first[1] == last[1] and first[2] == last[2]")
     ask(r, ("EVAL", busy, "0"), 1)

@@ -25,7 +25,7 @@ def syncs(client):
 
 
 @test(single_node="The node is a member of a cluster")
-def wait_counts_nobody_for_a_server_alone(r):
+def wait_counts_no_replicas_on_a_single_node(r):
     asks(r, ("SET k v", "OK"), ("WAIT 0 100", 0), ("WAIT -1 0", 0), ("WAIT 0 0", 0))
     begin = time.monotonic()
     ask(r, "WAIT 1 200", 0)
@@ -57,7 +57,7 @@ def an_acknowledged_write_is_on_the_disk_already_with_appendfsync_always(_):
 
 
 @test(only="quoin", single_node="The node is a member of a cluster")
-def waitaof_syncs_what_appendfsync_does_not(_):
+def waitaof_syncs_writes_that_appendfsync_leaves_unsynced(_):
     with Server(appendfsync="no") as server, server.client() as client:
         ask(client, "WAITAOF 1 0 5000", [1, 0])
         for number in range(3):
@@ -69,7 +69,7 @@ def waitaof_syncs_what_appendfsync_does_not(_):
 
 
 @test(only="quoin", single_node="The node is a member of a cluster")
-def waitaof_covers_what_stands_before_it_in_the_pipeline(_):
+def waitaof_covers_the_earlier_writes_of_its_pipeline(_):
     for count in (1, 4):
         with Server(appendfsync="no", shards=count) as server, server.client() as client:
             requests = [("SET", f"k{number}", number) for number in range(200)]
@@ -103,7 +103,7 @@ def inside_a_transaction_nothing_waits_and_nothing_of_it_is_held(_):
 
 
 @test
-def who_waits_counts_as_blocked_and_can_be_unblocked(server):
+def a_waiting_client_counts_as_blocked_and_can_be_unblocked(server):
     with server.client() as waits, server.client() as other:
         for words, reply in ((("TIMEOUT",), replicas_of(server)), ((), replicas_of(server)),
                              (("ERROR",), b"UNBLOCKED client unblocked via CLIENT UNBLOCK")):
@@ -119,7 +119,7 @@ def who_waits_counts_as_blocked_and_can_be_unblocked(server):
 
 
 @test
-def a_client_that_leaves_while_it_waits_is_forgotten(server):
+def a_client_that_disconnects_while_it_waits_is_removed(server):
     with server.client() as other:
         waits = server.client()
         waits.send("WAIT", 3, HOUR)

@@ -303,7 +303,7 @@ def ranges_by_name_take_all_scores(r):
 
 
 @test
-def waiting_pops_do_not_wait_for_what_is_there(r):
+def blocking_pops_return_existing_members_at_once(r):
     asks(r, ("ZADD z 1 a 2 b 3 c 4 d", 4), ("BZPOPMIN nosuch z 0", [b"z", b"a", b"1"]),
          ("BZPOPMAX z 0", [b"z", b"d", b"4"]), ("BZMPOP 0 1 z MAX COUNT 2",
                                                 [b"z", [flat("c 3"), flat("b 2")]]),
@@ -475,7 +475,7 @@ def resp3_has_doubles_and_pairs(r3):
 
 
 @test
-def what_changes_nothing_does_not_touch_a_watched_key(r, server):
+def a_command_without_changes_does_not_touch_a_watched_key(r, server):
     asks(r, ("ZADD z 1 a", 1), ("WATCH z", "OK"))
     with server.client() as other:
         asks(other, ("ZADD z 1 a", 0), ("ZADD z NX 5 a", 0), ("ZADD z XX 5 b", 0),
