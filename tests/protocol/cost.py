@@ -128,13 +128,13 @@ def what_is_in_memory_costs_no_more_than_linear(server):
     check(Meter(server), cost_cases.ALL, ITEMS, False)
 
 
-@test
+@test(single_node="Each node reports its own work")
 def what_has_left_memory_costs_no_more_than_linear(server):
     cases = [case for case in cost_cases.ALL if case[1] != cost_cases.nothing]
     check(Meter(server), cases, COLD_ITEMS, True)
 
 
-@test
+@test(single_node="Each node reports its own work")
 def large_tables_cost_no_more_than_linear(server):
     """What a table with too few places costs shows only when a great many keys are in it."""
     meter = Meter(server)

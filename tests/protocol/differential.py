@@ -533,7 +533,7 @@ def replay_line(options, case):
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--commands", type=int, default=200000)
+    parser.add_argument("--commands", type=int, default=50000 if OPTIONS.via_follower else 200000)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--case", type=int, help="this case only")
     parser.add_argument("--family", action="append", default=[],
