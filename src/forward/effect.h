@@ -19,6 +19,9 @@ enum {
      * commands, or the request may have caused messages or keyspace events: the leader answers when
      * they have reached the other nodes. */
     EFFECT_AWAITS_ANSWER = 8,
+    /* In spite of REPORT_WISH_OWN_ENTRY, the entry may have changes that the request has not made,
+     * such as the deletion of a key that it has found expired. */
+    EFFECT_SHARES_ENTRY = 16,
     EFFECT_COMMANDS_MAX = 4 << 10, /* maximum bytes of report.commands in a row */
 };
 

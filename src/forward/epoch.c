@@ -297,7 +297,8 @@ static void handle_effect(struct home *home, const struct effect *effect, uint64
     if (request == NULL || !is_ours)
         return;
     bool is_none = (effect->flags & EFFECT_IS_NONE) != 0;
-    if ((request->wishes & REPORT_WISH_OWN_ENTRY) != 0 && !is_none) {
+    bool is_shared = (effect->flags & EFFECT_SHARES_ENTRY) != 0;
+    if ((request->wishes & REPORT_WISH_OWN_ENTRY) != 0 && !is_none && !is_shared) {
         request->shard->writer.index = index;
         request->shard->writer.client = request->client->id;
         request->shard->writer.runs_script = request->runs_script;

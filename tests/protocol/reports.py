@@ -305,6 +305,23 @@ def noloop_hides_no_change_of_another_client(_):
 
 
 @test(only="quoin")
+def noloop_hides_no_expiry_that_an_own_write_has_found(_):
+    script = "redis.call('SCARD', KEYS[1]) redis.call('SET', KEYS[2], 1)"
+    for write in [("SUNIONSTORE", "copy", "old"), ("EVAL", script, 2, "old", "copy")]:
+        def scenario(port):
+            with Client(port) as other, tracking(port, "NOLOOP") as client:
+                same(other("DEBUG", "SET-ACTIVE-EXPIRE", 0), b"OK")
+                other.pipeline(("SADD", "old", 1), ("PEXPIRE", "old", 300))
+                end = time.monotonic() + 0.31
+                exchange(client, ("SCARD", "old"))
+                wait_for(lambda: time.monotonic() > end)
+                found = exchange(client, write)
+                same(other("DEBUG", "SET-ACTIVE-EXPIRE", 1), b"OK")
+                return found[1:2]
+        same(compare(scenario), [[b"invalidate", [b"old"]]])
+
+
+@test(only="quoin")
 def keys_that_a_script_reads_are_invalidated(_):
     def scenario(port):
         read = "redis.call('GET', '{k}a') redis.call('GET', '{k}b') redis.call('SET', '{k}b', 1)"

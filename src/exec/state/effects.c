@@ -19,11 +19,28 @@ static bool is_wished(const struct request *request, enum report_wish wish)
     return (request->origin->report->wishes.flags & wish) != 0;
 }
 
+static struct entry_owner describe_owner(const struct exec_shard *es, const struct request *request)
+{
+    const struct exec_counters *counters = &es->exec->counters;
+    return (struct entry_owner){request->origin->home, request->origin->number,
+                                counters->expired_keys + counters->expired_subkeys};
+}
+
+/* Returns whether all changes in the open entry are the request's own. An expiry is not: a client
+ * with NOLOOP must learn of it. */
+static bool owns_entry(const struct exec_shard *es, const struct request *request)
+{
+    struct entry_owner then = es->effects.owner, now = describe_owner(es, request);
+    return then.home == now.home && then.number == now.number && then.expiries == now.expiries;
+}
+
 void exec_begin_forwarded(struct exec_shard *es, const struct request *request)
 {
     report_set_seen(request->origin->report, shard_applied_index(es->shard));
-    if (is_wished(request, REPORT_WISH_OWN_ENTRY) && exec_request_may_write(request))
-        exec_close_entry(es);
+    if (!is_wished(request, REPORT_WISH_OWN_ENTRY) || !exec_request_may_write(request))
+        return;
+    exec_close_entry(es);
+    es->effects.owner = describe_owner(es, request);
 }
 
 /* Adds the report, as far as the entry has room for it. */
@@ -63,6 +80,8 @@ void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t in
     if ((facts.has_published || exec_publishes_events(es->exec)) &&
         !NODE_MUTANT(logged_replies_overtake_messages))
         effect.flags |= EFFECT_AWAITS_ANSWER;
+    if (is_wished(request, REPORT_WISH_OWN_ENTRY) && !owns_entry(es, request))
+        effect.flags |= EFFECT_SHARES_ENTRY;
     /* The home must not reply from its log before the other nodes use the new records. */
     if (exec_request_changes_records(request) && (request->command->runs & RUN_INTERNAL) == 0)
         effect.flags |= EFFECT_AWAITS_ANSWER;

@@ -5,7 +5,14 @@
 
 struct exec_shard;
 
+/* The last request before which the open entry was closed (REPORT_WISH_OWN_ENTRY). */
+struct entry_owner {
+    uint64_t home, number;
+    uint64_t expiries; /* keys and elements that had expired until then */
+};
+
 struct effects {
+    struct entry_owner owner;
     struct buf rows; /* the effects that the open entry will contain */
     /* A home waits for the commit of the entries up to this index (REPORT_WISH_COMMIT). */
     uint64_t announced_index;

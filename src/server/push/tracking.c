@@ -219,7 +219,7 @@ static void record_command(struct tracking *tracking, struct session *session,
             continue;
         if (reads)
             record_reader_of_key(session, argv[list.keys[i].position], 0);
-        if (writes)
+        if (writes && (list.keys[i].flags & KEY_RO) == 0)
             key_writers_add(&tracking->writers, *gate, argv[list.keys[i].position],
                             (struct key_writer){session->id, in_script});
     }
