@@ -399,5 +399,21 @@ def requests_that_are_repeated_at_a_new_leader_are_counted_once(_):
                  ["calls=40,", "calls=20,"])
 
 
+@test(only="quoin")
+def a_node_that_is_cut_off_invalidates_all_keys(_):
+    with Cluster(3, cluster_enabled="no") as cluster:
+        leader = cluster.wait_for_leader()
+        cut, healthy = (number for number in cluster.nodes if number != leader)
+        with tracking(cluster.nodes[healthy].port) as spared, \
+                tracking(cluster.nodes[leader].port) as writer, \
+                tracking(cluster.nodes[cut].port) as client:
+            same([client("GET", "k"), spared("GET", "other")], [None, None])
+            cluster.links.isolate(cut)
+            same(writer("SET", "k", 1), b"OK")
+            assert client.has_input(wait=6)
+            same(client.read(), [b"invalidate", None])
+            same([exchange(spared), exchange(writer)], [[], []])
+
+
 if __name__ == "__main__":
     main()

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "exec/executor.h"
 #include "forward/home.h"
 #include "server/push/client_ids.h"
 #include "server/push/invalidation.h"
@@ -11,6 +12,8 @@
 
 enum {
     KEYS_FREED_PER_TURN = 10000, /* maximum number of old or surplus keys that a turn frees */
+    /* A replica confirms its state once a second, so a shorter lag is no sign of trouble. */
+    LAG_MIN_US = 3 * 1000 * 1000,
 };
 
 /* A key and the clients that have read it since its last change. */
@@ -336,6 +339,30 @@ static void invalidate_all(struct tracking *tracking)
     }
 }
 
+/* A node that is cut off, or cannot store entries, does not see the changes that it would have to
+ * report. So that no cache stays old for longer than a replica may, such a node invalidates all
+ * keys at this interval. */
+static void invalidate_all_if_lagging(struct tracking *tracking)
+{
+    const struct sessions *sessions = tracking->sessions;
+    uint64_t now_us = sessions->now.boot_us;
+    uint64_t allowed_us = (uint64_t)sessions->config->replica_staleness_max_ms * 1000;
+    uint64_t lag_max_us = allowed_us > LAG_MIN_US ? allowed_us : LAG_MIN_US;
+    if (now_us - tracking->complete_us < lag_max_us)
+        return;
+    uint64_t applied_us = now_us;
+    for (uint32_t id = 0; id < tracking->shard_count; id++) {
+        uint64_t time_us = exec_leads_shard(sessions->exec, id)
+                               ? now_us
+                               : exec_replica_time_us(sessions->exec, id);
+        applied_us = time_us < applied_us ? time_us : applied_us;
+    }
+    bool lags = now_us - applied_us >= lag_max_us;
+    tracking->complete_us = lags ? now_us : applied_us;
+    if (lags)
+        invalidate_all(tracking);
+}
+
 static struct key_writer find_writer(const struct tracking *tracking, uint32_t shard,
                                      uint64_t index, struct bytes key)
 {
@@ -456,6 +483,8 @@ static void merge_changed_keys(struct tracked_prefix *prefix)
 bool tracking_send_broadcasts(struct tracking *tracking)
 {
     key_writers_free_completed(&tracking->writers, tracking->sessions->exec);
+    if (tracking->clients > 0)
+        invalidate_all_if_lagging(tracking);
     free_old_keys(tracking);
     /* CONFIG SET may have lowered the limit. */
     bool is_done = remove_keys_above_limit(tracking, KEYS_FREED_PER_TURN);
@@ -566,6 +595,7 @@ void tracking_stop(struct session *session)
 static void begin_with_first_client(struct tracking *tracking)
 {
     tracking->has_local_requests = false;
+    tracking->complete_us = tracking->sessions->now.boot_us;
     for (uint32_t id = 0; id < tracking->shard_count; id++)
         tracking->shards[id].answered_index = home_answered_index(tracking->home, id);
     exec_track_changes(tracking->sessions->exec, true);

@@ -17,7 +17,7 @@
  * keys, and the message for a key that has changed since the read follows the reply.
  *
  * When this node loses a leadership or receives a snapshot, it sends all clients a message to drop
- * their whole cache. */
+ * their whole cache. It does the same again and again while it lags behind a leader. */
 #pragma once
 
 #include "base/hash_index.h"
@@ -43,6 +43,7 @@ struct tracking {
     struct tracked_shard *shards; /* only with a home */
     uint32_t shard_count;
     bool has_local_requests; /* This node has executed a request of a tracking client. */
+    uint64_t complete_us;    /* All changes that were committed before this time are reported. */
     uint64_t seed;           /* seed of the hash functions */
 };
 
