@@ -10,9 +10,9 @@ enum {
     WAITED_AT = 1 + 1 + 4 + 8, /* position of waited_us in an encoded request */
 };
 
-static void append_text(struct buf *out, struct bytes text)
+static void append_text(struct buf *out, struct bytes text, size_t size_max)
 {
-    size_t size = text.size < FORWARD_TEXT_MAX ? text.size : FORWARD_TEXT_MAX;
+    size_t size = text.size < size_max ? text.size : size_max;
     put_u16(out, (uint16_t)size);
     buf_append(out, bytes_of(text.data, size));
 }
@@ -40,14 +40,14 @@ static void append_command(struct buf *out, struct bytes token,
 bool forward_request_fits(const struct forward_request *request)
 {
     enum { HEAD_MAX = 8192, ARGUMENT_HEAD_MAX = 32 };
-    size_t size = HEAD_MAX + request->block_state.size;
+    size_t size = HEAD_MAX + request->user.size + request->block_state.size;
     for (int i = 0; i < request->command_count; i++) {
         const struct forward_command *command = &request->commands[i];
         size += ARGUMENT_HEAD_MAX;
         for (int j = 0; j < command->argc; j++)
             size += command->argv[j].size + ARGUMENT_HEAD_MAX;
     }
-    return size <= FORWARD_MESSAGE_MAX;
+    return size <= FORWARD_MESSAGE_MAX && request->user.size <= FORWARD_USER_MAX;
 }
 
 void forward_request_encode(struct buf *out, const struct forward_request *request)
@@ -67,9 +67,9 @@ void forward_request_encode(struct buf *out, const struct forward_request *reque
     put_u8(out, request->wishes.flags);
     put_u32(out, request->wishes.slow_us);
     put_u32(out, request->reply_size_max);
-    append_text(out, request->user);
-    append_text(out, request->address);
-    append_text(out, request->name);
+    append_text(out, request->user, FORWARD_USER_MAX);
+    append_text(out, request->address, FORWARD_TEXT_MAX);
+    append_text(out, request->name, FORWARD_TEXT_MAX);
     put_u32(out, (uint32_t)request->block_state.size);
     buf_append(out, request->block_state);
     for (int i = 0; i < request->command_count; i++)

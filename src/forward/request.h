@@ -6,7 +6,11 @@
 #include "base/buf.h"
 #include "forward/report.h"
 
-enum { FORWARD_TEXT_MAX = 1024 }; /* maximum bytes of user, address and name; the rest is cut */
+enum {
+    FORWARD_TEXT_MAX = 1024, /* maximum bytes of address and name; the rest is cut */
+    /* A request with a longer user name does not fit: a cut name may be that of another user. */
+    FORWARD_USER_MAX = UINT16_MAX,
+};
 
 struct forward_command {
     const struct bytes *argv;

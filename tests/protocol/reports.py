@@ -201,6 +201,19 @@ def a_denial_inside_a_script_is_logged_at_the_home(_):
 
 
 @test(only="quoin")
+def a_long_user_name_does_not_get_the_rights_of_its_prefix(_):
+    def scenario(port):
+        prefix = "u" * 1024
+        with Client(port) as client:
+            same(client.pipeline(("ACL", "SETUSER", prefix, "on", "~*", "+@all"),
+                                 ("ACL", "SETUSER", prefix + "x", "on", "nopass", "~a", "+@all"),
+                                 ("AUTH", prefix + "x", "")), [b"OK"] * 3)
+            script = "return redis.pcall('SET', ARGV[1], 1)"
+            return [client("EVAL", script, 0, key)[:15] for key in "ab"]
+    same(compare(scenario), [b"OK", b"ERR ACL failure"])
+
+
+@test(only="quoin")
 def a_command_for_several_shards_is_counted_once(_):
     with Nodes(3, shards=4, **PLAIN) as sharded:
         sharded.wait_for_leaders()
