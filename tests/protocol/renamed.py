@@ -6,6 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from nodes import Nodes  # noqa: E402
 from quoin import E, Server, StartFailed, ask, asks, main, parse_info, same, test  # noqa: E402
 
 LINES = """\
@@ -113,6 +114,23 @@ def the_log_does_not_depend_on_names(_):
         server.start()
         with server.client() as r:
             asks(r, ("GET a", b"1"), ("SET a 2", "OK"))
+
+
+@test(only="quoin")
+def a_follower_forwards_exec_and_once_under_their_new_names(_):
+    with Nodes(3, start=False, cluster_enabled="no") as nodes:
+        for server in nodes.servers.values():
+            server.words = [*server.words, "--rename-command", "exec", "commit",
+                            "--rename-command", "once", "single"]
+        nodes.start(1, 2, 3)
+        nodes.wait_for_leaders()
+        follower = nodes[nodes.leader() % 3 + 1]
+        with follower.client() as r, follower.client() as monitor:
+            ask(monitor, "MONITOR", "OK")
+            asks(r, ("SINGLE first INCR n", 1), ("SINGLE first INCR n", 1),
+                 ("MULTI", "OK"), ("INCR n", "QUEUED"), ("COMMIT", [2]),
+                 ("MULTI", "OK"), ("INCR n", "QUEUED"), ("SINGLE second COMMIT", [3]))
+            assert monitor.read().endswith(b'] "INCR" "n"')
 
 
 @test(only="quoin")
