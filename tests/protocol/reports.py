@@ -413,6 +413,26 @@ def requests_that_are_repeated_at_a_new_leader_are_counted_once(_):
 
 
 @test(only="quoin")
+def broadcasts_that_overtake_a_reply_are_followed_by_an_invalidation_of_all_keys(_):
+    read = "redis.log(redis.LOG_WARNING, 'has read k') return redis.call('GET', KEYS[1])"
+    with Cluster(3, cluster_enabled="no") as cluster:
+        leader = cluster.wait_for_leader()
+        home = next(number for number in cluster.nodes if number != leader)
+        with tracking(cluster.nodes[home].port, "BCAST") as client, \
+                Client(cluster.nodes[leader].port) as writer:
+            same(client("GET", "k"), None)
+            cluster.links.cut_channel(leader, home, FORWARD)
+            client.send("EVAL_RO", read, 1, "k")
+            wait_for(lambda: "has read k" in cluster.nodes[leader].log())
+            writer("MSET", "k", 1, *[word for key in range(20) for word in (f"{key:060000}", 1)])
+            assert b"k" in client.read()[1]
+            cluster.links.heal()
+            while isinstance(reply := client.read(), Push):
+                pass
+            assert reply == b"1" or [b"invalidate", None] in exchange(client)
+
+
+@test(only="quoin")
 def a_node_that_is_cut_off_invalidates_all_keys(_):
     with Cluster(3, cluster_enabled="no") as cluster:
         leader = cluster.wait_for_leader()

@@ -201,11 +201,14 @@ void results_record_pipelined(struct session *session, const struct home_answer 
 /* ---- requests for which the session waits ---- */
 
 /* Returns whether the cache of the session's client may contain a value for which it gets no
- * invalidation in time: the report lacks reads, or the session's own write is not applied here. */
+ * invalidation in time: the report lacks reads, a broadcast has overtaken the value that it
+ * invalidates, or the session's own write is not applied here. */
 static bool may_miss_invalidations(const struct replay *replay)
 {
-    const struct session *session = replay->session;
+    struct session *session = replay->session;
     const struct home_answer *answer = replay->answer;
+    if (session->tracking->is_broadcast && output_take_overflow(&session->output))
+        return true;
     if (replay->lacks_reads && tracking_records_reads(session))
         return true;
     return answer->index > exec_reported_index(session->sessions->exec, answer->shard) &&

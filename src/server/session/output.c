@@ -264,8 +264,10 @@ void output_push(struct output *output, struct bytes item, const struct exec_gat
     ASSERT(item.size > 0);
     if ((output->holds_pushes || output->delays_pushes) && gate == NULL) {
         buf_append(&output->held, item);
-        if (output->held.size > OUTPUT_DELAYED_MAX)
+        if (output->held.size > OUTPUT_DELAYED_MAX && output->delays_pushes) {
+            output->has_overflowed = true;
             end_delay(output);
+        }
         return;
     }
     if (output->is_reply_open)
@@ -297,6 +299,13 @@ void output_release_pushes(struct output *output)
 void output_delay_pushes(struct output *output)
 {
     output->delays_pushes = true;
+}
+
+bool output_take_overflow(struct output *output)
+{
+    bool has_overflowed = output->has_overflowed;
+    output->has_overflowed = false;
+    return has_overflowed;
 }
 
 static const char *const REPLACED =

@@ -77,13 +77,14 @@ struct output {
     struct buf front;      /* finished items that are sent before those in buf; mostly empty */
     size_t front_head;     /* bytes of front that have been sent */
     struct buf buf;
-    size_t head;        /* bytes of buf that have been sent, or moved to front */
-    bool is_reply_open; /* between output_begin_raw_reply and output_finish_reply */
-    uint64_t start;     /* stream position of buf.data[0] */
-    uint64_t finished;  /* stream position after the last finished item */
-    bool holds_pushes;  /* between output_hold_pushes and output_release_pushes */
-    bool delays_pushes; /* from output_delay_pushes until the next reply is complete */
-    struct buf held;    /* the stored pushes */
+    size_t head;         /* bytes of buf that have been sent, or moved to front */
+    bool is_reply_open;  /* between output_begin_raw_reply and output_finish_reply */
+    uint64_t start;      /* stream position of buf.data[0] */
+    uint64_t finished;   /* stream position after the last finished item */
+    bool holds_pushes;   /* between output_hold_pushes and output_release_pushes */
+    bool delays_pushes;  /* from output_delay_pushes until the next reply is complete */
+    bool has_overflowed; /* Delayed pushes were too many, and have overtaken the reply. */
+    struct buf held;     /* the stored pushes */
     /* True in a cluster: the caller adds the request of each reply with a gate to `kept`, so that
      * it can be executed again after a lost leadership. */
     bool keeps_requests;
@@ -157,6 +158,9 @@ void output_release_pushes(struct output *output);
 /* Stores the pushes without a gate until the next reply is complete, or until they exceed
  * OUTPUT_DELAYED_MAX. For a request that another node executes. */
 void output_delay_pushes(struct output *output);
+
+/* Returns whether a delay has ended before its reply since the last call. */
+bool output_take_overflow(struct output *output);
 
 /* Checks the gates of the first items, and returns whether the wait of any item has ended. If
  * the node has lost the leadership that a gate belongs to, the gate never opens, and the replies
