@@ -10,6 +10,7 @@ because the nodes balance their leaderships.
 
 import os
 import re
+import shutil
 import time
 
 from resp import Client, ConnectionClosed, Error
@@ -40,6 +41,7 @@ class Companions:
         """Starts the nodes without waiting. Returns the words that make the Server node 1."""
         self.kill()
         if self.ports.get(FRONT, [None])[0] != front_port:
+            self.delete_data()
             self.choose_ports(front_port)
         directives = {key: value for key, value in self.front.directives.items()
                       if key not in OF_ONE_PROCESS}
@@ -53,6 +55,12 @@ class Companions:
                 self.servers[node].file = copy_without_own_resources(self.front.file, directory)
             self.servers[node].start(wait=False)
         return self.words(FRONT)
+
+    def delete_data(self):
+        """A start is repeated with other ports if one was taken. The logs have the old ports."""
+        for server in [self.front, *self.servers.values()] if self.servers else []:
+            shutil.rmtree(server.data)
+            os.mkdir(server.data)
 
     def choose_ports(self, front_port):
         ports = [front_port]
@@ -131,9 +139,11 @@ def without_own_resources(words):
 
 
 def copy_without_own_resources(path, directory):
-    with open(path) as original, open(os.path.join(directory, "copy.conf"), "w") as copy:
+    """The copy has the same name, so that all nodes report an invalid line with the same words."""
+    copy_path = os.path.join(directory, os.path.basename(path))
+    with open(path) as original, open(copy_path, "w") as copy:
         copy.writelines(line for line in original if line.split(" ")[0] not in OF_ONE_PROCESS)
-    return copy.name
+    return copy_path
 
 
 def field_of_shards(info, name):

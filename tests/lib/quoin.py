@@ -159,10 +159,13 @@ class Server:
                 if wait:
                     self._wait_until_it_answers(port)
                 if wait and self.companions:
+                    for node in self.nodes[1:]:
+                        node._wait_until_it_answers(node.port)
                     self.companions.place_leaders()
                 self.port = port
                 return self
             except StartFailed as failure:
+                self.kill()
                 if fixed or attempt == 4 or "ddress already in use" not in failure.output:
                     raise
         return self

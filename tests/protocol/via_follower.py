@@ -2,12 +2,13 @@
 """The switch --via-follower itself (lib/follower.py), and differences that only it can show."""
 
 import os
+import socket
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import shard_line  # noqa: E402
-from quoin import OPTIONS, E, Server, ask, asks, main, same, test  # noqa: E402
+from quoin import OPTIONS, E, Server, ask, asks, free_port, main, same, test  # noqa: E402
 
 OPTIONS.via_follower = True
 
@@ -34,6 +35,15 @@ def the_crash_of_another_node_is_noticed():
         server.leader.process.kill()
         server.leader.process.wait()
         assert server.has_died()
+
+
+@test(only="quoin")
+def a_start_is_repeated_if_the_port_of_another_node_is_taken():
+    with socket.create_server(("127.0.0.1", free_port())) as taken, Server(start=False) as server:
+        ports = [taken.getsockname()[1]]
+        server.companions.free_port = lambda: ports.pop() if ports else free_port()
+        with server.start().client() as client:
+            ask(client, "SET k v", "OK")
 
 
 @test(only="quoin")
