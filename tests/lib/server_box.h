@@ -15,8 +15,8 @@
 #include "config/config.h"
 #include "fake_exec.h"
 #include "metrics/metrics.h"
-#include "server/resp/connection.h"
 #include "server/server.h"
+#include "server/session/session.h"
 
 struct box {
     struct config config;

@@ -3,7 +3,7 @@
 #include "server_box.h"
 
 #include "server/session/session.h"
-#include "server/request/requests.h"
+#include "server/request/order.h"
 
 struct remote {
     struct box box;

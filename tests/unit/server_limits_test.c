@@ -1,6 +1,8 @@
 /* Tests for limits: requests per turn, unsent output, buffers, idle clients, protocol errors. */
 #include "server_box.h"
 
+#include "server/resp/connection.h"
+
 static void feed_repeated(struct session *client, const char *text, int count)
 {
     struct buf all = {0};

@@ -2,6 +2,7 @@
  * direction. tests/protocol/tls_clients.py tests what clients see. */
 #include "net_box.h"
 #include "server/request/requests.h"
+#include "server/resp/connection.h"
 #include "server/resp/handshakes.h"
 
 #include <openssl/ssl.h>
@@ -203,7 +204,8 @@ static enum conn_err write_needs_read(struct conn *conn, const void *data, size_
 
 static struct conn *conn_of_last_client(struct server *server)
 {
-    const struct list *all = &server_requests(server)->sessions->all;
+    const struct requests *requests = server_requests(server);
+    const struct list *all = &requests->sessions->all;
     return &connection_of(CONTAINER_OF(all->prev, struct session, all_link))->conn;
 }
 

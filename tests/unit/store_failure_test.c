@@ -307,7 +307,7 @@ static void work_for_seconds(struct install_box *box, struct install_side *side,
 static void value_files_are_freed_without_a_flush_when_the_disk_fills(void **state)
 {
     struct install_box *box = *state;
-    char key[16];
+    char key[32];
     uint8_t value[100] = {0};
     for (int i = 0; i < 100; i++) {
         (void)snprintf(key, sizeof(key), "Ecold%d", i);
