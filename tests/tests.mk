@@ -47,9 +47,12 @@ STEPS_SRC   := $(patsubst %,tests/faults/%.c,crash_matrix_test wal_bound_test lo
 # The sources with hooks. Their objects are linked before the library, and so replace those in it.
 STEPS_OBJ   := $(call objects,$(shell grep -lE '"(base/steps|base/mutants|forward/mutants)\.h"' $(SRC)),steps)
 
+# A fuzzer may use Lua without the engine. The linker must still take the replaced functions of Lua.
+FUZZ_LIBS := -u __wrap_luaS_newlstr -u __wrap_luaH_set $(TEST_LIBS)
+
 UNIT    := $(call programs,unit,$(wildcard tests/unit/*_test.c),unit,$(TESTLIB),$(TEST_LIBS))
-FUZZ    := $(call programs,fuzz,$(FUZZ_SRC),,$(call objects,tests/fuzz/driver.c) $(TESTLIB),$(TEST_LIBS))
-FUZZED  := $(call programs,fuzzed,$(FUZZ_SRC),,$(TESTLIB),-fsanitize=fuzzer $(TEST_LIBS))
+FUZZ    := $(call programs,fuzz,$(FUZZ_SRC),,$(call objects,tests/fuzz/driver.c) $(TESTLIB),$(FUZZ_LIBS))
+FUZZED  := $(call programs,fuzzed,$(FUZZ_SRC),,$(TESTLIB),-fsanitize=fuzzer $(FUZZ_LIBS))
 TOOLS   := $(call programs,tools,$(wildcard tests/tools/*.c),,$(LIB),-lhiredis $(LIBS))
 # Libraries that tests put in front of the C library of a server.
 PRELOAD := $(foreach source,$(wildcard tests/preload/*.c),\
