@@ -76,6 +76,7 @@ static struct object *find_or_load_object(struct run *run, struct exec_shard *es
     uint64_t order = hot_key_order(es->hot, slot_of_key(key), key);
     enum run_wake wake = RUN_WOKEN;
     while (wake == RUN_WOKEN) {
+        exec_take_shard_back(es); /* If the run does not hold it, another one may have lent it. */
         struct keyspace *keyspace = es->hot->databases[database];
         struct object *object;
         enum hot_found found = hot_find(es->hot, keyspace, order, key, HOT_VALUE, &object);
