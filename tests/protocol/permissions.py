@@ -275,10 +275,12 @@ def a_request_that_waits_for_its_shard_is_checked_again_but_a_transaction_is_not
     """The keys are in the second shard, so ACL SETUSER does not wait for the script."""
     with Server(shards=2, busy_reply_threshold=0) as server, server.client() as r, \
             log_in(r, server.client()) as first, log_in(r, server.client()) as second:
-        wait = "while redis.acl_check_cmd('SET', KEYS[1], 1) do end"
+        wait = "redis.log(redis.LOG_WARNING, 'has' .. ' begun') " \
+               "while redis.acl_check_cmd('SET', KEYS[1], 1) do end"
         queue(first, ("EVAL", wait, 1, "a"), "SET a whole")
         first.send("EXEC")
-        wait_for(lambda: b"cmd=exec" in r("CLIENT", "LIST"), what="the transaction")
+        wait_for(lambda: any("has begun" in node.log() for node in server.nodes),
+                 what="the transaction")
         second.send("SET", "{a}2", 1)
         wait_for(lambda: b"cmd=set" in r("CLIENT", "LIST"), what="the waiting request")
         set_user(r, "anna", "-set")

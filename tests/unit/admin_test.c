@@ -102,6 +102,7 @@ static int open_fixture(void **state)
                                    .read_clocks = read_clocks,
                                    .clock_context = f};
     assert_true(node_open(&f->node, &options, &error));
+    buf_free(&error);
     f->client = server_client_new(node_server(f->node));
     EXPECT(f, "dbsize\r\n", ":0\r\n");
     return 0;
