@@ -140,7 +140,7 @@ void home_apply_entry(struct home *home, uint32_t shard, uint64_t term, uint64_t
  * before. */
 void home_handle_snapshot(struct home *home, uint32_t shard, uint64_t index);
 /* Adds a key that was read from this node's replica to the sample for the leader (read_sample.h).
- * home_samples_reads returns false if the sample is full for now. */
+ * home_samples_reads returns false while the sample is full. */
 bool home_samples_reads(const struct home *home, uint32_t shard);
 void home_sample_read(struct home *home, uint32_t shard, uint32_t database, struct bytes key);
 
