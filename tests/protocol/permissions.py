@@ -3,7 +3,9 @@
 a single node, through a follower, and on a node that does not know the present users.
 """
 
+import contextlib
 import os
+import re
 import sys
 import time
 
@@ -470,6 +472,40 @@ def a_node_that_was_cut_off_for_long_trusts_no_stored_user(_):
             cluster.links.heal()
             expect_end(anna)
             wait_for(lambda: bob("PUBLISH", "c", "m") == 0, 60, "confirmed users")
+
+
+@test(only="quoin")
+def a_revoked_user_cannot_change_the_cluster_through_a_node_that_is_cut_off(_):
+    """The node still trusts its users, and keeps the writes until it reaches the leader."""
+    requests = ["CONFIG SET maxmemory-policy allkeys-lru", "CLIENT PAUSE 600000 WRITE",
+                "CLIENT UNPAUSE", "SCRIPT FLUSH", "SCRIPT LOAD return(2)"]
+    names = ["|".join(request.lower().split()[:2]) for request in requests]
+    with Cluster(3, forward_timeout=60000, replica_staleness_max=60000) as cluster, \
+            contextlib.ExitStack() as stack:
+        leader = cluster.wait_for_leader()
+        away = cluster.followers(leader)[0]
+        admin, observer = (stack.enter_context(cluster.client(node)) for node in (leader, away))
+        annas = [stack.enter_context(cluster.client(away)) for _ in requests]
+        deleted = log_in(admin, stack.enter_context(cluster.client(away)), "bob")
+        narrow = log_in(admin, stack.enter_context(cluster.client(away)), "carl", ["+config|set"])
+        log_in(admin, annas[0])
+        for anna in annas:
+            ask(anna, "AUTH anna pw", "OK")
+        sha = admin("SCRIPT", "LOAD", "return 1")
+        cluster.links.isolate(away)
+        admin.pipeline(("ACL", "SETUSER", "anna", "-config|set", "-client", "-script"),
+                       ("ACL", "DELUSER", "bob"))
+        deleted.send("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
+        for anna, request in zip(annas, requests):
+            anna.send(*request.split())
+        wait_for(lambda: len(re.findall(rb"cmd=(?!auth).* user=(anna|bob)",
+                                        observer("CLIENT", "LIST"))) == len(requests) + 1)
+        cluster.links.heal()
+        same([anna.read().decode() for anna in annas],
+             [f"NOPERM User anna has no permissions to run the '{name}' command" for name in names])
+        asks(admin, ("CONFIG GET maxmemory-policy", [b"maxmemory-policy", b"noeviction"]),
+             ("SET k v", "OK"), (("SCRIPT", "EXISTS", sha), [1]))
+        ask(narrow, "CONFIG SET maxmemory-policy allkeys-lru", "OK")
 
 
 @test(only="quoin")

@@ -511,13 +511,13 @@ static void the_leader_announces_a_change_of_records_before_the_next_heartbeat(v
     const struct puppet *puppet = &f->box.puppets[0];
     while (puppet->commit < shard_last_index(shard_of(f, 0)))
         box_turn(&f->box); /* until a regular heartbeat was sent */
-    record_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec)));
+    record_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec), NULL));
     assert_string_equal(call(f, &f->a, "SET k v"), "+OK\r\n");
     assert_true(puppet->commit < shard_last_index(shard_of(f, 0)));
     exec_apply_records(f->box.exec);
     box_turn(&f->box);
     assert_int_equal(puppet->commit, shard_last_index(shard_of(f, 0)));
-    record_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec)));
+    record_write_release(stored_scripts_submit_flush(exec_stored_scripts(f->box.exec), NULL));
     assert_string_equal(call(f, &f->a, "SET k v"), "+OK\r\n");
     lose(f, 0);
     exec_apply_records(f->box.exec); /* A follower announces nothing. */

@@ -18,7 +18,7 @@
 static struct record_write *submit(struct record_writer *writer, const char *text)
 {
     return record_writer_submit(writer, RECORD_CHANGE_LOAD_SCRIPT, bytes_of_string(text),
-                                bytes_of_string(text));
+                                bytes_of_string(text), NULL);
 }
 
 static void answer(struct record_writer *writer, struct home *home, const char *reply,
@@ -102,7 +102,7 @@ static int count_accepted(struct record_writer *writer, enum record_change chang
     struct record_write *write;
     int count = 0;
     memset(buf_extend(&text, size), 'x', size);
-    for (; (write = record_writer_submit(writer, change, NOTHING, buf_bytes(&text))) != NULL;
+    for (; (write = record_writer_submit(writer, change, NOTHING, buf_bytes(&text), NULL)) != NULL;
          count++)
         record_write_release(write);
     buf_free(&text);

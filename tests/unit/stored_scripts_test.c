@@ -24,7 +24,7 @@ static struct record_write *submit(struct fixture *f, enum record_change change,
                                    struct bytes argument)
 {
     return record_writer_submit(record_owner_writer(exec_record_owner(f->box.exec)), change,
-                                bytes_of(NULL, 0), argument);
+                                bytes_of(NULL, 0), argument, NULL);
 }
 
 static const struct script *compile(struct fixture *f, struct bytes text)
@@ -51,13 +51,13 @@ static void evaluate(struct fixture *f, struct bytes text)
 
 static void load(struct fixture *f, struct bytes text)
 {
-    record_write_release(stored_scripts_submit_loaded(scripts_of(f), compile(f, text)));
+    record_write_release(stored_scripts_submit_loaded(scripts_of(f), compile(f, text), NULL));
     run_turns(f);
 }
 
 static void flush(struct fixture *f)
 {
-    record_write_release(stored_scripts_submit_flush(scripts_of(f)));
+    record_write_release(stored_scripts_submit_flush(scripts_of(f), NULL));
     run_turns(f);
 }
 
@@ -172,7 +172,7 @@ static void a_pending_flush_hides_only_the_earlier_scripts(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     load(f, TEXT);
-    record_write_release(stored_scripts_submit_flush(scripts_of(f)));
+    record_write_release(stored_scripts_submit_flush(scripts_of(f), NULL));
     assert_false(stored_scripts_exists(scripts_of(f), SHA));
     assert_null(stored_scripts_find(scripts_of(f), SHA));
     evaluate(f, TEXT);

@@ -30,12 +30,11 @@ static const char *execute_change(struct exec_shard *es, enum record_change chan
 
 static command_fn record_write_command;
 
-/* The submitting node has checked the permissions of its client. CMD_NO_AUTH prevents a second
- * check against the user of the proxy. */
+/* Further arguments name the client's command, whose permission server/request/refusal.c checks. */
 #define ROW(runs_)                                                                                 \
     {                                                                                              \
-        .name = "record-write", .arity = 2, .function = record_write_command,                      \
-        .flags = CMD_NO_AUTH | CMD_SKIP_MONITOR | CMD_SKIP_SLOWLOG,                                \
+        .name = "record-write", .arity = -2, .function = record_write_command,                     \
+        .flags = CMD_SKIP_MONITOR | CMD_SKIP_SLOWLOG,                                              \
         .runs = RUN_CHANGES_RECORDS | RUN_INTERNAL | (runs_),                                      \
     }
 

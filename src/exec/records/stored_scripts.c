@@ -303,22 +303,25 @@ void stored_scripts_submit_evaluated(struct stored_scripts *scripts, const struc
     put_u64(&argument, scripts->flushes + pending_flushes);
     buf_append(&argument, text);
     record_write_release(record_writer_submit(scripts->writer, RECORD_CHANGE_EVAL_SCRIPT, sha,
-                                              buf_bytes(&argument)));
+                                              buf_bytes(&argument), NULL));
     buf_free(&argument);
 }
 
 struct record_write *stored_scripts_submit_loaded(struct stored_scripts *scripts,
-                                                  const struct script *script)
+                                                  const struct script *script,
+                                                  const struct record_author *author)
 {
     return record_writer_submit(scripts->writer, RECORD_CHANGE_LOAD_SCRIPT,
-                                bytes_of(script_sha(script), SCRIPT_SHA_SIZE), script_text(script));
+                                bytes_of(script_sha(script), SCRIPT_SHA_SIZE), script_text(script),
+                                author);
 }
 
 /* The compiled scripts are removed at once, for the next commands of a transaction. */
-struct record_write *stored_scripts_submit_flush(struct stored_scripts *scripts)
+struct record_write *stored_scripts_submit_flush(struct stored_scripts *scripts,
+                                                 const struct record_author *author)
 {
     struct record_write *write = record_writer_submit(scripts->writer, RECORD_CHANGE_FLUSH_SCRIPTS,
-                                                      bytes_of(NULL, 0), bytes_of(NULL, 0));
+                                                      bytes_of(NULL, 0), bytes_of(NULL, 0), author);
     if (write == NULL)
         return NULL;
     scripts->flush_write = write->number;

@@ -22,6 +22,7 @@ enum {
     STORED_LOAD_SIZE_MAX = 64 << 20,
 };
 
+struct record_author;
 struct stored_scripts;
 
 /* Borrows all arguments, and sets the handlers for the records of scripts. */
@@ -52,8 +53,10 @@ uint64_t stored_scripts_count(const struct stored_scripts *scripts);
 void stored_scripts_submit_evaluated(struct stored_scripts *scripts, const struct script *script);
 /* SCRIPT LOAD and SCRIPT FLUSH. The result is that of record_writer_submit. */
 MUST_USE struct record_write *stored_scripts_submit_loaded(struct stored_scripts *scripts,
-                                                           const struct script *script);
-MUST_USE struct record_write *stored_scripts_submit_flush(struct stored_scripts *scripts);
+                                                           const struct script *script,
+                                                           const struct record_author *author);
+MUST_USE struct record_write *stored_scripts_submit_flush(struct stored_scripts *scripts,
+                                                          const struct record_author *author);
 
 /* ---- for the leader of shard 0, which executes these writes (changes.h) ---- */
 

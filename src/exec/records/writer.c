@@ -17,7 +17,7 @@ struct record_writer {
     struct hash_index by_name;
     uint64_t last_number;
     uint64_t count, counts[RECORD_CHANGE_COUNT]; /* of the pending writes */
-    size_t size;                                 /* bytes of their arguments */
+    size_t size;                                 /* bytes of their arguments and users */
 };
 
 const char *record_change_name(enum record_change change)
@@ -43,6 +43,7 @@ static void free_unused_write(struct record_write *write)
         return;
     buf_free(&write->name);
     buf_free(&write->argument);
+    buf_free(&write->user);
     buf_free(&write->error);
     mem_free(write);
 }
@@ -50,7 +51,8 @@ static void free_unused_write(struct record_write *write)
 /* error is empty if the write is applied. */
 static void end_write(struct record_writer *writer, struct record_write *write, struct bytes error)
 {
-    ASSERT(!list_is_empty(&write->link) && writer->size >= write->argument.size);
+    size_t size = write->argument.size + write->user.size;
+    ASSERT(!list_is_empty(&write->link) && writer->size >= size);
     if (writer->unanswered == &write->link)
         writer->unanswered = write->link.next;
     if (writer->unsent == &write->link)
@@ -60,7 +62,7 @@ static void end_write(struct record_writer *writer, struct record_write *write, 
         hash_index_remove(&writer->by_name, &write->by_name);
     writer->count--;
     writer->counts[write->change]--;
-    writer->size -= write->argument.size;
+    writer->size -= size;
     write->state = error.size == 0 ? RECORD_WRITE_APPLIED : RECORD_WRITE_FAILED;
     buf_append(&write->error, error);
     buf_append_u8(&write->error, 0);
@@ -95,19 +97,31 @@ void record_writer_set_home(struct record_writer *writer, struct home *home)
 
 /* ---- submitting and sending ---- */
 
+static void send_write(struct home *home, const struct record_write *write)
+{
+    const struct record_author *author = &write->author;
+    struct bytes argv[4] = {bytes_of_string(record_change_name(write->change)),
+                            buf_bytes(&write->argument)};
+    struct forward_command command = {argv, 2};
+    struct forward_request request = {.protocol = 2,
+                                      .flags = author->has_no_login ? FORWARD_HAS_NO_LOGIN : 0,
+                                      .user = BYTES_LITERAL("default"),
+                                      .commands = &command,
+                                      .command_count = 1};
+    if (author->command != NULL) {
+        request.user = author->user;
+        argv[command.argc++] = bytes_of_string(author->command);
+        argv[command.argc++] = bytes_of_string(author->subcommand);
+    }
+    (void)home_send(home, 0, RECORD_WRITER_CLIENT, &request);
+}
+
 static void send_writes(struct record_writer *writer)
 {
     while (writer->home != NULL && writer->unsent != &writer->pending &&
            home_accepts(writer->home, RECORD_WRITER_CLIENT)) {
         struct record_write *write = write_of_link(writer->unsent);
-        struct bytes argv[] = {bytes_of_string(record_change_name(write->change)),
-                               buf_bytes(&write->argument)};
-        struct forward_command command = {argv, COUNT_OF(argv)};
-        struct forward_request request = {.protocol = 2,
-                                          .user = BYTES_LITERAL("default"),
-                                          .commands = &command,
-                                          .command_count = 1};
-        (void)home_send(writer->home, 0, RECORD_WRITER_CLIENT, &request);
+        send_write(writer->home, write);
         write->state = RECORD_WRITE_SENT;
         writer->unsent = write->link.next;
     }
@@ -122,9 +136,11 @@ static bool is_full(const struct record_writer *writer, enum record_change chang
 }
 
 struct record_write *record_writer_submit(struct record_writer *writer, enum record_change change,
-                                          struct bytes name, struct bytes argument)
+                                          struct bytes name, struct bytes argument,
+                                          const struct record_author *author)
 {
-    if (is_full(writer, change, argument.size))
+    size_t size = argument.size + (author == NULL ? 0 : author->user.size);
+    if (is_full(writer, change, size))
         return NULL;
     struct record_write *write = mem_zero(sizeof(*write));
     write->change = change;
@@ -132,6 +148,11 @@ struct record_write *record_writer_submit(struct record_writer *writer, enum rec
     write->is_held = true;
     buf_append(&write->name, name);
     buf_append(&write->argument, argument);
+    if (author != NULL) {
+        buf_append(&write->user, author->user);
+        write->author = *author;
+        write->author.user = buf_bytes(&write->user);
+    }
     list_init(&write->link);
     list_push_back(&writer->pending, &write->link);
     if (name.size > 0)
@@ -142,7 +163,7 @@ struct record_write *record_writer_submit(struct record_writer *writer, enum rec
         writer->unsent = &write->link;
     writer->count++;
     writer->counts[change]++;
-    writer->size += argument.size;
+    writer->size += size;
     send_writes(writer);
     return write;
 }

@@ -41,6 +41,14 @@ enum { RECORD_CHANGE_COUNT = RECORD_CHANGE_PAUSE + 1 };
 /* Returns the name of the command with which the change is forwarded (net/PEER.md). */
 const char *record_change_name(enum record_change change);
 
+/* Plain data: the client that has requested a write. This node may have missed a change of its
+ * user, so the leader checks the permission again. */
+struct record_author {
+    struct bytes user;
+    bool has_no_login;                /* see FORWARD_HAS_NO_LOGIN */
+    const char *command, *subcommand; /* static texts: the declared names, such as config and set */
+};
+
 enum record_write_state {
     RECORD_WRITE_QUEUED,
     RECORD_WRITE_SENT,
@@ -58,6 +66,8 @@ struct record_write {
     uint64_t number; /* increases with each write, and begins with 1 */
     uint64_t index;  /* from WRITTEN on: the log entry of shard 0; 0: nothing had to change */
     struct buf name, argument;
+    struct record_author author; /* all zero: none */
+    struct buf user;             /* the memory of author.user */
     struct buf error; /* FAILED: the error for the client, without '-' and with a terminating 0 */
     bool is_held;     /* The submitter has not called record_write_release yet. */
 };
@@ -74,11 +84,13 @@ void record_writer_set_home(struct record_writer *writer, struct home *home);
 
 /* ---- for commands ---- */
 
-/* Copies the name and the argument. The name is for record_writer_find, and may be empty. Returns
- * NULL if a limit is reached. The caller must release the result. */
+/* Copies its parameters. The name is for record_writer_find, and may be empty. author NULL: the
+ * write needs no permission. Returns NULL if a limit is reached. The caller must release the
+ * result. */
 MUST_USE struct record_write *record_writer_submit(struct record_writer *writer,
                                                    enum record_change change, struct bytes name,
-                                                   struct bytes argument);
+                                                   struct bytes argument,
+                                                   const struct record_author *author);
 /* The caller does not use the write any more. A pending write continues. NULL is legal. */
 void record_write_release(struct record_write *write);
 /* Ends a write as FAILED. REQUIRES: the write is QUEUED, so it has had no effect. */

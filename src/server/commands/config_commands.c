@@ -232,9 +232,10 @@ static void change_cluster(struct call *c, const struct change *all, struct buf 
     mem_free(pairs);
     struct write_wait_options options = {
         .note = own.count == 0 ? NULL : ". But the directives of this node were set"};
+    struct record_author author = record_wait_get_author(c, "config");
     if (is_changed)
-        record_wait_for_write(c, settings_submit(context->settings, all->pairs, all->count),
-                              options);
+        record_wait_for_write(
+            c, settings_submit(context->settings, all->pairs, all->count, &author), options);
 }
 
 static void config_set_pairs(struct call *c)

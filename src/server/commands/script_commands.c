@@ -34,6 +34,7 @@ static void script_load(struct call *c)
 {
     struct buf error = {0};
     struct stored_scripts *scripts = scripts_of(c->session);
+    struct record_author author = record_wait_get_author(c, "script");
     const struct script *script =
         script_find_or_compile(exec_script_engine(c->session->sessions->exec), c->argv[2], &error);
     if (script == NULL)
@@ -41,7 +42,8 @@ static void script_load(struct call *c)
     else if (stored_scripts_is_loaded(scripts, bytes_of_string(script_sha(script))))
         reply_bulk_string(&c->reply, script_sha(script));
     else if (may_submit_write(c))
-        record_wait_for_write(c, stored_scripts_submit_loaded(scripts, script), wait_options);
+        record_wait_for_write(c, stored_scripts_submit_loaded(scripts, script, &author),
+                              wait_options);
     buf_free(&error);
 }
 
@@ -77,8 +79,10 @@ static void script_flush_all(struct call *c)
         call_error(c, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
         return;
     }
+    struct record_author author = record_wait_get_author(c, "script");
     if (may_submit_write(c))
-        record_wait_for_write(c, stored_scripts_submit_flush(scripts_of(c->session)), wait_options);
+        record_wait_for_write(c, stored_scripts_submit_flush(scripts_of(c->session), &author),
+                              wait_options);
 }
 
 static void script_show(struct call *c)

@@ -138,17 +138,18 @@ static void append_setting(struct buf *argument, const struct config_directive *
 }
 
 /* Frees the argument. */
-static struct record_write *submit_argument(struct settings *settings, struct buf *argument)
+static struct record_write *submit_argument(struct settings *settings, struct buf *argument,
+                                            const struct record_author *author)
 {
     struct record_write *write =
         record_writer_submit(record_owner_writer(settings->options.owner), RECORD_CHANGE_SETTINGS,
-                             bytes_of(NULL, 0), buf_bytes(argument));
+                             bytes_of(NULL, 0), buf_bytes(argument), author);
     buf_free(argument);
     return write;
 }
 
 struct record_write *settings_submit(struct settings *settings, const struct bytes *pairs,
-                                     size_t pair_count)
+                                     size_t pair_count, const struct record_author *author)
 {
     struct buf argument = {0};
     for (size_t i = 0; i < pair_count; i++) {
@@ -162,7 +163,7 @@ struct record_write *settings_submit(struct settings *settings, const struct byt
         append_setting(&argument, directive, &parsed);
         config_value_free(directive, &parsed);
     }
-    return submit_argument(settings, &argument);
+    return submit_argument(settings, &argument, author);
 }
 
 /* ---- a single node that becomes a cluster ---- */
@@ -195,6 +196,6 @@ void settings_share(struct settings *settings, uint64_t now_us)
         if (settings->is_local[i])
             append_setting(&argument, &directives[i], settings->options.config);
     }
-    record_write_release(submit_argument(settings, &argument));
+    record_write_release(submit_argument(settings, &argument, NULL));
     settings->retry_us = now_us + SHARE_RETRY_US;
 }

@@ -13,6 +13,7 @@
 #include "config/config.h"
 #include "exec/records/owner.h"
 
+struct record_author;
 struct settings;
 
 struct settings_options {
@@ -36,7 +37,8 @@ bool settings_need_records(const struct settings *settings, const struct bytes *
 /* Submits one write for the directives of the cluster among the pairs. The result is that of
  * record_writer_submit. REQUIRES: config_check has accepted the pairs. */
 MUST_USE struct record_write *settings_submit(struct settings *settings, const struct bytes *pairs,
-                                              size_t pair_count);
+                                              size_t pair_count,
+                                              const struct record_author *author);
 
 /* To be called after CONFIG SET has changed these directives without records. */
 void settings_note_local_change(struct settings *settings, const struct bytes *pairs,

@@ -98,10 +98,11 @@ static struct record_writer *writer_of(const struct pause *pause)
     return record_owner_writer(exec_record_owner(pause->exec));
 }
 
-static struct record_write *submit_pause(const struct pause *pause, const struct buf *argument)
+static struct record_write *submit_pause(const struct pause *pause, const struct buf *argument,
+                                         const struct record_author *author)
 {
     return record_writer_submit(writer_of(pause), RECORD_CHANGE_PAUSE, bytes_of(NULL, 0),
-                                buf_bytes(argument));
+                                buf_bytes(argument), author);
 }
 
 /* A single node that has become a cluster writes the record for the rest of its pause. Otherwise
@@ -113,7 +114,7 @@ static void share_pause(struct pause *pause, uint64_t now_us)
         return;
     struct buf argument = {0};
     record_change_append_pause(&argument, pause->until_us - now_us, pause->is_all, false);
-    record_write_release(submit_pause(pause, &argument));
+    record_write_release(submit_pause(pause, &argument, NULL));
     buf_free(&argument);
     pause->share_us = now_us + SHARE_RETRY_US;
 }
@@ -143,8 +144,10 @@ static bool needs_record(const struct pause *pause)
 static void write_record(const struct pause *pause, struct call *c, const char *command,
                          struct buf *argument)
 {
+    struct record_author author = record_wait_get_author(c, "client");
     if (record_wait_may_change_cluster(c, command))
-        record_wait_for_write(c, submit_pause(pause, argument), (struct write_wait_options){0});
+        record_wait_for_write(c, submit_pause(pause, argument, &author),
+                              (struct write_wait_options){0});
     buf_free(argument);
 }
 

@@ -86,6 +86,15 @@ bool record_wait_may_change_cluster(struct call *c, const char *what)
     return !c->in_transaction && !is_stale;
 }
 
+struct record_author record_wait_get_author(const struct call *c, const char *command)
+{
+    const struct login *login = &c->session->login;
+    return (struct record_author){.user = buf_bytes(&login->user->name),
+                                  .has_no_login = !login->is_authenticated,
+                                  .command = command,
+                                  .subcommand = c->command->name};
+}
+
 static bool free_write_wait(struct session *session, void *state)
 {
     record_write_release(((struct write_wait *)state)->write);

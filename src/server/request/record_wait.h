@@ -5,8 +5,7 @@
 
 #include "commands/call.h"
 #include "exec/exec.h"
-
-struct record_write;
+#include "exec/records/writer.h"
 
 /* For a request that exec has executed, such as ACL SETUSER. `gate` is its log entry. The request
  * is then completed with the reply that it already has. */
@@ -16,6 +15,10 @@ void record_wait_for_entry(struct session *session, struct exec_gate gate);
  * returns false in a transaction, where a failure could not be reported, and while the permissions
  * of the client may be outdated (server/access/stale_users.h). `what` begins the error. */
 MUST_USE bool record_wait_may_change_cluster(struct call *c, const char *what);
+
+/* Returns the author of the write that a subcommand submits. `command` is the static name of its
+ * container, such as "config". The result borrows from the user of the session. */
+struct record_author record_wait_get_author(const struct call *c, const char *command);
 
 struct write_wait_options {
     /* A node that is late (confirmation.h) does not delay the reply. */

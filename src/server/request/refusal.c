@@ -52,10 +52,29 @@ static bool is_queued_command_denied(struct refusal *refusal, const struct sessi
     return refusal->denial != ACL_PERMITTED;
 }
 
+/* A record write of a client needs the permission for the subcommand that has submitted it. The
+ * write names this subcommand after its argument (net/PEER.md). */
+static bool is_record_write_denied(struct refusal *refusal, const struct session *session)
+{
+    const struct request *request = session->request;
+    if (request->argc == 2)
+        return false;
+    struct acl_request named = {.argv = request->argv + 2, .argc = request->argc - 2};
+    named.command = command_table_resolve(command_table_before_renames(session->sessions->table),
+                                          named.argv, named.argc, &named.container);
+    if (named.command != NULL && named.container != NULL && (named.command->runs & RUN_LOCAL) != 0)
+        return is_denied(refusal, session, named);
+    refusal->denied = (struct acl_request){refusal->command, NULL, request->argv, request->argc};
+    refusal->denial = ACL_DENIED_COMMAND; /* No node sends such a write (L11). */
+    return true;
+}
+
 static bool is_denied_by_acl(struct refusal *refusal, const struct session *session)
 {
     if (session->login.user->is_unrestricted)
         return false;
+    if ((refusal->command->runs & RUN_INTERNAL) != 0)
+        return is_record_write_denied(refusal, session);
     const struct request *request = session->request;
     struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
     if (request->token == NULL)
