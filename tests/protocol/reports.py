@@ -141,6 +141,19 @@ def monitor_shows_the_commands_of_transactions_and_scripts(_):
 
 
 @test(only="quoin")
+def commands_of_the_home_use_the_database_that_their_transaction_has_selected(_):
+    def scenario(port):
+        with Client(port) as client, Client(port) as monitor:
+            same(monitor("MONITOR"), b"OK")
+            replies = client.pipeline(("MULTI",), ("ECHO", "a"), ("SELECT", 3), ("ECHO", "b"),
+                                      ("SET", "k", 1), ("SELECT", 99), ("CLIENT", "INFO"),
+                                      ("SELECT", 4), ("ECHO", "c"), ("EXEC",))[-1]
+            return re.search(rb" db=(\d+)", replies[5])[1], read_monitor(monitor, client)
+    database, lines = compare(scenario)
+    same((database, lines[3]), (b"3", b'[3 ] "ECHO" "b"'))
+
+
+@test(only="quoin")
 def the_logs_have_the_arguments_of_forwarded_commands(_):
     def scenario(port):
         kinds = ("slow", "large-request", "large-reply")

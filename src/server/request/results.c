@@ -1,6 +1,7 @@
 #include "server/request/results.h"
 
 #include "base/mutants.h"
+#include "base/number.h"
 #include "codec/resp_size.h"
 #include "commands/call_run.h"
 #include "server/request/command_stats.h"
@@ -276,6 +277,16 @@ static void run_queued_command(struct session *session, const struct queued *que
     command_stats_record_inner(&inner);
 }
 
+/* Repeats a SELECT that the leader has executed, for the commands of this node that follow it. */
+static void follow_select(struct session *session, const struct queued *queued, struct bytes reply)
+{
+    int64_t database;
+    if (command_has_trait(queued->command, TRAIT_SELECTS) && reply.size > 0 &&
+        reply.data[0] == '+' && number_parse_i64(queued->argv[1], &database) && database >= 0 &&
+        database < session->sessions->config->databases)
+        session_set_database(session, (int)database);
+}
+
 /* The commands of this node run only now, when the leader has committed the others. Their replies
  * are inserted between the elements from the leader. */
 bool results_complete_transaction(struct session *session, const struct home_answer *answer,
@@ -303,6 +314,8 @@ bool results_complete_transaction(struct session *session, const struct home_ans
             run_queued_command(session, queued, reply);
         else if (size == 0)
             reply_error(reply, "INDETERMINATE The reply of the leader is incomplete");
+        else
+            follow_select(session, queued, rest);
     }
     end_replay(&replay, NULL);
     record_outcome(&replay);
