@@ -446,6 +446,26 @@ def broadcasts_that_overtake_a_reply_are_followed_by_an_invalidation_of_all_keys
 
 
 @test(only="quoin")
+def a_broadcast_that_overtakes_the_reply_of_a_blocked_read_is_repeated(_):
+    with Cluster(3, cluster_enabled="no") as cluster:
+        leader = cluster.wait_for_leader()
+        home = cluster.followers(leader)[0]
+        message = [b"invalidate", [b"s"]]
+        with tracking(cluster.nodes[home].port, "BCAST", "PREFIX", "s") as client, \
+                cluster.client(leader) as writer:
+            same(exchange(client, ("XREAD", "BLOCK", 1, "STREAMS", "s", 0)), [None])
+            client.send("XREAD", "BLOCK", 0, "STREAMS", "s", "same", "other", 0, 0, 0)
+            wait_for(lambda: info_of(writer, "clients")["blocked_requests"] == "1")
+            cluster.links.cut_channel(leader, home, FORWARD)
+            for entry in ("1-1", "2-1"):
+                writer.pipeline(("XADD", "s", entry, "f", 1), ("XADD", "other", entry, "f", 1))
+                same(client.read(), message)
+            cluster.links.heal()
+            reply = client.read()
+            assert b"2-1" in repr(reply).encode() or exchange(client) == [message], reply
+
+
+@test(only="quoin")
 def a_node_that_is_cut_off_invalidates_all_keys(_):
     with Cluster(3, cluster_enabled="no") as cluster:
         leader = cluster.wait_for_leader()

@@ -93,13 +93,19 @@ static void free_old_keys(struct tracking *tracking)
     }
 }
 
+/* If the message must not name the key, it invalidates all keys. Without any message, the client
+ * would keep an old value in its cache. */
+static void send_invalidation_of_key(struct session *session, struct bytes key)
+{
+    bool may_name_key = invalidation_may_name_key(session, key);
+    invalidation_send(session, may_name_key ? invalidation_write_key : invalidation_write_null,
+                      &key);
+}
+
 /* Sends an invalidation message to each client that has read the key, and removes the key from the
  * table. `writer` is the id of the client that has changed the key. If this client uses NOLOOP, it
  * gets no message. But it may already have read the new value, so the key stays in the table with
- * this client only.
- *
- * If the message must not name the key, it invalidates all keys. Without any message, the client
- * would keep an old value in its cache. */
+ * this client only. */
 static void invalidate_key(struct tracking *tracking, struct tracked_key *key, uint64_t writer)
 {
     ASSERT(key->epoch == tracking->epoch);
@@ -113,10 +119,7 @@ static void invalidate_key(struct tracking *tracking, struct tracked_key *key, u
         if (session->tracking->is_noloop && session->id == writer)
             keeps_writer = true;
         else
-            invalidation_send(session,
-                              invalidation_may_name_key(session, name) ? invalidation_write_key
-                                                                       : invalidation_write_null,
-                              &name);
+            send_invalidation_of_key(session, name);
     }
     if (!keeps_writer) {
         free_tracked_key(tracking, key);
@@ -284,12 +287,32 @@ void tracking_record_forwarded_read(struct session *session, const struct queued
         if ((list.keys[i].flags & KEY_NOT_KEY) != 0)
             continue;
         if (may_have_changed(session, key, shard, seen))
-            invalidation_send(session,
-                              invalidation_may_name_key(session, key) ? invalidation_write_key
-                                                                      : invalidation_write_null,
-                              &key);
+            send_invalidation_of_key(session, key);
         else
             record_reader_of_key(session, key, seen);
+    }
+    command_key_list_fini(&list);
+}
+
+static bool has_tracked_prefix(const struct session *session, struct bytes key)
+{
+    struct bytes prefix;
+    for (const struct list *at = NULL; tracking_next_prefix(session, &at, &prefix);) {
+        if (bytes_start_with(key, prefix))
+            return true;
+    }
+    return false;
+}
+
+void tracking_repeat_broadcasts(struct session *session, const struct queued *command,
+                                uint32_t shard, uint64_t seen)
+{
+    struct command_key_list list;
+    command_key_list_init(&list, command->command, command->argv, command->argc);
+    for (int i = 0; i < list.count; i++) {
+        struct bytes key = command->argv[list.keys[i].position];
+        if (has_tracked_prefix(session, key) && may_have_changed(session, key, shard, seen))
+            send_invalidation_of_key(session, key);
     }
     command_key_list_fini(&list);
 }

@@ -88,6 +88,12 @@ bool tracking_records_reads(const struct session *session);
 void tracking_record_forwarded_read(struct session *session, const struct queued *command,
                                     uint32_t shard, uint64_t seen);
 
+/* For a client with BCAST whose read may have blocked at the leader. Its messages are not delayed
+ * during such a request, so they can overtake the value that they invalidate. Sends another message
+ * for each key that may have changed. The parameters are those of the function above. */
+void tracking_repeat_broadcasts(struct session *session, const struct queued *command,
+                                uint32_t shard, uint64_t seen);
+
 /* Sends the client a message after the reply of its current request to drop its whole cache. */
 void tracking_invalidate_cache(struct session *session);
 

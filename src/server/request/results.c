@@ -28,11 +28,22 @@ bool results_must_be_awaited(const struct session *session, const struct command
            config_has_event_class(config, 'E');
 }
 
+/* Returns whether the current request needs tracking_repeat_broadcasts. With REDIRECT, messages and
+ * replies have no order anyway. */
+static bool may_be_overtaken_by_broadcasts(const struct session *session)
+{
+    const struct client_tracking *tracking = session->tracking;
+    const uint32_t flags = CMD_READONLY | CMD_BLOCKING;
+    return tracking != NULL && tracking->is_broadcast && tracking->redirect == 0 &&
+           (session->request->command->flags & flags) == flags;
+}
+
 /* The writes of all clients wait for their invalidations, because an application may write with one
  * connection and cache with another. */
 static uint8_t find_tracking_wishes(const struct session *session, bool only_reads)
 {
-    uint8_t wishes = tracking_records_reads(session) ? REPORT_WISH_READS : 0;
+    bool needs_reads = tracking_records_reads(session) || may_be_overtaken_by_broadcasts(session);
+    uint8_t wishes = needs_reads ? REPORT_WISH_READS : 0;
     bool is_noloop = session->tracking != NULL && session->tracking->is_noloop;
     if (NODE_MUTANT(forwarded_writes_invalidate_late))
         return wishes;
@@ -237,6 +248,8 @@ void results_record_awaited(struct session *session, const struct home_answer *a
     end_replay(&replay, &own);
     if (!answer->has_failed || answer->report.seen != 0)
         track_reads(session, answer, &own);
+    if (!answer->has_failed && may_be_overtaken_by_broadcasts(session))
+        tracking_repeat_broadcasts(session, &own, answer->shard, answer->report.seen);
     record_outcome(&replay);
 }
 
