@@ -214,6 +214,35 @@ def a_denial_inside_a_script_is_logged_at_the_home(_):
 
 
 @test(only="quoin")
+def the_home_does_not_log_the_denial_of_a_blocked_request(_):
+    def scenario(port):
+        with Client(port) as admin, Client(port) as client, \
+                Client(leader_port() if port == follower_port() else port) as executor:
+            admin.pipeline(("ACL", "SETUSER", "carl", "on", "nopass", "~*", "+@all"),
+                           ("ACL", "LOG", "RESET"))
+            same(client("AUTH", "carl", ""), b"OK")
+            client.send("BLPOP", "revoked", 0)
+            wait_for(lambda: info_of(executor, "clients")["blocked_requests"] == "1")
+            admin.pipeline(("ACL", "SETUSER", "carl", "resetkeys"), ("RPUSH", "revoked", 1))
+            same(client.read(), b"NOPERM No permissions to access a key")
+            return [entry[7] for entry in admin("ACL", "LOG")]
+    same(run(follower_port(), scenario, {}), [])
+    same(run(RUNNING["single"].port, scenario, {}), [b"revoked"])
+
+
+@test(only="quoin")
+def info_keyspace_lacks_the_writes_of_its_own_forwarded_transaction(_):
+    def scenario(port):
+        with Client(port) as client:
+            replies = client.pipeline(("SET", "before", 1), ("MULTI",), ("SET", "inside", 1),
+                                      ("INFO", "keyspace"), ("EXEC",), ("INFO", "keyspace"))
+            return [int(re.search(rb"db0:keys=(\d+)", text)[1])
+                    for text in (replies[-2][1], replies[-1])]
+    same(run(follower_port(), scenario, {}), [1, 2])
+    same(run(RUNNING["single"].port, scenario, {}), [2, 2])
+
+
+@test(only="quoin")
 def a_long_user_name_does_not_get_the_rights_of_its_prefix(_):
     def scenario(port):
         prefix = "u" * 1024

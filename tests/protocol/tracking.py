@@ -365,5 +365,21 @@ def caches_on_every_node_are_invalidated_by_changes_and_lost_leaders(_):
         same(clients[leader].read(), [b"invalidate", None])
 
 
+@test(only="quoin")
+def redirected_messages_continue_after_a_lost_leadership(_):
+    with Nodes(3, cluster_enabled="no") as nodes:
+        leader = nodes.leader()
+        with nodes[leader].client() as client, nodes[leader].client() as receiver:
+            track(client, "REDIRECT", receiver("CLIENT", "ID"))
+            receiver("SUBSCRIBE", "__redis__:invalidate")
+            ask(client, "GET k", None)
+            same(nodes.on_leader("RAFT", "TRANSFER", 0, leader % 3 + 1), b"OK")
+            same(receiver.read(), [b"message", b"__redis__:invalidate", None])
+            ask(client, "GET k", None)
+            same(nodes.on_leader("SET", "k", 1), b"OK")
+            same(receiver.read(), [b"message", b"__redis__:invalidate", [b"k"]])
+            ask(client, "PING", "PONG")
+
+
 if __name__ == "__main__":
     main()

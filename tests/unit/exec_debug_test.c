@@ -1,6 +1,8 @@
 /* DEBUG: what its subcommands show, and RELOAD, which drops everything from memory. */
 #include "exec_rival.h"
 
+#include "forward/report.h"
+
 static void object_shows_encoding_and_size(void **state)
 {
     (void)state;
@@ -66,6 +68,34 @@ static void object_waits_for_the_deletion_of_a_missing_key(void **state)
     assert_int_equal(f->b.gates[0].index, f->a.gates[0].index);
     f->box.puppets[0].stores_none = false;
     box_wait(&f->box, &f->b);
+    fixture_free(f);
+}
+
+/* A forwarded DEBUG holds only the first shard. Both keys of the second shard are loaded in the
+ * same turn, so SUNION lends this shard before DEBUG OBJECT continues. */
+static void forwarded_object_continues_while_the_shard_of_its_key_is_lent(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(2);
+    struct report_writer report = {0};
+    struct exec_origin origin = {.home = 2, .number = 1, .only_shard = 0, .report = &report};
+    call(f, &f->a, "SET {a}k v");
+    call(f, &f->a, "SADD {a}set a b c");
+    box_restart(&f->box);
+    box_turns(&f->box, 10);
+    f->box.limits.long_work_min = 1;
+    exec_set_limits(f->box.exec, f->box.limits);
+    f->a.origin = &origin;
+    box_begin(&f->box);
+    box_send(&f->box, &f->b, "SUNION {a}set {a}set");
+    box_send(&f->box, &f->a, "DEBUG OBJECT {a}k");
+    box_end(&f->box);
+    assert_false(f->a.is_done || f->b.is_done);
+    box_wait(&f->box, &f->a);
+    box_wait(&f->box, &f->b);
+    assert_non_null(strstr((const char *)f->a.out.data, "encoding:embstr"));
+    assert_memory_equal(f->b.out.data, "*3\r\n", 4);
+    report_writer_free(&report);
     fixture_free(f);
 }
 
@@ -327,6 +357,7 @@ int main(void)
         cmocka_unit_test(object_loads_a_cold_key_or_reports_that_it_cannot_be_read),
         cmocka_unit_test(object_waits_for_the_change_that_it_shows),
         cmocka_unit_test(object_waits_for_the_deletion_of_a_missing_key),
+        cmocka_unit_test(forwarded_object_continues_while_the_shard_of_its_key_is_lent),
         cmocka_unit_test(reload_brings_every_key_back_from_leveldb),
         cmocka_unit_test(reload_brings_back_a_full_slice_and_no_more),
         cmocka_unit_test(reload_accepts_the_options_of_redis_and_no_others),
