@@ -74,23 +74,23 @@ static void append_buffers(const struct session *session, const struct connectio
     size_t room = session->output.buf.capacity;
     size_t fixed = room < OUTPUT_STEP ? room : OUTPUT_STEP;
     bool is_long = unsent > fixed;
-    buf_printf(
-        out,
-        " db=%d sub=%u psub=%u ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu"
-        " rbs=%zu rbp=%zu obl=%zu oll=%d omem=%zu tot-mem=%zu",
-        session->database, session_subscription_count(session, TOPIC_CHANNEL),
-        session_subscription_count(session, TOPIC_PATTERN),
-        session_subscription_count(session, TOPIC_SHARD_CHANNEL),
-        session->transaction == NULL ? -1 : session->transaction->count, figures->input_size,
-        query_free, figures->argument_size, queued, fixed, is_long ? fixed : unsent,
-        is_long ? fixed : unsent, is_long, is_long ? session_output_memory(session) - fixed : 0,
-        session_memory(session));
+    buf_printf(out,
+               " sub=%u psub=%u ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu"
+               " rbs=%zu rbp=%zu obl=%zu oll=%d omem=%zu tot-mem=%zu",
+               session_subscription_count(session, TOPIC_CHANNEL),
+               session_subscription_count(session, TOPIC_PATTERN),
+               session_subscription_count(session, TOPIC_SHARD_CHANNEL),
+               session->transaction == NULL ? -1 : session->transaction->count, figures->input_size,
+               query_free, figures->argument_size, queued, fixed, is_long ? fixed : unsent,
+               is_long ? fixed : unsent, is_long,
+               is_long ? session_output_memory(session) - fixed : 0, session_memory(session));
 }
 
-void client_append_line(const struct session *session, struct buf *out)
+void client_append_line(const struct session *session, int database, struct buf *out)
 {
     struct connection_figures figures = session_describe_connection(session);
     append_identity(session, &figures, out);
+    buf_printf(out, " db=%d", database);
     append_buffers(session, &figures, out);
     buf_printf(out, " events=%s%s cmd=", figures.is_reading ? "r" : "",
                figures.is_write_blocked ? "w" : "");

@@ -7,7 +7,7 @@
 static void add_to_acl_log(struct session *session, struct acl_event event)
 {
     struct buf info = {0};
-    client_append_line(session, &info);
+    client_append_line(session, session->database, &info);
     event.client = buf_bytes(&info);
     event.now_ms = session->sessions->now.wall_us / 1000;
     users_log_event(&session->sessions->users, &event);

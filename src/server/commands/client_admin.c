@@ -6,9 +6,9 @@
 #include "server/request/pause.h"
 #include "server/request/requests.h"
 
-static void append_client(const struct session *session, struct buf *out)
+static void append_client(const struct call *c, const struct session *session, struct buf *out)
 {
-    client_append_line(session, out);
+    client_append_line(session, session == c->session ? c->database : session->database, out);
     buf_append_u8(out, '\n');
 }
 
@@ -20,7 +20,7 @@ static bool append_clients_by_id(struct call *c, struct buf *out)
             return false;
         const struct session *session = session_find(c->session->sessions, (uint64_t)id);
         if (session != NULL)
-            append_client(session, out);
+            append_client(c, session, out);
     }
     return true;
 }
@@ -45,7 +45,7 @@ static bool append_matching_clients(struct call *c, struct buf *out)
     {
         const struct session *session = CONTAINER_OF(node, struct session, all_link);
         if (client_filter_matches(filter, session))
-            append_client(session, out);
+            append_client(c, session, out);
     }
     client_filter_free(filter);
     return true;

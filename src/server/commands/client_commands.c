@@ -61,7 +61,7 @@ static void client_capa(struct call *c)
 static void client_info(struct call *c)
 {
     struct buf line = {0};
-    client_append_line(c->session, &line);
+    client_append_line(c->session, c->database, &line);
     buf_append_u8(&line, '\n');
     reply_verbatim(&c->reply, "txt", buf_bytes(&line));
     buf_free(&line);
