@@ -15,10 +15,21 @@ static void limit_data(struct fixture *f, enum hot_order order, bool only_expiri
     exec_set_limits(f->box.exec, f->box.limits);
 }
 
+/* Returns the memory for about 140 keys, which is LIMIT with jemalloc. jemalloc rounds the object
+ * of a key up to its size class, but the allocator of a sanitizer does not. */
+static uint64_t memory_limit(void)
+{
+    enum { OBJECT_SIZE = VALUE + 40, SIZE_CLASS = 640 };
+    void *object = mem_alloc(OBJECT_SIZE);
+    uint64_t limit = LIMIT * mem_size(object) / SIZE_CLASS;
+    mem_free(object);
+    return limit;
+}
+
 /* Like maxmemory without maxdata: objects in memory are evicted and not paged out. */
 static void limit_memory(struct fixture *f, enum hot_order order, bool only_expiring)
 {
-    f->box.limits.memory_max = LIMIT;
+    f->box.limits.memory_max = memory_limit();
     f->box.limits.evicts_from_memory = true;
     limit_data(f, order, only_expiring);
 }
