@@ -190,6 +190,9 @@ def writes_that_no_majority_stores_get_an_error_on_every_node_and_reads_continue
                     is_error(client(*words), b"CLUSTERDOWN", f"node {leader}")
                 is_error(client.pipeline(("MULTI",), ("SET", "c", 1), ("EXEC",))[2], b"CLUSTERDOWN")
                 same(client("GET", "served"), b"1")
+                # So many reads take several turns, and all of them wait for the same entry.
+                for reply in client.pipeline(*[("GET", "a")] * 3000):
+                    is_error(reply, b"CLUSTERDOWN", f"node {leader}")
             wait_for(lambda: f"Node {other} is sick: its disk is stalled".encode()
                      in near("SET", "c", 1), PATIENCE, "the error to name the cause")
             same(cluster.shard(leader)["writes"], "stalled")

@@ -42,6 +42,7 @@ struct exec {
     const char *elsewhere;                  /* the leader of all shards; NULL: this node */
     bool has_forwarding;                    /* requests for `elsewhere` are returned */
     bool is_spanning;                       /* each command uses all shards */
+    bool is_stalled;                        /* no majority stores the log; this node still leads */
     uint64_t lost_leaderships;
     struct exec_gate gates[64];
     struct request *waiting[FAKE_WAITING_MAX];
@@ -402,10 +403,11 @@ bool exec_cancel_request(struct exec *exec, struct request *request)
 
 bool exec_append_stall_error(const struct exec *exec, struct exec_gate gate, struct buf *out)
 {
-    (void)exec;
-    (void)gate;
-    (void)out;
-    return false;
+    if (!exec->is_stalled || gate.index <= exec->committed[gate.shard])
+        return false;
+    buf_append_string(out,
+                      gate.is_read ? "-CLUSTERDOWN stalled\r\n" : "-INDETERMINATE stalled\r\n");
+    return true;
 }
 
 enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate gate)
@@ -413,6 +415,8 @@ enum exec_gate_state exec_gate_state(const struct exec *exec, struct exec_gate g
     ASSERT(gate.shard < FAKE_SHARDS);
     if (gate.index <= exec->committed[gate.shard])
         return EXEC_GATE_OPEN;
+    if (exec->is_stalled)
+        return EXEC_GATE_UNKNOWN;
     return exec->lost[gate.shard]; /* EXEC_GATE_CLOSED unless the test has set another state */
 }
 

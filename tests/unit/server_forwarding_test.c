@@ -385,6 +385,64 @@ static void a_read_after_a_replaced_write_is_sent_again_with_it(void **state)
     server_client_free(other);
 }
 
+/* The client is not held while this node leads, so its next write would overtake the read. */
+static void a_read_is_not_sent_again_if_no_majority_stores_its_entry(void **state)
+{
+    struct remote *r = *state;
+    r->box.exec->elsewhere = NULL;
+    feed(r, "SET d 1\r\nGET h\r\n");
+    r->box.exec->is_stalled = true;
+    expect_replies(r, "-INDETERMINATE stalled\r\n-CLUSTERDOWN stalled\r\n");
+    assert_int_equal(r->home->count, 0);
+    assert_int_equal(r->client->output.kept.count, 0);
+}
+
+/* Lets WAITSET end while the GET before it is executed again. Both have the gate of the SET. */
+static void end_request_during_repeat(struct remote *r, size_t *from)
+{
+    r->box.exec->elsewhere = NULL;
+    feed(r, "SET d 1\r\nGET h\r\nWAITSET h 1\r\n");
+    lose_leadership(r, EXEC_GATE_REPLACED);
+    box_turn(&r->box);
+    (void)fake_home_answer(r->home, "+OK\r\n");
+    box_turn(&r->box);
+    expect_replies(r, "+OK\r\n");
+    EXPECT_SENT(r, from, "SET d 1", "GET h");
+    assert_true(exec_unblock_request(r->box.exec, r->client->request, "ERR aborted"));
+    expect_replies(r, "");
+}
+
+static void answer_repeated_requests(struct remote *r, size_t *from)
+{
+    (void)fake_home_answer(r->home, "$-1\r\n");
+    expect_replies(r, "$-1\r\n");
+    box_turn(&r->box);
+    EXPECT_SENT(r, from, "WAITSET h 1");
+    (void)fake_home_answer(r->home, "+OK\r\n");
+    expect_replies(r, "+OK\r\n");
+}
+
+static void a_request_that_ends_during_a_repeat_is_repeated_after_it(void **state)
+{
+    size_t from = 0;
+    end_request_during_repeat(*state, &from);
+    answer_repeated_requests(*state, &from);
+}
+
+static void a_request_that_ends_during_a_repeat_does_not_release_later_ones(void **state)
+{
+    struct remote *r = *state;
+    size_t from = 0;
+    end_request_during_repeat(r, &from);
+    r->box.exec->elsewhere = NULL; /* This node leads again. */
+    uint64_t runs = r->box.exec->runs;
+    feed(r, "SET d 2\r\n");
+    assert_int_equal(r->box.exec->runs, runs);
+    answer_repeated_requests(r, &from);
+    box_turn(&r->box);
+    assert_int_equal(r->box.exec->runs, runs + 1);
+}
+
 static void a_replaced_transaction_is_repeated_as_a_whole(void **state)
 {
     struct remote *r = *state;
@@ -571,6 +629,9 @@ int main(void)
         REMOTE_TEST(a_write_with_an_unknown_result_is_not_sent_again),
         REMOTE_TEST(a_read_is_not_sent_again_if_a_later_write_may_have_taken_effect),
         REMOTE_TEST(a_read_after_a_replaced_write_is_sent_again_with_it),
+        REMOTE_TEST(a_read_is_not_sent_again_if_no_majority_stores_its_entry),
+        REMOTE_TEST(a_request_that_ends_during_a_repeat_is_repeated_after_it),
+        REMOTE_TEST(a_request_that_ends_during_a_repeat_does_not_release_later_ones),
         REMOTE_TEST(a_replaced_transaction_is_repeated_as_a_whole),
         REMOTE_TEST(all_clients_wait_while_the_home_is_full),
         REMOTE_TEST(clients_continue_when_the_client_that_filled_the_home_disconnects),

@@ -478,7 +478,9 @@ void forwarding_keep_request(struct session *session, int database)
                                    .arguments = find_large_arguments(session, &taken)};
     kept_requests_add(&session->output.kept, request, &options);
     output_separate_next_reply(&session->output, (request->command->flags & CMD_BLOCKING) != 0);
-    forwarded_of(session)->lost_leaderships = exec_lost_leaderships(session->sessions->exec);
+    /* A request may end after a loss. The earlier replies must then still hold later requests. */
+    if (!output_is_gated(&session->output))
+        forwarded_of(session)->lost_leaderships = exec_lost_leaderships(session->sessions->exec);
 }
 
 static void set_properties_of_repeat(const struct sessions *sessions, struct kept_request *kept)

@@ -49,7 +49,7 @@ struct forwarded {
      * client waits for no such command. */
     uint32_t gather_end;
     struct gather gather; /* the replies of these shards */
-    /* exec_lost_leaderships at the time of the last reply with a gate. */
+    /* exec_lost_leaderships when the last reply with a gate followed no waiting reply. */
     uint64_t lost_leaderships;
     uint64_t watch;       /* The client watches keys at another node under this number; 0: none. */
     uint32_t watch_shard; /* the shard of these keys */

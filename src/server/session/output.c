@@ -118,7 +118,8 @@ bool output_find_gate(const struct output *output, uint32_t shard, struct exec_g
 }
 
 /* Adds the barriers of a new item, which follows the last finished item. The item needs one barrier
- * for each gate, or none if the last barrier already has the same gate. */
+ * for each gate, or none if the last barrier already has the same gate. A barrier whose requests
+ * are being executed again takes no further item: the new reply for it would never arrive. */
 static void add_barriers(struct output *output, const struct exec_gate *gates, int gate_count,
                          enum item_kind kind)
 {
@@ -126,8 +127,9 @@ static void add_barriers(struct output *output, const struct exec_gate *gates, i
     const struct output_barrier *last = last_barrier(output);
     bool is_part = gate_count > 1;
     bool is_alike = gate_count == 1 && last != NULL && !output->begins_barrier &&
-                    !last->has_no_gate && !last->is_part && last->is_push == is_push &&
-                    last->is_muted == is_muted && is_same_gate(last->gate, gates[0]);
+                    !last->has_no_gate && !last->is_part && !last->is_repeated &&
+                    last->is_push == is_push && last->is_muted == is_muted &&
+                    is_same_gate(last->gate, gates[0]);
     if (gate_count == 0 && last != NULL && !last->has_no_gate)
         add_barrier(output,
                     (struct output_barrier){.begin = output->finished, .has_no_gate = true});
@@ -426,14 +428,25 @@ static bool has_later_write(const struct output *output)
     return false;
 }
 
+/* Returns whether this node still leads the shard of the lost gate, and no majority stores it. */
+static bool is_stalled(const struct exec *exec, struct exec_gate gate)
+{
+    struct buf error = {0};
+    bool has_error = exec_append_stall_error(exec, gate, &error);
+    buf_free(&error);
+    return has_error;
+}
+
 /* Returns whether the requests of the first barrier, whose gate is lost, can be executed again:
  * they have changed nothing, because they only read, or because their changes were replaced (L8).
  * If nobody knows what became of the entry, a later write of the client may have taken effect, and
- * a repeated read would see it. */
-static bool can_repeat_requests(const struct output *output, const struct output_barrier *barrier,
+ * a repeated read would see it. This also applies to a stalled shard: only a lost leadership holds
+ * the later requests of the client (forwarding_must_hold). */
+static bool can_repeat_requests(const struct output *output, const struct exec *exec,
                                 enum exec_gate_state state)
 {
-    return output->keeps_requests && !barrier->is_push &&
+    const struct output_barrier *barrier = barrier_at(output, 0);
+    return output->keeps_requests && !barrier->is_push && !is_stalled(exec, barrier->gate) &&
            !NODE_MUTANT(lost_writes_are_not_repeated) &&
            (state == EXEC_GATE_REPLACED || (barrier->gate.is_read && !has_later_write(output)));
 }
@@ -461,7 +474,7 @@ static bool remove_first_barrier_if_decided(struct output *output, const struct 
     bool is_lost = state != EXEC_GATE_OPEN;
     if (state == EXEC_GATE_CLOSED)
         return false;
-    if (barrier->items > 0 && is_lost && can_repeat_requests(output, barrier, state)) {
+    if (barrier->items > 0 && is_lost && can_repeat_requests(output, exec, state)) {
         begin_repeating_requests(output);
         return false;
     }

@@ -12,7 +12,8 @@
  * gate} means that no item from stream position `begin` on may be sent before the gate is open
  * (L1). There are four cases:
  *
- *   - Consecutive items that wait at the same single gate share one barrier.
+ *   - Consecutive items that wait at the same single gate share one barrier, unless the requests
+ *     of the earlier items are already being executed again.
  *   - An item with several gates has one barrier for each gate, all with the same `begin`. It
  *     shares its barriers with no other item, because its result depends on all its gates.
  *   - An item without a gate has a barrier only if it follows items that wait, to end their range.
@@ -174,6 +175,9 @@ bool output_take_overflow(struct output *output);
  * requests from output->kept, and passes each new reply to output_add_repeated_reply. Everything
  * after the lost replies waits until then. There is one exception: a read is not repeated, and
  * gets the error CLUSTERDOWN, if a later write of the client may have taken effect.
+ *
+ * If this node still leads, but no majority stores the entry, nothing is repeated. The replies are
+ * replaced by the error of exec_append_stall_error.
  *
  * Replies without a gate are not replaced. They follow no lost write of their shard
  * (forwarding_order_after_writes), and the state of the connection that they report (MULTI,
