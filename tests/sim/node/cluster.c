@@ -250,6 +250,30 @@ static void differ_in_time(struct cluster *cluster)
     cluster->nodes[0].world.now.wall_us += 400000; /* less than clock-skew-max */
 }
 
+/* With a short forward-timeout, slow disks make commits overdue while the leader stays. The callers
+ * keep their connections, so that a reply that never arrives is noticed. In a storm the callers
+ * accept no error, and planted bugs keep the seeds that find them. */
+static bool draws_short_timeout(const struct cluster *cluster)
+{
+#ifdef NODE_MUTANTS
+    if (node_mutant_planted != NODE_MUTANT_none)
+        return false;
+#endif
+    return !cluster->storm.is_drawn && cluster->seed % 5 == 0;
+}
+
+static void shorten_timeout(struct cluster *cluster)
+{
+    for (int i = 0; i < cluster->node_count; i++) {
+        cluster->nodes[i].world.config.forward_timeout_ms = 100;
+        cluster->nodes[i].world.options.slow = 20000;
+    }
+    for (int i = 0; i < cluster->caller_count; i++) {
+        cluster->callers[i].options.patience_us = UINT64_MAX;
+        cluster->callers[i].options.leave = 0;
+    }
+}
+
 static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool is_storm,
                   enum mode mode)
 {
@@ -280,6 +304,8 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
         differ_in_time(cluster);
     if (NODE_MUTANT(replicas_answer_at_once))
         cluster->options.kill = 3000;
+    if (draws_short_timeout(cluster))
+        shorten_timeout(cluster);
     modes_init(cluster, mode); /* decides whether keys are evicted */
     pipeliners_init(cluster);
     watchers_init(cluster);
