@@ -443,6 +443,27 @@ static void a_request_that_ends_during_a_repeat_does_not_release_later_ones(void
     assert_int_equal(r->box.exec->runs, runs + 1);
 }
 
+static void explain_shows_the_wait_and_the_barriers_of_a_client(void **state)
+{
+    struct remote *r = *state;
+    struct session *other = server_client_new(r->box.server);
+    r->box.exec->elsewhere = NULL;
+    feed(r, "SET d 1\r\nPING\r\n");
+    lose_leadership(r, EXEC_GATE_REPLACED);
+    feed(r, "SET d 2\r\n");
+    const char *text = box_ask(&r->box, other, "CLIENT EXPLAIN 1\r\n");
+    assert_non_null(strstr(text, "request: waits-for=earlier-requests "));
+    assert_non_null(strstr(text, "\noutput: unsent=7 sendable=0 held-pushes=0 barriers=2 kept=0 "
+                                 "unsent-repeats=0\n"
+                                 "barrier: items=1 gate=replaced shard=0 term=1 index=1 read=0 "
+                                 "push=0 muted=0 repeated=1\n"
+                                 "barrier: items=1 gate=none\n"));
+    text = box_ask(&r->box, other, "CLIENT EXPLAIN 2\r\n");
+    assert_non_null(strstr(text, "request: waits-for=nothing "));
+    assert_string_equal(box_ask(&r->box, other, "CLIENT EXPLAIN 99\r\n"), "$-1\r\n");
+    server_client_free(other);
+}
+
 static void a_replaced_transaction_is_repeated_as_a_whole(void **state)
 {
     struct remote *r = *state;
@@ -632,6 +653,7 @@ int main(void)
         REMOTE_TEST(a_read_is_not_sent_again_if_no_majority_stores_its_entry),
         REMOTE_TEST(a_request_that_ends_during_a_repeat_is_repeated_after_it),
         REMOTE_TEST(a_request_that_ends_during_a_repeat_does_not_release_later_ones),
+        REMOTE_TEST(explain_shows_the_wait_and_the_barriers_of_a_client),
         REMOTE_TEST(a_replaced_transaction_is_repeated_as_a_whole),
         REMOTE_TEST(all_clients_wait_while_the_home_is_full),
         REMOTE_TEST(clients_continue_when_the_client_that_filled_the_home_disconnects),

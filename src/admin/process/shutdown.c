@@ -36,7 +36,8 @@ static void fail_shutdown(struct session *session, void *state)
 }
 
 /* As with Redis, the end of the connection shows that the process has ended. */
-static const struct wait_kind shutdown_wait = {.resume = fail_shutdown, .at_stop = WAIT_STOP_KEEPS};
+static const struct wait_kind shutdown_wait = {
+    .name = "shutdown", .resume = fail_shutdown, .at_stop = WAIT_STOP_KEEPS};
 
 /* SHUTDOWN. The client gets no reply until the process ends or another client sends
  * SHUTDOWN ABORT. SAVE and NOSAVE have no effect, because all acknowledged writes are

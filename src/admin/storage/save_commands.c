@@ -40,7 +40,8 @@ static void reply_to_save(struct session *session, void *state)
 }
 
 /* A node that stops would end this wait only with its last flush. */
-static const struct wait_kind save_kind = {.is_over = is_save_over,
+static const struct wait_kind save_kind = {.name = "save",
+                                           .is_over = is_save_over,
                                            .resume = reply_to_save,
                                            .cancel = free_wait,
                                            .at_stop = WAIT_STOP_CLOSES};

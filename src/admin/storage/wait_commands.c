@@ -114,7 +114,8 @@ static void resume_wait(struct session *session, void *state)
     }
 }
 
-static const struct wait_kind copies_kind = {.is_over = is_wait_over,
+static const struct wait_kind copies_kind = {.name = "replicas",
+                                             .is_over = is_wait_over,
                                              .resume = resume_wait,
                                              .cancel = free_wait,
                                              .is_blocked = wait_is_always_blocked,

@@ -67,7 +67,7 @@ static bool has_timeout_passed(const struct logins *logins, uint64_t since_us)
            since_us + (uint64_t)logins->sessions->config->forward_timeout_ms * 1000;
 }
 
-static const struct wait_kind users_wait = {0};
+static const struct wait_kind users_wait = {.name = "users"};
 
 static void retry_waiting_requests(struct logins *logins)
 {

@@ -1,4 +1,5 @@
-/* The subcommands of CLIENT that concern other connections: LIST, KILL, PAUSE, UNPAUSE, UNBLOCK. */
+/* The subcommands of CLIENT that concern other connections: LIST, KILL, PAUSE, UNPAUSE, UNBLOCK and
+ * EXPLAIN. */
 #include "commands/call.h"
 #include "server/access/client_line.h"
 #include "server/commands/client_commands.h"
@@ -147,4 +148,32 @@ void client_admin_unblock(struct call *c)
     const char *error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
     struct session *session = session_find(c->session->sessions, (uint64_t)id);
     reply_int(&c->reply, session != NULL && unblock_client(session, error));
+}
+
+static void explain_request(const struct session *session, struct buf *out)
+{
+    const struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    const struct wait_kind *wait = session->wait.kind;
+    uint64_t waited_us = wait == NULL ? 0 : session->sessions->now.boot_us - session->arrived_us;
+    buf_printf(out, "request: waits-for=%s age-ms=%llu forwarded=%u runnable=%d\n",
+               wait == NULL ? "nothing" : wait->name, (unsigned long long)(waited_us / 1000),
+               forwarded->count + (forwarded->awaited_number != 0),
+               !list_is_empty(&session->run_link));
+}
+
+void client_admin_explain(struct call *c)
+{
+    int64_t id;
+    if (!call_parse_int(c, 2, &id))
+        return;
+    const struct session *session = session_find(c->session->sessions, (uint64_t)id);
+    if (session == NULL) {
+        reply_null(&c->reply);
+        return;
+    }
+    struct buf text = {0};
+    explain_request(session, &text);
+    output_explain(&session->output, session->sessions->exec, &text);
+    reply_verbatim(&c->reply, "txt", buf_bytes(&text));
+    buf_free(&text);
 }

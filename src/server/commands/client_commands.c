@@ -125,6 +125,8 @@ static void client_help(struct call *c)
         "    Declare what the client supports. Capabilities are:",
         "    * REDIRECT",
         "      The error REDIRECT, which sends the client to the leader.",
+        "EXPLAIN <client-id>",
+        "    Return what the request and the replies of a connection wait for.",
         "GETNAME",
         "    Return the name of the current connection.",
         "GETREDIR",
@@ -331,6 +333,11 @@ static const struct argument unblock_arguments[] = {
     ARGUMENTS_END,
 };
 
+static const struct argument explain_arguments[] = {
+    ARGUMENT("client-id", ARG_INTEGER),
+    ARGUMENTS_END,
+};
+
 static const char *const varying_tips[] = {"nondeterministic_output", NULL};
 static const char *const name_tips[] = {"request_policy:all_nodes", "response_policy:all_succeeded",
                                         NULL};
@@ -397,6 +404,9 @@ static const struct command client_subcommands[] = {
                 "O(log N) where N is the number of client connections",
                 "Unblocks a client that waits in a blocking command."),
      .arguments = unblock_arguments},
+    {CLIENT_ROW("explain", "7.2.0", 3, ADMIN_FLAGS, client_admin_explain, "O(1)",
+                "Returns what the request and the replies of a client wait for."),
+     .arguments = explain_arguments, .tips = varying_tips},
     {CLIENT_ROW("help", "5.0.0", 2, CMD_LOADING | CMD_STALE | CMD_SENTINEL, client_help, "O(1)",
                 "Explains the subcommands.")},
     {0},

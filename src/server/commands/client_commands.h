@@ -7,7 +7,7 @@
 extern const struct command client_commands[];
 
 command_fn client_admin_list, client_admin_kill, client_admin_pause, client_admin_unpause,
-    client_admin_unblock;
+    client_admin_unblock, client_admin_explain;
 
 /* The subcommands TRACKING, TRACKINGINFO, CACHING and GETREDIR of CLIENT. */
 void client_tracking(struct call *c);

@@ -175,7 +175,8 @@ static void complete_subscriptions(struct session *session, void *state)
 bool pubsub_wait_for_nodes(struct pubsub *pubsub, struct session *session,
                            confirmation_fn *complete)
 {
-    static const struct wait_kind kind = {.is_over = are_subscriptions_confirmed,
+    static const struct wait_kind kind = {.name = "subscriptions",
+                                          .is_over = are_subscriptions_confirmed,
                                           .resume = complete_subscriptions,
                                           .cancel = cancel_confirmation};
     const struct exchange *exchange = &pubsub->exchange;

@@ -126,7 +126,7 @@ static bool have_messages_arrived(struct session *session, void *state)
     return pipeline_of(session)->order.message_epoch != 0 && !order_awaits_messages(session);
 }
 
-static const struct wait_kind held = {.is_over = have_messages_arrived};
+static const struct wait_kind held = {.name = "earlier-requests", .is_over = have_messages_arrived};
 
 void forwarding_hold(struct session *session)
 {
@@ -282,8 +282,8 @@ static bool unblock_at_leader(struct session *session, void *state, const char *
     return is_blocked_at_leader(session);
 }
 
-static const struct wait_kind answer_wait = {.is_blocked = is_blocked_at_leader,
-                                             .unblock = unblock_at_leader};
+static const struct wait_kind answer_wait = {
+    .name = "leader", .is_blocked = is_blocked_at_leader, .unblock = unblock_at_leader};
 
 void forwarding_end_blocked_request(struct session *session)
 {

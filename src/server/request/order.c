@@ -117,7 +117,7 @@ static bool are_writes_applied(struct session *session, void *state)
 bool order_delay_until_applied(struct session *session)
 {
     enum { DELAY_MAX_US = 1000 * 1000 }; /* A node that lags far behind must still answer INFO. */
-    static const struct wait_kind kind = {.is_over = are_writes_applied};
+    static const struct wait_kind kind = {.name = "applied-writes", .is_over = are_writes_applied};
     struct order *order = &pipeline_of(session)->order;
     if (!order->has_forwarded_write)
         return false;

@@ -27,7 +27,7 @@ static bool transaction_may_change_data(struct exec *exec, struct transaction *t
     return false;
 }
 
-static const struct wait_kind paused = {.is_blocked = wait_is_always_blocked};
+static const struct wait_kind paused = {.name = "pause", .is_blocked = wait_is_always_blocked};
 
 bool pause_delay_if_needed(const struct pause *pause, struct session *session,
                            const struct command *command)

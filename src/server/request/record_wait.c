@@ -55,7 +55,8 @@ static void complete_entry(struct session *session, void *state)
     mem_free(state);
 }
 
-static const struct wait_kind entry_kind = {.is_over = is_entry_confirmed,
+static const struct wait_kind entry_kind = {.name = "record-entry",
+                                            .is_over = is_entry_confirmed,
                                             .resume = complete_entry,
                                             .cancel = free_state,
                                             .outlives_user = true};
@@ -148,8 +149,10 @@ static bool has_write_ended(struct session *session, void *state)
 
 static void continue_after_write(struct session *session, void *state)
 {
-    static const struct wait_kind kind = {
-        .is_over = is_write_confirmed, .resume = complete_write, .cancel = free_write_wait};
+    static const struct wait_kind kind = {.name = "record-confirmation",
+                                          .is_over = is_write_confirmed,
+                                          .resume = complete_write,
+                                          .cancel = free_write_wait};
     struct record_write *write = ((struct write_wait *)state)->write;
     if (write->state == RECORD_WRITE_QUEUED)
         record_writer_cancel(record_owner_writer(owner_of(session)), write, NOT_SENT);
@@ -162,8 +165,10 @@ static void continue_after_write(struct session *session, void *state)
 void record_wait_for_write(struct call *c, struct record_write *write,
                            struct write_wait_options options)
 {
-    static const struct wait_kind kind = {
-        .is_over = has_write_ended, .resume = continue_after_write, .cancel = free_write_wait};
+    static const struct wait_kind kind = {.name = "record-write",
+                                          .is_over = has_write_ended,
+                                          .resume = continue_after_write,
+                                          .cancel = free_write_wait};
     if (write == NULL) {
         call_error(c, "ERR the scripts that wait to be stored are too large%s",
                    options.note == NULL ? "" : options.note);
@@ -215,8 +220,10 @@ static void complete_round(struct session *session, void *state)
 
 void record_wait_for_round(struct call *c, const struct round_wait_kind *kind)
 {
-    static const struct wait_kind round_kind = {
-        .is_over = is_round_over, .resume = complete_round, .cancel = free_state};
+    static const struct wait_kind round_kind = {.name = "record-round",
+                                                .is_over = is_round_over,
+                                                .resume = complete_round,
+                                                .cancel = free_state};
     struct session *session = c->session;
     if (c->in_transaction || kind->is_known(session, c->argv, c->argc)) {
         kind->reply(session, c->argv, c->argc, &c->reply);

@@ -120,8 +120,10 @@ static bool unblock_in_exec(struct session *session, void *state, const char *er
 }
 
 /* The wait of a request that exec has: for a cold key, for its shard, or as BLPOP does. */
-static const struct wait_kind exec_wait = {
-    .cancel = cancel_in_exec, .is_blocked = is_blocked_in_exec, .unblock = unblock_in_exec};
+static const struct wait_kind exec_wait = {.name = "shard",
+                                           .cancel = cancel_in_exec,
+                                           .is_blocked = is_blocked_in_exec,
+                                           .unblock = unblock_in_exec};
 
 /* Passes the request to exec. EXEC always takes this way, even if no command of the transaction
  * needs a shard. */

@@ -106,7 +106,7 @@ static void resume(struct session *session, void *state)
 }
 
 static const struct wait_kind kill_wait = {
-    .is_over = is_over, .resume = resume, .cancel = free_kill};
+    .name = "script-kill", .is_over = is_over, .resume = resume, .cancel = free_kill};
 
 void script_kill_execute(struct script_kills *kills, struct call *c, bool is_function)
 {

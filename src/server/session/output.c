@@ -582,6 +582,35 @@ bool output_take_buffer(struct output *output, struct buf *out)
     return true;
 }
 
+static void explain_barrier(const struct output_barrier *barrier, const struct exec *exec,
+                            struct buf *out)
+{
+    static const char *const states[] = {[EXEC_GATE_CLOSED] = "closed",
+                                         [EXEC_GATE_OPEN] = "open",
+                                         [EXEC_GATE_REPLACED] = "replaced",
+                                         [EXEC_GATE_UNKNOWN] = "unknown"};
+    const struct exec_gate *gate = &barrier->gate;
+    buf_printf(out, "barrier: items=%u gate=%s", barrier->items,
+               barrier->has_no_gate ? "none" : states[gate_state_of_barrier(barrier, exec)]);
+    if (!barrier->has_no_gate)
+        buf_printf(out, " shard=%u term=%llu index=%llu read=%d push=%d muted=%d repeated=%d",
+                   gate->shard, (unsigned long long)gate->term, (unsigned long long)gate->index,
+                   gate->is_read, barrier->is_push, barrier->is_muted, barrier->is_repeated);
+    buf_append_u8(out, '\n');
+}
+
+void output_explain(const struct output *output, const struct exec *exec, struct buf *out)
+{
+    enum { EXPLAINED_MAX = 4 };
+    buf_printf(out,
+               "output: unsent=%zu sendable=%zu held-pushes=%zu barriers=%u kept=%u "
+               "unsent-repeats=%u\n",
+               output_unsent_size(output), output_sendable_bytes(output).size, output->held.size,
+               output->barrier_count, output->kept.count, output->unsent_repeats);
+    for (uint32_t i = 0; i < output->barrier_count && i < EXPLAINED_MAX; i++)
+        explain_barrier(barrier_at(output, i), exec, out);
+}
+
 size_t output_memory(const struct output *output)
 {
     return output->front.capacity + output->buf.capacity + output->kept.bytes.capacity +

@@ -241,6 +241,9 @@ static inline size_t output_unsent_size(const struct output *output)
     return output->front.size - output->front_head + output->buf.size - output->head;
 }
 
+/* Appends lines for CLIENT EXPLAIN: the sizes of the output, and its first barriers. */
+void output_explain(const struct output *output, const struct exec *exec, struct buf *out);
+
 /* Returns the memory of the buffers and barriers in bytes. */
 size_t output_memory(const struct output *output);
 

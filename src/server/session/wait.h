@@ -31,6 +31,7 @@ enum wait_at_stop {
 /* Each function may be NULL, but session_wait needs `resume`. `state` is the argument of
  * session_wait. */
 struct wait_kind {
+    const char *name; /* what the request waits for, as one word; CLIENT EXPLAIN shows it */
     /* Returns whether the wait has ended. Called in each turn, after log entries were applied. */
     bool (*is_over)(struct session *session, void *state);
     /* Called after the wait has ended. Completes the request, or begins another wait. */

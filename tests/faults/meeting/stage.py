@@ -271,8 +271,9 @@ class Stage:
                    if wire.node == number and (wire.waits_since or limit) < limit]
         try:
             with server.client(timeout=PATIENCE / 10) as client:
-                _, info, clients = client.pipeline(("AUTH", "admin", PASSWORD), ("INFO", "raft"),
-                                                   ("CLIENT", "LIST", "ID", 1, *waiting[:3]))
+                _, info = client.pipeline(("AUTH", "admin", PASSWORD), ("INFO", "raft"))
+                clients = b"".join(client("CLIENT", *words, id_) or b"" for id_ in waiting[:3]
+                                   for words in (("LIST", "ID"), ("EXPLAIN",)))
         except TimeoutError:
             server.process.send_signal(signal.SIGABRT)
             with contextlib.suppress(subprocess.TimeoutExpired):
