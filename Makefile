@@ -7,7 +7,10 @@ ifeq ($(origin CC),default)
 CC      := gcc
 endif
 BUILD   ?= build
-OPT     ?= -O2
+# On x86, gcc clears and copies structs of more than about 100 bytes with `rep stos` and `rep movs`. These
+# take longer to start than memset and memcpy take in all, and each request clears several such structs.
+NO_REP  := $(shell $(CC) -Werror -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
+OPT     ?= -O2 $(NO_REP)
 MALLOC  ?= -ljemalloc
 PREFIX  ?= /usr/local
 WARN    := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Wswitch-enum -Werror

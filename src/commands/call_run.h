@@ -38,8 +38,8 @@ struct call_setup {
  * memory for each request. */
 static inline void call_init(struct call *c, const struct call_setup *setup)
 {
-    /* The cached lookups need no initial value. gcc would clear the whole struct with `rep stos`,
-     * which takes longer than the rest of this function. */
+    /* The cached lookups need no initial value, because lookups.count is 0. They are almost a third
+     * of the struct, and each request clears one. */
     memset(c, 0, offsetof(struct call, lookups.found));
     c->argv = setup->argv;
     c->argc = setup->argc;
