@@ -32,12 +32,17 @@ void *mem_zero(size_t size)
 void *mem_realloc(void *pointer, size_t size)
 {
     ASSERT(size > 0);
+    /* jemalloc has fast paths for malloc and for free of a real pointer. realloc(NULL) and
+     * free(NULL) take its general paths, which need about 50 instructions more. */
+    if (pointer == NULL)
+        return mem_alloc(size);
     return abort_if_null(realloc(pointer, size), size);
 }
 
 void mem_free(void *pointer)
 {
-    free(pointer);
+    if (pointer != NULL) /* see mem_realloc */
+        free(pointer);
 }
 
 char *mem_copy_string(const char *text)
