@@ -1,6 +1,6 @@
 #include "exec/state/leader.h"
 
-#include <stdio.h>
+#include <string.h>
 
 #include "base/mutants.h"
 #include "exec/state/events.h"
@@ -41,8 +41,9 @@ void exec_set_leader(struct exec *exec, uint32_t shard, const char *address)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
-    int size = snprintf(es->leadership.leader, sizeof(es->leadership.leader), "%s", address);
-    ASSERT(size >= 0 && (size_t)size < sizeof(es->leadership.leader));
+    size_t size = strlen(address);
+    ASSERT(size < sizeof(es->leadership.leader));
+    memcpy(es->leadership.leader, address, size + 1);
     bool is_known = size > 0 || exec_leads(es);
     if (is_known)
         es->leadership.leaderless_since_us = 0;
