@@ -53,7 +53,6 @@ static void run_free(struct run *run)
     request_set_run(run->request, NULL);
     list_remove(&run->link);
     buf_free(&run->undo.error);
-    mem_free(run->gates);
     mem_free(run);
 }
 
@@ -196,7 +195,7 @@ struct run *exec_create_run(struct exec *exec, struct request *request, struct e
                             bool uses_all_shards, void (*execute)(struct run *run))
 {
     ASSERT(request->wait.run == NULL);
-    struct run *run = mem_zero(sizeof(*run));
+    struct run *run = mem_zero(sizeof(*run) + exec->shard_count * sizeof(*run->gates));
     run->exec = exec;
     run->request = request;
     run->shard = shard;
@@ -209,7 +208,6 @@ struct run *exec_create_run(struct exec *exec, struct request *request, struct e
     run->write_check_done = exec_has_write_command(request);
     if (run->write_check_done && shard != NULL && exec_lacks_replicas(shard))
         (void)snprintf(run->refusal, sizeof(run->refusal), EXEC_NO_REPLICAS); /* ONCE EVAL */
-    run->gates = mem_zero(exec->shard_count * sizeof(*run->gates));
     exec_lock_shards(run, uses_all_shards);
     separate_changes_of_run(run);
     ASSERT(exec->parts.runs->spanning == NULL || !exec_request_spans_shards(exec, request));

@@ -77,7 +77,7 @@ struct run {
     const char *lost_text;   /* the error that the client gets after an abort; NULL: a redirect */
     uint64_t changes_from;   /* position in the ahead ring where the changes of the run start */
     /* For each shard, the newest entry that the reply depends on. Index 0: none. */
-    struct exec_gate *gates;
+    struct exec_gate gates[];
 };
 
 /* The runs of all shards. */
