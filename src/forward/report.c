@@ -32,8 +32,8 @@ static uint8_t *write_number(uint8_t *at, uint64_t number)
 
 static void put_number(struct buf *out, uint64_t number)
 {
-    uint8_t bytes[NUMBER_SIZE_MAX];
-    buf_append(out, bytes_of(bytes, (size_t)(write_number(bytes, number) - bytes)));
+    uint8_t *at = buf_reserve(out, NUMBER_SIZE_MAX);
+    out->size += (size_t)(write_number(at, number) - at);
 }
 
 static void refuse(struct fields *fields)

@@ -8,6 +8,8 @@ enum {
                 FORWARD_HAS_WATCHES | FORWARD_ONE_SHARD | FORWARD_IS_SENT_ONCE |
                 FORWARD_HAS_NO_LOGIN | FORWARD_IS_SUSPECT,
     WAITED_AT = 1 + 1 + 4 + 8, /* position of waited_us in an encoded request */
+    /* The fields before the commands, without the contents of the texts and of block_state. */
+    FIXED_SIZE = WAITED_AT + 8 + 4 + 1 + 4 + 4 + 3 * 2 + 4,
 };
 
 static void append_text(struct buf *out, struct bytes text, size_t size_max)
@@ -50,6 +52,20 @@ bool forward_request_fits(const struct forward_request *request)
     return size <= FORWARD_MESSAGE_MAX && request->user.size <= FORWARD_USER_MAX;
 }
 
+/* Returns the size of the encoding, except for the few bytes of ONCE and EXEC. */
+static size_t estimate_size(const struct forward_request *request)
+{
+    size_t size = FIXED_SIZE + request->user.size + request->address.size + request->name.size +
+                  request->block_state.size + request->token.size;
+    for (int i = 0; i < request->command_count; i++) {
+        const struct forward_command *command = &request->commands[i];
+        size += sizeof(uint32_t);
+        for (int j = 0; j < command->argc; j++)
+            size += sizeof(uint32_t) + command->argv[j].size;
+    }
+    return size;
+}
+
 void forward_request_encode(struct buf *out, const struct forward_request *request)
 {
     static const struct bytes none = {0}, exec_name = {(const uint8_t *)"EXEC", 4};
@@ -58,6 +74,8 @@ void forward_request_encode(struct buf *out, const struct forward_request *reque
     ASSERT((request->flags & ~ALL_FLAGS) == 0 && request->command_count >= 0);
     ASSERT(is_transaction || request->command_count == 1);
     ASSERT(request->protocol == 2 || request->protocol == 3);
+    /* Each request has a new buffer, and each reallocation would cost about 500 instructions. */
+    (void)buf_reserve(out, estimate_size(request));
     put_u8(out, request->flags);
     put_u8(out, request->protocol);
     put_u32(out, request->database);
