@@ -164,20 +164,34 @@ static void end_replay(struct replay *replay, const struct queued *own)
 
 /* ---- requests for which the session has not waited ---- */
 
-/* Reads the command from the request that the home has kept, without ONCE and its token. Returns
- * false if the request was too large to be sent. */
-static bool find_arguments(const struct home_answer *answer, struct buf *memory,
+/* Reads the command from the request that the home has kept, without ONCE and its token. Leaves
+ * record->argc 0 if the request was too large to be sent. */
+static void find_arguments(const struct home_answer *answer, struct buf *memory,
                            struct request_record *record)
 {
     struct forward_received request;
     struct forward_command command;
     if (!forward_request_decode(answer->request, &request) ||
         !forward_read_command(&request.commands, memory, &command))
-        return false;
+        return;
     bool has_token = command.argc > ONCE_ARGUMENTS && bytes_is_word(command.argv[0], "once");
     record->argv = command.argv + (has_token ? ONCE_ARGUMENTS : 0);
     record->argc = command.argc - (has_token ? ONCE_ARGUMENTS : 0);
-    return true;
+}
+
+/* Decodes the request only if the report refers to its arguments. The report of a script usually
+ * has nothing but sums. */
+static void record_pipelined_commands(struct replay *replay, struct buf *memory,
+                                      struct request_record *record)
+{
+    struct report_command reported;
+    while (report_next_command(&replay->rest, &replay->memory, &reported)) {
+        if ((reported.flags & REPORT_IS_OWN) != 0 && record->argc == 0)
+            find_arguments(replay->answer, memory, record);
+        struct queued own = {record->stats->command, record->argv, record->argc};
+        record_command(replay, &reported, record->argc > 0 ? &own : NULL);
+    }
+    buf_free(&replay->memory);
 }
 
 void results_record_pipelined(struct session *session, const struct home_answer *answer,
@@ -192,13 +206,10 @@ void results_record_pipelined(struct session *session, const struct home_answer 
                                     .reply_size = reply.size};
     bool is_refused = (report->flags & REPORT_IS_REFUSED) != 0;
     struct buf arguments = {0};
-    if (report->commands.size > 0 || command_stats_needs_arguments(requests_of(session), &record)) {
-        struct queued own = {.command = record.stats->command};
-        bool is_found = find_arguments(answer, &arguments, &record);
-        own.argv = record.argv;
-        own.argc = record.argc;
-        end_replay(&replay, is_found ? &own : NULL);
-    }
+    if (command_stats_needs_arguments(requests_of(session), &record))
+        find_arguments(answer, &arguments, &record);
+    if (report->commands.size > 0)
+        record_pipelined_commands(&replay, &arguments, &record);
     if (is_refused)
         stats_count_rejections(record.stats, 1);
     else
