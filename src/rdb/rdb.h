@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "rdb/crc64.h"
 
 enum rdb_type {
     RDB_STRING = 0,
@@ -38,8 +39,6 @@ enum {
     RDB_VERSION_DUE = 12,
     RDB_FOOTER_SIZE = 10, /* version:le16 crc64:le64 */
 };
-
-uint64_t rdb_crc64(struct bytes bytes);
 
 /* ---- writing ---- */
 
