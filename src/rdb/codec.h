@@ -7,9 +7,6 @@
 /* A `format` is the byte that precedes a serialized value (enum rdb_type). All functions may run on
  * any thread. */
 struct rdb_codec {
-    /* Appends the value, which is completely loaded, and returns the format that it has chosen. */
-    uint8_t (*write)(const struct value *value, struct buf *out);
-
     /* Returns true if the format belongs to this type. `input` begins with the value, because the
      * types of Redis modules all have one format, and differ in their first bytes. */
     bool (*accepts)(uint8_t format, struct bytes input);

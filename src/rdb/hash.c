@@ -7,42 +7,9 @@
  *
  * `after` is the difference between the field's expiry and `earliest`, plus 1. For a field without
  * an expiry, `after` is 0, and `time` is 0, or -1 in the format of Valkey. */
-#include "base/endian.h"
 #include "base/number.h"
 #include "rdb/codec.h"
 #include "types/hash/hash.h"
-
-/* Returns the earliest expiry of all fields, or 0 if no field expires. hash_type.due_ms
- * would return only a lower bound. */
-static int64_t earliest_expire_ms(const struct value *hash)
-{
-    int64_t earliest_ms = 0;
-    struct hash_item item;
-    if (hash_type.due_ms(hash) == 0)
-        return 0;
-    for (uint64_t cursor = 0; hash_next(hash, &cursor, &item);) {
-        if (item.expire_ms != 0 && (earliest_ms == 0 || item.expire_ms < earliest_ms))
-            earliest_ms = item.expire_ms;
-    }
-    return earliest_ms;
-}
-
-static uint8_t write_hash(const struct value *hash, struct buf *out)
-{
-    struct hash_item item;
-    int64_t earliest_ms = earliest_expire_ms(hash);
-    if (earliest_ms != 0)
-        put_le64(buf_extend(out, 8), (uint64_t)earliest_ms);
-    rdb_put_size(out, hash->count);
-    for (uint64_t cursor = 0; hash_next(hash, &cursor, &item);) {
-        if (earliest_ms != 0)
-            rdb_put_size(out,
-                         item.expire_ms == 0 ? 0 : (uint64_t)(item.expire_ms - earliest_ms) + 1);
-        rdb_put_string(out, item.field);
-        rdb_put_string(out, item.value);
-    }
-    return earliest_ms == 0 ? RDB_HASH : RDB_HASH_DUE;
-}
 
 static bool read_fields(struct rdb_reader *reader, struct edit *edit)
 {
@@ -144,4 +111,4 @@ static bool accepts(uint8_t format, struct bytes input)
            format == RDB_HASH_LISTPACK_DUE;
 }
 
-const struct rdb_codec hash_codec = {.write = write_hash, .accepts = accepts, .read = read_hash};
+const struct rdb_codec hash_codec = {.accepts = accepts, .read = read_hash};

@@ -2,16 +2,6 @@
 #include "rdb/codec.h"
 #include "types/list/list.h"
 
-static uint8_t write_list(const struct value *list, struct buf *out)
-{
-    struct list_walk walk = list_walk_begin(list, 0, false);
-    struct list_item item;
-    rdb_put_size(out, list->count);
-    while (list_next(&walk, &item))
-        rdb_put_string(out, item.element);
-    return RDB_LIST;
-}
-
 static bool read_elements(struct rdb_reader *reader, struct edit *edit)
 {
     while (rdb_read_part(reader))
@@ -68,4 +58,4 @@ static bool accepts(uint8_t format, struct bytes input)
            format == RDB_LIST_QUICKLIST_2;
 }
 
-const struct rdb_codec list_codec = {.write = write_list, .accepts = accepts, .read = read_list};
+const struct rdb_codec list_codec = {.accepts = accepts, .read = read_list};

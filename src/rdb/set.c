@@ -4,15 +4,6 @@
 #include "rdb/codec.h"
 #include "types/set/set.h"
 
-static uint8_t write_set(const struct value *set, struct buf *out)
-{
-    struct set_item item;
-    rdb_put_size(out, set->count);
-    for (uint64_t cursor = 0; set_next(set, &cursor, &item);)
-        rdb_put_string(out, item.member);
-    return RDB_SET;
-}
-
 static bool read_members(struct rdb_reader *reader, struct edit *edit)
 {
     set_reserve(edit, reader->left);
@@ -62,4 +53,4 @@ static bool accepts(uint8_t format, struct bytes input)
     return format == RDB_SET || format == RDB_SET_INTSET || format == RDB_SET_LISTPACK;
 }
 
-const struct rdb_codec set_codec = {.write = write_set, .accepts = accepts, .read = read_set};
+const struct rdb_codec set_codec = {.accepts = accepts, .read = read_set};

@@ -13,176 +13,10 @@
 #include "types/stream/stream.h"
 
 enum {
-    NODE_ENTRIES = 100,
     FLAG_DELETED = 1,
     FLAG_SAME_FIELDS = 2,
     ID_SIZE = 16,
 };
-
-/* ---- writing ---- */
-
-static void put_id(struct buf *out, struct stream_id id)
-{
-    uint8_t *at = buf_extend(out, ID_SIZE);
-    put_be64(at, id.ms);
-    put_be64(at + 8, id.seq);
-}
-
-/* Writes the two numbers of an id in the format of sizes, which has a variable length. */
-static void put_id_as_sizes(struct buf *out, struct stream_id id)
-{
-    rdb_put_size(out, id.ms);
-    rdb_put_size(out, id.seq);
-}
-
-/* Writes the difference of two numbers. It may wrap around, as in Redis. */
-static void put_delta(struct buf *out, uint64_t value, uint64_t base)
-{
-    listpack_put_int(out, (int64_t)(value - base));
-}
-
-/* Writes an entry with its own field names. It cannot refer to the fields of the node's master
- * entry, because put_node writes a master entry without fields. */
-static void put_entry(struct buf *out, struct stream_entry *entry, struct stream_id first)
-{
-    uint32_t pair_count = entry->pair_count;
-    listpack_put_int(out, 0);
-    put_delta(out, entry->id.ms, first.ms);
-    put_delta(out, entry->id.seq, first.seq);
-    listpack_put_int(out, pair_count);
-    for (uint32_t i = 0; i < pair_count; i++) {
-        struct stream_text field, value;
-        stream_entry_next_pair(entry, &field, &value);
-        listpack_put(out, field.bytes);
-        listpack_put(out, value.bytes);
-    }
-    listpack_put_int(out, 2 * (int64_t)pair_count + 4);
-}
-
-struct node {
-    struct buf listpack; /* only entries; put_node writes the part before them */
-    struct stream_id first;
-    uint32_t count, items;
-};
-
-static void put_node(struct buf *out, struct node *node)
-{
-    struct buf whole = {0};
-    enum { MASTER_ITEMS = 5 };
-    listpack_begin(&whole);
-    listpack_put_int(&whole, node->count);
-    listpack_put_int(&whole, 0);
-    listpack_put_int(&whole, 1);
-    listpack_put(&whole, BYTES_LITERAL("-"));
-    listpack_put_int(&whole, 0);
-    buf_append(&whole, buf_bytes(&node->listpack));
-    listpack_end(&whole, 0, node->items + MASTER_ITEMS);
-    uint8_t id[ID_SIZE];
-    put_be64(id, node->first.ms);
-    put_be64(id + 8, node->first.seq);
-    rdb_put_string(out, bytes_of(id, sizeof(id)));
-    rdb_put_string(out, buf_bytes(&whole));
-    buf_free(&whole);
-    buf_free(&node->listpack);
-    *node = (struct node){0};
-}
-
-static void put_entries(const struct value *stream, struct buf *out)
-{
-    struct stream_walk walk =
-        stream_walk_begin(stream, (struct stream_id){0}, STREAM_ID_MAX, false);
-    struct stream_entry entry;
-    struct node node = {0};
-    rdb_put_size(out, (stream->count + NODE_ENTRIES - 1) / NODE_ENTRIES);
-    while (stream_next(&walk, &entry)) {
-        if (node.count == NODE_ENTRIES)
-            put_node(out, &node);
-        if (node.count == 0)
-            node.first = entry.id;
-        node.count++;
-        node.items += 5 + 2 * entry.pair_count;
-        put_entry(&node.listpack, &entry, node.first);
-    }
-    if (node.count > 0)
-        put_node(out, &node);
-}
-
-static void put_released_ids(const struct stream_group *group, struct buf *out)
-{
-    struct id_cursor cursor = id_map_first(&group->pending);
-    for (const struct stream_pending *pending;
-         (pending = id_map_at(&group->pending, cursor)) != NULL;
-         id_map_next(&group->pending, &cursor)) {
-        if (pending->consumer == 0)
-            put_id(out, pending->id);
-    }
-}
-
-/* Writes a consumer with its pending entries, and with `released` more that have no consumer. */
-static void put_consumer(const struct stream_group *group, const struct stream_consumer *consumer,
-                         uint64_t released, struct buf *out)
-{
-    rdb_put_string(out, buf_bytes(&consumer->name));
-    put_le64(buf_extend(out, 8), (uint64_t)consumer->seen_ms);
-    rdb_put_size(out, consumer->pending.count + released);
-    struct id_cursor cursor = id_map_first(&consumer->pending);
-    for (const struct stream_id *id; (id = id_map_at(&consumer->pending, cursor)) != NULL;
-         id_map_next(&consumer->pending, &cursor))
-        put_id(out, *id);
-    if (released > 0)
-        put_released_ids(group, out);
-}
-
-/* In this format, each pending entry has a consumer. So the entries that XNACK has released are
- * written as entries of a consumer with an empty name. If there is no such consumer, its seen time
- * is 0. RESTORE then releases the entries again. */
-static void put_consumers(const struct stream_group *group, struct buf *out)
-{
-    const struct stream_consumer *nameless = stream_consumer_find(group, bytes_of(NULL, 0));
-    const struct stream_consumer nobody = {0};
-    uint64_t released = stream_count_released(group);
-    bool needs_nobody = released > 0 && nameless == NULL;
-    rdb_put_size(out, group->consumer_count + needs_nobody);
-    if (needs_nobody)
-        put_consumer(group, &nobody, released, out);
-    for (uint32_t i = 0; i < group->consumer_count; i++)
-        put_consumer(group, group->consumers[i], group->consumers[i] == nameless ? released : 0,
-                     out);
-}
-
-static void put_group(const struct stream_group *group, struct buf *out)
-{
-    rdb_put_string(out, buf_bytes(&group->name));
-    put_id_as_sizes(out, group->last_id);
-    rdb_put_size(out, (uint64_t)group->entries_read);
-    rdb_put_size(out, group->pending.count);
-    struct id_cursor cursor = id_map_first(&group->pending);
-    for (const struct stream_pending *pending;
-         (pending = id_map_at(&group->pending, cursor)) != NULL;
-         id_map_next(&group->pending, &cursor)) {
-        put_id(out, pending->id);
-        put_le64(buf_extend(out, 8), (uint64_t)pending->delivered_ms);
-        rdb_put_size(out, pending->times);
-    }
-    put_consumers(group, out);
-}
-
-static uint8_t write_stream(const struct value *stream, struct buf *out)
-{
-    struct stream_info info = stream_info(stream);
-    put_entries(stream, out);
-    rdb_put_size(out, stream->count);
-    put_id_as_sizes(out, info.last_id);
-    put_id_as_sizes(out, info.first_id);
-    put_id_as_sizes(out, info.max_deleted_id);
-    rdb_put_size(out, info.entries_added);
-    rdb_put_size(out, info.groups);
-    for (uint32_t i = 0; i < info.groups; i++)
-        put_group(stream_group_at(stream, i), out);
-    return RDB_STREAM_2;
-}
-
-/* ---- reading ---- */
 
 static bool read_id(struct bytes *rest, struct stream_id *id)
 {
@@ -387,7 +221,7 @@ static bool read_consumer(struct bytes *rest, uint8_t format, struct edit *edit,
     is_valid = is_valid && (format != RDB_STREAM_3 || rdb_read_le64(rest, &active_ms)) &&
                rdb_read_size(rest, &count) && stream_consumer_find(group, buf_bytes(&name)) == NULL;
     if (is_valid) {
-        bool is_nobody = name.size == 0 && seen_ms == 0; /* see put_consumers */
+        bool is_nobody = name.size == 0 && seen_ms == 0; /* see write_stream.c */
         struct stream_consumer *consumer = NULL;
         if (!is_nobody) {
             consumer = stream_consumer_add(edit, group, buf_bytes(&name), (int64_t)seen_ms);
@@ -458,5 +292,4 @@ static bool accepts(uint8_t format, struct bytes input)
     return format == RDB_STREAM || format == RDB_STREAM_2 || format == RDB_STREAM_3;
 }
 
-const struct rdb_codec stream_codec = {
-    .write = write_stream, .accepts = accepts, .read = read_stream};
+const struct rdb_codec stream_codec = {.accepts = accepts, .read = read_stream};

@@ -8,27 +8,6 @@
 static const struct rdb_codec *const CODECS[TYPE_COUNT] = {
     DATA_TYPES(CODEC_ENTRY, DATA_SKIP, DATA_SKIP)};
 
-/* ---- writing ---- */
-
-uint8_t rdb_write_value(const struct rdb_source *source, struct buf *out)
-{
-    if (source->value != NULL)
-        return CODECS[source->value->type]->write(source->value, out);
-    rdb_put_string(out, source->text);
-    return RDB_STRING;
-}
-
-void rdb_write_payload(const struct rdb_source *source, struct buf *out)
-{
-    ASSERT(out->size == 0); /* The checksum covers the whole buffer. */
-    buf_append_u8(out, 0);
-    uint8_t format = rdb_write_value(source, out);
-    out->data[0] = format;
-    rdb_put_footer(out, format == RDB_HASH_DUE ? RDB_VERSION_DUE : RDB_VERSION_WRITTEN);
-}
-
-/* ---- reading ---- */
-
 void rdb_result_free(struct rdb_result *result)
 {
     value_free(rdb_result_take_value(result));

@@ -25,10 +25,6 @@ void rdb_result_free(struct rdb_result *result);
 /* Returns the value of the result, which the caller then owns. */
 struct value *rdb_result_take_value(struct rdb_result *result);
 
-/* Appends a value and returns its format, which the caller stores before the value. In an RDB file,
- * the key is between the two. */
-uint8_t rdb_write_value(const struct rdb_source *source, struct buf *out);
-
 /* Reads one value of this format, and removes it from *rest. `version` is that of the payload or
  * file. Returns false if the format is unknown or the input is damaged (L11); *result is then
  * empty. */

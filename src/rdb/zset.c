@@ -3,18 +3,6 @@
 #include "rdb/codec.h"
 #include "types/zset/zset.h"
 
-static uint8_t write_zset(const struct value *zset, struct buf *out)
-{
-    struct zset_walk walk = zset_walk_begin(zset, 0, zset->count, true);
-    struct zset_item item;
-    rdb_put_size(out, zset->count);
-    while (zset_next(&walk, &item)) {
-        rdb_put_string(out, item.member);
-        rdb_put_double(out, item.score);
-    }
-    return RDB_ZSET_2;
-}
-
 static bool read_score(struct rdb_reader *reader, uint8_t format, double *score)
 {
     if (format == RDB_ZSET_2)
@@ -54,4 +42,4 @@ static bool accepts(uint8_t format, struct bytes input)
            format == RDB_ZSET_LISTPACK;
 }
 
-const struct rdb_codec zset_codec = {.write = write_zset, .accepts = accepts, .read = read_zset};
+const struct rdb_codec zset_codec = {.accepts = accepts, .read = read_zset};

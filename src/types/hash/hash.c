@@ -635,7 +635,7 @@ static void begin_load(struct value **value, const struct type_env *env)
     hash->value.form = FORM_TABLE;
 }
 
-static bool decode_row(struct bytes element, struct bytes row_value, struct hash_item *item)
+bool hash_decode_row(struct bytes element, struct bytes row_value, struct hash_item *item)
 {
     uint8_t prefix;
     struct bytes rest;
@@ -667,7 +667,7 @@ static bool load_row(struct value **value, struct bytes element, struct bytes ro
 {
     struct hash *hash = as_hash(*value);
     struct hash_item item;
-    if (!decode_row(element, row_value, &item) || loaded_count(hash) == hash->value.count)
+    if (!hash_decode_row(element, row_value, &item) || loaded_count(hash) == hash->value.count)
         return false;
     bool is_small = is_packed(hash);
     if (is_small)

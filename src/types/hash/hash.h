@@ -30,6 +30,9 @@ struct hash_item {
  * because its `field` and `value` may point into the item itself. */
 bool hash_get(const struct value *value, struct bytes field, struct hash_item *item);
 
+/* Decodes an E row. *item points into the row. Returns false if the row is damaged (L11). */
+MUST_USE bool hash_decode_row(struct bytes element, struct bytes row_value, struct hash_item *item);
+
 /* Adds a field or replaces its value. Returns true if the field is new. With expire_ms 0 the field
  * does not expire; with HASH_KEEP_EXPIRE its expiry is unchanged. */
 bool hash_put(struct edit *edit, struct bytes field, struct bytes value, int64_t expire_ms);

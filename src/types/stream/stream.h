@@ -52,6 +52,12 @@ struct stream_text {
 void stream_entry_next_pair(struct stream_entry *entry, struct stream_text *field,
                             struct stream_text *value);
 
+/* For readers of rows that do not load the stream. stream_decode_entry_row returns the pack to
+ * which *entry points, and the caller frees it. It returns NULL if the row is damaged (L11). */
+bool stream_is_entry_row(struct bytes element);
+struct pack *stream_decode_entry_row(struct bytes element, struct bytes row_value,
+                                     struct stream_entry *entry);
+
 /* ---- the stream ---- */
 
 struct stream_info {

@@ -297,22 +297,43 @@ static void begin_load(struct value **value, const struct type_env *env)
     as_stream(*value)->value.form = STREAM_FORM_WHOLE;
 }
 
+bool stream_is_entry_row(struct bytes element)
+{
+    return element.size == ENTRY_KEY && element.data[0] == STREAM_ROW_ENTRY;
+}
+
+struct pack *stream_decode_entry_row(struct bytes element, struct bytes row_value,
+                                     struct stream_entry *entry)
+{
+    if (!stream_is_entry_row(element) || row_value.size < 4)
+        return NULL;
+    uint32_t pair_count = get_le32(row_value.data);
+    struct bytes rest = bytes_of(row_value.data + 4, row_value.size - 4);
+    if (pair_count == 0 || pair_count > rest.size)
+        return NULL;
+    struct pack *pack = pack_from_bytes(rest, 2 * pair_count);
+    if (pack != NULL)
+        *entry = (struct stream_entry){.id = get_be_id(element.data + 1),
+                                       .pair_count = pair_count,
+                                       .pack = pack,
+                                       .field = pack_first(pack),
+                                       .has_own_fields = true};
+    return pack;
+}
+
 enum { PAIRS_ON_STACK = 16 };
 
 static bool load_entry(struct stream *stream, struct bytes element, struct bytes row_value,
                        const struct type_env *env)
 {
-    if (element.size != ENTRY_KEY || row_value.size < 4)
+    struct stream_entry entry;
+    struct pack *pack = stream_decode_entry_row(element, row_value, &entry);
+    if (pack == NULL || stream_id_compare(entry.id, stream->last_id) > 0 ||
+        stream->loaded == stream->value.count) {
+        pack_free(pack);
         return false;
-    struct stream_id id = get_be_id(element.data + 1);
-    uint32_t pair_count = get_le32(row_value.data);
-    struct bytes rest = bytes_of(row_value.data + 4, row_value.size - 4);
-    if (pair_count == 0 || pair_count > rest.size || stream_id_compare(id, stream->last_id) > 0 ||
-        stream->loaded == stream->value.count)
-        return false;
-    struct pack *pack = pack_from_bytes(rest, 2 * pair_count);
-    if (pack == NULL)
-        return false;
+    }
+    uint32_t pair_count = entry.pair_count;
     struct stream_text few_texts[2 * PAIRS_ON_STACK], *texts = few_texts;
     struct bytes few_pairs[2 * PAIRS_ON_STACK], *pairs = few_pairs;
     if (pair_count > PAIRS_ON_STACK) {
@@ -322,7 +343,7 @@ static bool load_entry(struct stream *stream, struct bytes element, struct bytes
     pack_position at = pack_first(pack);
     for (uint32_t i = 0; i < 2 * pair_count; i++, at = pack_next(pack, at))
         pairs[i] = pack_get(pack, at, texts[i].scratch);
-    stream_add_entry(stream, id, pairs, pair_count, env);
+    stream_add_entry(stream, entry.id, pairs, pair_count, env);
     stream->loaded++;
     if (texts != few_texts) {
         mem_free(pairs);
