@@ -2,7 +2,7 @@
 
 C_FILES := $(wildcard $(foreach folder,src tests utils,$(folder)/*/*.[ch] $(folder)/*/*/*.[ch]))
 
-INSPECT_OBJ := $(call objects,$(wildcard utils/inspect/*.c))
+INSPECT_OBJ := $(call objects,$(wildcard utils/admin/inspect/*.c))
 $(INSPECT): $(call program,$(BUILD)/quoin-inspect,$(INSPECT_OBJ) $(LIB),$(LIBS))
 
 # Clients of utils/bench.

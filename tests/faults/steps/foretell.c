@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "../../../utils/inspect/dry_run_disk.h"
-#include "../../../utils/inspect/report.h"
+#include "../../../utils/admin/inspect/dry_run_disk.h"
+#include "../../../utils/admin/inspect/report.h"
 #include "kv_memory.h"
 
 void foretell(const struct machine *machine, struct foretold *out)

@@ -1,4 +1,4 @@
-/* Checks quoin-inspect (utils/inspect). Before a machine starts, the code of the tool predicts from
+/* Checks quoin-inspect (utils/admin/inspect). Before a machine starts, the code of the tool predicts from
  * the simulated disk what the start will do. Afterwards the prediction is compared with the real
  * start. */
 #pragma once
