@@ -23,7 +23,7 @@ LIBS    := -lleveldb -lxxhash -lssl -lcrypto $(LUA) $(MALLOC) -lm -pthread
 
 SRC     := $(filter-out src/node/main.c,$(wildcard src/*/*.c src/*/*/*.c))
 SERVER  := src/quoin-server
-INSPECT := utils/quoin-inspect
+ADMIN   := utils/quoin-admin
 
 # All processors are used unless -j is given. Several goals, as in `make clean all`, keep their order.
 CPUS    := $(shell nproc 2>/dev/null || echo 1)
@@ -34,19 +34,19 @@ MAKEFLAGS += --no-builtin-rules --no-print-directory
 .DELETE_ON_ERROR:
 
 .PHONY: all run install clean help deps-build .FORCE
-all: $(SERVER) $(INSPECT) ## build src/quoin-server and utils/quoin-inspect
+all: $(SERVER) $(ADMIN) ## build src/quoin-server and utils/quoin-admin
 
 run: deps-build ## build and start a server on port 6379 with its data in ./data
-	@$(MAKE) -s $(SERVER)
+	@$(MAKE) -s $(SERVER) $(ADMIN)
 	@echo "quoin-server on 127.0.0.1:6379, data in ./data; connect with: redis-cli -p 6379 (Ctrl-C stops)"
 	@exec $(SERVER) conf/quoin.conf
 
 install: all ## copy both programs and a sample configuration to PREFIX=/usr/local, below DESTDIR
-	install -D -m 755 -t "$(DESTDIR)$(PREFIX)/bin" $(SERVER) $(INSPECT)
+	install -D -m 755 -t "$(DESTDIR)$(PREFIX)/bin" $(SERVER) $(ADMIN)
 	install -D -m 644 -t "$(DESTDIR)$(PREFIX)/share/quoin" conf/quoin.conf
 
 clean: ## remove what was built
-	rm -rf $(BUILD) $(SERVER) $(INSPECT)
+	rm -rf $(BUILD) $(SERVER) $(ADMIN)
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1|\2/p' Makefile tests/tests.mk utils/utils.mk | \
@@ -100,7 +100,7 @@ LIB := $(call library,$(BUILD)/libquoin.a,$(call objects,$(SRC)))
 $(SERVER): $(call program,$(BUILD)/quoin-server,$(call objects,src/node/main.c) $(LIB),$(LIBS))
 
 # By rename, since a program that runs from the old file keeps it busy.
-$(SERVER) $(INSPECT):
+$(SERVER) $(ADMIN):
 	$(call show,CP $@)cp $< $@.new && mv $@.new $@
 
 # For each group of deps/packages.txt a program that includes its headers and links its libraries. It is compiled before

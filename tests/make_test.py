@@ -48,11 +48,11 @@ def a_deleted_source_leaves_the_library():
 def install_copies_the_programs_and_the_configuration_below_destdir():
     with tempfile.TemporaryDirectory() as root:
         # Other tests run these programs meanwhile, so they must not be built again.
-        make("--old-file=src/quoin-server", "--old-file=utils/quoin-inspect", "install",
+        make("--old-file=src/quoin-server", "--old-file=utils/quoin-admin", "install",
              f"DESTDIR={root}", "PREFIX=/opt")
         same(sorted(os.path.join(folder, name).removeprefix(root)
                     for folder, _, names in os.walk(root) for name in names),
-             ["/opt/bin/quoin-inspect", "/opt/bin/quoin-server", "/opt/share/quoin/quoin.conf"])
+             ["/opt/bin/quoin-admin", "/opt/bin/quoin-server", "/opt/share/quoin/quoin.conf"])
         assert os.access(f"{root}/opt/bin/quoin-server", os.X_OK)
 
 

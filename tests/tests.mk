@@ -62,7 +62,7 @@ PRELOAD := $(foreach source,$(wildcard tests/preload/*.c),\
 TRAPS   := $(call programs,faults,$(filter-out $(STEPS_SRC),$(wildcard tests/faults/*_test.c)),,$(TESTLIB),\
                -rdynamic $(TEST_LIBS) -ldl)
 STEPS   := $(call programs,faults,$(STEPS_SRC),steps,$(call objects,$(wildcard tests/faults/steps/*.c),steps) \
-               $(filter-out %/main.o,$(INSPECT_OBJ)) $(STEPS_OBJ) $(TESTLIB),$(TEST_LIBS))
+               $(filter-out %/main.o,$(ADMIN_OBJ)) $(STEPS_OBJ) $(TESTLIB),$(TEST_LIBS))
 
 # A program that records the calls of these functions. The linker redirects those between two source files.
 FORWARD_TRACE_CALLS := home_new home_send home_receive home_forget_client home_set_leader home_handle_link \
@@ -114,7 +114,7 @@ SEEDS   ?= 1:300
 export QUOIN_BUILD := $(BUILD)
 export QUOIN_SERVER ?= $(SERVER)
 export QUOIN_COUNTING := $(COUNTING)
-export QUOIN_INSPECT ?= $(INSPECT)
+export QUOIN_ADMIN ?= $(ADMIN)
 export QUOIN_TOOLS ?= $(BUILD)/tools
 export QUOIN_SANITIZED
 export QUOIN_PRELOAD ?= $(BUILD)/preload
@@ -142,7 +142,7 @@ MATRIX_RUN   := "$(BUILD)/faults/crash_matrix_test three"
 TLA_RUN      := $(if $(wildcard tla/models.txt),tla/tlc_test.mjs tla/check \
                 "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace" "tla/trace Forwarding $(FORWARD_TRACE)")
 
-FAULTS_BUILT := $(SERVER) $(COUNTING) $(INSPECT) $(TRAPS) $(STEPS) $(TOOLS) $(PRELOAD)
+FAULTS_BUILT := $(SERVER) $(COUNTING) $(ADMIN) $(TRAPS) $(STEPS) $(TOOLS) $(PRELOAD)
 
 # --- Targets: one word for each kind of test ---------------------------------------------------
 

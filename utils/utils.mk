@@ -2,8 +2,8 @@
 
 C_FILES := $(wildcard $(foreach folder,src tests utils,$(folder)/*/*.[ch] $(folder)/*/*/*.[ch]))
 
-INSPECT_OBJ := $(call objects,$(wildcard utils/admin/inspect/*.c))
-$(INSPECT): $(call program,$(BUILD)/quoin-inspect,$(INSPECT_OBJ) $(LIB),$(LIBS))
+ADMIN_OBJ := $(call objects,$(wildcard utils/admin/*.c utils/admin/*/*.c))
+$(ADMIN): $(call program,$(BUILD)/quoin-admin,$(ADMIN_OBJ) $(LIB),$(LIBS))
 
 # Clients of utils/bench.
 BENCH_SRC := $(wildcard utils/benchlib/*.c)

@@ -56,8 +56,8 @@ class Terminal:
         builds_cluster()  # the examples start their servers as they are printed
         self.directory = directory
         self.servers = []  # (command, process, path of its output)
-        inspect = os.path.join(ROOT, os.environ.get("QUOIN_INSPECT", "utils/quoin-inspect"))
-        links = {"src/quoin-server": program("quoin"), "utils/quoin-inspect": inspect,
+        admin = os.path.join(ROOT, os.environ.get("QUOIN_ADMIN", "utils/quoin-admin"))
+        links = {"src/quoin-server": program("quoin"), "utils/quoin-admin": admin,
                  "bin/python3": "/usr/bin/python3"}  # python3-redis is installed for it
         for pattern in ("Makefile", "*/*.mk", "tests/counting", "conf", "deps"):
             links |= {path: os.path.join(ROOT, path) for path in glob.glob(pattern, root_dir=ROOT)}

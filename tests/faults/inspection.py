@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""quoin-inspect over directories of stopped, killed and damaged servers: what it says is what the
-next start does, and it changes nothing.
+"""quoin-admin inspect over directories of stopped, killed and damaged servers: what it says is what
+the next start does, and it changes nothing.
 """
 
 import hashlib
@@ -13,10 +13,10 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from admin import ADMIN  # noqa: E402
 from data_files import batches, files, flip, last_segment, value_files  # noqa: E402
-from quoin import ROOT, Server, StartFailed, ask, main, same, test, wait_for  # noqa: E402
+from quoin import Server, StartFailed, ask, main, same, test, wait_for  # noqa: E402
 
-INSPECT = os.path.join(ROOT, os.environ.get("QUOIN_INSPECT", "utils/quoin-inspect"))
 COUNT = 300
 
 
@@ -34,7 +34,7 @@ def snapshot(directory):
 
 
 def run(*words):
-    return subprocess.run([INSPECT, *words], capture_output=True, text=True, timeout=60)
+    return subprocess.run([ADMIN, "inspect", *words], capture_output=True, text=True, timeout=60)
 
 
 def inspect(server):

@@ -12,12 +12,12 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from admin import ADMIN  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from data_files import files, is_refused, value_files  # noqa: E402
-from quoin import ROOT, Server, main, same, test, wait_for  # noqa: E402
+from quoin import Server, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 
-INSPECT = os.path.join(ROOT, os.environ.get("QUOIN_INSPECT", "utils/quoin-inspect"))
 COUNT = 2000
 
 
@@ -82,7 +82,8 @@ def cut_current(server):
 def comes_back(cluster, victim, reason):
     """Started over lost rows, it says why, has them again soon, and says how long it took."""
     server = cluster.nodes[victim]
-    foretold = subprocess.run([INSPECT, server.data], capture_output=True, text=True, timeout=60)
+    foretold = subprocess.run([ADMIN, "inspect", server.data], capture_output=True, text=True,
+                              timeout=60)
     same(foretold.returncode, 1)
     verdict = foretold.stdout.splitlines()[-1]
     assert re.search(f"the rows of shard 0 are lost: .*{reason}.*; a start waits", verdict), verdict

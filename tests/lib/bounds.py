@@ -13,9 +13,9 @@ import os
 import re
 import subprocess
 
-from quoin import ROOT, parse_info, same, wait_for
+from admin import ADMIN
+from quoin import parse_info, same, wait_for
 
-INSPECT = os.path.join(ROOT, os.environ.get("QUOIN_INSPECT", "utils/quoin-inspect"))
 SEGMENT = 1 << 20
 DIRECTIVES = {"wal-segment-size": SEGMENT, "log-tail": 0}
 # The current segment, the next one, and WAL_SPARES_MAX spare files.
@@ -114,7 +114,8 @@ class Bounds:
 
     def check_rows(self):
         """Of a stopped server that had no keys."""
-        report = json.loads(subprocess.run([INSPECT, "--json", self.server.data], timeout=60,
+        report = json.loads(subprocess.run([ADMIN, "inspect", "--json", self.server.data],
+                                           timeout=60,
                                            capture_output=True, text=True, check=False).stdout)
         assert report["is_consistent"], report["verdict"]
         for generation in report["shards"][0]["generations"]:

@@ -189,8 +189,8 @@ static void check_foretold(struct box *box, int at, const struct foretold *foret
     char difference[400];
     foretold_compare(foretold, &box->machines[at], difference, sizeof(difference));
     if (difference[0] != 0)
-        box_violate(box, "node %d starts differently from the report of quoin-inspect: %s", at + 1,
-                    difference);
+        box_violate(box, "node %d starts differently from the report of quoin-admin inspect: %s",
+                    at + 1, difference);
 }
 
 static void start(struct box *box, int at)

@@ -50,7 +50,7 @@ void foretold_compare(const struct foretold *foretold, const struct machine *mac
     out[0] = 0;
     if (machine->node == NULL) {
         if (foretold->starts)
-            (void)snprintf(out, size, "the start is refused, but quoin-inspect reported: %s",
+            (void)snprintf(out, size, "the start is refused, but quoin-admin inspect reported: %s",
                            foretold->verdict);
         return;
     }
@@ -58,7 +58,7 @@ void foretold_compare(const struct foretold *foretold, const struct machine *mac
     bool has_rows = is.start != SHARD_START_ROWS_LOST;
     if (!foretold->starts || foretold->is_consistent != has_rows || !is_as_foretold(foretold, &is))
         (void)snprintf(out, size,
-                       "%s, applied %llu, mark %llu, last %llu; quoin-inspect reported: %s",
+                       "%s, applied %llu, mark %llu, last %llu; quoin-admin inspect reported: %s",
                        shard_start_text(is.start), (unsigned long long)is.applied,
                        (unsigned long long)is.mark, (unsigned long long)is.last, foretold->verdict);
 }

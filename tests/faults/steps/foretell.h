@@ -1,6 +1,6 @@
-/* Checks quoin-inspect (utils/admin/inspect). Before a machine starts, the code of the tool predicts from
- * the simulated disk what the start will do. Afterwards the prediction is compared with the real
- * start. */
+/* Checks quoin-admin inspect (utils/admin/inspect). Before a machine starts, the code of the tool
+ * predicts from the simulated disk what the start will do. Afterwards the prediction is compared
+ * with the real start. */
 #pragma once
 
 #include "machine.h"

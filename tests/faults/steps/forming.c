@@ -66,7 +66,8 @@ static bool open(struct machine *machine)
         if (!may_fail)
             foretold_compare(&foretold, machine, difference, sizeof(difference));
         if (difference[0] != 0) {
-            fprintf(stderr, "node %llu starts differently from the report of quoin-inspect: %s\n",
+            fprintf(stderr,
+                    "node %llu starts differently from the report of quoin-admin inspect: %s\n",
                     (unsigned long long)machine->node_id, difference);
             buf_free(&error);
             return false;

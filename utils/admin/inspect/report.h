@@ -1,5 +1,5 @@
-/* The report of quoin-inspect about a data directory: the functions that fill it, one for each
- * part, and those that print it. */
+/* The report of quoin-admin inspect about a data directory: the functions that fill it, one for
+ * each part, and those that print it. */
 #pragma once
 
 #include <stdio.h>

@@ -18,7 +18,7 @@ static struct turn_time read_clocks(void *context)
 
 static bool load_config(const struct report *report, struct config *config, struct buf *error)
 {
-    char program[] = "quoin-inspect", dir[] = "--dir", shards[] = "--shards";
+    char program[] = "quoin-admin", dir[] = "--dir", shards[] = "--shards";
     char count[16];
     uint32_t shard_count = report->shard_count > 0 ? report->shard_count : 1;
     (void)snprintf(count, sizeof(count), "%u", shard_count);

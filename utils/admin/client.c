@@ -1,0 +1,299 @@
+#include "client.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/number.h"
+#include "url.h"
+#include "wire.h"
+
+enum {
+    DEFAULT_TIMEOUT_S = 30,
+    TIMEOUT_MAX_S = 86400,
+    DEPTH_MAX = 16,
+    REPLY_LINE_MAX = 64 << 10,
+    TEXT_SIZE = 1024, /* of a command of client_call_text */
+    TEXT_WORDS_MAX = 32,
+};
+
+const struct tool_option client_options[] = {
+    {"-u", "URL", "redis[s]://[[USER:]PASSWORD@]HOST[:PORT]; default: 127.0.0.1:6379", false},
+    {"--timeout", "SECONDS", "give up after so long without a response; default: 30", false},
+    {"--cacert", "FILE", "the authority of the server's certificate; default: the system's", false},
+    {"--cacertdir", "DIR", "a directory of such authorities", false},
+    {"--cert", "FILE", "the certificate of this client", false},
+    {"--key", "FILE", "the private key of this certificate", false},
+    {"--sni", "NAME", "the name in the server's certificate; default: HOST", false},
+    {"--insecure", NULL, "do not verify the server's certificate", false},
+    {0},
+};
+
+struct client {
+    struct url url;
+    struct wire wire;
+    char address[MEMBERS_HOST_MAX + 16];
+    struct buf input; /* begins with the last reply, to which `reply` points */
+    size_t reply_size;
+    struct client_reply reply;
+};
+
+/* ---- replies ---- */
+
+/* The first line of a value. */
+struct head {
+    uint8_t mark;
+    struct bytes text;
+    int64_t number; /* an integer, or the size of a string or array; negative for a null */
+    size_t size;    /* of the line, and of the string that follows it */
+};
+
+enum parse { PARSE_OK, PARSE_SHORT, PARSE_INVALID };
+
+static enum parse parse_head(struct bytes input, size_t at, struct head *head)
+{
+    size_t left = input.size - at;
+    const uint8_t *end = left == 0 ? NULL : memmem(input.data + at, left, "\r\n", 2);
+    if (end == NULL)
+        return left > REPLY_LINE_MAX ? PARSE_INVALID : PARSE_SHORT;
+    const uint8_t *line = input.data + at;
+    size_t size = (size_t)(end - line);
+    if (size == 0 || memchr("+-:$*", line[0], 5) == NULL)
+        return PARSE_INVALID;
+    *head = (struct head){.mark = line[0], .text = bytes_of(line + 1, size - 1), .size = size + 2};
+    if (head->mark == '+' || head->mark == '-')
+        return PARSE_OK;
+    if (!number_parse_i64(head->text, &head->number))
+        return PARSE_INVALID;
+    if (head->mark == '$' && head->number >= 0) {
+        head->text = bytes_of(end + 2, (size_t)head->number);
+        head->size += head->text.size + 2;
+    }
+    return head->size <= left ? PARSE_OK : PARSE_SHORT;
+}
+
+/* Receives until the value at offset *at is complete, and advances *at to its end. */
+static bool receive_value(struct client *client, size_t *at, int depth, struct buf *error)
+{
+    struct head head = {0};
+    enum parse parse;
+    while ((parse = parse_head(buf_bytes(&client->input), *at, &head)) == PARSE_SHORT) {
+        if (!wire_receive(&client->wire, &client->input, error))
+            return false;
+    }
+    if (parse == PARSE_INVALID || depth == DEPTH_MAX) {
+        buf_append_string(error, "the reply is not in the Redis protocol; see rediss:// for TLS");
+        return false;
+    }
+    *at += head.size;
+    for (int64_t i = 0; head.mark == '*' && i < head.number; i++) {
+        if (!receive_value(client, at, depth + 1, error))
+            return false;
+    }
+    return true;
+}
+
+/* Decodes the value at offset *at, which receive_value has checked. */
+static void decode_value(struct bytes input, size_t *at, struct client_reply *out)
+{
+    struct head head = {0};
+    enum parse parse = parse_head(input, *at, &head);
+    ASSERT(parse == PARSE_OK);
+    *at += head.size;
+    if (head.mark == ':')
+        *out = (struct client_reply){.type = CLIENT_INTEGER, .integer = head.number};
+    else if (head.number < 0)
+        *out = (struct client_reply){.type = CLIENT_NULL};
+    else if (head.mark == '*')
+        *out = (struct client_reply){.type = CLIENT_ARRAY, .count = (size_t)head.number};
+    else
+        *out = (struct client_reply){.type = head.mark == '-' ? CLIENT_ERROR : CLIENT_STRING,
+                                     .text = head.text};
+    if (out->count > 0)
+        out->elements = mem_alloc(out->count * sizeof(*out->elements));
+    for (size_t i = 0; i < out->count; i++)
+        decode_value(input, at, &out->elements[i]);
+}
+
+static void free_value(struct client_reply *value)
+{
+    for (size_t i = 0; i < value->count; i++)
+        free_value(&value->elements[i]);
+    mem_free(value->elements);
+    *value = (struct client_reply){.type = CLIENT_NULL};
+}
+
+static bool receive_reply(struct client *client, struct buf *error)
+{
+    size_t end = 0;
+    if (client->reply_size > 0)
+        buf_consume(&client->input, client->reply_size);
+    client->reply_size = 0;
+    if (!receive_value(client, &end, 0, error))
+        return false;
+    decode_value(buf_bytes(&client->input), &client->reply_size, &client->reply);
+    return true;
+}
+
+const struct client_reply *client_field(const struct client_reply *map, const char *name)
+{
+    static const struct client_reply absent = {.type = CLIENT_NULL};
+    for (size_t i = 0; i + 1 < map->count; i += 2) {
+        if (bytes_equal(map->elements[i].text, bytes_of_string(name)))
+            return &map->elements[i + 1];
+    }
+    return &absent;
+}
+
+/* ---- commands ---- */
+
+static bool send_command(struct client *client, const struct bytes *words, size_t count,
+                         struct buf *error)
+{
+    struct buf request = {0};
+    buf_printf(&request, "*%zu\r\n", count);
+    for (size_t i = 0; i < count; i++) {
+        buf_printf(&request, "$%zu\r\n", words[i].size);
+        buf_append(&request, words[i]);
+        buf_append_string(&request, "\r\n");
+    }
+    bool is_sent = wire_send(&client->wire, buf_bytes(&request), error);
+    buf_free(&request);
+    return is_sent;
+}
+
+enum client_err client_call(struct client *client, const struct bytes *words, size_t count,
+                            const struct client_reply **reply, struct buf *error)
+{
+    size_t error_size = error->size;
+    buf_printf(error, "%s: ", client->address);
+    free_value(&client->reply);
+    *reply = &client->reply;
+    if (!send_command(client, words, count, error) || !receive_reply(client, error)) {
+        wire_close(&client->wire);
+        return CLIENT_BROKEN;
+    }
+    if (client->reply.type == CLIENT_ERROR) {
+        buf_append(error, client->reply.text);
+        return CLIENT_REFUSED;
+    }
+    error->size = error_size;
+    return CLIENT_OK;
+}
+
+enum client_err client_call_text(struct client *client, const struct client_reply **reply,
+                                 struct buf *error, const char *format, ...)
+{
+    char text[TEXT_SIZE], *rest = NULL;
+    struct bytes words[TEXT_WORDS_MAX];
+    size_t count = 0;
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    ASSERT(size > 0 && size < TEXT_SIZE);
+    for (char *at = strtok_r(text, " ", &rest); at != NULL; at = strtok_r(NULL, " ", &rest)) {
+        ASSERT(count < TEXT_WORDS_MAX);
+        words[count++] = bytes_of_string(at);
+    }
+    return client_call(client, words, count, reply, error);
+}
+
+/* ---- the connection ---- */
+
+static bool read_options(struct client *client, const struct tool *tool, struct buf *error)
+{
+    const char *url = tool_option(tool, "-u"), *timeout = tool_option(tool, "--timeout");
+    const char *password = getenv("REDISCLI_AUTH");
+    uint64_t seconds = DEFAULT_TIMEOUT_S;
+    if (!url_parse(url != NULL ? url : "redis://127.0.0.1", &client->url)) {
+        /* The text is not repeated, because it may contain a password. */
+        buf_append_string(error, "-u must have the form redis[s]://[[USER:]PASSWORD@]HOST[:PORT]");
+        return false;
+    }
+    if (timeout != NULL && (!number_parse_u64(bytes_of_string(timeout), &seconds) || seconds == 0 ||
+                            seconds > TIMEOUT_MAX_S)) {
+        buf_printf(error, "--timeout must be a number from 1 to %d", TIMEOUT_MAX_S);
+        return false;
+    }
+    client->wire.timeout_ms = (uint32_t)seconds * 1000;
+    if (client->url.password.size == 0 && password != NULL)
+        buf_append_string(&client->url.password, password);
+    if (client->url.has_tls)
+        return wire_use_tls(&client->wire, tool, error);
+    /* The user expects TLS, so the password must not be sent in plain text. */
+    if (tool_option(tool, "--cacert") == NULL && tool_option(tool, "--cert") == NULL &&
+        tool_option(tool, "--cacertdir") == NULL)
+        return true;
+    buf_append_string(error, "certificates are used only if -u begins with rediss://");
+    return false;
+}
+
+struct client *client_new(const struct tool *tool, struct buf *error)
+{
+    struct client *client = mem_zero(sizeof(*client));
+    client->wire.fd = -1;
+    if (read_options(client, tool, error))
+        return client;
+    client_free(client);
+    return NULL;
+}
+
+void client_free(struct client *client)
+{
+    if (client == NULL)
+        return;
+    wire_fini(&client->wire);
+    url_free(&client->url);
+    free_value(&client->reply);
+    buf_free(&client->input);
+    mem_free(client);
+}
+
+static enum client_err log_in(struct client *client, struct buf *error)
+{
+    const struct url *url = &client->url;
+    const struct client_reply *reply;
+    if (url->user.size == 0 && url->password.size == 0)
+        return CLIENT_OK;
+    struct bytes words[] = {BYTES_LITERAL("AUTH"),
+                            url->user.size > 0 ? buf_bytes(&url->user) : BYTES_LITERAL("default"),
+                            buf_bytes(&url->password)};
+    return client_call(client, words, COUNT_OF(words), &reply, error);
+}
+
+enum client_err client_connect(struct client *client, const char *address, struct buf *error)
+{
+    char host[MEMBERS_HOST_MAX + 1];
+    uint16_t port = client->url.port;
+    size_t error_size = error->size;
+    memcpy(host, client->url.host, sizeof(host));
+    wire_close(&client->wire);
+    buf_clear(&client->input);
+    client->reply_size = 0;
+    if (address != NULL && !url_parse_address(bytes_of_string(address), host, &port)) {
+        buf_printf(error, "'%s' is not of the form host:port", address);
+        return CLIENT_BROKEN;
+    }
+    (void)snprintf(client->address, sizeof(client->address), "%s:%u", host, port);
+    buf_printf(error, "%s: ", client->address);
+    enum client_err err = CLIENT_BROKEN;
+    if (wire_connect(&client->wire, host, port, error)) {
+        error->size = error_size;
+        err = log_in(client, error);
+    }
+    if (err != CLIENT_OK)
+        wire_close(&client->wire);
+    return err;
+}
+
+const char *client_address(const struct client *client)
+{
+    return client->address;
+}
+
+void client_set_timeout(struct client *client, uint32_t timeout_ms)
+{
+    wire_set_timeout(&client->wire, timeout_ms);
+}
