@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/mutants.h"
 #include "keyspace/ahead_order.h"
+#include "keyspace/database_rows.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
@@ -39,7 +40,7 @@ struct hot *hot_new(uint64_t hash_seed)
     signals_init(&hot->signals, hash_seed);
     hot->records = records_new();
     for (int i = 0; i < HOT_KEYSPACES; i++) {
-        hot->applied_ids[i] = hot_initial_keyspace_id(i);
+        hot->applied_ids[i] = database_initial_keyspace_id(i);
         hot->databases[i] = hot_keyspace_new(hot->applied_ids[i], i);
     }
     hot->next_id = hot->applied_next_id = HOT_DATABASES + 1;

@@ -41,12 +41,6 @@ size_t hot_object_tail_size(const struct object *object);
 
 struct keyspace *hot_keyspace_new(uint32_t id, int database);
 
-/* Returns the keyspace id that the database has before its first flush. */
-static inline uint32_t hot_initial_keyspace_id(int database)
-{
-    return database == HOT_TOKENS ? HOT_TOKENS_ID : (uint32_t)database + 1;
-}
-
 /* True if an entry that is not applied yet has changed the object. */
 static inline bool hot_is_ahead(const struct hot *hot, const struct object *object)
 {

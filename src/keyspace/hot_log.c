@@ -10,18 +10,12 @@
 #include "base/mutants.h"
 #include "keyspace/head_row.h"
 #include "keyspace/ahead_order.h"
+#include "keyspace/database_rows.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/signals/watch.h"
 #include "codec/row_key.h"
 #include "types/all/types.h"
-
-/*   M "databases" -> next_id:le32 id:le32{16}
- *   N ksid        -> keys:le64 expiring:le64 size:le64    */
-enum {
-    MAP_VALUE_SIZE = 4 + 4 * HOT_DATABASES,
-    COUNTS_VALUE_SIZE = 24,
-};
 
 enum {
     /* The event loop releases this many changes in one to four milliseconds. Only an entry with
@@ -31,7 +25,6 @@ enum {
     DROPPED_AT_ONCE = 50000,
 };
 
-#define KEYS_MAX            (INT64_C(1) << 48)        /* No keyspace can have more keys. */
 #define OBJECTS_OF_TERM_MAX ((UINT64_C(1) << 40) - 1) /* an object id is term << 40 | count */
 
 static void append_keyspace_ids(struct hot *hot, struct buf *rows)
@@ -39,7 +32,7 @@ static void append_keyspace_ids(struct hot *hot, struct buf *rows)
     ASSERT(hot->is_open);
     struct buf key = {0};
     row_key_append_meta(&key, HOT_MAP_NAME);
-    uint8_t *at = rows_append_space(rows, ROW_PUT, buf_bytes(&key), MAP_VALUE_SIZE);
+    uint8_t *at = rows_append_space(rows, ROW_PUT, buf_bytes(&key), DATABASE_MAP_SIZE);
     put_le32(at, hot->next_id);
     for (int i = 0; i < HOT_DATABASES; i++)
         put_le32(at + 4 + 4 * i, hot->databases[i]->id);
@@ -50,7 +43,8 @@ static void append_key_counts(struct keyspace *keyspace, struct buf *rows)
 {
     uint8_t key[5] = {ROW_KIND_KEYSPACE};
     put_be32(key + 1, keyspace->id);
-    uint8_t *at = rows_append_space(rows, ROW_PUT, bytes_of(key, sizeof(key)), COUNTS_VALUE_SIZE);
+    uint8_t *at =
+        rows_append_space(rows, ROW_PUT, bytes_of(key, sizeof(key)), DATABASE_COUNTS_SIZE);
     ASSERT(keyspace->keys >= 0 && keyspace->expiring >= 0 && keyspace->expiring <= keyspace->keys);
     put_le64(at, (uint64_t)keyspace->keys);
     put_le64(at + 8, (uint64_t)keyspace->expiring);
@@ -233,22 +227,6 @@ void hot_close_entry(struct hot *hot, struct buf *rows)
 
 /* ---- M and N rows ---- */
 
-/* Reads the keyspace ids of the databases from the value of the M row. Returns false, without any
- * change, if the row is damaged. */
-static bool read_applied_keyspace_ids(struct hot *hot, struct bytes value)
-{
-    if (value.size != MAP_VALUE_SIZE)
-        return false;
-    for (int i = 0; i < HOT_DATABASES; i++) {
-        if (get_le32(value.data + 4 + 4 * i) == HOT_TOKENS_ID)
-            return false;
-    }
-    hot->applied_next_id = get_le32(value.data);
-    for (int i = 0; i < HOT_DATABASES; i++)
-        hot->applied_ids[i] = get_le32(value.data + 4 + 4 * i);
-    return true;
-}
-
 static struct hot_flushed *find_flushed_keyspace(const struct hot *hot, uint32_t id)
 {
     for (size_t i = 0; i < hot->flushed_count; i++) {
@@ -256,17 +234,6 @@ static struct hot_flushed *find_flushed_keyspace(const struct hot *hot, uint32_t
             return &hot->flushed[i];
     }
     return NULL;
-}
-
-/* Decodes the value of an N row. Returns false if no leader can have written the row. */
-static bool decode_key_counts(struct bytes value, int64_t *keys, int64_t *expiring, int64_t *size)
-{
-    if (value.size != COUNTS_VALUE_SIZE)
-        return false;
-    *keys = (int64_t)get_le64(value.data);
-    *expiring = (int64_t)get_le64(value.data + 8);
-    *size = (int64_t)get_le64(value.data + 16);
-    return *keys <= KEYS_MAX && *expiring >= 0 && *expiring <= *keys && *size >= 0;
 }
 
 /* Reads the counts of a keyspace from the value of its N row. If an entry that is not applied yet
@@ -277,7 +244,7 @@ static void read_applied_key_counts(struct hot *hot, uint32_t ksid, struct bytes
 {
     int64_t keys, expiring, size;
     struct keyspace *keyspace = hot_find_keyspace(hot, ksid);
-    if (!decode_key_counts(value, &keys, &expiring, &size)) {
+    if (!database_decode_counts(value, &keys, &expiring, &size)) {
         if (keyspace != NULL)
             keyspace->is_complete = false;
         return;
@@ -308,7 +275,7 @@ static bool apply_meta_row(struct hot *hot, const struct row *row)
     if (!row_key_decode(row->key, &key))
         return false;
     if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_MAP_NAME))
-        return read_applied_keyspace_ids(hot, row->value);
+        return database_decode_map(row->value, &hot->applied_next_id, hot->applied_ids);
     if (key.kind == ROW_KIND_KEYSPACE)
         read_applied_key_counts(hot, key.ksid, row->value);
     return true;
@@ -680,7 +647,7 @@ bool hot_needs_new_term(const struct hot *hot)
 void hot_restore_keyspace_ids(struct hot *hot, struct bytes value)
 {
     ASSERT(hot->tail == 1); /* no key has changed yet */
-    if (read_applied_keyspace_ids(hot, value))
+    if (database_decode_map(value, &hot->applied_next_id, hot->applied_ids))
         assign_applied_keyspaces(hot);
 }
 
@@ -718,7 +685,7 @@ void hot_replace_by_snapshot(struct hot *hot, uint64_t index, struct bytes rows)
     hot->applied_next_id = HOT_DATABASES + 1; /* the initial value, which an M row may replace */
     records_clear(hot->records);
     for (int i = 0; i < HOT_KEYSPACES; i++)
-        hot->applied_ids[i] = hot_initial_keyspace_id(i);
+        hot->applied_ids[i] = database_initial_keyspace_id(i);
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)
         (void)apply_meta_row(hot, &row);
     /* The counts can only be read after the databases have their new ids, so the rows are read

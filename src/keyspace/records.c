@@ -309,13 +309,30 @@ static bool parse_value(const struct record_key *key, struct bytes value, struct
     return memcmp(key, &expected, sizeof(expected)) == 0;
 }
 
+static bool parse_key(struct bytes row_key, struct record_key *key)
+{
+    if (row_key.size != 1 + sizeof(*key) || row_key.data[0] != ROW_KIND_META ||
+        row_key.data[1] != PREFIX)
+        return false;
+    memcpy(key, row_key.data + 1, sizeof(*key));
+    return true;
+}
+
+bool records_decode_row(const struct row *row, enum record_kind *kind, struct bytes *name,
+                        struct bytes *data)
+{
+    struct record_key key;
+    if (!parse_key(row->key, &key))
+        return false;
+    *kind = (enum record_kind)key.bytes[1];
+    return parse_value(&key, row->value, name, data);
+}
+
 bool records_apply_row(struct records *records, uint64_t index, const struct row *row)
 {
     struct record_key key;
-    if (row->key.size != 1 + sizeof(key) || row->key.data[0] != ROW_KIND_META ||
-        row->key.data[1] != PREFIX)
+    if (!parse_key(row->key, &key))
         return false;
-    memcpy(&key, row->key.data + 1, sizeof(key));
     records->applied_index = index;
     if (row->op == ROW_DELETE) {
         apply_record_delete(records, &key, index);

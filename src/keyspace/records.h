@@ -121,3 +121,8 @@ const struct record *records_next_applied(const struct records *records, enum re
 
 /* Appends the range of row keys that contains all records: from (inclusive) and to (exclusive). */
 void records_append_key_range(struct buf *from, struct buf *to);
+
+/* Decodes a put of a record. Returns false if it is damaged, or belongs to no record. *name and
+ * *data point into the row. */
+MUST_USE bool records_decode_row(const struct row *row, enum record_kind *kind, struct bytes *name,
+                                 struct bytes *data);
