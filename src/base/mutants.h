@@ -73,6 +73,14 @@
     X(time_moves_anywhere)                                                                         \
     /* L10: A new leader ignores the times of the entries that it has just applied. */             \
     X(time_is_old)                                                                                 \
+    /* A cut contains entries after its time. */                                                   \
+    X(cuts_have_later_entries)                                                                     \
+    /* A cut lacks the rows of a flush that is in progress. */                                     \
+    X(cuts_lack_frozen_rows)                                                                       \
+    /* A cut does not wait for the entries that were committed before it began. */                 \
+    X(cuts_do_not_catch_up)                                                                        \
+    /* A cut does not wait until each shard has reached its time. */                               \
+    X(cuts_ignore_watermarks)                                                                      \
     /* A restarted replica serves reads before it has caught up, so clients see old data. */       \
     X(replicas_answer_at_once)                                                                     \
     /* With replica-read linearizable, a replica answers without a new ReadIndex round. */         \

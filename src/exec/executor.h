@@ -161,6 +161,20 @@ void exec_end_read_index(struct exec *exec, uint32_t shard, uint64_t round_us, u
  * applied, as ReadIndex rounds have shown; 0: none is known. */
 uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard);
 
+/* Requests ReadIndex rounds until exec_replica_time_us reaches time_us, which is not in the future.
+ * Returns whether the request is new. */
+bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_us);
+
+/* The causal time is the newest log time of a committed entry, of any shard, that this node has
+ * applied or that another node has reported. No new entry gets an earlier time. So a write is never
+ * before a write of another shard whose reply its connection had received (L10). */
+uint64_t exec_causal_time_us(const struct exec *exec);
+void exec_advance_causal_time(struct exec *exec, uint64_t time_us);
+
+/* Proposes an entry without rows, which only advances the time of the log. Returns false if this
+ * node does not lead the shard, or cannot propose an entry now. */
+MUST_USE bool exec_propose_time(struct exec *exec, uint32_t shard);
+
 /* The phases of a turn. exec_begin_turn is called after input was read, and before exec_run. */
 void exec_begin_turn(struct exec *exec, struct turn_time now);
 /* Starts background reads and deferred loads, and writes the scripts that were added. */

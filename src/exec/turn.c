@@ -130,6 +130,7 @@ void exec_apply_entries(struct exec *exec)
         uint64_t before = es->hot->released;
         apply_entries(es);
         ASSERT(es->hot->released == shard_applied_index(es->shard));
+        exec_advance_causal_time(exec, shard_watermark_us(es->shard));
         bool has_applied = es->hot->released > before;
         if (has_applied && before < es->effects.announced_index)
             exec_announce_commit(exec, id);

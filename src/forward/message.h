@@ -22,7 +22,9 @@ enum forward_kind {
     FORWARD_BLOCKED = 10, /* shard, epoch, number, payload */
     /* A part of a large message; see transport.h. */
     FORWARD_PART = 9, /* number, flags, payload */
-    FORWARD_KINDS = 12,
+    /* From both sides: the causal time of the sender; see transport.h. */
+    FORWARD_TIME = 12, /* number */
+    FORWARD_KINDS = 13,
 };
 
 struct forward_message {

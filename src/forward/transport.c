@@ -30,8 +30,9 @@ struct channel {
     struct list streams;
     struct hash_index by_client;
     uint64_t last_stream;
-    uint32_t part_count; /* parts that were sent so far */
-    size_t streams_size; /* unsent bytes of all streams */
+    uint64_t sent_time_us; /* the last causal time that was put into a batch */
+    uint32_t part_count;   /* parts that were sent so far */
+    size_t streams_size;   /* unsent bytes of all streams */
     struct batch_queue batches;
     struct assembly assemblies[TRANSPORT_STREAMS];
 };
@@ -40,11 +41,15 @@ struct transport {
     struct channel channels[TRANSPORT_NODES];
     struct buf complete;  /* the received stream from which transport_receive returns messages */
     size_t complete_read; /* bytes of `complete` that were returned */
+    uint64_t time_us;     /* see transport_exchange_time */
 };
 
 /* Maximum bytes of a stream that a node accepts: a message of the maximum size, and small ones in
  * front of it. */
 #define TRANSPORT_STREAM_SIZE_MAX ((size_t)2 * FORWARD_MESSAGE_MAX)
+
+/* A later time is refused, because calculations with it could overflow (L11). */
+#define TIME_MAX_US (UINT64_C(1) << 62)
 
 struct transport *transport_new(void)
 {
@@ -119,6 +124,13 @@ void transport_close_link(struct transport *transport, uint64_t node)
 bool transport_has_link(const struct transport *transport, uint64_t node)
 {
     return find_channel(transport, node) != NULL;
+}
+
+uint64_t transport_exchange_time(struct transport *transport, uint64_t time_us)
+{
+    if (time_us > transport->time_us)
+        transport->time_us = time_us;
+    return transport->time_us;
 }
 
 /* ---- sending ---- */
@@ -262,12 +274,16 @@ static struct stream *choose_stream(struct channel *channel)
 
 /* A batch is filled as late as possible, so that new small messages can pass the parts of large
  * ones. A batch that the link has refused stays as it is. */
-static void fill_batch(struct channel *channel)
+static void fill_batch(struct channel *channel, uint64_t time_us)
 {
     struct buf *out = batch_queue_open(&channel->batches);
     bool has_messages = channel->small.size > 0 || !list_is_empty(&channel->streams);
     if (!has_messages || out->size > 0 || batch_queue_is_window_full(&channel->batches))
         return;
+    if (time_us > channel->sent_time_us)
+        forward_message_encode(out,
+                               &(struct forward_message){.kind = FORWARD_TIME, .number = time_us});
+    channel->sent_time_us = time_us;
     take_small_messages(channel, out);
     /* Each batch has at least one part, so that many small messages cannot stop the large ones. */
     while (!list_is_empty(&channel->streams)) {
@@ -283,7 +299,7 @@ void transport_send_batches(struct transport *transport, struct rpc *rpc, uint64
     if (channel == NULL)
         return;
     do
-        fill_batch(channel);
+        fill_batch(channel, transport->time_us);
     while (batch_queue_send(&channel->batches, rpc, node, RPC_FORWARD));
 }
 
@@ -292,7 +308,7 @@ bool transport_next_batch(struct transport *transport, uint64_t node, struct buf
     struct channel *channel = find_channel(transport, node);
     if (channel == NULL)
         return false;
-    fill_batch(channel);
+    fill_batch(channel, transport->time_us);
     return batch_queue_take(&channel->batches, out);
 }
 
@@ -347,7 +363,8 @@ static enum transport_result receive_from_stream(struct transport *transport,
         transport->complete_read = 0;
         return TRANSPORT_END;
     }
-    bool is_valid = forward_message_decode(&rest, out) && out->kind != FORWARD_PART;
+    bool is_valid = forward_message_decode(&rest, out) && out->kind != FORWARD_PART &&
+                    out->kind != FORWARD_TIME;
     transport->complete_read = is_valid ? complete->size - rest.size : complete->size;
     return is_valid ? TRANSPORT_MESSAGE : TRANSPORT_INVALID;
 }
@@ -364,9 +381,13 @@ enum transport_result transport_receive(struct transport *transport, uint64_t no
             return TRANSPORT_END;
         if (!forward_message_decode(batch, out))
             return TRANSPORT_INVALID;
-        if (out->kind != FORWARD_PART)
+        if (out->kind == FORWARD_TIME && out->number > TIME_MAX_US)
+            return TRANSPORT_INVALID;
+        if (out->kind == FORWARD_TIME)
+            (void)transport_exchange_time(transport, out->number);
+        else if (out->kind != FORWARD_PART)
             return TRANSPORT_MESSAGE;
-        if (!add_part(transport, channel, out))
+        else if (!add_part(transport, channel, out))
             return TRANSPORT_INVALID;
     }
 }

@@ -48,10 +48,20 @@ void node_close_forwarding(struct node *node)
 
 /* ---- the phases of a turn ---- */
 
+/* With one shard, the log alone orders all writes. */
+static void exchange_causal_time(struct node *node)
+{
+    if (node->shard_count > 1)
+        exec_advance_causal_time(
+            node->exec, transport_exchange_time(node->transport, exec_causal_time_us(node->exec)));
+}
+
 void node_send_forwarded(struct node *node)
 {
-    if (node->forward_links != NULL)
-        forward_links_send(node->forward_links);
+    if (node->forward_links == NULL)
+        return;
+    exchange_causal_time(node);
+    forward_links_send(node->forward_links);
 }
 
 static struct home_trouble find_trouble(const struct node *node, const struct shard *shard)
@@ -70,6 +80,7 @@ void node_update_forwarding(struct node *node)
 {
     if (node->home == NULL)
         return;
+    exchange_causal_time(node);
     home_tick(node->home, node->now.boot_us);
     for (uint32_t id = 0; id < node->shard_count; id++) {
         struct shard *shard = node->shards[id];

@@ -14,6 +14,7 @@
 #include "node/stopping.h"
 #include "node/workers.h"
 #include "peers/peers.h"
+#include "sync/cut/cut.h"
 
 enum {
     NODE_SOURCE_WAKE = SERVER_SOURCE_KINDS, /* the eventfd with which workers wake the event loop */
@@ -74,6 +75,8 @@ struct node {
     struct forward_links *forward_links;
     struct watchdog watchdog;
     struct read_index *read_index; /* NULL if there are no links */
+    struct watermarks *watermarks;
+    struct cuts *cuts;
     struct membership *membership;
     struct transfer *transfer;
     struct health *health;

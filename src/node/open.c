@@ -442,6 +442,26 @@ static void open_read_index(struct node *node)
         node->read_index = read_index_new(&options);
 }
 
+static void open_cuts(struct node *node)
+{
+    node->watermarks = watermarks_new(&(struct watermarks_options){
+        .rpc = peers_rpc(node->peers),
+        .now = &node->now,
+        .shards = node->shards,
+        .shard_count = node->shard_count,
+        .exec = node->exec,
+    });
+    node->cuts = cuts_new(&(struct cuts_options){
+        .now = &node->now,
+        .shards = node->shards,
+        .shard_count = node->shard_count,
+        .exec = node->exec,
+        .watermarks = node->watermarks,
+        .worker = node->workers.export,
+        .is_memory_only = node->config->memory_only,
+    });
+}
+
 static void open_stopping(struct node *node)
 {
     struct stopping_options options = {
@@ -471,6 +491,8 @@ static void open_admin(struct node *node)
         .shard_count = node->shard_count,
         .wal = node->wal,
         .exec = node->exec,
+        .watermarks = node->watermarks,
+        .cuts = node->cuts,
         .membership = node->membership,
         .health = node->health,
         .peers = node->peers,
@@ -518,6 +540,7 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     node_open_forwarding(node);
     open_read_index(node);
+    open_cuts(node);
     node_open_watchdog(node);
     node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);
     open_stopping(node);
@@ -577,8 +600,15 @@ static void close_workers(struct node *node)
     /* Long jobs of commands end early, so that the process does not wait for them. */
     if (node->exec != NULL)
         exec_cancel_offloads(node->exec);
+    if (node->cuts != NULL)
+        cuts_stop(node->cuts);
     if (node->server != NULL && server_is_open(node->server))
         wait_for_jobs(node);
+    /* The cut of a job can be freed only after the job was taken back, however long this takes. */
+    while (node->workers.export != NULL && worker_job_count(node->workers.export) > 0) {
+        if (worker_complete_jobs(node->workers.export) == 0)
+            (void)usleep(100);
+    }
     workers_close(&node->workers);
     /* Until here, a job could use the memory of a suspended command. */
     if (node->exec != NULL)
@@ -603,6 +633,9 @@ void node_close(struct node *node)
     health_free(node->health);
     peers_close(node->peers);
     read_index_free(node->read_index);
+    admin_free(node->admin);
+    cuts_free(node->cuts); /* after the owners of cuts, and before the shards */
+    watermarks_free(node->watermarks);
     resident_free(node->resident);
     for (uint32_t id = 0; node->shards != NULL && id < node->shard_count; id++)
         shard_close(node->shards[id]);
@@ -613,7 +646,6 @@ void node_close(struct node *node)
     wal_free(node->wal);
     mem_free(node->published);
     stopping_free(node->stopping);
-    admin_free(node->admin);
     metrics_free(node->metrics);
     command_table_free(node->table);
     loop_free(node->loop);

@@ -24,7 +24,8 @@ enum {
  * commands and links. */
 static int64_t max_sleep_us(struct node *node)
 {
-    if (exec_has_work(node->exec) || node_has_forwarded_work(node) || admin_needs_turn(node->admin))
+    if (exec_has_work(node->exec) || node_has_forwarded_work(node) ||
+        admin_needs_turn(node->admin) || cuts_need_turn(node->cuts))
         return 0;
     int64_t wait = server_max_sleep_us(node->server);
     if (wait < 0 || wait > WAIT_MAX_US)
@@ -39,6 +40,8 @@ static int64_t max_sleep_us(struct node *node)
     uint64_t deadline = exec_next_deadline_us(node->exec);
     if (node->peers != NULL && peers_deadline(node->peers) < deadline)
         deadline = peers_deadline(node->peers);
+    if (watermarks_deadline_us(node->watermarks) < deadline)
+        deadline = watermarks_deadline_us(node->watermarks);
     if (deadline <= node->now.boot_us)
         return 0;
     if (deadline - node->now.boot_us < (uint64_t)wait)
@@ -111,6 +114,7 @@ void node_handle_done_jobs(struct node *node)
     (void)worker_complete_jobs(node->workers.readers);
     (void)worker_complete_jobs(node->workers.freer);
     (void)worker_complete_jobs(node->workers.migrate);
+    (void)worker_complete_jobs(node->workers.export);
 }
 
 /* ---- the shards' phases ---- */
@@ -278,6 +282,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     if (node->read_index != NULL)
         read_index_exchange(node->read_index);
     exec_propose_entries(node->exec);
+    watermarks_update(node->watermarks);
     node_welcome_homes(node);
     node_send_forwarded(node);
     /* The other nodes receive the new entries while the log thread of this node writes them. */
@@ -288,6 +293,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
      * this turn. */
     exec_apply_entries(node->exec);
     check_disk_space(node);
+    cuts_update(node->cuts);
     flush_shards(node);
     admin_update(node->admin);
     server_handle_applied_entries(node->server);

@@ -10,6 +10,7 @@ struct workers {
     struct worker *readers; /* reads from LevelDB, and long commands */
     struct worker *freer;   /* frees big objects */
     struct worker *migrate; /* connections to other servers */
+    struct worker *export;  /* reads cuts, for saves, backups and replicas */
 };
 
 /* A completed job makes the eventfd wake_fd readable. With wake_fd -1 there are no threads, and

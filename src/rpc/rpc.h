@@ -24,6 +24,7 @@ enum rpc_kind {
     RPC_FORWARD = 6,    /* forward/links.h */
     RPC_READ_INDEX = 7, /* node/read_index.c */
     RPC_KILL = 12,      /* server/request/script_kill.h */
+    RPC_WATERMARK = 13, /* sync/cut/watermarks.h */
 };
 
 /* Identifies a request. Its answer has the same id. */

@@ -87,7 +87,9 @@ struct shard {
     /* newest time of an applied entry, or newest time given to a new entry (L10) */
     uint64_t stamp_us;
     uint64_t stamp_at_us; /* when stamp_us was last read or advanced, in microseconds since boot */
-    bool has_lost_rows;   /* nothing is applied until a snapshot brings new rows */
+    /* The time of the newest entry that this node has proposed, and the term of that entry. */
+    uint64_t proposed_us, proposed_term;
+    bool has_lost_rows; /* nothing is applied until a snapshot brings new rows */
     struct shard_recovery recovery;
 };
 

@@ -3,6 +3,7 @@
  * shard.h. */
 #include "base/assert.h"
 #include "shard/internal.h"
+#include "store/view.h"
 
 /* ---- reading ---- */
 
@@ -14,6 +15,16 @@ bool shard_read_begin(struct shard *shard, struct store_read *read)
 enum store_err shard_read_end(struct shard *shard, struct store_read *read)
 {
     return store_read_end(shard->fsm.store, read);
+}
+
+bool shard_may_view(const struct shard *shard)
+{
+    return !shard->has_lost_rows && store_may_view(shard->fsm.store);
+}
+
+struct store_view *shard_view_new(struct shard *shard, uint64_t time_us)
+{
+    return shard_may_view(shard) ? store_view_new(shard->fsm.store, time_us) : NULL;
 }
 
 enum store_found shard_find_buffered_row(const struct shard *shard, struct bytes key,

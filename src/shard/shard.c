@@ -433,3 +433,32 @@ uint64_t shard_log_time_us(struct shard *shard, uint64_t boot_us)
     shard->stamp_at_us = boot_us;
     return shard->stamp_us;
 }
+
+uint64_t shard_watermark_us(const struct shard *shard)
+{
+    return store_applied(shard->fsm.store).stamp_us;
+}
+
+bool shard_has_proposed_time(const struct shard *shard, uint64_t time_us)
+{
+    ASSERT(shard->lead_term != 0);
+    return shard_watermark_us(shard) >= time_us ||
+           (shard->proposed_term == shard->lead_term && shard->proposed_us >= time_us);
+}
+
+uint64_t shard_take_entry_time_us(struct shard *shard, uint64_t now_us, uint64_t causal_us)
+{
+    ASSERT(shard_may_execute(shard));
+    if (shard->proposed_term != shard->lead_term) {
+        /* A new leader has applied all entries of earlier terms. Its commands must not have run at
+         * an earlier time than theirs, or expired keys would exist again (L10). */
+        shard->proposed_term = shard->lead_term;
+        shard->proposed_us = shard_watermark_us(shard);
+        ASSERT(now_us >= shard->proposed_us);
+    }
+    uint64_t time_us = now_us > causal_us ? now_us : causal_us;
+    shard->proposed_us = time_us > shard->proposed_us ? time_us : shard->proposed_us + 1;
+    if (shard->proposed_us > shard->stamp_us)
+        shard->stamp_us = shard->proposed_us;
+    return shard->proposed_us;
+}

@@ -230,6 +230,17 @@ uint64_t shard_advance_log_time_us(struct shard *shard, uint64_t boot_us, uint64
  * or while no quorum confirms its clock. */
 uint64_t shard_log_time_us(struct shard *shard, uint64_t boot_us);
 
+/* Returns the time for an entry that is proposed next. It is at least now_us, a result of
+ * shard_advance_log_time_us, and at least causal_us. It is higher than the time of every earlier
+ * entry (L10). */
+uint64_t shard_take_entry_time_us(struct shard *shard, uint64_t now_us, uint64_t causal_us);
+
+/* Leader only: true if the log has an entry with at least this time, applied or not. */
+bool shard_has_proposed_time(const struct shard *shard, uint64_t time_us);
+
+/* Returns the time of the last applied ROWS entry; 0: there is none (sync/cut/watermarks.h). */
+uint64_t shard_watermark_us(const struct shard *shard);
+
 /* ---- positions in the log ---- */
 
 uint64_t shard_applied_index(const struct shard *shard);
@@ -262,6 +273,11 @@ enum store_found shard_find_buffered_row(const struct shard *shard, struct bytes
 
 /* Reads the row of a key without waiting, if possible, like store_read_now. */
 MUST_USE bool shard_read_now(struct shard *shard, struct bytes key, struct buf *value);
+
+/* These functions are store_may_view and store_view_new (store/view.h). */
+struct store_view;
+bool shard_may_view(const struct shard *shard);
+struct store_view *shard_view_new(struct shard *shard, uint64_t time_us);
 
 /* True if shard_read_begin can succeed: LevelDB is open, or can still be read although the disk is
  * full. */

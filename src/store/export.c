@@ -74,6 +74,14 @@ static bool export_may_begin(const struct store *store)
            store->frozen.buffer == NULL;
 }
 
+void store_export_take_snapshot(struct store *store, struct store_export *export)
+{
+    export->store = store;
+    export->kv = store->kv;
+    export->snapshot = store->kv->ops->snapshot_new(store->kv);
+    list_push_back(&store->exports, &export->node);
+}
+
 bool store_export_begin(struct store *store, struct store_export *export)
 {
     ASSERT(export->store == NULL && export->snapshot == NULL && !export->is_reading);
@@ -92,10 +100,7 @@ bool store_export_begin(struct store *store, struct store_export *export)
     export->complete = false;
     export->rows_sent = 0;
     export->bytes_sent = 0;
-    export->store = store;
-    export->kv = store->kv;
-    export->snapshot = store->kv->ops->snapshot_new(store->kv);
-    list_push_back(&store->exports, &export->node);
+    store_export_take_snapshot(store, export);
     store->counters.exports++;
     return true;
 }
@@ -139,6 +144,13 @@ void store_abort_exports(struct store *store, enum store_err err, struct bytes w
     }
 }
 
+void store_export_begin_reading(struct store_export *export)
+{
+    ASSERT(!export->is_reading && export->err == STORE_OK && export->snapshot != NULL);
+    export->is_reading = true;
+    export->store->users++;
+}
+
 bool store_export_prepare_read(struct store_export *export, size_t bytes_max)
 {
     ASSERT(!export->is_reading && !export->complete && bytes_max > 0);
@@ -146,13 +158,11 @@ bool store_export_prepare_read(struct store_export *export, size_t bytes_max)
         ASSERT(export->err != STORE_OK);
         return false;
     }
-    ASSERT(export->err == STORE_OK && export->snapshot != NULL);
     buf_clear(&export->rows);
     export->row_count = 0;
     export->bytes_max = bytes_max;
-    export->is_reading = true;
     export->job.run = run_export_job;
-    export->store->users++;
+    store_export_begin_reading(export);
     return true;
 }
 

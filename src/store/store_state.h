@@ -154,6 +154,11 @@ void store_handle_flush_error(struct store *store, enum store_err err, const str
  * (codec/rows.h). Sizes from LevelDB are checked, because they come from a disk (L11). */
 enum store_err store_check_row_sizes(struct bytes key, struct bytes value, struct buf *error);
 
+/* A view (view.h) uses an export only to hold its LevelDB snapshot. The first function takes the
+ * snapshot. The second one begins a job, which store_export_finish_read ends. */
+void store_export_take_snapshot(struct store *store, struct store_export *export);
+void store_export_begin_reading(struct store_export *export);
+
 /* Aborts every export that is not reading a chunk, because LevelDB has failed or is about to be
  * closed. */
 void store_abort_exports(struct store *store, enum store_err err, struct bytes why);

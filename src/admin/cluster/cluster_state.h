@@ -10,8 +10,10 @@
 #include "shard/shard.h"
 #include "wal/wal.h"
 
+struct cuts;
 struct exec;
 struct home;
+struct watermarks;
 
 /* All pointers are borrowed. */
 struct cluster_state {
@@ -24,6 +26,8 @@ struct cluster_state {
     uint32_t shard_count;
     struct wal *wal;
     struct exec *exec;
+    struct watermarks *watermarks;
+    struct cuts *cuts;
     struct membership *membership;
     const struct health *health;
     const struct peers *peers; /* NULL: this node has no links */

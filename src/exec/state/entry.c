@@ -2,9 +2,13 @@
 
 #include "base/endian.h"
 #include "base/mutants.h"
+#include "exec/state/leader.h"
 #include "exec/state/state.h"
 
-enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
+enum {
+    EFFECTS_KEPT_MAX = 64 << 10, /* a larger buffer is freed when the entry closes */
+    EMPTY_ENTRY_SIZE = 128,      /* in the WAL, with the header of a batch, at most */
+};
 
 void exec_open_entry(struct exec_shard *es)
 {
@@ -42,7 +46,7 @@ static void begin_payload(struct exec_shard *es, size_t rows_size, struct buf *p
 static uint64_t propose_payload(struct exec_shard *es, struct buf *payload)
 {
     ASSERT(exec_leads(es));
-    put_le64(payload->data, es->now_us);
+    put_le64(payload->data, shard_take_entry_time_us(es->shard, es->now_us, es->exec->causal_us));
     return shard_propose(es->shard, payload);
 }
 
@@ -92,6 +96,20 @@ void exec_propose_empty_entry(struct exec_shard *es)
     struct buf payload = {0};
     begin_payload(es, 0, &payload);
     (void)propose_payload(es, &payload);
+}
+
+bool exec_propose_time(struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    struct exec_shard *es = &exec->shards[shard];
+    if (exec_is_lent(es) || !exec_may_change_shard(es) || es->hot->is_open ||
+        shard_backlog_is_full(es->shard))
+        return false;
+    /* A backup must be possible while writes are refused, but must not fill the disk. */
+    if (exec_get_write_refusal(exec) != NULL && !exec_take_room_for_deletes(exec, EMPTY_ENTRY_SIZE))
+        return false;
+    exec_propose_empty_entry(es);
+    return true;
 }
 
 void exec_close_entry(struct exec_shard *es)

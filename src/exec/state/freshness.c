@@ -42,6 +42,15 @@ uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
     return fresh_as_of_us(&exec->shards[shard]);
 }
 
+bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_us)
+{
+    ASSERT(shard < exec->shard_count && time_us <= exec->now.boot_us);
+    struct freshness *freshness = &exec->shards[shard].freshness;
+    bool is_new = time_us > freshness->wanted_us;
+    freshness->wanted_us = later_of(freshness->wanted_us, time_us);
+    return is_new;
+}
+
 /* ---- reads ---- */
 
 /* Returns the time before which all committed entries must be applied for the request. */

@@ -109,6 +109,17 @@ void exec_update_shard_time(struct exec_shard *es)
     ASSERT(es->read_us >= es->now_us);
 }
 
+uint64_t exec_causal_time_us(const struct exec *exec)
+{
+    return exec->causal_us;
+}
+
+void exec_advance_causal_time(struct exec *exec, uint64_t time_us)
+{
+    if (time_us > exec->causal_us)
+        exec->causal_us = time_us;
+}
+
 /* ---- settings ---- */
 
 void exec_pass_entries_to(struct exec *exec, struct home *home)

@@ -92,6 +92,7 @@ struct exec {
     struct turn_time now;
     /* No quorum confirms now.wall_us, so leaders must not write it into log entries (L10). */
     bool clock_unknown;
+    uint64_t causal_us; /* see exec_causal_time_us */
     struct prng prng;
     /* env.context is the current run; NULL while a command runs without a fiber */
     struct call_env env;

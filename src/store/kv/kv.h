@@ -84,6 +84,9 @@ struct kv_ops {
     bool (*get_now)(struct kv *kv, struct bytes key, struct buf *out);
 
     struct kv_iterator *(*iterator_new)(struct kv *kv, const struct kv_snapshot *snapshot);
+    /* Like iterator_new, but the blocks that the iterator reads do not displace others in a cache.
+     * May be NULL; call kv_new_uncached_iterator. */
+    struct kv_iterator *(*uncached_iterator_new)(struct kv *kv, const struct kv_snapshot *snapshot);
     void (*iterator_free)(struct kv_iterator *iterator);
     /* Moves the iterator to the first key >= from. */
     void (*seek)(struct kv_iterator *iterator, struct bytes from);
@@ -119,3 +122,10 @@ struct kv_env {
 struct kv {
     const struct kv_ops *ops;
 };
+
+static inline struct kv_iterator *kv_new_uncached_iterator(struct kv *kv,
+                                                           const struct kv_snapshot *snapshot)
+{
+    return kv->ops->uncached_iterator_new != NULL ? kv->ops->uncached_iterator_new(kv, snapshot)
+                                                  : kv->ops->iterator_new(kv, snapshot);
+}

@@ -230,14 +230,27 @@ static enum kv_err op_get(struct kv *kv, const struct kv_snapshot *snapshot, str
 }
 
 /* LevelDB copies the read options, so they can be freed before the iterator. */
-static struct kv_iterator *op_iterator_new(struct kv *kv, const struct kv_snapshot *snapshot)
+static struct kv_iterator *new_iterator(struct kv *kv, const struct kv_snapshot *snapshot,
+                                        bool fills_cache)
 {
     leveldb_readoptions_t *options = read_options_new(snapshot);
+    leveldb_readoptions_set_fill_cache(options, fills_cache);
     struct kv_iterator *iterator = mem_alloc(sizeof(*iterator));
     iterator->library = leveldb_create_iterator(kv_of(kv)->db, options);
     iterator->owner = kv_of(kv);
     leveldb_readoptions_destroy(options);
     return iterator;
+}
+
+static struct kv_iterator *op_iterator_new(struct kv *kv, const struct kv_snapshot *snapshot)
+{
+    return new_iterator(kv, snapshot, true);
+}
+
+static struct kv_iterator *op_uncached_iterator_new(struct kv *kv,
+                                                    const struct kv_snapshot *snapshot)
+{
+    return new_iterator(kv, snapshot, false);
 }
 
 static void op_iterator_free(struct kv_iterator *iterator)
@@ -340,6 +353,7 @@ static const struct kv_ops leveldb_kv_ops = {
     .snapshot_free = op_snapshot_free,
     .get = op_get,
     .iterator_new = op_iterator_new,
+    .uncached_iterator_new = op_uncached_iterator_new,
     .iterator_free = op_iterator_free,
     .seek = op_seek,
     .row = op_read_row,

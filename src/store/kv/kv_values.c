@@ -451,16 +451,29 @@ static bool op_get_now(struct kv *kv, struct bytes key, struct buf *out)
            value_files_read_now(&self->files, &place, out);
 }
 
-static struct kv_iterator *op_iterator_new(struct kv *kv, const struct kv_snapshot *snapshot)
+static struct kv_iterator *new_iterator(struct kv *kv, const struct kv_snapshot *snapshot,
+                                        bool fills_cache)
 {
     struct values_kv *self = kv_of(kv);
     struct values_iterator *iterator = mem_zero(sizeof(*iterator));
     iterator->owner = self;
     value_files_pin(&self->files, &iterator->pin);
     iterator->version = snapshot == NULL ? 1 : snapshot_of(snapshot)->version;
-    iterator->inner = self->inner->ops->iterator_new(
-        self->inner, snapshot == NULL ? NULL : snapshot_of(snapshot)->inner);
+    const struct kv_snapshot *inner = snapshot == NULL ? NULL : snapshot_of(snapshot)->inner;
+    iterator->inner = fills_cache ? self->inner->ops->iterator_new(self->inner, inner)
+                                  : kv_new_uncached_iterator(self->inner, inner);
     return (struct kv_iterator *)(void *)iterator;
+}
+
+static struct kv_iterator *op_iterator_new(struct kv *kv, const struct kv_snapshot *snapshot)
+{
+    return new_iterator(kv, snapshot, true);
+}
+
+static struct kv_iterator *op_uncached_iterator_new(struct kv *kv,
+                                                    const struct kv_snapshot *snapshot)
+{
+    return new_iterator(kv, snapshot, false);
 }
 
 static void add_found_positions(struct values_iterator *iterator)
@@ -631,6 +644,7 @@ static const struct kv_ops values_kv_ops = {
     .get = op_get,
     .get_now = op_get_now,
     .iterator_new = op_iterator_new,
+    .uncached_iterator_new = op_uncached_iterator_new,
     .iterator_free = op_iterator_free,
     .seek = op_seek,
     .row = op_row,

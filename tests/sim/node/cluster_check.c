@@ -47,7 +47,7 @@ static struct cluster_entry *fact_of(struct cluster_shard *facts, uint64_t index
     return &facts->entries[index];
 }
 
-/* L10: the time of an entry is not before that of the previous entry, and not ahead of a majority
+/* L10: the time of an entry is after that of the previous entry, and not ahead of a majority
  * of the clocks. */
 static void check_stamp(struct cluster *cluster, int node, uint32_t id, uint64_t index,
                         uint64_t stamp_us)
@@ -55,9 +55,9 @@ static void check_stamp(struct cluster *cluster, int node, uint32_t id, uint64_t
     struct cluster_shard *facts = &cluster->facts[id];
     for (uint64_t before = index - 1; before > 0; before--) {
         const struct cluster_entry *entry = fact_of(facts, before);
-        if (entry->stamp_us > stamp_us)
+        if (entry->stamp_us >= stamp_us)
             cluster_violation(cluster,
-                              "L10: shard %u: the stamp of entry %llu is before that of "
+                              "L10: shard %u: the stamp of entry %llu is not after that of "
                               "entry %llu",
                               id, (unsigned long long)index, (unsigned long long)before);
         if (entry->stamp_us != 0)
