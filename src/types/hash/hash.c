@@ -8,6 +8,7 @@
 #include "types/containers/due_heap.h"
 #include "types/containers/elements.h"
 #include "types/containers/pack.h"
+#include "types/hash/hash_rows.h"
 #include "types/row_order.h"
 
 enum {
@@ -15,7 +16,6 @@ enum {
     FORM_PACK_DUE = 2, /* a pack with three entries for each field: name, value, expire_ms */
     FORM_TABLE = 3,
     INLINE_HEAD_SIZE = 3,
-    ROW_HAS_EXPIRE = 1,
     HEAD_DUE_SIZE = 8,
     FLAG_HAS_ORDER = 1, /* the struct has the field insertion_order; only during a load */
 };
@@ -219,54 +219,6 @@ uint64_t hash_scan(const struct value *value, uint64_t cursor, uint64_t count,
     return next;
 }
 
-/* ---- rows ---- */
-
-static void encode_row(struct bytes field, struct bytes value, int64_t expire_ms,
-                       struct buf *element, struct buf *row_value)
-{
-    value_encode_name(0, field, element, row_value);
-    buf_append_u8(row_value, expire_ms != 0 ? ROW_HAS_EXPIRE : 0);
-    if (expire_ms != 0)
-        put_le64(buf_extend(row_value, 8), (uint64_t)expire_ms);
-    buf_append(row_value, value);
-}
-
-static void put_row(struct edit *edit, struct bytes field, struct bytes value, int64_t expire_ms)
-{
-    if (edit->rows == NULL)
-        return;
-    struct buf element = {0}, row_value = {0};
-    encode_row(field, value, expire_ms, &element, &row_value);
-    edit_put_row(edit, buf_bytes(&element), buf_bytes(&row_value));
-    buf_free(&element);
-    buf_free(&row_value);
-}
-
-static void delete_row(struct edit *edit, struct bytes field)
-{
-    if (edit->rows == NULL)
-        return;
-    struct buf element = {0}, ignored = {0};
-    value_encode_name(0, field, &element, &ignored);
-    edit_delete_row(edit, buf_bytes(&element));
-    buf_free(&element);
-    buf_free(&ignored);
-}
-
-static void append_element_rows(const struct value *value, struct buf *rows)
-{
-    struct hash_item item;
-    struct buf element = {0}, row_value = {0};
-    for (uint64_t cursor = 0; hash_next(value, &cursor, &item);) {
-        buf_clear(&element);
-        buf_clear(&row_value);
-        encode_row(item.field, item.value, item.expire_ms, &element, &row_value);
-        value_put_row(rows, value->object_id, buf_bytes(&element), buf_bytes(&row_value));
-    }
-    buf_free(&element);
-    buf_free(&row_value);
-}
-
 /* ---- expiry of fields ---- */
 
 static void lower_due_ms(struct hash *hash, int64_t expire_ms)
@@ -418,7 +370,7 @@ bool hash_put(struct edit *edit, struct bytes field, struct bytes value, int64_t
     lower_due_ms(hash, expire_ms);
     if (item.expire_ms != 0)
         recompute_due_ms(hash);
-    put_row(edit, field, value, expire_ms);
+    hash_put_row(edit, field, value, expire_ms);
     return is_new;
 }
 
@@ -440,7 +392,7 @@ bool hash_remove(struct edit *edit, struct bytes field)
         pack_position at = find_in_pack(hash, field);
         if (at == PACK_END)
             return false;
-        delete_row(edit, field);
+        hash_delete_row(edit, field);
         hash->pack = pack_remove(hash->pack, at, entries_per_field(hash));
         recompute_due_ms(hash);
     } else {
@@ -448,7 +400,7 @@ bool hash_remove(struct edit *edit, struct bytes field)
         if (element == NULL)
             return false;
         /* The row is deleted first, because `field` may point into the removed element. */
-        delete_row(edit, field);
+        hash_delete_row(edit, field);
         elements_remove(hash->table->elements, element);
         element_free(element);
     }
@@ -470,7 +422,7 @@ static uint32_t expire_packed_fields(struct edit *edit, int64_t now_ms)
             at = after;
             continue;
         }
-        delete_row(edit, item.field);
+        hash_delete_row(edit, item.field);
         hash->pack = pack_remove(hash->pack, at, entries_per_field(hash));
         at = pack_at_or_end(hash->pack, at);
         removed++;
@@ -490,7 +442,7 @@ static bool expire_earliest_field(struct edit *edit)
     bool is_due = element != NULL && element_expire_ms(element) == due.due_ms;
     if (is_due) {
         elements_remove(table->elements, element);
-        delete_row(edit, element_key(element));
+        hash_delete_row(edit, element_key(element));
         element_free(element);
         as_hash(edit->value)->value.count--;
     }
@@ -640,9 +592,9 @@ bool hash_decode_row(struct bytes element, struct bytes row_value, struct hash_i
     uint8_t prefix;
     struct bytes rest;
     if (!value_decode_name(element, row_value, &prefix, &item->field, &rest) || prefix != 0 ||
-        rest.size < 1 || rest.data[0] > ROW_HAS_EXPIRE)
+        rest.size < 1 || rest.data[0] > HASH_ROW_HAS_EXPIRE)
         return false;
-    bool has_expire = rest.data[0] == ROW_HAS_EXPIRE;
+    bool has_expire = rest.data[0] == HASH_ROW_HAS_EXPIRE;
     rest = bytes_of(rest.data + 1, rest.size - 1);
     item->expire_ms = 0;
     if (has_expire) {
@@ -788,7 +740,7 @@ const struct type hash_type = {
     .encode_head = encode_head,
     .decode_head = decode_head,
     .create_head = create_head,
-    .emit = append_element_rows,
+    .emit = hash_append_rows,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,
