@@ -10,6 +10,7 @@
 #include "base/buf.h"
 
 enum row_kind {
+    ROW_KIND_CHANGES = 'C', /* only in log entries (changes.h); row_key_decode refuses them */
     ROW_KIND_ELEMENT = 'E',
     ROW_KIND_SWEEP = 'G',
     ROW_KIND_KEY = 'K',

@@ -429,7 +429,7 @@ bool call_edit_begin(struct call *c, struct bytes key, enum object_type type, st
     }
     if (!call_check_edit_size(c))
         return false;
-    hot_edit_begin(c->shard.hot, order, object, type, edit);
+    hot_edit_begin(c->shard.hot, c->shard.keyspace, order, key, object, type, edit);
     return true;
 }
 
@@ -524,7 +524,7 @@ void call_note_record_changes(struct call *c, size_t size)
     finish_change(c);
 }
 
-bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data)
+static bool put_record(struct call *c, int kind, struct bytes name, struct bytes data)
 {
     ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
     if (name.size > RECORD_NAME_MAX) {
@@ -539,9 +539,25 @@ bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes d
     return true;
 }
 
+bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data)
+{
+    ASSERT(kind != RECORD_LIBRARY);
+    return put_record(c, kind, name, data);
+}
+
+bool call_put_library(struct call *c, struct bytes name, struct bytes data, struct bytes code)
+{
+    if (!put_record(c, RECORD_LIBRARY, name, data))
+        return false;
+    hot_describe_loaded_library(c->shard.hot, code);
+    return true;
+}
+
 void call_delete_record(struct call *c, int kind, struct bytes name)
 {
     ASSERT((c->command->runs & RUN_CHANGES_RECORDS) != 0 && c->shard.hot->is_open);
+    if (kind == RECORD_LIBRARY)
+        hot_describe_deleted_library(c->shard.hot, name);
     records_delete(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name);
     call_note_record_changes(c, name.size);
 }

@@ -401,6 +401,8 @@ void call_set_awaited_group(struct call *c, struct bytes group, bool claims);
  * call_put_record replies an error and returns false if the record does not fit into the entry. A
  * deleted record must exist. */
 bool call_put_record(struct call *c, int kind, struct bytes name, struct bytes data);
+/* call_put_record for a function library. `code` is the argument of FUNCTION LOAD. */
+bool call_put_library(struct call *c, struct bytes name, struct bytes data, struct bytes code);
 void call_delete_record(struct call *c, int kind, struct bytes name);
 /* For a command that has changed the records itself, and so added `size` bytes to the entry. */
 void call_note_record_changes(struct call *c, size_t size);

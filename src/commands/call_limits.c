@@ -17,9 +17,13 @@ bool call_check_entry_size(struct call *c, size_t size)
      * open_size is the size of the earlier changes in the open entry, for example those of the same
      * transaction. */
     uint64_t rows = (uint64_t)size + (size / STRING_CHUNK_SIZE + 4) * 64;
-    if (c->shard.hot->open_size + rows <= c->shard.entry_size_max)
+    bool counts_twice = hot_has_change_stream(c->shard.hot);
+    if (c->shard.hot->open_size + (rows << counts_twice) <= c->shard.entry_size_max)
         return true;
-    call_error_and_fail_run(c, "ERR the change does not fit into one log entry (entry-max)");
+    call_error_and_fail_run(c, counts_twice
+                                   ? "ERR the change does not fit into one log entry (entry-max); "
+                                     "it counts twice while the change stream is on"
+                                   : "ERR the change does not fit into one log entry (entry-max)");
     return false;
 }
 

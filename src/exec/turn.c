@@ -46,6 +46,7 @@ void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     exec_execute_own_record_writes(exec);
+    exec_store_change_stream(exec);
     record_owner_send_status(exec->parts.record_owner);
     exec_continue_background_work(exec);
     worker_start_short_jobs(exec->readers);

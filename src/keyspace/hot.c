@@ -67,6 +67,7 @@ void hot_free(struct hot *hot)
     garbage_free(&hot->garbage);
     signals_fini(&hot->signals);
     ahead_order_free(hot->ahead_order);
+    hot_set_change_stream(hot, false);
     records_free(hot->records);
     cold_uses_free(hot->cold_uses);
     mem_free(hot->flushed);

@@ -110,6 +110,7 @@ struct hot_savepoint {
     uint64_t from;    /* the changes of the run begin at this ring position; 0: no savepoint */
     size_t rows_size; /* size of hot.open_rows */
     size_t open_size;
+    size_t changes_size; /* size of the commands in hot.changes */
     struct hot_counts counts[HOT_KEYSPACES];
     /* The objects with earlier changes that the run has changed again, the element rows and T rows
      * of these earlier changes, and their K rows. */
@@ -117,6 +118,7 @@ struct hot_savepoint {
 };
 
 struct ahead_order;
+struct hot_changes;
 struct records;
 
 struct hot {
@@ -147,6 +149,7 @@ struct hot {
     uint64_t open_index;  /* index of the open entry, or of the newest entry if none is open */
     size_t open_size;     /* approximate size of the open entry in bytes */
     struct buf open_rows; /* element rows and G rows of the open entry */
+    struct hot_changes *changes; /* its commands for the C row; NULL: the change stream is off */
     struct hot_savepoint savepoint;
 
     struct hot_flushed *flushed; /* keyspaces whose flush is not applied yet, ordered by index */
@@ -260,9 +263,22 @@ static inline void keyspace_end_expiry_pass(struct keyspace *keyspace)
 void hot_open_entry(struct hot *hot, uint64_t index);
 
 /* Closes the entry and appends the rows of all its changes, in an order in which a follower can
- * apply them one by one: M and N rows, deletes and sweeps, element rows and T rows, then one K row
- * for each key. Appends nothing if nothing changed. */
+ * apply them one by one: the C row, M and N rows, deletes and sweeps, element rows and T rows, then
+ * one K row for each key. If nothing changed, appends at most an empty C row. */
 void hot_close_entry(struct hot *hot, struct buf *rows);
+
+/* Sets whether entries get a C row (codec/changes.h). Its commands count in open_size. REQUIRES: no
+ * entry is open, and not is_only_copy. */
+void hot_set_change_stream(struct hot *hot, bool is_on);
+
+static inline bool hot_has_change_stream(const struct hot *hot)
+{
+    return hot->changes != NULL;
+}
+
+/* These functions add the change of a function library to the C row, if the stream is on. */
+void hot_describe_loaded_library(struct hot *hot, struct bytes code);
+void hot_describe_deleted_library(struct hot *hot, struct bytes name);
 
 bool hot_has_changes(const struct hot *hot); /* true if the open entry has changes */
 
@@ -304,9 +320,9 @@ void hot_delete_expired_key(struct hot *hot, struct keyspace *keyspace, struct o
 
 /* Begins a change of a value that is not a string. object: the loaded object, or NULL for a new
  * key, which gets an empty value of this type. Until hot_edit_end, no other change or lookup is
- * allowed. */
-void hot_edit_begin(struct hot *hot, uint64_t order, struct object *object, enum object_type type,
-                    struct edit *edit);
+ * allowed, and the key is borrowed. */
+void hot_edit_begin(struct hot *hot, struct keyspace *keyspace, uint64_t order, struct bytes key,
+                    struct object *object, enum object_type type, struct edit *edit);
 
 /* Ends the change: edit->value becomes the value of the object. If value_must_be_deleted returns
  * true for the value, the key is deleted. has_changed false: the caller has changed nothing; a

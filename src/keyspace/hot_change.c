@@ -3,9 +3,11 @@
  * Every function calls hot_prepare_change first. hot_prepare_change notifies watches and waiters
  * and adds the object to the ahead ring, so that replies wait for the entry (L1). Rows that delete
  * old elements are appended to the entry immediately, because the object id of the old value is
- * lost when the value is freed. */
+ * lost when the value is freed. While the change stream is on, each function also describes its
+ * change as a command (hot_describe.h). */
 #include "base/mutants.h"
 #include "base/number.h"
+#include "keyspace/hot_describe.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/signals/waiters.h"
@@ -263,6 +265,8 @@ struct object *hot_set_string(struct hot *hot, struct keyspace *keyspace, uint64
                               int64_t expire_ms)
 {
     ASSERT(value.size <= UINT32_MAX && expire_ms >= 0);
+    if (hot_describes(hot, keyspace))
+        hot_describe_string(hot, keyspace, key, value, expire_ms);
     if (object == NULL)
         object = hot_object_new(keyspace, order, key, room_for_string(value, expire_ms));
     object = hot_get_or_create_object(hot, keyspace, order, key, object);
@@ -290,6 +294,8 @@ struct object *hot_set_int(struct hot *hot, struct keyspace *keyspace, struct ob
                            int64_t value)
 {
     ASSERT(object->state == OBJECT_LOADED && object->type == TYPE_STRING);
+    if (hot_describes(hot, keyspace))
+        hot_describe_int(hot, keyspace, object, value);
     object = hot_prepare_change(hot, keyspace, object);
     if (object->encoding == ENCODING_INT) {
         memcpy(object_tail(object), &value, sizeof(value));
@@ -321,6 +327,8 @@ struct object *hot_write_string(struct hot *hot, struct keyspace *keyspace, stru
     char scratch[STRING_INT_TEXT_MAX];
     size_t old_size = string_value(object, scratch).size;
     size_t size = offset + bytes.size > old_size ? offset + bytes.size : old_size;
+    if (hot_describes(hot, keyspace))
+        hot_describe_string_part(hot, keyspace, object, offset, bytes);
     object = hot_prepare_change(hot, keyspace, object);
     /* Add an estimate of the changed chunk rows to open_size. The first and the last chunk of the
      * written range are logged completely. If the write begins beyond the old end of the string,
@@ -351,6 +359,8 @@ struct object *hot_set_expire(struct hot *hot, struct keyspace *keyspace, struct
                               int64_t expire_ms)
 {
     ASSERT(object_is_present(object) && expire_ms >= 0);
+    if (hot_describes(hot, keyspace))
+        hot_describe_expiry(hot, keyspace, object, expire_ms);
     object = hot_prepare_change(hot, keyspace, object);
     update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
     size_t tail = hot_object_tail_size(object);
@@ -376,6 +386,8 @@ static void turn_into_tombstone(struct hot *hot, struct keyspace *keyspace, stru
 void hot_delete_key(struct hot *hot, struct keyspace *keyspace, struct object *object)
 {
     ASSERT(object_is_present(object));
+    if (hot_describes(hot, keyspace))
+        hot_describe_deletion(hot, keyspace, object);
     object = hot_prepare_change(hot, keyspace, object);
     hot_discard_value(hot, keyspace, object);
     turn_into_tombstone(hot, keyspace, object);
@@ -404,6 +416,8 @@ void hot_rename_key(struct hot *hot, struct keyspace *keyspace, struct object *f
 {
     ASSERT(from != to_object);
     ASSERT(object_is_present(from) && (to_object == NULL || to_object->state == OBJECT_ABSENT));
+    if (hot_describes(hot, keyspace))
+        hot_describe_rename(hot, keyspace, from, to);
     from = hot_prepare_change(hot, keyspace, from);
     to_object = hot_get_or_create_object(hot, keyspace, to_order, to, to_object);
     ASSERT(to_object->encoding == ENCODING_NONE);
@@ -508,6 +522,8 @@ struct keyspace *hot_flush_database(struct hot *hot, int database)
     struct keyspace *old = hot->databases[database];
     ASSERT(old->database == database);
     record_keyspace_reassignment(hot);
+    if (hot_has_change_stream(hot))
+        hot_describe_flush(hot, database);
     add_keyspace_sweep(hot, old->id);
     record_flushed_keyspace(hot, old);
     hot_clear_ring_slots(hot, old);
@@ -526,6 +542,8 @@ void hot_swap_databases(struct hot *hot, int a, int b)
 {
     ASSERT(a >= 0 && a < HOT_DATABASES && b >= 0 && b < HOT_DATABASES);
     record_keyspace_reassignment(hot);
+    if (hot_has_change_stream(hot))
+        hot_describe_swap(hot, a, b);
     struct keyspace *first = hot->databases[a];
     ASSERT(first->database == a && hot->databases[b]->database == b);
     hot->databases[a] = hot->databases[b];

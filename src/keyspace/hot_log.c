@@ -11,6 +11,7 @@
 #include "keyspace/head_row.h"
 #include "keyspace/ahead_order.h"
 #include "keyspace/database_rows.h"
+#include "keyspace/hot_describe.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/signals/watch.h"
@@ -191,6 +192,8 @@ void hot_close_entry(struct hot *hot, struct buf *rows)
         if (slot->object != NULL)
             hot_record_size(slot, hot_measure_object(slot->object));
     }
+    if (hot_has_change_stream(hot))
+        hot_append_changes_row(hot, rows);
     if (hot->map_changed)
         append_keyspace_ids(hot, rows);
     hot->map_changed = false;
@@ -602,6 +605,7 @@ static void return_to_applied_state(struct hot *hot)
     hot->map_changed = false;
     hot->map_index = 0;
     buf_clear(&hot->open_rows);
+    hot_drop_descriptions(hot);
     records_drop_unapplied_changes(hot->records);
     assign_applied_keyspaces(hot);
     hot->flushed_count = 0;

@@ -10,6 +10,7 @@
  * The rows of an entry are made from the objects when the entry closes. If the run changes an
  * object with an earlier change, that state would be lost. So the rows of the earlier change are
  * saved first, and the object moves to a new ring slot after the savepoint. */
+#include "keyspace/hot_describe.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 
@@ -33,6 +34,7 @@ void hot_set_savepoint(struct hot *hot)
     savepoint->from = hot->tail;
     savepoint->rows_size = hot->open_rows.size;
     savepoint->open_size = hot->open_size;
+    savepoint->changes_size = hot_descriptions_size(hot);
     for (int i = 0; i < HOT_KEYSPACES; i++)
         savepoint->counts[i] =
             (struct hot_counts){hot->databases[i]->keys, hot->databases[i]->expiring};

@@ -1,6 +1,7 @@
 /* Changes values that are not strings. Between hot_edit_begin and hot_edit_end, the functions of
  * the type own the value. They may replace it, and they append the rows of changed elements
  * directly to the open entry. */
+#include "keyspace/hot_describe.h"
 #include "keyspace/hot_internal.h"
 #include "types/all/types.h"
 
@@ -16,8 +17,8 @@ int64_t hot_earliest_expiry_ms(const struct object *object)
 }
 
 /* Records the state before the change in `edit`, because hot_edit_end needs the difference. */
-void hot_edit_begin(struct hot *hot, uint64_t order, struct object *object, enum object_type type,
-                    struct edit *edit)
+void hot_edit_begin(struct hot *hot, struct keyspace *keyspace, uint64_t order, struct bytes key,
+                    struct object *object, enum object_type type, struct edit *edit)
 {
     ASSERT(hot->is_open);
     bool is_new = object == NULL || object->state == OBJECT_ABSENT;
@@ -38,6 +39,8 @@ void hot_edit_begin(struct hot *hot, uint64_t order, struct object *object, enum
         .due_before_ms = is_new ? 0 : hot_earliest_expiry_ms(object),
         .order = order,
     };
+    if (hot_describes(hot, keyspace))
+        edit->changes = hot_begin_description(hot, keyspace, key);
 }
 
 /* Returns how many bytes the change adds to the entry. If the value has element rows, the changed
@@ -54,13 +57,29 @@ static size_t estimate_change_size(const struct hot *hot, const struct edit *edi
     return growth > inline_size ? growth : inline_size;
 }
 
+static struct object *set_value(struct hot *hot, struct keyspace *keyspace, uint64_t order,
+                                struct bytes key, struct object *object, struct value *value,
+                                int64_t expire_ms)
+{
+    ASSERT(value->object_id == 0 && value->form != VALUE_FORM_HEAD &&
+           !value_must_be_deleted(value));
+    ASSERT(expire_ms >= 0);
+    object = hot_get_or_create_object(hot, keyspace, order, key, object);
+    hot_discard_value(hot, keyspace, object);
+    hot->open_size += value_rows_size(value);
+    keyspace->memory += value_memory(value);
+    return hot_set_encoded_value(hot, keyspace, object, (enum object_type)value->type,
+                                 ENCODING_VALUE, bytes_of(&value, sizeof(struct value *)),
+                                 expire_ms);
+}
+
 static struct object *end_edit_of_new_key(struct hot *hot, struct keyspace *keyspace,
                                           uint64_t order, struct bytes key, struct object *object,
                                           struct edit *edit, bool has_changed)
 {
     ASSERT(edit->object == NULL);
     if (has_changed && !value_must_be_deleted(edit->value))
-        return hot_set_value(hot, keyspace, order, key, object, edit->value, 0);
+        return set_value(hot, keyspace, order, key, object, edit->value, 0);
     value_free(edit->value);
     return object;
 }
@@ -71,6 +90,8 @@ struct object *hot_edit_end(struct hot *hot, struct keyspace *keyspace, uint64_t
 {
     ASSERT(hot->is_open && edit->value != NULL);
     struct value *value = edit->value;
+    if (edit->changes != NULL)
+        hot_describe_end_of_edit(hot, edit, has_changed);
     if (edit->object == NULL)
         return end_edit_of_new_key(hot, keyspace, order, key, object, edit, has_changed);
     ASSERT(edit->object == object);
@@ -95,16 +116,9 @@ struct object *hot_set_value(struct hot *hot, struct keyspace *keyspace, uint64_
                              struct bytes key, struct object *object, struct value *value,
                              int64_t expire_ms)
 {
-    ASSERT(value->object_id == 0 && value->form != VALUE_FORM_HEAD &&
-           !value_must_be_deleted(value));
-    ASSERT(expire_ms >= 0);
-    object = hot_get_or_create_object(hot, keyspace, order, key, object);
-    hot_discard_value(hot, keyspace, object);
-    hot->open_size += value_rows_size(value);
-    keyspace->memory += value_memory(value);
-    return hot_set_encoded_value(hot, keyspace, object, (enum object_type)value->type,
-                                 ENCODING_VALUE, bytes_of(&value, sizeof(struct value *)),
-                                 expire_ms);
+    if (hot_describes(hot, keyspace))
+        hot_describe_value(hot, keyspace, key, object, value, expire_ms);
+    return set_value(hot, keyspace, order, key, object, value, expire_ms);
 }
 
 /* Only a replica may remove elements without deleting their rows. is_pruned records that the value
@@ -130,7 +144,8 @@ uint32_t hot_expire_elements(struct hot *hot, struct keyspace *keyspace, struct 
     const struct type *type = type_of(object->type);
     struct edit edit;
     ASSERT(type != NULL && type->expire != NULL);
-    hot_edit_begin(hot, object->order, object, (enum object_type)object->type, &edit);
+    hot_edit_begin(hot, keyspace, object->order, object_key(object), object,
+                   (enum object_type)object->type, &edit);
     /* The value stores its earliest expiry time, which may be too early. type->expire corrects this
      * time. Such a correction counts as a change, too, because the T row contains the time. */
     int64_t due_ms = value_earliest_expiry_ms(edit.value);

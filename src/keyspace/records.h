@@ -23,8 +23,11 @@ enum record_kind {
     RECORD_SCRIPT_FLUSHES = 'n',
     RECORD_SETTING = 'c', /* a directive of the cluster (server/commands/settings.h) */
     RECORD_PAUSE = 'p',   /* CLIENT PAUSE. There is one such record, with an empty name. */
+    /* Until when the change stream is on (exec/state/change_stream.h). The name is empty. Unlike
+     * all other records, each shard has its own. */
+    RECORD_CHANGE_STREAM = 'x',
 };
-enum { RECORD_KIND_COUNT = 6 };
+enum { RECORD_KIND_COUNT = 7 };
 
 enum { RECORD_NAME_MAX = 64 * 1024 };
 

@@ -10,7 +10,7 @@
 #include "codec/row_key.h"
 
 enum {
-    FORMAT_VERSION = 6,
+    FORMAT_VERSION = 7,
     FORMAT_VERSION_MIN = 5, /* Earlier formats did not record the size of the data. */
     APPLIED_SIZE = 24,
     IDENTITY_SIZE = 16,

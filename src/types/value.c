@@ -3,6 +3,7 @@
 
 #include "base/endian.h"
 #include "base/hash.h"
+#include "codec/change_writer.h"
 #include "codec/rows.h"
 
 enum {
@@ -69,6 +70,13 @@ void edit_delete_row(struct edit *edit, struct bytes element)
 {
     if (edit->rows != NULL)
         append_row(edit->rows, ROW_DELETE, edit->value->object_id, element, bytes_of(NULL, 0));
+}
+
+void edit_describe_element(struct edit *edit, const char *name, struct bytes argument)
+{
+    edit->was_empty |= edit->value->count == 0;
+    change_extend(edit->changes, name);
+    change_add(edit->changes, argument);
 }
 
 /* ---- names in element rows ---- */

@@ -12,13 +12,17 @@
  * and ends. The functions of a type that change a value take the edit. They append the rows of
  * their changes with edit_put_row and edit_delete_row, and set edit->value if the value has moved.
  * If an element changes twice in one log entry, the entry contains two rows for it, and the last
- * one is valid. */
+ * one is valid.
+ *
+ * While the change stream is on, these functions also *describe* each change as a command of Redis
+ * (codec/change_writer.h), in edit->changes. */
 #pragma once
 
 #include "base/assert.h"
 #include "base/buf.h"
 #include "types/registry.h"
 
+struct change_writer;
 struct object;
 
 enum {
@@ -71,9 +75,12 @@ enum edit_signals { EDIT_SIGNALS_ALL, EDIT_SIGNALS_WAITERS, EDIT_SIGNALS_NOBODY 
 struct edit {
     struct value *value; /* the value; the pointer changes when the value moves */
     struct buf *rows;    /* rows of the open entry; NULL if the value has no element rows */
+    /* The commands of the open entry, with the key selected; NULL if none are needed. */
+    struct change_writer *changes;
     const struct type_env *env;
     /* Who is notified when the edit ends. The creation of a key always notifies everybody. */
     enum edit_signals signals;
+    bool was_empty; /* edit_describe_element has found the value without elements */
 
     /* Only keyspace/ sets the fields below. */
     struct object *object; /* NULL if the key is new */
@@ -89,6 +96,10 @@ struct edit {
  * key after the object id. */
 void edit_put_row(struct edit *edit, struct bytes element, struct bytes value);
 void edit_delete_row(struct edit *edit, struct bytes element);
+
+/* Describes the change of one element, before it is made: adds `argument` to the command `name`
+ * (change_extend). The caller may add more arguments. REQUIRES: edit->changes is not NULL. */
+void edit_describe_element(struct edit *edit, const char *name, struct bytes argument);
 
 /* Appends a put of one element row to `rows`, without an edit. The functions `emit` of struct type
  * use this. */
@@ -148,6 +159,10 @@ struct type {
 
     /* Appends the rows of all elements. The object_id must be set. */
     void (*emit)(const struct value *value, struct buf *rows);
+
+    /* Writes the commands that create the value under the selected key, which does not exist. NULL:
+     * the value is described by RESTORE. */
+    void (*describe)(const struct value *value, struct change_writer *changes);
 
     /* These functions load the elements of a value, on any thread. begin_load changes a value from
      * VALUE_FORM_HEAD to a form without elements. value.count remains the number from the K row,

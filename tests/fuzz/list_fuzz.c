@@ -9,7 +9,7 @@ static void fill(struct edit *edit, bool is_large)
         list_push(edit, bytes_of(LETTERS, i % 9), i % 3 == 0);
     list_push(edit, BYTES_LITERAL("12345"), true);
     for (uint32_t i = 0; is_large && i < 40; i++)
-        list_insert(edit, 1 + i % 5, bytes_of(LETTERS, 26));
+        list_insert(edit, i % 5, true, bytes_of(LETTERS, 26));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -425,7 +425,9 @@ BOX_UNUSED static void box_exec(struct exec_box *box, struct box_client *client,
         struct queued *queued = &client->queue[count++];
         queued->argv = client->argv + used;
         queued->argc = box_split(client, line, &used);
-        queued->command = box_command(box, queued->argv[0]);
+        const struct command *container;
+        queued->command = command_table_resolve(box->table, queued->argv, queued->argc, &container);
+        assert_non_null(queued->command);
     }
     client->request.argv = &EXEC;
     client->request.argc = 1;

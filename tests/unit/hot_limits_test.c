@@ -406,7 +406,7 @@ static void large_values_are_left_to_a_helper_thread(void **state)
 
     struct edit edit;
     struct bytes set = BYTES_LITERAL("set");
-    hot_edit_begin(hot, order_of(hot, set), NULL, TYPE_SET, &edit);
+    hot_edit_begin(hot, keyspace, order_of(hot, set), set, NULL, TYPE_SET, &edit);
     for (uint32_t i = 0; i < 5000; i++)
         assert_true(set_add(&edit, bytes_of(&i, sizeof(i))));
     object = hot_edit_end(hot, keyspace, order_of(hot, set), set, NULL, &edit, true);

@@ -80,10 +80,10 @@ static void grow(struct world *world, struct edit *edit)
         at = what == 0 ? 0 : world->count;
     else if (what == 2 && world->count > 4)
         at = 3; /* always the same position, so that order numbers are exhausted there */
-    if (what < 2)
+    if (what < 2 || edit->value->count == 0)
         list_push(edit, text_of(item, text), what == 0);
     else
-        list_insert(edit, at, text_of(item, text));
+        list_insert(edit, at == 0 ? 0 : at - 1, at > 0, text_of(item, text));
     model_insert(world, at, item);
 }
 
@@ -197,7 +197,7 @@ static void elements_are_renumbered_when_order_numbers_are_exhausted(void **stat
     for (int i = 0; i < 1000; i++) {
         struct edit edit = type_box_begin(&box);
         int size = snprintf(text, sizeof(text), "i%d", i);
-        list_insert(&edit, 150, bytes_of(text, (size_t)size));
+        list_insert(&edit, 150, false, bytes_of(text, (size_t)size));
         type_box_end(&box, &edit);
         if (i % 100 == 0)
             type_box_check(&box, &env);

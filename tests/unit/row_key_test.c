@@ -83,6 +83,7 @@ static void encode(struct buf *out, const struct row_key *key)
     case ROW_KIND_META:
         row_key_append_meta(out, key->name);
         return;
+    case ROW_KIND_CHANGES:
     case ROW_KIND_VALUES: /* row_key_decode refuses these rows */
         break;
     }

@@ -302,10 +302,10 @@ static void store_refuses_unknown_formats_and_missing_meta(void **state)
     store_free(fixture->store);
     uint8_t identity[16] = {0};
     put_le64(identity + 8, 7);
-    put_le32(identity, 7);
+    put_le32(identity, 8);
     tamper(fixture, "Midentity", identity, 16);
     assert_int_equal(open_store(fixture, true), STORE_UNKNOWN_FORMAT);
-    assert_error_has(fixture, "gen-00000001: format 7 is newer");
+    assert_error_has(fixture, "gen-00000001: format 8 is newer");
     put_le32(identity, 4);
     tamper(fixture, "Midentity", identity, 16);
     assert_int_equal(open_store(fixture, true), STORE_UNKNOWN_FORMAT);
@@ -350,7 +350,7 @@ static void an_older_format_is_opened_and_gets_its_new_number_with_the_first_flu
     assert_int_equal(written_version(fixture), 5);
     apply_put(fixture->store, "Kb", "1");
     assert_int_equal(flush(fixture->store), STORE_OK);
-    assert_int_equal(written_version(fixture), 6);
+    assert_int_equal(written_version(fixture), 7);
 }
 
 static void store_meta_matches_the_format_document(void **state)

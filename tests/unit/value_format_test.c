@@ -74,7 +74,7 @@ static void a_list_matches_the_format_document(void **state)
     list_push(&long_edit, bytes_of(text, sizeof(text)), false);
     list_push(&long_edit, BYTES_LITERAL("b"), false);
     list_push(&long_edit, BYTES_LITERAL("a"), true);
-    list_insert(&long_edit, 2, BYTES_LITERAL("5"));
+    list_insert(&long_edit, 2, false, BYTES_LITERAL("5"));
     type_box_end(&box, &long_edit);
     expect_head(&box, "04 00 00 00");
     assert_int_equal(box.rows.count, 4);

@@ -123,7 +123,7 @@ void list_linsert(struct call *c)
     }
     if (!call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
         return;
-    list_insert(&edit, place + is_after, c->argv[4]);
+    list_insert(&edit, place, is_after, c->argv[4]);
     int64_t count = edit.value->count;
     call_edit_end(c, c->argv[1], &edit, true);
     call_notify(c, 'l', "linsert", c->argv[1]);

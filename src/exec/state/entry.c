@@ -2,6 +2,7 @@
 
 #include "base/endian.h"
 #include "base/mutants.h"
+#include "codec/changes.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
 
@@ -15,6 +16,7 @@ void exec_open_entry(struct exec_shard *es)
     if (es->hot->is_open || es->hot->is_replica)
         return;
     ASSERT(exec_leads(es));
+    exec_update_change_stream(es);
     hot_open_entry(es->hot, shard_next_index(es->shard));
 }
 
@@ -61,8 +63,9 @@ void exec_encode_entry(struct exec_shard *es, struct hot *hot, struct buf *paylo
     hot_close_entry(hot, payload);
     /* Only an entry without content may be discarded, because replies wait for all others. In the
      * memory-only mode, an entry with changes may have no rows. */
+    size_t empty_size = ENTRY_STAMP_SIZE + (hot_has_change_stream(hot) ? CHANGES_ROW_SIZE_MIN : 0);
     ASSERT(payload->size > ENTRY_STAMP_SIZE || !has_rows);
-    if (payload->size == ENTRY_STAMP_SIZE && !has_content)
+    if (payload->size == empty_size && !has_content)
         buf_free(payload);
 }
 
@@ -95,6 +98,9 @@ void exec_propose_empty_entry(struct exec_shard *es)
     ASSERT(!es->hot->is_open && es->effects.rows.size == 0);
     struct buf payload = {0};
     begin_payload(es, 0, &payload);
+    exec_update_change_stream(es);
+    if (hot_has_change_stream(es->hot))
+        changes_append_row(&payload, bytes_of(NULL, 0));
     (void)propose_payload(es, &payload);
 }
 

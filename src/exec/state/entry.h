@@ -38,5 +38,5 @@ void exec_close_full_entry(struct exec_shard *es);
  * savepoint. */
 void exec_propose_earlier_changes(struct exec_shard *es);
 
-/* Proposes an entry without rows. REQUIRES: no entry is open. */
+/* Proposes an entry without changes. REQUIRES: no entry is open. */
 void exec_propose_empty_entry(struct exec_shard *es);

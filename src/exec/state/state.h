@@ -6,6 +6,7 @@
 #include "base/prng.h"
 #include "exec/executor.h"
 #include "exec/state/block.h"
+#include "exec/state/change_stream.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/freshness.h"
@@ -46,6 +47,7 @@ struct exec_shard {
     struct effects effects;
     struct event_queue events;
     struct large_entry large;
+    struct shard_change_stream change_stream;
 };
 
 /* Writes are refused, for instance on a full disk (exec_refuse_writes). */
@@ -84,6 +86,7 @@ struct exec {
     /* Settings. */
     struct exec_limits limits;
     struct write_refusal refusal;
+    struct change_stream_setting change_stream; /* the newest one of exec_set_change_stream */
     /* exec_callbacks.changed is called for each changed key. A helper thread that encodes an entry
      * reads this field. If it changes meanwhile, both values are right: no client can have read a
      * key of the lent shard since then. */

@@ -171,14 +171,14 @@ static bool check_additions(struct call *c, const struct additions *additions)
     return check_function_names(c, additions);
 }
 
-/* Deletes all libraries that are not among the additions. NULL: deletes all. */
+/* Deletes the libraries that the additions replace. NULL: deletes all. */
 static void delete_libraries(struct call *c, const struct additions *additions)
 {
     const struct records *records = records_of(c);
     const struct record *record = NULL, *next = records_next(records, RECORD_LIBRARY, NULL);
     while ((record = next) != NULL) {
         next = records_next(records, RECORD_LIBRARY, record);
-        if (additions == NULL || find_addition(additions, buf_bytes(&record->name)) == NULL)
+        if (additions == NULL || find_addition(additions, buf_bytes(&record->name)) != NULL)
             call_delete_record(c, RECORD_LIBRARY, buf_bytes(&record->name));
     }
 }
@@ -201,12 +201,17 @@ static bool write_library_records(struct call *c, const struct additions *additi
 {
     if (!call_check_entry_size(c, size_of_changes(c, additions)))
         return false;
+    /* A consumer of the change stream loads the libraries one by one. A function may have moved
+     * from one library to another, so the old libraries must be deleted first. */
     if (additions->policy == POLICY_FLUSH)
+        delete_libraries(c, NULL);
+    else if (additions->count > 1)
         delete_libraries(c, additions);
     for (int i = 0; i < additions->count; i++) {
         const struct addition *addition = &additions->list[i];
-        bool is_put = call_put_record(c, RECORD_LIBRARY, buf_bytes(&addition->name),
-                                      buf_bytes(&addition->data));
+        struct bytes data = buf_bytes(&addition->data);
+        bool is_put =
+            call_put_library(c, buf_bytes(&addition->name), data, script_read_library_code(data));
         ASSERT(is_put);
     }
     return true;

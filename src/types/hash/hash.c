@@ -8,6 +8,7 @@
 #include "types/containers/due_heap.h"
 #include "types/containers/elements.h"
 #include "types/containers/pack.h"
+#include "types/hash/hash_changes.h"
 #include "types/hash/hash_rows.h"
 #include "types/row_order.h"
 
@@ -359,6 +360,8 @@ bool hash_put(struct edit *edit, struct bytes field, struct bytes value, int64_t
     bool is_new = !hash_get(edit->value, field, &item);
     if (expire_ms == HASH_KEEP_EXPIRE)
         expire_ms = item.expire_ms;
+    if (edit->changes != NULL)
+        hash_describe_put(edit, is_new ? NULL : &item, field, value, expire_ms);
     if (is_packed(hash))
         convert_hash_for_field(hash, field, value, expire_ms, is_new, edit->env);
     if (is_packed(hash))
@@ -384,6 +387,13 @@ void hash_reserve(struct edit *edit, uint64_t count)
     elements_reserve(hash->table->elements, count);
 }
 
+static void record_removal(struct edit *edit, struct bytes field)
+{
+    if (edit->changes != NULL)
+        edit_describe_element(edit, "HDEL", field);
+    hash_delete_row(edit, field);
+}
+
 bool hash_remove(struct edit *edit, struct bytes field)
 {
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
@@ -392,7 +402,7 @@ bool hash_remove(struct edit *edit, struct bytes field)
         pack_position at = find_in_pack(hash, field);
         if (at == PACK_END)
             return false;
-        hash_delete_row(edit, field);
+        record_removal(edit, field);
         hash->pack = pack_remove(hash->pack, at, entries_per_field(hash));
         recompute_due_ms(hash);
     } else {
@@ -400,7 +410,7 @@ bool hash_remove(struct edit *edit, struct bytes field)
         if (element == NULL)
             return false;
         /* The row is deleted first, because `field` may point into the removed element. */
-        hash_delete_row(edit, field);
+        record_removal(edit, field);
         elements_remove(hash->table->elements, element);
         element_free(element);
     }
@@ -422,7 +432,7 @@ static uint32_t expire_packed_fields(struct edit *edit, int64_t now_ms)
             at = after;
             continue;
         }
-        hash_delete_row(edit, item.field);
+        record_removal(edit, item.field);
         hash->pack = pack_remove(hash->pack, at, entries_per_field(hash));
         at = pack_at_or_end(hash->pack, at);
         removed++;
@@ -442,7 +452,7 @@ static bool expire_earliest_field(struct edit *edit)
     bool is_due = element != NULL && element_expire_ms(element) == due.due_ms;
     if (is_due) {
         elements_remove(table->elements, element);
-        hash_delete_row(edit, element_key(element));
+        record_removal(edit, element_key(element));
         element_free(element);
         as_hash(edit->value)->value.count--;
     }
@@ -741,6 +751,7 @@ const struct type hash_type = {
     .decode_head = decode_head,
     .create_head = create_head,
     .emit = hash_append_rows,
+    .describe = hash_describe,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

@@ -4,6 +4,7 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "codec/change_writer.h"
 #include "types/list/list_nodes.h"
 #include "types/containers/pack.h"
 
@@ -218,7 +219,7 @@ static void delete_row(struct edit *edit, int64_t order)
     edit_delete_row(edit, bytes_of(key, sizeof(key)));
 }
 
-void list_push(struct edit *edit, struct bytes element, bool at_head)
+static void push_element(struct edit *edit, struct bytes element, bool at_head)
 {
     convert_list_for_element(edit, element);
     struct list_value *list = as_list(edit->value);
@@ -233,8 +234,25 @@ void list_push(struct edit *edit, struct bytes element, bool at_head)
     update_encoding_name(edit);
 }
 
+void list_push(struct edit *edit, struct bytes element, bool at_head)
+{
+    if (edit->changes != NULL)
+        edit_describe_element(edit, at_head ? "LPUSH" : "RPUSH", element);
+    push_element(edit, element, at_head);
+}
+
+static void describe_at_number(struct change_writer *changes, const char *name, int64_t number,
+                               struct bytes element)
+{
+    change_begin(changes, name);
+    change_add_int(changes, number);
+    change_add(changes, element);
+}
+
 void list_set(struct edit *edit, uint64_t index, struct bytes element)
 {
+    if (edit->changes != NULL)
+        describe_at_number(edit->changes, "LSET", (int64_t)index, element);
     convert_list_for_element(edit, element);
     struct list_value *list = as_list(edit->value);
     ASSERT(index < edit->value->count);
@@ -284,11 +302,25 @@ static void insert_in_nodes(struct edit *edit, uint64_t index, struct bytes elem
     put_row(edit, list_nodes_insert(nodes, place, element, edit->env), element);
 }
 
-void list_insert(struct edit *edit, uint64_t index, struct bytes element)
+static void describe_insertion(struct edit *edit, uint64_t pivot_index, bool is_after,
+                               struct bytes element)
 {
-    ASSERT(index <= edit->value->count);
+    struct list_item pivot;
+    list_get(edit->value, pivot_index, &pivot);
+    change_begin(edit->changes, "LINSERT");
+    change_add_word(edit->changes, is_after ? "AFTER" : "BEFORE");
+    change_add(edit->changes, pivot.element);
+    change_add(edit->changes, element);
+}
+
+void list_insert(struct edit *edit, uint64_t pivot_index, bool is_after, struct bytes element)
+{
+    ASSERT(pivot_index < edit->value->count);
+    uint64_t index = pivot_index + is_after;
+    if (edit->changes != NULL)
+        describe_insertion(edit, pivot_index, is_after, element);
     if (index == 0 || index == edit->value->count) {
-        list_push(edit, element, index == 0 && edit->value->count > 0);
+        push_element(edit, element, index == 0);
         return;
     }
     convert_list_for_element(edit, element);
@@ -317,12 +349,22 @@ static void remove_from_nodes(struct edit *edit, uint64_t from, uint64_t count)
     }
 }
 
+static void describe_removal(struct edit *edit, uint64_t from, uint64_t count)
+{
+    ASSERT(from == 0 || from + count == edit->value->count);
+    change_begin(edit->changes, from == 0 ? "LPOP" : "RPOP");
+    if (count > 1)
+        change_add_int(edit->changes, (int64_t)count);
+}
+
 void list_remove(struct edit *edit, uint64_t from, uint64_t count)
 {
     struct list_value *list = as_list(edit->value);
     ASSERT(from <= list->value.count && count <= list->value.count - from);
     if (count == 0)
         return;
+    if (edit->changes != NULL)
+        describe_removal(edit, from, count);
     if (list->value.form == FORM_PACK) {
         pack_position at = pack_at(list->pack, (int64_t)from);
         list->pack = pack_remove(list->pack, at, (uint32_t)count);
@@ -407,9 +449,21 @@ uint64_t list_remove_equal(struct edit *edit, struct bytes element, uint64_t mos
             node = after;
         }
     }
+    if (edit->changes != NULL && removed > 0)
+        describe_at_number(edit->changes, "LREM", (from_tail ? -1 : 1) * (int64_t)removed, element);
     list->value.count -= (uint32_t)removed;
     update_encoding_name(edit);
     return removed;
+}
+
+static void describe_list(const struct value *value, struct change_writer *changes)
+{
+    struct list_walk walk = list_walk_begin(value, 0, false);
+    struct list_item item;
+    while (list_next(&walk, &item)) {
+        change_extend(changes, "RPUSH");
+        change_add(changes, item.element);
+    }
 }
 
 /* ---- rows ---- */
@@ -545,6 +599,7 @@ const struct type list_type = {
     .decode_inline = decode_inline,
     .create_head = create_head,
     .emit = append_element_rows,
+    .describe = describe_list,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

@@ -33,12 +33,12 @@ void list_get(const struct value *value, uint64_t index, struct list_item *item)
 void list_push(struct edit *edit, struct bytes element, bool at_head);
 void list_set(struct edit *edit, uint64_t index, struct bytes element);
 
-/* Inserts an element before the one at `index`, or at the end if index equals the number of
- * elements. */
-void list_insert(struct edit *edit, uint64_t index, struct bytes element);
+/* Inserts an element before or after the one at pivot_index. If the edit describes its changes, no
+ * earlier element may equal the pivot, because LINSERT finds the pivot by its bytes. */
+void list_insert(struct edit *edit, uint64_t pivot_index, bool is_after, struct bytes element);
 
-/* Removes `count` elements, beginning with the one at index `from`. All of them must exist. O(count
- * + nodes). */
+/* Removes `count` elements, beginning with the one at index `from`. All of them must exist. If the
+ * edit describes its changes, they must be at one end of the list. O(count + nodes). */
 void list_remove(struct edit *edit, uint64_t from, uint64_t count);
 
 /* Removes up to `most` elements that equal `element`, beginning at the head or at the tail of the

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "codec/change_writer.h"
 #include "types/containers/elements.h"
 #include "types/containers/intset.h"
 #include "types/containers/pack.h"
@@ -279,6 +280,8 @@ bool set_add(struct edit *edit, struct bytes member)
     struct set *set = as_set(edit->value);
     if (!add_member(set, member, edit->env))
         return false;
+    if (edit->changes != NULL)
+        edit_describe_element(edit, "SADD", member);
     set->value.count++;
     if (edit->rows != NULL) {
         struct buf element = {0}, row_value = {0};
@@ -329,8 +332,10 @@ bool set_remove(struct edit *edit, struct bytes member)
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
     struct set *set = as_set(edit->value);
     struct buf element = {0}, row_value = {0};
-    /* The row is encoded before the removal, because `member` may point into the removed
-     * element. */
+    /* The row and the command are encoded before the removal, because `member` may point into the
+     * removed element. */
+    if (edit->changes != NULL && set_has(edit->value, member))
+        edit_describe_element(edit, "SREM", member);
     if (edit->rows != NULL)
         encode_member(member, &element, &row_value);
     bool existed = remove_member(set, member);
@@ -341,6 +346,15 @@ bool set_remove(struct edit *edit, struct bytes member)
     buf_free(&element);
     buf_free(&row_value);
     return existed;
+}
+
+static void describe_set(const struct value *value, struct change_writer *changes)
+{
+    struct set_item item;
+    for (uint64_t cursor = 0; set_next(value, &cursor, &item);) {
+        change_extend(changes, "SADD");
+        change_add(changes, item.member);
+    }
 }
 
 /* ---- rows ---- */
@@ -578,6 +592,7 @@ const struct type set_type = {
     .decode_head = decode_head,
     .create_head = create_head,
     .emit = append_element_rows,
+    .describe = describe_set,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

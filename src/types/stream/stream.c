@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "types/stream/stream_changes.h"
 #include "types/stream/stream_internal.h"
 
 bool stream_id_increment(struct stream_id *id)
@@ -223,6 +224,8 @@ void stream_append(struct edit *edit, struct stream_id id, const struct bytes *p
     stream->entries_added++;
     stream->value.count++;
     stream_put_entry(edit, id, pairs, pair_count);
+    if (edit->changes != NULL)
+        stream_describe_entry(edit, id, pairs, pair_count);
 }
 
 /* ---- iterating ---- */
@@ -343,6 +346,8 @@ void stream_set_ids(struct edit *edit, struct stream_id last_id, uint64_t entrie
     stream->last_id = last_id;
     stream->entries_added = entries_added;
     stream->max_deleted_id = max_deleted_id;
+    if (edit->changes != NULL)
+        stream_describe_ids(edit);
 }
 
 /* ---- removing ---- */
@@ -396,6 +401,8 @@ bool stream_remove(struct edit *edit, struct stream_id id)
             remove_entry(stream, node, at);
             raise_max_deleted_id(stream, id);
             stream_delete_entry(edit, id);
+            if (edit->changes != NULL)
+                stream_describe_deletion(edit, id);
             return true;
         }
         at = order > 0 ? PACK_END : after;
@@ -491,6 +498,8 @@ static void remove_acked_entry(struct edit *edit, struct stream_node *node, pack
     stream_delete_entry(edit, id);
     if (acked->has_kept)
         raise_max_deleted_id(stream, id);
+    if (acked->has_kept && edit->changes != NULL)
+        stream_describe_deletion(edit, id);
     acked->removed++;
 }
 
@@ -541,7 +550,7 @@ static uint64_t trim_acked_entries(struct edit *edit, const struct stream_trim *
     return acked.removed;
 }
 
-uint64_t stream_trim(struct edit *edit, const struct stream_trim *trim)
+static uint64_t trim_entries(struct edit *edit, const struct stream_trim *trim)
 {
     ASSERT(edit->value->form == STREAM_FORM_WHOLE);
     struct stream *stream = as_stream(edit->value);
@@ -562,6 +571,14 @@ uint64_t stream_trim(struct edit *edit, const struct stream_trim *trim)
             return trim->is_approximate ? removed : removed + trim_within_node(edit, node, trim);
         removed += trim_whole_node(edit, node, trim);
     }
+}
+
+uint64_t stream_trim(struct edit *edit, const struct stream_trim *trim)
+{
+    uint64_t removed = trim_entries(edit, trim);
+    if (removed > 0 && edit->changes != NULL)
+        stream_describe_trim(edit);
+    return removed;
 }
 
 /* ---- the number of entries that groups have read ---- */

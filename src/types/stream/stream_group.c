@@ -3,6 +3,7 @@
  * consumer, if it has one. stream_pending_insert and stream_pending_remove keep both maps
  * consistent. */
 #include "base/mem.h"
+#include "types/stream/stream_changes.h"
 #include "types/stream/stream_internal.h"
 
 static void consumer_free(struct stream_consumer *consumer)
@@ -114,6 +115,10 @@ static size_t consumer_memory(const struct stream_consumer *consumer)
     return mem_size(consumer) + mem_size(consumer->name.data);
 }
 
+static bool remove_pending(struct edit *edit, struct stream_group *group, struct stream_id id);
+static void remove_consumer(struct edit *edit, struct stream_group *group,
+                            struct stream_consumer *consumer);
+
 /* Removes the pending entries of the group that are in the map. */
 static void remove_all_pending(struct edit *edit, struct stream_group *group,
                                const struct id_map *map)
@@ -121,7 +126,7 @@ static void remove_all_pending(struct edit *edit, struct stream_group *group,
     while (map->count > 0) {
         struct stream_id id;
         memcpy(&id, id_map_at(map, id_map_last(map)), sizeof(id));
-        (void)stream_pending_remove(edit, group, id);
+        (void)remove_pending(edit, group, id);
     }
 }
 
@@ -160,14 +165,18 @@ struct stream_group *stream_group_add(struct edit *edit, struct bytes name, stru
     group->last_id = last;
     group->entries_read = entries_read;
     stream_put_group(edit, group);
+    if (edit->changes != NULL)
+        stream_describe_group(edit, "CREATE", group);
     return group;
 }
 
 void stream_group_remove(struct edit *edit, struct stream_group *group)
 {
     struct stream *stream = as_stream(edit->value);
+    if (edit->changes != NULL)
+        stream_describe_membership(edit, "DESTROY", group, NULL);
     while (group->consumer_count > 0)
-        stream_consumer_remove(edit, group, group->consumers[group->consumer_count - 1]);
+        remove_consumer(edit, group, group->consumers[group->consumer_count - 1]);
     remove_all_pending(edit, group, &group->pending);
     stream_delete_group(edit, group);
     bool exists;
@@ -190,6 +199,8 @@ void stream_group_set_position(struct stream_group *group, struct stream_id last
 void stream_group_write_row(struct edit *edit, struct stream_group *group)
 {
     stream_put_group(edit, group);
+    if (edit->changes != NULL)
+        stream_describe_group(edit, "SETID", group);
 }
 
 /* ---- consumers ---- */
@@ -228,10 +239,20 @@ struct stream_consumer *stream_consumer_add(struct edit *edit, struct stream_gro
         stream_consumer_insert(stream, group, stream->first_unused++, name);
     consumer->seen_ms = now_ms;
     stream_put_consumer(edit, group, consumer);
+    if (edit->changes != NULL)
+        stream_describe_membership(edit, "CREATECONSUMER", group, consumer);
     return consumer;
 }
 
 void stream_consumer_remove(struct edit *edit, struct stream_group *group,
+                            struct stream_consumer *consumer)
+{
+    if (edit->changes != NULL)
+        stream_describe_membership(edit, "DELCONSUMER", group, consumer);
+    remove_consumer(edit, group, consumer);
+}
+
+static void remove_consumer(struct edit *edit, struct stream_group *group,
                             struct stream_consumer *consumer)
 {
     struct stream *stream = as_stream(edit->value);
@@ -322,10 +343,21 @@ void stream_pending_put(struct edit *edit, struct stream_group *group,
 {
     struct stream *stream = as_stream(edit->value);
     (void)stream_pending_insert(stream, group, consumer, id, delivered_ms, times);
-    stream_put_pending(edit, group, stream_pending_find(group, id));
+    const struct stream_pending *pending = stream_pending_find(group, id);
+    stream_put_pending(edit, group, pending);
+    if (edit->changes != NULL)
+        stream_describe_pending(edit, group, consumer, pending);
 }
 
 bool stream_pending_remove(struct edit *edit, struct stream_group *group, struct stream_id id)
+{
+    bool existed = remove_pending(edit, group, id);
+    if (existed && edit->changes != NULL)
+        stream_describe_acknowledgement(edit, group, id);
+    return existed;
+}
+
+static bool remove_pending(struct edit *edit, struct stream_group *group, struct stream_id id)
 {
     struct stream *stream = as_stream(edit->value);
     const struct stream_pending *pending = stream_pending_find(group, id);

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "codec/change_writer.h"
 #include "types/containers/elements.h"
 #include "types/containers/pack.h"
 #include "types/containers/ranked.h"
@@ -413,6 +414,13 @@ static void change_score(struct zset *zset, struct bytes member, double score)
     ranked_insert(zset->table->ranked, (struct ranked_entry){.score = score, .element = element});
 }
 
+static void describe_put(struct edit *edit, struct bytes member, double score)
+{
+    char text[NUMBER_DOUBLE_SIZE_MAX];
+    edit_describe_element(edit, "ZADD", bytes_of(text, number_format_double(text, score)));
+    change_add(edit->changes, member);
+}
+
 bool zset_put(struct edit *edit, struct bytes member, double score)
 {
     struct zset *zset = as_zset(edit->value);
@@ -426,6 +434,8 @@ bool zset_put(struct edit *edit, struct bytes member, double score)
         /* Adding 0.0 turns -0 into 0, as encode_packed_score does, so that the row equals the pack.
          */
         score += 0.0;
+    if (edit->changes != NULL)
+        describe_put(edit, member, score);
     if (!is_new)
         change_score(zset, member, score);
     else if (zset->value.form == FORM_PACK)
@@ -437,8 +447,10 @@ bool zset_put(struct edit *edit, struct bytes member, double score)
     return is_new;
 }
 
-static void delete_row(struct edit *edit, struct bytes member)
+static void record_removal(struct edit *edit, struct bytes member)
 {
+    if (edit->changes != NULL)
+        edit_describe_element(edit, "ZREM", member);
     if (edit->rows == NULL)
         return;
     struct buf element = {0}, ignored = {0};
@@ -464,13 +476,13 @@ bool zset_remove(struct edit *edit, struct bytes member)
         pack_position at = find_packed_member(zset, member);
         if (at == PACK_END)
             return false;
-        delete_row(edit, member);
+        record_removal(edit, member);
         zset->pack = pack_remove(zset->pack, at, 2);
     } else {
         struct element *element = elements_find(zset->table->elements, member);
         if (element == NULL)
             return false;
-        delete_row(edit, member);
+        record_removal(edit, member);
         remove_element(zset->table, element);
     }
     zset->value.count--;
@@ -482,8 +494,8 @@ static void remove_packed_ranks(struct edit *edit, uint64_t from, uint64_t count
     struct zset *zset = as_zset(edit->value);
     struct zset_walk walk = zset_walk_begin(edit->value, from, count, false);
     struct zset_item item;
-    while (edit->rows != NULL && zset_next(&walk, &item))
-        delete_row(edit, item.member);
+    while ((edit->rows != NULL || edit->changes != NULL) && zset_next(&walk, &item))
+        record_removal(edit, item.member);
     pack_position at = pack_at(zset->pack, (int64_t)(2 * from));
     zset->pack = pack_remove(zset->pack, at, (uint32_t)(2 * count));
     zset->value.count -= (uint32_t)count;
@@ -500,10 +512,19 @@ void zset_remove_ranks(struct edit *edit, uint64_t from, uint64_t count)
     for (; count > 0; count--) {
         struct ranked_cursor cursor = ranked_at(zset->table->ranked, from);
         struct element *element = ranked_get(&cursor).element;
-        delete_row(edit, element_key(element));
+        record_removal(edit, element_key(element));
         remove_element(zset->table, element);
         zset->value.count--;
     }
+}
+
+static void describe_zset(const struct value *value, struct change_writer *changes)
+{
+    struct zset_walk walk = zset_walk_begin(value, 0, value->count, false);
+    struct zset_item item;
+    struct edit edit = {.value = &as_zset(value)->value, .changes = changes};
+    while (zset_next(&walk, &item))
+        describe_put(&edit, item.member, item.score);
 }
 
 /* ---- rows ---- */
@@ -729,6 +750,7 @@ const struct type zset_type = {
     .decode_inline = decode_inline,
     .create_head = create_head,
     .emit = append_element_rows,
+    .describe = describe_zset,
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,

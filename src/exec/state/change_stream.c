@@ -1,0 +1,70 @@
+/* The switch of the change stream. The data of its record is version:le64 until_us:le64. */
+#include "exec/state/change_stream.h"
+
+#include "base/endian.h"
+#include "exec/state/entry.h"
+#include "exec/state/state.h"
+#include "keyspace/records.h"
+
+enum { RECORD_SIZE = 16 };
+
+void exec_set_change_stream(struct exec *exec, struct change_stream_setting setting)
+{
+    if (exec->is_memory_only || setting.version <= exec->change_stream.version)
+        return;
+    exec->change_stream = setting;
+    exec_wake_now(exec);
+}
+
+/* A leader that may execute has applied all entries of earlier terms, so from then on only
+ * propose_setting changes the record. A damaged record counts as none (L11). */
+static void read_record(struct exec_shard *es)
+{
+    struct bytes data;
+    es->change_stream = (struct shard_change_stream){0};
+    if (shard_may_execute(es->shard))
+        es->change_stream.term = es->leadership.term;
+    if (records_find(es->records, RECORD_CHANGE_STREAM, bytes_of(NULL, 0), &data) &&
+        data.size == RECORD_SIZE)
+        es->change_stream.setting = (struct change_stream_setting){
+            .version = get_le64(data.data), .until_us = get_le64(data.data + 8)};
+}
+
+static const struct change_stream_setting *find_setting(struct exec_shard *es)
+{
+    if (es->change_stream.term != es->leadership.term)
+        read_record(es);
+    return &es->change_stream.setting;
+}
+
+void exec_update_change_stream(struct exec_shard *es)
+{
+    bool is_on = es->now_us < find_setting(es)->until_us;
+    if (is_on != hot_has_change_stream(es->hot))
+        hot_set_change_stream(es->hot, is_on);
+}
+
+/* The record has an entry of its own, so no undone run can drop it. */
+static void propose_setting(struct exec_shard *es, struct change_stream_setting setting)
+{
+    uint8_t data[RECORD_SIZE];
+    put_le64(data, setting.version);
+    put_le64(data + 8, setting.until_us);
+    exec_close_entry(es);
+    es->change_stream.setting = setting;
+    exec_open_entry(es);
+    records_put(es->records, es->hot->open_index, RECORD_CHANGE_STREAM, bytes_of(NULL, 0),
+                bytes_of(data, sizeof(data)));
+    exec_close_entry(es);
+}
+
+void exec_store_change_stream(struct exec *exec)
+{
+    if (exec->change_stream.version == 0 || exec->refusal.error != NULL)
+        return;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (exec_may_change_shard(es) && find_setting(es)->version < exec->change_stream.version)
+            propose_setting(es, exec->change_stream);
+    }
+}

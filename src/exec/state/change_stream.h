@@ -1,0 +1,38 @@
+/* The switch of the change stream. While the stream is on, the leaders add a C row to each entry
+ * (codec/changes.h), also to an empty one.
+ *
+ * The stream is on until a time of the log. The leader of each shard stores this time as a record
+ * of its own shard (RECORD_CHANGE_STREAM). So a new leader continues the stream without a gap, even
+ * if it has just started and has not yet applied the entries of the first shard. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct exec;
+struct exec_shard;
+
+struct change_stream_setting {
+    /* A setting replaces only settings with a lower version, such as the time of the log at which
+     * it was made. 0: there is no setting. */
+    uint64_t version;
+    uint64_t until_us; /* entries that are opened before this time of the log get a C row */
+};
+
+/* A copy of the record of a shard, which is valid while this node leads the shard in `term`. */
+struct shard_change_stream {
+    uint64_t term;
+    struct change_stream_setting setting;
+};
+
+/* To be called on every node with the same setting. Each shard that this node leads, now or later,
+ * proposes one entry that stores the setting. If the setting turns the stream on, that entry is the
+ * first with a C row. Does nothing in the memory-only mode. */
+void exec_set_change_stream(struct exec *exec, struct change_stream_setting setting);
+
+/* Proposes these entries. To be called in each turn. */
+void exec_store_change_stream(struct exec *exec);
+
+/* Decides whether the next entry gets a C row. REQUIRES: this node leads the shard, and no entry is
+ * open. */
+void exec_update_change_stream(struct exec_shard *es);
