@@ -72,6 +72,12 @@ static bool parse_option(struct call *c, int *at, struct xclaim *xclaim)
     return true;
 }
 
+/* A minimum of 0 accepts every entry, also one that a server with a later clock has delivered. */
+static bool is_idle(const struct call *c, const struct stream_pending *pending, int64_t min_idle_ms)
+{
+    return min_idle_ms == 0 || c->now_ms - pending->delivered_ms >= min_idle_ms;
+}
+
 static bool parse_xclaim(struct call *c, struct xclaim *xclaim)
 {
     struct stream_id id;
@@ -104,7 +110,7 @@ static bool claim_entry(struct call *c, struct edit *edit, struct stream_group *
     }
     if (pending == NULL && !xclaim->is_forced)
         return false;
-    if (pending != NULL && c->now_ms - pending->delivered_ms < xclaim->min_idle_ms)
+    if (pending != NULL && !is_idle(c, pending, xclaim->min_idle_ms))
         return false;
     /* With FORCE, an entry that is not pending is treated as if it had been delivered once. */
     uint64_t times = pending == NULL ? 1 : pending->times;
@@ -202,7 +208,7 @@ static void find_claimable_entries(struct call *c, const struct value *stream,
         if (!stream_has_entry(stream, pending->id)) {
             buf_append(&found->deleted, id);
             left--;
-        } else if (c->now_ms - pending->delivered_ms >= xautoclaim->min_idle_ms) {
+        } else if (is_idle(c, pending, xautoclaim->min_idle_ms)) {
             buf_append(&found->claimed, id);
             left--;
         }
