@@ -47,6 +47,12 @@
     X(generation_deleted)    /* A generation that CURRENT does not name was deleted. */            \
     X(plan_removed)          /* The file CREATING was deleted. */                                  \
     X(plan_removal_synced)   /* The deletion of CREATING is durable. */                            \
+    /* ---- building a data directory (builder/) ---- */                                           \
+    X(build_planned)      /* The file BUILDING is durable: the directory is incomplete. */         \
+    X(sort_file_unnamed)  /* A temporary file has no name any more. It never becomes durable. */   \
+    X(sort_file_written)  /* Sorted rows were written to the temporary file. */                    \
+    X(build_file_removed) /* BUILDING, or a file of an incomplete build, was deleted. */           \
+    X(build_dir_synced)   /* The names in the data directory are durable. */                       \
     /* ---- the log ---- */                                                                        \
     X(wal_spare_renamed)       /* A spare file was renamed to the next segment. */                 \
     X(wal_spare_removed)       /* A spare file was deleted. */                                     \
