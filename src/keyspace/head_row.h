@@ -34,3 +34,13 @@ MUST_USE bool head_row_decode(struct bytes value, struct head *head);
 /* Returns the time in the T row of a key, computed from the value of its K row. Returns 0 if the
  * key has no T row or the value is damaged. Any thread may call this function. */
 int64_t head_row_earliest_expiry_ms(struct bytes value);
+
+/* Bytes that each key adds to the size in an N row: the head of its object, and its part of the
+ * table. */
+enum { HEAD_ROW_KEY_OVERHEAD = 48 };
+
+/* Returns the result of hot_recorded_size for a key that has no object. */
+static inline uint64_t head_row_recorded_size(size_t key_size, const struct head *head)
+{
+    return HEAD_ROW_KEY_OVERHEAD + key_size + (head->expire_ms != 0 ? 8U : 0U) + head->size;
+}

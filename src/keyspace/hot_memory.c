@@ -5,10 +5,10 @@
  * some random objects are compared, and the one that the policy needs least is chosen. */
 #include "keyspace/hot_internal.h"
 #include "base/prng.h"
+#include "keyspace/head_row.h"
 #include "types/all/types.h"
 
 enum {
-    KEY_OVERHEAD = 48,   /* of each key: the head of its object, and its part of the table */
     PAGE_OUT_SAMPLE = 5, /* number of objects compared for each dropped one */
     VICTIM_SAMPLE_MAX = 64,
     VICTIM_BATCH = 16,
@@ -40,7 +40,7 @@ uint64_t hot_recorded_size(const struct object *object)
     if (!object_is_present(object))
         return 0;
     char scratch[STRING_INT_TEXT_MAX];
-    uint64_t size = KEY_OVERHEAD + object->key_size + object_key_offset(object);
+    uint64_t size = HEAD_ROW_KEY_OVERHEAD + object->key_size + object_key_offset(object);
     if (object->encoding == ENCODING_VALUE)
         return size + (uint64_t)object->value_size * OBJECT_SIZE_UNIT;
     if (object->encoding == ENCODING_RAW)

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "base/steps.h"
+#include "builder/builder.h"
 #include "membership/cluster_list.h"
 #include "node/address.h"
 #include "node/descriptors.h"
@@ -170,6 +171,19 @@ static bool open_identity(struct directory *directory, uint64_t seed, struct buf
     UNREACHABLE();
 }
 
+static bool discard_incomplete_build(struct directory *directory, struct buf *error)
+{
+    const char *dir = directory->config->dir;
+    bool was_incomplete = false;
+    if (!directory->config->memory_only &&
+        !builder_discard_incomplete(directory->disk, dir, &was_incomplete, error))
+        return false;
+    if (was_incomplete)
+        log_write(directory->log, LOG_LEVEL_WARNING,
+                  "%s: an import or restore was interrupted. Its incomplete data was deleted", dir);
+    return true;
+}
+
 static void open_databases(struct directory *directory, uint64_t seed)
 {
     const struct config *config = directory->config;
@@ -200,7 +214,8 @@ bool directory_open(struct directory *directory, const struct node_options *opti
         DURABLE_STEP(lock_taken, lock_acquire(config->dir, &directory->lock, error)) != LOCK_OK)
         return false;
     directory->disk_size = has_lock ? filesystem_size_bytes(config->dir) : 0;
-    if (!open_identity(directory, options->seed, error))
+    if (!discard_incomplete_build(directory, error) ||
+        !open_identity(directory, options->seed, error))
         return false;
     struct buf path = {0};
     buf_printf(&path, "%s/wal", config->dir);

@@ -217,7 +217,7 @@ static enum disk_err real_rename(struct disk *disk, const char *from, const char
 static enum disk_err real_remove(struct disk *disk, const char *path)
 {
     (void)disk;
-    return result_of_system_call(unlink(path));
+    return result_of_system_call(remove(path));
 }
 
 static enum disk_err real_make_dir(struct disk *disk, const char *path)

@@ -34,6 +34,7 @@
 #include "base/mutants.h"
 #include "kv_memory.h"
 #include "steps/box.h"
+#include "steps/building.h"
 #include "steps/forming.h"
 #include "shard/internal.h"
 
@@ -318,7 +319,7 @@ struct run_kind {
 static const struct run_kind RUNS[] = {
     {"alone", 1, 0, run_alone},     {"everysec", 1, 0, run_everysec}, {"leader", 3, 0, run_three},
     {"member", 3, LAST, run_three}, {"founder", 2, 0, NULL},          {"joiner", 2, 1, NULL},
-    {"lives", 1, 0, run_lives},
+    {"lives", 1, 0, run_lives},     {"building", 1, 0, building_run},
 };
 
 /* The current plan, as text for the signal handler. */
@@ -590,6 +591,12 @@ static void promises_before_syncs_leave_no_hole_and_no_contradiction(void **stat
     try_all("everysec");
 }
 
+static void a_built_directory_is_complete_or_discarded(void **state)
+{
+    (void)state;
+    try_all("building");
+}
+
 static void a_leader_of_three_survives_a_stop_at_every_step(void **state)
 {
     (void)state;
@@ -755,6 +762,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(every_step_of_the_table_is_passed),
         cmocka_unit_test(a_node_alone_survives_a_stop_at_every_step),
         cmocka_unit_test(promises_before_syncs_leave_no_hole_and_no_contradiction),
+        cmocka_unit_test(a_built_directory_is_complete_or_discarded),
         cmocka_unit_test(two_nodes_form_one_cluster_whoever_is_stopped_at_it),
         cmocka_unit_test(planted_bugs_of_durability_are_found),
     };

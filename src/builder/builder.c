@@ -1,0 +1,186 @@
+/* The beginning and the end of a build. The order of the durable steps is: BUILDING, the shards,
+ * the log, quoin.id, and the deletion of BUILDING. */
+#include "builder/builder.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/endian.h"
+#include "base/mem.h"
+#include "base/prng.h"
+#include "base/steps.h"
+#include "builder/state.h"
+#include "os/random.h"
+#include "os/worker.h"
+#include "wal/wal.h"
+
+/* The log has only the state of the shards, and each start begins a new segment. */
+enum { SEGMENT_SIZE = 64 << 10 };
+
+static struct identity draw_identity(const struct builder_options *options)
+{
+    /* The caller may have drawn other ids from the same seed. */
+    struct prng prng = prng_init(options->seed ^ UINT64_C(0x6275696c64657221));
+    struct identity identity = {.cluster_id = prng_next(&prng) | 1,
+                                .shards = options->shards,
+                                .has_log = 1,
+                                .members = {.count = 1, .at = {options->self}}};
+    struct member *self = &identity.members.at[0];
+    identity.seed = prng_next(&prng);
+    identity.node_id = self->node = self->node != 0 ? self->node : 1;
+    identity.store_id = self->store_id =
+        self->store_id != 0 ? self->store_id : prng_next(&prng) | 1;
+    self->is_voter = true;
+    return identity;
+}
+
+struct builder *builder_new(const struct builder_options *options)
+{
+    ASSERT(options->shards >= 1 && options->shards <= WAL_GROUPS_MAX);
+    struct builder *builder = mem_zero(sizeof(*builder));
+    builder->options = *options;
+    builder->identity = draw_identity(options);
+    if (builder_mark_incomplete(builder))
+        builder->sorter = sorter_new(&(struct sorter_options){
+            .disk = options->disk, .dir = options->dir, .memory_max = options->memory_max});
+    return builder;
+}
+
+void builder_free(struct builder *builder)
+{
+    if (builder == NULL)
+        return;
+    sorter_free(builder->sorter);
+    /* If this fails, BUILDING remains, and the next start continues. */
+    bool was_incomplete;
+    if (builder->has_begun && !builder->is_complete &&
+        !builder_discard_incomplete(builder->options.disk, builder->options.dir, &was_incomplete,
+                                    &builder->error))
+        buf_clear(&builder->error);
+    buf_free(&builder->row_key);
+    buf_free(&builder->head);
+    buf_free(&builder->rows);
+    buf_free(&builder->error);
+    mem_free(builder);
+}
+
+const char *builder_error(const struct builder *builder)
+{
+    if (builder->error.size > 0)
+        return (const char *)builder->error.data;
+    return sorter_error(builder->sorter);
+}
+
+bool builder_fail(struct builder *builder, const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    if (builder->error.size == 0)
+        buf_append(&builder->error, bytes_of(text, strlen(text) + 1));
+    return false;
+}
+
+const struct identity *builder_identity(const struct builder *builder)
+{
+    return &builder->identity;
+}
+
+uint64_t builder_key_count(const struct builder *builder)
+{
+    return builder->key_count;
+}
+
+struct buf *builder_begin_row(struct builder *builder, uint32_t shard)
+{
+    ASSERT(shard < builder->options.shards);
+    buf_clear(&builder->row_key);
+    put_be16(buf_extend(&builder->row_key, BUILDER_SHARD_SIZE), (uint16_t)shard);
+    return &builder->row_key;
+}
+
+bool builder_put_row(struct builder *builder, enum row_op op, struct bytes value)
+{
+    builder->rows_size += builder->row_key.size + value.size;
+    return builder->error.size == 0 &&
+           sorter_add(builder->sorter, op, buf_bytes(&builder->row_key), value);
+}
+
+/* ---- the end ---- */
+
+/* Writes the collecting batch on this thread. */
+static bool write_log_batch(struct builder *builder, struct wal *wal)
+{
+    struct worker *worker = worker_new_manual(1);
+    uint64_t batch = wal_collecting_batch(wal);
+    const char *text = "no space left on device";
+    while (wal_synced_batch(wal) < batch && wal_submit(wal, worker) &&
+           worker_run_oldest_job(worker))
+        (void)worker_complete_jobs(worker);
+    worker_free(worker);
+    if (!wal_failed(wal, &text) && wal_synced_batch(wal) >= batch)
+        return true;
+    return builder_fail(builder, "%s: cannot write the log: %s", builder->options.dir, text);
+}
+
+/* Creates the log of a member that has just received a snapshot of each shard. */
+static bool write_log(struct builder *builder, struct bytes members)
+{
+    struct buf dir = {0}, note = {0}, error = {0};
+    struct wal *wal = NULL;
+    struct wal_recovery *recovery = NULL;
+    buf_printf(&dir, "%s/wal%c", builder->options.dir, 0);
+    uint64_t secret;
+    random_fill(&secret, sizeof(secret));
+    const struct wal_options options = {.dir = (const char *)dir.data,
+                                        .group_count = builder->options.shards,
+                                        .segment_size = SEGMENT_SIZE,
+                                        .sync = WAL_SYNC_ALWAYS,
+                                        .store_id = builder->identity.store_id,
+                                        .new_secret = secret};
+    bool is_ok =
+        wal_open(&wal, builder->options.disk, &options, &recovery, &note, &error) == WAL_OK;
+    if (!is_ok)
+        (void)builder_fail(builder, "%.*s", (int)error.size, (const char *)error.data);
+    const struct wal_hard_state hard = {.term = BUILDER_TERM};
+    const struct wal_position position = {BUILDER_INDEX, BUILDER_TERM};
+    for (uint32_t id = 0; is_ok && id < options.group_count; id++) {
+        DURABLE_STEP_VOID(hard_state_put, wal_put_hard_state(wal, id, hard));
+        DURABLE_STEP_VOID(reset_put, wal_put_reset(wal, id, position, members));
+    }
+    is_ok = is_ok && write_log_batch(builder, wal);
+    wal_recovery_free(recovery);
+    wal_free(wal);
+    buf_free(&dir);
+    buf_free(&note);
+    buf_free(&error);
+    return is_ok;
+}
+
+static bool write_identity(struct builder *builder)
+{
+    const struct builder_options *options = &builder->options;
+    struct buf error = {0};
+    enum identity_err err = DURABLE_STEP(
+        identity_written, identity_write(options->disk, options->dir, &builder->identity, &error));
+    if (err != IDENTITY_OK)
+        (void)builder_fail(builder, "%.*s", (int)error.size, (const char *)error.data);
+    buf_free(&error);
+    return err == IDENTITY_OK;
+}
+
+bool builder_finish(struct builder *builder)
+{
+    ASSERT(!builder->is_complete);
+    struct buf members = {0};
+    members_append(&members, &builder->identity.members);
+    builder->is_complete = builder_error(builder) == NULL &&
+                           builder_write_shards(builder, buf_bytes(&members)) &&
+                           write_log(builder, buf_bytes(&members)) && write_identity(builder) &&
+                           builder_mark_complete(builder);
+    buf_free(&members);
+    ASSERT(builder->is_complete == (builder_error(builder) == NULL));
+    return builder->is_complete;
+}
