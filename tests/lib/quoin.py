@@ -58,6 +58,8 @@ QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entr
 REFERENCE = os.environ.get("QUOIN_REFERENCE") or \
     ("valkey-server" if shutil.which("valkey-server") else "redis-server")
 IS_OLD_REFERENCE = REFERENCE == "redis-server"
+# A sanitizer replaces jemalloc. It does not round sizes up, and keeps 256 MiB of freed memory.
+IS_SANITIZED = bool(os.environ.get("QUOIN_SANITIZED"))
 
 SERVERS = []     # running ones, to be killed at the end whatever happens
 LAST_WORDS = []  # of servers that died while a test ran

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import cost_cases  # noqa: E402
 import work  # noqa: E402
-from quoin import main, test, wait_for  # noqa: E402
+from quoin import IS_SANITIZED, main, test, wait_for  # noqa: E402
 
 SCALE = 5 if os.environ.get("QUOIN_SOAK") else 1
 ITEMS, COLD_ITEMS, CLIENTS = 2000 * SCALE, 1000 * SCALE, 250 * SCALE  # n
@@ -116,7 +116,8 @@ def check(meter, cases, items, is_cold, verdict=judge):
             resting = meter.peak_bytes()
             cost = meter.cost(data)
             grown = meter.peak_bytes() - resting
-            assert grown < MEMORY_MAX * n + 4 * len(data), f"{name}: {n} take {grown >> 20} MiB"
+            assert IS_SANITIZED or grown < MEMORY_MAX * n + 4 * len(data), \
+                f"{name}: {n} take {grown >> 20} MiB"
             return cost
 
         failure = verdict(measure, items)

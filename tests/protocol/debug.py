@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import E, Server, ask, asks, main, parse_info, same, test  # noqa: E402
+from quoin import IS_SANITIZED, E, Server, ask, asks, main, parse_info, same, test  # noqa: E402
 from resp import Client, encode  # noqa: E402
 
 NOTHING = "0" * 40
@@ -144,7 +144,7 @@ def populate_respects_entry_max_and_maxmemory(_):
         asks(r, ("DEBUG POPULATE 1 k 2000000", refusal), ("DBSIZE", 0),
              ("DEBUG POPULATE 200 k 1000000", "OK"), ("DBSIZE", 200), ("STRLEN k:199", 1000000))
         peak = int(parse_info(r("INFO", "memory"))["used_memory_peak"])
-        assert peak < 150 << 20, peak
+        assert peak < 150 << 20 or IS_SANITIZED, peak
 
 
 @test

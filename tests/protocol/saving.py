@@ -8,6 +8,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import Nodes  # noqa: E402
+from quoin import IS_SANITIZED  # noqa: E402
 from quoin import E, Server, ask, asks, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Client, encode  # noqa: E402
 
@@ -92,7 +93,7 @@ def memory_stats_adds_up(r):
 @test
 def memory_reports_and_purges(r3):
     ask(r3, "MEMORY PURGE", "OK")
-    assert b"jemalloc" in r3("MEMORY", "MALLOC-STATS")
+    assert b"jemalloc" in r3("MEMORY", "MALLOC-STATS") or IS_SANITIZED
     assert len(r3("MEMORY", "DOCTOR")) > 30
     assert b"PURGE" in r3("MEMORY", "HELP")
 
