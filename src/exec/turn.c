@@ -9,6 +9,7 @@
 #include "exec/request/replica.h"
 #include "exec/run/run.h"
 #include "exec/state/block.h"
+#include "exec/state/entry.h"
 #include "exec/state/events.h"
 #include "exec/state/freshness.h"
 #include "exec/state/gate.h"
@@ -46,7 +47,7 @@ void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     exec_execute_own_record_writes(exec);
-    exec_store_change_stream(exec);
+    exec_propose_change_stream(exec);
     record_owner_send_status(exec->parts.record_owner);
     exec_continue_background_work(exec);
     worker_start_short_jobs(exec->readers);

@@ -31,6 +31,7 @@ void hot_edit_begin(struct hot *hot, struct keyspace *keyspace, uint64_t order, 
     *edit = (struct edit){
         .value = value,
         .rows = value->object_id != 0 ? &hot->open_rows : NULL,
+        .changes = hot_describes(hot, keyspace) ? hot_begin_description(hot, keyspace, key) : NULL,
         .env = &hot->env,
         .object = is_new ? NULL : object,
         .rows_before = hot->open_rows.size,
@@ -39,8 +40,6 @@ void hot_edit_begin(struct hot *hot, struct keyspace *keyspace, uint64_t order, 
         .due_before_ms = is_new ? 0 : hot_earliest_expiry_ms(object),
         .order = order,
     };
-    if (hot_describes(hot, keyspace))
-        edit->changes = hot_begin_description(hot, keyspace, key);
 }
 
 /* Returns how many bytes the change adds to the entry. If the value has element rows, the changed

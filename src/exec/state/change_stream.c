@@ -2,7 +2,6 @@
 #include "exec/state/change_stream.h"
 
 #include "base/endian.h"
-#include "exec/state/entry.h"
 #include "exec/state/state.h"
 #include "keyspace/records.h"
 
@@ -17,7 +16,7 @@ void exec_set_change_stream(struct exec *exec, struct change_stream_setting sett
 }
 
 /* A leader that may execute has applied all entries of earlier terms, so from then on only
- * propose_setting changes the record. A damaged record counts as none (L11). */
+ * exec_store_change_stream changes the record. A damaged record counts as none (L11). */
 static void read_record(struct exec_shard *es)
 {
     struct bytes data;
@@ -44,27 +43,18 @@ void exec_update_change_stream(struct exec_shard *es)
         hot_set_change_stream(es->hot, is_on);
 }
 
-/* The record has an entry of its own, so no undone run can drop it. */
-static void propose_setting(struct exec_shard *es, struct change_stream_setting setting)
+bool exec_must_store_change_stream(struct exec_shard *es)
 {
-    uint8_t data[RECORD_SIZE];
-    put_le64(data, setting.version);
-    put_le64(data + 8, setting.until_us);
-    exec_close_entry(es);
-    es->change_stream.setting = setting;
-    exec_open_entry(es);
-    records_put(es->records, es->hot->open_index, RECORD_CHANGE_STREAM, bytes_of(NULL, 0),
-                bytes_of(data, sizeof(data)));
-    exec_close_entry(es);
+    return find_setting(es)->version < es->exec->change_stream.version;
 }
 
-void exec_store_change_stream(struct exec *exec)
+void exec_store_change_stream(struct exec_shard *es)
 {
-    if (exec->change_stream.version == 0 || exec->refusal.error != NULL)
-        return;
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
-        if (exec_may_change_shard(es) && find_setting(es)->version < exec->change_stream.version)
-            propose_setting(es, exec->change_stream);
-    }
+    ASSERT(!es->hot->is_open && es->change_stream.term == es->leadership.term);
+    uint8_t data[RECORD_SIZE];
+    es->change_stream.setting = es->exec->change_stream;
+    put_le64(data, es->change_stream.setting.version);
+    put_le64(data + 8, es->change_stream.setting.until_us);
+    records_put(es->records, shard_next_index(es->shard), RECORD_CHANGE_STREAM, bytes_of(NULL, 0),
+                bytes_of(data, sizeof(data)));
 }

@@ -30,8 +30,11 @@ struct shard_change_stream {
  * first with a C row. Does nothing in the memory-only mode. */
 void exec_set_change_stream(struct exec *exec, struct change_stream_setting setting);
 
-/* Proposes these entries. To be called in each turn. */
-void exec_store_change_stream(struct exec *exec);
+/* exec_must_store_change_stream returns whether the shard has an older setting than this node.
+ * exec_store_change_stream puts the record into the next entry, which the caller must open and
+ * propose at once. Both require exec_may_change_shard. */
+bool exec_must_store_change_stream(struct exec_shard *es);
+void exec_store_change_stream(struct exec_shard *es);
 
 /* Decides whether the next entry gets a C row. REQUIRES: this node leads the shard, and no entry is
  * open. */

@@ -118,6 +118,22 @@ bool exec_propose_time(struct exec *exec, uint32_t shard)
     return true;
 }
 
+/* The record has an entry of its own, so no undone run can drop it. */
+void exec_propose_change_stream(struct exec *exec)
+{
+    if (exec->change_stream.version == 0 || exec->refusal.error != NULL)
+        return;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (!exec_may_change_shard(es) || !exec_must_store_change_stream(es))
+            continue;
+        exec_close_entry(es);
+        exec_store_change_stream(es);
+        exec_open_entry(es);
+        exec_close_entry(es);
+    }
+}
+
 void exec_close_entry(struct exec_shard *es)
 {
     if (!es->hot->is_open)

@@ -347,7 +347,7 @@ void stream_set_ids(struct edit *edit, struct stream_id last_id, uint64_t entrie
     stream->entries_added = entries_added;
     stream->max_deleted_id = max_deleted_id;
     if (edit->changes != NULL)
-        stream_describe_ids(edit);
+        stream_describe_ids(edit, stream_info(edit->value));
 }
 
 /* ---- removing ---- */
@@ -577,7 +577,7 @@ uint64_t stream_trim(struct edit *edit, const struct stream_trim *trim)
 {
     uint64_t removed = trim_entries(edit, trim);
     if (removed > 0 && edit->changes != NULL)
-        stream_describe_trim(edit);
+        stream_describe_trim(edit, stream_info(edit->value).first_id);
     return removed;
 }
 

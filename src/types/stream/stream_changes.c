@@ -30,7 +30,7 @@ void stream_describe_deletion(struct edit *edit, struct stream_id id)
 }
 
 /* The command is exact, because an approximate trim depends on the nodes of the stream. */
-void stream_describe_trim(struct edit *edit)
+void stream_describe_trim(struct edit *edit, struct stream_id first_id)
 {
     change_begin(edit->changes, "XTRIM");
     if (edit->value->count == 0) {
@@ -39,12 +39,11 @@ void stream_describe_trim(struct edit *edit)
         return;
     }
     change_add_word(edit->changes, "MINID");
-    add_id(edit->changes, stream_info(edit->value).first_id);
+    add_id(edit->changes, first_id);
 }
 
-void stream_describe_ids(struct edit *edit)
+void stream_describe_ids(struct edit *edit, struct stream_info info)
 {
-    struct stream_info info = stream_info(edit->value);
     change_begin(edit->changes, "XSETID");
     add_id(edit->changes, info.last_id);
     change_add_word(edit->changes, "ENTRIESADDED");

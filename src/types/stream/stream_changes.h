@@ -13,8 +13,8 @@ void stream_describe_entry(struct edit *edit, struct stream_id id, const struct 
 void stream_describe_deletion(struct edit *edit, struct stream_id id);
 
 /* These functions describe the state after stream_trim and after stream_set_ids. */
-void stream_describe_trim(struct edit *edit);
-void stream_describe_ids(struct edit *edit);
+void stream_describe_trim(struct edit *edit, struct stream_id first_id);
+void stream_describe_ids(struct edit *edit, struct stream_info info);
 
 /* Describes the position of a group. subcommand: CREATE or SETID. */
 void stream_describe_group(struct edit *edit, const char *subcommand,
