@@ -11,9 +11,13 @@ struct rdb_codec {
      * types of Redis modules all have one format, and differ in their first bytes. */
     bool (*accepts)(uint8_t format, struct bytes input);
 
-    /* Reads one value of an accepted format into the empty edit->value. Returns false if the input
-     * is damaged (L11); the caller then frees the value. */
-    bool (*read)(struct rdb_reader *reader, uint8_t format, struct edit *edit);
+    /* Reads the next step of a value from reader->rest into edit->value: its head, one element, or
+     * one packed string. A step reads all its input before it changes the value or the position.
+     * So a step that has met the end of the input can be repeated with more input. A step that has
+     * found damage (L11) fails again if it is repeated. */
+    enum rdb_step (*read_step)(struct rdb_reader *reader, struct edit *edit);
+
+    void (*free_state)(void *state); /* NULL if read_step does not use reader->state */
 };
 
 /* Declares list_codec and the other implementations. */

@@ -11,34 +11,14 @@
 #include "rdb/codec.h"
 #include "types/hash/hash.h"
 
-static bool read_fields(struct rdb_reader *reader, struct edit *edit)
-{
-    struct buf field = {0};
-    bool is_valid = true;
-    hash_reserve(edit, reader->left / 2);
-    while (is_valid && rdb_read_part(reader)) {
-        rdb_save_part(reader, &field);
-        is_valid =
-            rdb_read_part(reader) && hash_put(edit, buf_bytes(&field), buf_bytes(&reader->part), 0);
-    }
-    buf_free(&field);
-    return is_valid && rdb_has_read_all_parts(reader);
-}
-
-struct expiring_field {
-    struct buf field, value;
-    int64_t expire_ms; /* 0 if the field has no expiry */
-};
-
-static bool read_relative_expiry(struct rdb_reader *reader, uint64_t earliest_ms,
-                                 int64_t *expire_ms)
+static bool read_relative_expiry(struct rdb_reader *reader, int64_t *expire_ms)
 {
     uint64_t after;
     if (!rdb_read_size(&reader->rest, &after))
         return false;
     *expire_ms = 0;
     return after == 0 ||
-           (!__builtin_add_overflow(earliest_ms, after - 1, expire_ms) && *expire_ms > 0);
+           (!__builtin_add_overflow(reader->earliest_ms, after - 1, expire_ms) && *expire_ms > 0);
 }
 
 static bool read_absolute_expiry(struct rdb_reader *reader, int64_t *expire_ms)
@@ -50,57 +30,36 @@ static bool read_absolute_expiry(struct rdb_reader *reader, int64_t *expire_ms)
     return time == UINT64_MAX || *expire_ms > 0;
 }
 
-static bool read_expiring_field(struct rdb_reader *reader, uint8_t format, uint64_t earliest_ms,
-                                struct expiring_field *next)
+static bool read_packed_expiry(struct rdb_reader *reader, int64_t *expire_ms)
 {
-    if (format == RDB_HASH_DUE && !read_relative_expiry(reader, earliest_ms, &next->expire_ms))
-        return false;
-    if (!rdb_read_part(reader))
-        return false;
-    rdb_save_part(reader, &next->field);
-    if (!rdb_read_part(reader))
-        return false;
-    rdb_save_part(reader, &next->value);
-    if (format == RDB_HASH_VALKEY)
-        return read_absolute_expiry(reader, &next->expire_ms);
-    return format == RDB_HASH_DUE ||
-           (rdb_read_part(reader) && number_parse_i64(buf_bytes(&reader->part), &next->expire_ms) &&
-            next->expire_ms >= 0);
+    return rdb_read_part(reader) && number_parse_i64(buf_bytes(&reader->part), expire_ms) &&
+           *expire_ms >= 0;
 }
 
-static bool read_expiring_hash(struct rdb_reader *reader, uint8_t format, struct edit *edit)
+static bool read_field(struct rdb_reader *reader, struct edit *edit)
 {
-    uint64_t earliest_ms = 0;
-    struct expiring_field next = {0};
-    if (format != RDB_HASH_VALKEY && !rdb_read_le64(&reader->rest, &earliest_ms))
-        return false;
-    bool is_valid = format == RDB_HASH_LISTPACK_DUE
-                        ? rdb_begin_packed_parts(reader, PACKED_LISTPACK)
-                        : rdb_begin_plain_parts(reader, 2);
-    if (is_valid)
-        hash_reserve(edit, reader->left / 2);
-    while (is_valid && !rdb_has_read_all_parts(reader))
-        is_valid = read_expiring_field(reader, format, earliest_ms, &next) &&
-                   hash_put(edit, buf_bytes(&next.field), buf_bytes(&next.value), next.expire_ms);
-    buf_free(&next.field);
-    buf_free(&next.value);
-    return is_valid;
+    uint8_t format = reader->format;
+    int64_t expire_ms = 0;
+    return (format != RDB_HASH_DUE || read_relative_expiry(reader, &expire_ms)) &&
+           rdb_read_part_into(reader, &reader->name) &&
+           rdb_read_part_into(reader, &reader->value) &&
+           (format != RDB_HASH_VALKEY || read_absolute_expiry(reader, &expire_ms)) &&
+           (format != RDB_HASH_LISTPACK_DUE || read_packed_expiry(reader, &expire_ms)) &&
+           hash_put(edit, buf_bytes(&reader->name), buf_bytes(&reader->value), expire_ms);
 }
 
-static bool read_hash(struct rdb_reader *reader, uint8_t format, struct edit *edit)
+static enum rdb_step read_step(struct rdb_reader *reader, struct edit *edit)
 {
-    switch (format) {
-    case RDB_HASH:
-        return rdb_begin_plain_parts(reader, 2) && read_fields(reader, edit);
-    case RDB_HASH_ZIPMAP:
-        return rdb_begin_packed_parts(reader, PACKED_ZIPMAP) && read_fields(reader, edit);
-    case RDB_HASH_ZIPLIST:
-        return rdb_begin_packed_parts(reader, PACKED_ZIPLIST) && read_fields(reader, edit);
-    case RDB_HASH_LISTPACK:
-        return rdb_begin_packed_parts(reader, PACKED_LISTPACK) && read_fields(reader, edit);
-    default:
-        return read_expiring_hash(reader, format, edit);
-    }
+    uint8_t format = reader->format;
+    bool has_earliest = format == RDB_HASH_DUE || format == RDB_HASH_LISTPACK_DUE;
+    if (has_earliest && !reader->has_begun && !rdb_read_le64(&reader->rest, &reader->earliest_ms))
+        return RDB_STEP_FAILED;
+    if (format == RDB_HASH || format == RDB_HASH_DUE || format == RDB_HASH_VALKEY)
+        return rdb_step_items(reader, edit, read_field, hash_reserve);
+    enum packed_form form = format == RDB_HASH_ZIPMAP    ? PACKED_ZIPMAP
+                            : format == RDB_HASH_ZIPLIST ? PACKED_ZIPLIST
+                                                         : PACKED_LISTPACK;
+    return rdb_done_if(rdb_read_packed(reader, edit, form, read_field));
 }
 
 static bool accepts(uint8_t format, struct bytes input)
@@ -111,4 +70,4 @@ static bool accepts(uint8_t format, struct bytes input)
            format == RDB_HASH_LISTPACK_DUE;
 }
 
-const struct rdb_codec hash_codec = {.accepts = accepts, .read = read_hash};
+const struct rdb_codec hash_codec = {.accepts = accepts, .read_step = read_step};

@@ -61,7 +61,8 @@ bool rdb_read_footer(struct bytes *payload, uint16_t *version)
     struct bytes body = bytes_of(payload->data, payload->size - 8);
     *version = get_le16(body.data + body.size - 2);
     uint64_t crc = get_le64(payload->data + body.size);
-    bool is_known = *version <= RDB_VERSION_MAX || *version == RDB_VERSION_VALKEY;
+    bool is_known = *version <= RDB_VERSION_MAX ||
+                    (*version >= RDB_VERSION_VALKEY && *version <= RDB_VERSION_VALKEY_MAX);
     if (!is_known || (crc != 0 && crc != rdb_crc64(body)))
         return false;
     *payload = bytes_of(body.data, body.size - 2);
@@ -70,8 +71,10 @@ bool rdb_read_footer(struct bytes *payload, uint16_t *version)
 
 bool rdb_read_bytes(struct bytes *rest, size_t size, struct bytes *value)
 {
-    if (rest->size < size)
+    if (rest->size < size) {
+        rest->size = 0;
         return false;
+    }
     *value = bytes_of(rest->data, size);
     *rest = bytes_of(rest->data + size, rest->size - size);
     return true;
@@ -154,58 +157,77 @@ bool rdb_read_int_as_text(struct bytes *rest, uint32_t width, struct buf *text)
     return true;
 }
 
-/* Decompresses LZF data. Returns false if the data is damaged or does not give exactly `size`
- * bytes. The data consists of commands that begin with a control byte. If this byte is below 32,
- * the next control + 1 bytes are copied to the output. Otherwise the command repeats earlier
- * output. The upper three bits of the control byte are the number of bytes minus 2; if they are 7,
- * the next byte is added. The lower five bits and one more byte are the distance from the end of
- * the output to the repeated bytes, minus 1. */
-static bool decompress_lzf(struct bytes in, size_t size, struct buf *out)
+/* The source and the destination may overlap, which repeats the bytes between them. */
+static void repeat_output(struct buf *out, size_t distance, size_t size)
 {
-    buf_clear(out);
-    for (size_t at = 0; at < in.size;) {
-        uint8_t control = in.data[at++];
-        if (control < 32) {
-            size_t run = control + 1u;
-            if (in.size - at < run || size - out->size < run)
-                return false;
-            buf_append(out, bytes_of(in.data + at, run));
-            at += run;
-            continue;
-        }
-        size_t length = control >> 5;
-        if (length == 7) {
-            if (at == in.size)
-                return false;
-            length += in.data[at++];
-        }
-        length += 2;
-        if (at == in.size)
-            return false;
-        size_t distance = ((size_t)(control & 31) << 8 | in.data[at++]) + 1;
-        if (distance > out->size || size - out->size < length)
-            return false;
-        for (; length > 0; length--)
-            buf_append_u8(out, out->data[out->size - distance]);
+    uint8_t *to = buf_extend(out, size);
+    const uint8_t *from = to - distance;
+    for (size_t part; size > 0; to += part, size -= part) {
+        part = (size_t)(to - from) < size ? (size_t)(to - from) : size;
+        memcpy(to, from, part);
     }
-    return out->size == size;
+}
+
+/* LZF data consists of commands that begin with a control byte. If this byte is below 32, the next
+ * control + 1 bytes are copied to the output. Otherwise the command repeats earlier output. The
+ * upper three bits of the control byte are the number of bytes minus 2; if they are 7, the next
+ * byte is added. The lower five bits and one more byte are the distance from the end of the output
+ * to the repeated bytes, minus 1. */
+bool rdb_decompress(struct bytes *rest, size_t size, struct buf *out)
+{
+    while (out->size < size && rest->size > 0) {
+        const uint8_t *at = rest->data;
+        size_t count = at[0] >> 5;
+        size_t command_size = count == 0 ? at[0] + 2U : count == 7 ? 3 : 2;
+        if (rest->size < command_size)
+            break;
+        size_t distance = ((size_t)(at[0] & 31) << 8 | at[command_size - 1]) + 1;
+        if (count == 0)
+            memcpy(buf_extend(out, command_size - 1), at + 1, command_size - 1);
+        else if (distance <= out->size)
+            repeat_output(out, distance, count + 2 + (count == 7 ? at[1] : 0U));
+        else
+            return false;
+        *rest = bytes_of(at + command_size, rest->size - command_size);
+    }
+    return true;
+}
+
+bool rdb_read_string_head(struct bytes *rest, struct rdb_string_head *head)
+{
+    uint8_t first;
+    uint64_t size, stored_size;
+    if (!rdb_read_u8(rest, &first))
+        return false;
+    if (first >= ENCODED && first <= ENCODED_INT32) {
+        *head = (struct rdb_string_head){.integer_width = 1U << (first - ENCODED)};
+        return true;
+    }
+    bool is_compressed = first == ENCODED_LZF;
+    if (is_compressed ? !rdb_read_size(rest, &stored_size) || !rdb_read_size(rest, &size)
+                      : !read_rest_of_size(rest, first, &size))
+        return false;
+    *head = (struct rdb_string_head){.is_compressed = is_compressed,
+                                     .size = (size_t)size,
+                                     .stored_size = (size_t)(is_compressed ? stored_size : size)};
+    /* No command of LZF has more than two bytes for each byte of output. */
+    return size <= STRING_MAX && head->stored_size <= 2 * size;
 }
 
 bool rdb_read_string(struct bytes *rest, struct buf *value)
 {
-    uint8_t head;
-    uint64_t size, packed;
-    struct bytes bytes;
-    if (!rdb_read_u8(rest, &head))
+    struct rdb_string_head head;
+    struct bytes stored;
+    if (!rdb_read_string_head(rest, &head))
         return false;
-    if (head == ENCODED_LZF)
-        return rdb_read_size(rest, &packed) && rdb_read_size(rest, &size) && size <= STRING_MAX &&
-               packed <= rest->size && rdb_read_bytes(rest, (size_t)packed, &bytes) &&
-               decompress_lzf(bytes, (size_t)size, value);
-    if (head >= ENCODED)
-        return head <= ENCODED_INT32 && rdb_read_int_as_text(rest, 1U << (head - ENCODED), value);
-    return read_rest_of_size(rest, head, &size) && size <= STRING_MAX &&
-           rdb_read_text(rest, (size_t)size, value);
+    if (head.integer_width != 0)
+        return rdb_read_int_as_text(rest, head.integer_width, value);
+    if (!head.is_compressed)
+        return rdb_read_text(rest, head.size, value);
+    buf_clear(value);
+    return rdb_read_bytes(rest, head.stored_size, &stored) &&
+           rdb_decompress(&stored, head.size, value) && stored.size == 0 &&
+           value->size == head.size;
 }
 
 bool rdb_read_double(struct bytes *rest, double *value)

@@ -13,6 +13,7 @@ enum rdb_type {
     RDB_ZSET = 3, /* scores as text */
     RDB_HASH = 4,
     RDB_ZSET_2 = 5, /* scores as doubles */
+    RDB_MODULE = 7,
     RDB_HASH_ZIPMAP = 9,
     RDB_LIST_ZIPLIST = 10,
     RDB_SET_INTSET = 11,
@@ -29,11 +30,15 @@ enum rdb_type {
     RDB_HASH_VALKEY = 22, /* fields with a TTL; only in RDB_VERSION_VALKEY */
     RDB_HASH_DUE = 24,    /* fields with a TTL */
     RDB_HASH_LISTPACK_DUE = 25,
+    RDB_STREAM_4 = 26, /* with the message history */
+    RDB_STREAM_5 = 27, /* with released entries */
+    RDB_ARRAY = 28,
 };
 
 enum {
-    RDB_VERSION_MAX = 15,     /* Redis 8.10 */
-    RDB_VERSION_VALKEY = 80,  /* Valkey 9.0, whose numbering differs from that of Redis after 11 */
+    RDB_VERSION_MAX = 15,    /* Redis 8.10 */
+    RDB_VERSION_VALKEY = 80, /* Valkey 9.0, whose numbering differs from that of Redis after 11 */
+    RDB_VERSION_VALKEY_MAX = 81,
     RDB_VERSION_WRITTEN = 10, /* most payloads have this version, so that Redis 7.0 can read them */
     /* The version of Redis 7.4, for values that older versions cannot represent. */
     RDB_VERSION_DUE = 12,
@@ -50,7 +55,7 @@ void rdb_put_footer(struct buf *out, uint16_t version); /* the checksum covers t
 /* ---- reading ----
  *
  * Each function removes the bytes that it reads from *rest. It returns false if they are missing or
- * damaged. */
+ * damaged. If they are missing, *rest is then empty. So a failure that leaves bytes is damage. */
 
 /* Removes the footer from a complete payload. Returns false if the checksum is wrong or the version
  * is unknown. */
@@ -66,6 +71,22 @@ MUST_USE bool rdb_read_le64(struct bytes *rest, uint64_t *value);
 MUST_USE bool rdb_read_text(struct bytes *rest, size_t size, struct buf *text);
 void rdb_set_text_to_int(struct buf *text, int64_t value);
 MUST_USE bool rdb_read_int_as_text(struct bytes *rest, uint32_t width, struct buf *text);
+
+struct rdb_string_head {
+    uint32_t
+        integer_width; /* not 0: an integer of this many bytes follows, and nothing else is set */
+    bool is_compressed;
+    size_t size;        /* of the string */
+    size_t stored_size; /* of the bytes that follow the head */
+};
+
+MUST_USE bool rdb_read_string_head(struct bytes *rest, struct rdb_string_head *head);
+
+enum { RDB_LZF_DISTANCE_MAX = 8192 }; /* how far back compressed data refers to earlier output */
+
+/* Appends decompressed bytes to `out` until it has at least `size` bytes, or *rest has no complete
+ * command any more. Returns false if the data is damaged. */
+MUST_USE bool rdb_decompress(struct bytes *rest, size_t size, struct buf *out);
 
 /* Reads a string into *value. Integers are converted to text, and compressed strings are
  * decompressed. */

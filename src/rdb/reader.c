@@ -1,53 +1,96 @@
 #include "rdb/reader.h"
 
-bool rdb_begin_plain_parts(struct rdb_reader *reader, uint64_t parts_per_item)
+#include "rdb/codec.h"
+
+#define CODEC_ENTRY(constant, number, type, codec) [constant] = &(codec),
+
+static const struct rdb_codec *const CODECS[TYPE_COUNT] = {
+    DATA_TYPES(CODEC_ENTRY, DATA_SKIP, DATA_SKIP)};
+
+static void end_value(struct rdb_reader *reader)
 {
-    uint64_t count;
-    if (!rdb_read_size(&reader->rest, &count) || count == 0 || count > reader->rest.size)
-        return false;
-    reader->left = count * parts_per_item;
-    return true;
+    if (reader->state != NULL)
+        reader->codec->free_state(reader->state);
+    reader->state = NULL;
+    reader->has_begun = false;
+    reader->text_size = 0;
 }
 
-bool rdb_begin_packed_parts(struct rdb_reader *reader, enum packed_form form)
+enum object_type rdb_reader_begin(struct rdb_reader *reader, uint8_t format, uint16_t version,
+                                  struct bytes input)
 {
-    reader->is_packed = true;
-    return rdb_read_string(&reader->rest, &reader->packed_text) &&
-           packed_open(&reader->packed, form, buf_bytes(&reader->packed_text));
+    end_value(reader);
+    reader->format = format;
+    /* Preview versions of Redis 7.4 used this byte for another format. */
+    if (format == RDB_HASH_VALKEY && version < RDB_VERSION_VALKEY)
+        return TYPE_NONE;
+    for (int type = TYPE_STRING + 1; type < TYPE_COUNT; type++) {
+        reader->codec = CODECS[type];
+        if (reader->codec->accepts(format, input))
+            return (enum object_type)type;
+    }
+    return TYPE_NONE;
 }
 
-static bool read_part_without_size_check(struct rdb_reader *reader)
+enum rdb_step rdb_reader_step(struct rdb_reader *reader, struct bytes *rest, struct edit *edit)
 {
-    if (reader->is_packed)
-        return packed_next(&reader->packed, &reader->part);
-    if (reader->left == 0 || !rdb_read_string(&reader->rest, &reader->part))
+    uint64_t text_size = reader->text_size;
+    reader->rest = *rest;
+    reader->is_packed = false;
+    enum rdb_step step = reader->codec->read_step(reader, edit);
+    *rest = reader->rest;
+    if (step == RDB_STEP_FAILED)
+        reader->text_size = text_size;
+    return step;
+}
+
+void rdb_reader_free(struct rdb_reader *reader)
+{
+    end_value(reader);
+    buf_free(&reader->part);
+    buf_free(&reader->name);
+    buf_free(&reader->value);
+    buf_free(&reader->packed_text);
+}
+
+bool rdb_read_part_into(struct rdb_reader *reader, struct buf *part)
+{
+    if (reader->text_size > RDB_TEXT_MAX)
         return false;
-    reader->left--;
+    if (reader->is_packed ? !packed_next(&reader->packed, part)
+                          : !rdb_read_string(&reader->rest, part))
+        return false;
+    reader->text_size += part->size + RDB_PART_SIZE;
     return true;
 }
 
 bool rdb_read_part(struct rdb_reader *reader)
 {
-    if (reader->text_size > RDB_TEXT_MAX || !read_part_without_size_check(reader))
-        return false;
-    reader->text_size += reader->part.size + RDB_PART_SIZE;
-    return true;
+    return rdb_read_part_into(reader, &reader->part);
 }
 
-void rdb_save_part(struct rdb_reader *reader, struct buf *kept)
+enum rdb_step rdb_step_items(struct rdb_reader *reader, struct edit *edit, rdb_item_fn *read_item,
+                             rdb_reserve_fn *reserve)
 {
-    struct buf old = *kept;
-    *kept = reader->part;
-    reader->part = old;
+    if (!reader->has_begun) {
+        reader->has_begun = rdb_read_size(&reader->rest, &reader->left);
+        return reader->has_begun && reader->left > 0 ? RDB_STEP_MORE
+                                                     : rdb_done_if(reader->has_begun);
+    }
+    if (reserve != NULL && edit->value->count == 0)
+        reserve(edit, reader->left < reader->reserve_max ? reader->left : reader->reserve_max);
+    if (!read_item(reader, edit))
+        return RDB_STEP_FAILED;
+    return --reader->left > 0 ? RDB_STEP_DIVISIBLE : RDB_STEP_DONE;
 }
 
-bool rdb_has_read_all_parts(const struct rdb_reader *reader)
+bool rdb_read_packed(struct rdb_reader *reader, struct edit *edit, enum packed_form form,
+                     rdb_item_fn *read_item)
 {
-    return reader->is_packed ? packed_is_at_end(&reader->packed) : reader->left == 0;
-}
-
-void rdb_reader_free(struct rdb_reader *reader)
-{
-    buf_free(&reader->part);
-    buf_free(&reader->packed_text);
+    bool is_valid = rdb_read_string(&reader->rest, &reader->packed_text) &&
+                    packed_open(&reader->packed, form, buf_bytes(&reader->packed_text));
+    reader->is_packed = true;
+    while (is_valid && reader->packed.rest.size > 0)
+        is_valid = read_item(reader, edit);
+    return is_valid && packed_is_at_end(&reader->packed);
 }

@@ -1,9 +1,10 @@
-/* Reads the parts of one serialized value, which are its elements, fields or scores. They are
- * strings of the input itself, or entries of a packed string in the input. */
+/* Reads one serialized value in steps (codec.h). Its parts are its elements, fields or scores. They
+ * are strings of the input itself, or entries of a packed string in the input. */
 #pragma once
 
 #include "rdb/packed.h"
 #include "rdb/rdb.h"
+#include "types/value.h"
 
 /* A short input can need much memory, because it is compressed, or because the entries of a stream
  * share fields. These limits do not exclude valid values, because entry-max allows no larger ones.
@@ -14,30 +15,72 @@ enum {
     RDB_PART_SIZE = 40,
 };
 
-/* At the beginning, all fields except `rest` are zero. */
+enum rdb_step {
+    RDB_STEP_MORE,
+    /* Like RDB_STEP_MORE, and the next step may get a new, empty value: the next piece. */
+    RDB_STEP_DIVISIBLE,
+    RDB_STEP_DONE,
+    RDB_STEP_FAILED, /* The input is damaged, or has ended (rdb_read_bytes). */
+};
+
+struct rdb_codec;
+
+/* A zeroed struct is valid. It keeps its buffers from one value to the next. */
 struct rdb_reader {
-    struct bytes rest;  /* the input that is not read yet; may continue after the value */
-    struct buf part;    /* the part that was read last */
-    uint64_t left;      /* number of plain parts that are left */
-    uint64_t text_size; /* total size of all parts that were read */
+    const struct rdb_codec *codec;
+    uint8_t format;       /* enum rdb_type */
+    uint64_t reserve_max; /* room is made for at most this many elements before they are read */
+    uint64_t text_size;   /* total size of the parts that were read into the current piece */
+
+    /* The position in the value. */
+    bool has_begun;
+    uint64_t left;        /* number of items or nodes that are left */
+    uint64_t earliest_ms; /* of a hash with expiring fields */
+    void *state;          /* what the codec needs besides; its function free_state frees it */
+
+    /* These fields are valid during one step. */
+    struct bytes rest;      /* the input that is not read yet; may continue after the value */
+    struct buf part;        /* the part that was read last */
+    struct buf name, value; /* for rdb_read_part_into */
     bool is_packed;
     struct packed packed; /* borrows from packed_text */
     struct buf packed_text;
 };
 
-/* These functions begin a sequence of parts: a number of items with `parts_per_item` strings each,
- * or one packed string. They return false if the input is damaged. */
-MUST_USE bool rdb_begin_plain_parts(struct rdb_reader *reader, uint64_t parts_per_item);
-MUST_USE bool rdb_begin_packed_parts(struct rdb_reader *reader, enum packed_form form);
+/* Begins a value. `version` is that of the payload or file, and `input` begins with the value.
+ * Returns the type of the value, or TYPE_NONE if no codec accepts it. */
+enum object_type rdb_reader_begin(struct rdb_reader *reader, uint8_t format, uint16_t version,
+                                  struct bytes input);
 
-/* Reads the next part into reader->part. Returns false at the end of the sequence, if the input is
- * damaged, or if the value exceeds RDB_TEXT_MAX. */
-MUST_USE bool rdb_read_part(struct rdb_reader *reader);
-
-/* Moves the part that was read last to `kept`, because reading the next part would overwrite it. */
-void rdb_save_part(struct rdb_reader *reader, struct buf *kept);
-
-/* Returns true if the sequence was read to its end. */
-bool rdb_has_read_all_parts(const struct rdb_reader *reader);
+/* Reads one step from *rest into edit->value. After RDB_STEP_FAILED with an empty *rest, the step
+ * may be repeated with the same input followed by more bytes. */
+MUST_USE enum rdb_step rdb_reader_step(struct rdb_reader *reader, struct bytes *rest,
+                                       struct edit *edit);
 
 void rdb_reader_free(struct rdb_reader *reader);
+
+/* ---- for codecs ---- */
+
+/* Reads the next part into reader->part, or into another buffer. Returns false if the input is
+ * damaged or has ended, or if the piece exceeds RDB_TEXT_MAX. */
+MUST_USE bool rdb_read_part(struct rdb_reader *reader);
+MUST_USE bool rdb_read_part_into(struct rdb_reader *reader, struct buf *part);
+
+/* Reads all parts of one item, such as a field and its value, and then adds the item to the value.
+ */
+typedef bool rdb_item_fn(struct rdb_reader *reader, struct edit *edit);
+typedef void rdb_reserve_fn(struct edit *edit, uint64_t count);
+
+/* The steps of a count that is followed by so many items. `reserve` may be NULL. */
+MUST_USE enum rdb_step rdb_step_items(struct rdb_reader *reader, struct edit *edit,
+                                      rdb_item_fn *read_item, rdb_reserve_fn *reserve);
+
+/* Reads one packed string with all its items. */
+MUST_USE bool rdb_read_packed(struct rdb_reader *reader, struct edit *edit, enum packed_form form,
+                              rdb_item_fn *read_item);
+
+/* The result of a step that reads a whole value. */
+static inline enum rdb_step rdb_done_if(bool is_valid)
+{
+    return is_valid ? RDB_STEP_DONE : RDB_STEP_FAILED;
+}

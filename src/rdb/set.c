@@ -4,27 +4,22 @@
 #include "rdb/codec.h"
 #include "types/set/set.h"
 
-static bool read_members(struct rdb_reader *reader, struct edit *edit)
+static bool read_member(struct rdb_reader *reader, struct edit *edit)
 {
-    set_reserve(edit, reader->left);
-    while (rdb_read_part(reader)) {
-        if (!set_add(edit, buf_bytes(&reader->part)))
-            return false;
-    }
-    return rdb_has_read_all_parts(reader);
+    return rdb_read_part(reader) && set_add(edit, buf_bytes(&reader->part));
 }
 
 /* Reads a set of integers: a string that contains encoding:le32 count:le32 and the integers. */
 static bool read_intset(struct rdb_reader *reader, struct edit *edit)
 {
     struct bytes set, head;
-    if (!rdb_read_string(&reader->rest, &reader->part))
+    if (!rdb_read_part(reader))
         return false;
     set = buf_bytes(&reader->part);
     if (!rdb_read_bytes(&set, 8, &head))
         return false;
     uint32_t width = get_le32(head.data), count = get_le32(head.data + 4);
-    if ((width != 2 && width != 4 && width != 8) || count == 0 || set.size != (size_t)count * width)
+    if ((width != 2 && width != 4 && width != 8) || set.size != (size_t)count * width)
         return false;
     for (uint32_t i = 0; i < count; i++) {
         const uint8_t *at = set.data + (size_t)i * width;
@@ -38,13 +33,13 @@ static bool read_intset(struct rdb_reader *reader, struct edit *edit)
     return true;
 }
 
-static bool read_set(struct rdb_reader *reader, uint8_t format, struct edit *edit)
+static enum rdb_step read_step(struct rdb_reader *reader, struct edit *edit)
 {
-    if (format == RDB_SET_INTSET)
-        return read_intset(reader, edit);
-    bool has_begun = format == RDB_SET ? rdb_begin_plain_parts(reader, 1)
-                                       : rdb_begin_packed_parts(reader, PACKED_LISTPACK);
-    return has_begun && read_members(reader, edit);
+    if (reader->format == RDB_SET)
+        return rdb_step_items(reader, edit, read_member, set_reserve);
+    if (reader->format == RDB_SET_INTSET)
+        return rdb_done_if(read_intset(reader, edit));
+    return rdb_done_if(rdb_read_packed(reader, edit, PACKED_LISTPACK, read_member));
 }
 
 static bool accepts(uint8_t format, struct bytes input)
@@ -53,4 +48,4 @@ static bool accepts(uint8_t format, struct bytes input)
     return format == RDB_SET || format == RDB_SET_INTSET || format == RDB_SET_LISTPACK;
 }
 
-const struct rdb_codec set_codec = {.accepts = accepts, .read = read_set};
+const struct rdb_codec set_codec = {.accepts = accepts, .read_step = read_step};

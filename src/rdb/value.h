@@ -1,6 +1,6 @@
 /* Serializes values of any type in the formats of Redis. Values are written in the oldest formats,
  * which every version of Redis can read; only a hash with expiring fields needs Redis 7.4. All
- * formats of Redis up to 8.4 and of Valkey 9.0 are read, and those of later versions if they have
+ * formats of Redis up to 8.8 and of Valkey 9 are read, and those of later versions if they have
  * not changed. All functions may run on any thread.
  *
  *   payload := format:u8 value version:le16 crc64:le64      (DUMP, RESTORE and MIGRATE) */
@@ -24,12 +24,6 @@ void rdb_result_free(struct rdb_result *result);
 
 /* Returns the value of the result, which the caller then owns. */
 struct value *rdb_result_take_value(struct rdb_result *result);
-
-/* Reads one value of this format, and removes it from *rest. `version` is that of the payload or
- * file. Returns false if the format is unknown or the input is damaged (L11); *result is then
- * empty. */
-MUST_USE bool rdb_read_value(struct bytes *rest, uint8_t format, uint16_t version,
-                             const struct type_env *env, struct rdb_result *result);
 
 /* Writes a payload to the empty buffer `out`. */
 void rdb_write_payload(const struct rdb_source *source, struct buf *out);

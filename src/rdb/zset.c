@@ -3,36 +3,28 @@
 #include "rdb/codec.h"
 #include "types/zset/zset.h"
 
-static bool read_score(struct rdb_reader *reader, uint8_t format, double *score)
+static bool read_score(struct rdb_reader *reader, double *score)
 {
-    if (format == RDB_ZSET_2)
+    if (reader->format == RDB_ZSET_2)
         return rdb_read_double(&reader->rest, score);
-    if (format == RDB_ZSET)
+    if (reader->format == RDB_ZSET)
         return rdb_read_old_double(&reader->rest, score);
     return rdb_read_part(reader) && number_parse_double(buf_bytes(&reader->part), score);
 }
 
-static bool read_members(struct rdb_reader *reader, uint8_t format, struct edit *edit)
+static bool read_member(struct rdb_reader *reader, struct edit *edit)
 {
-    struct buf member = {0};
     double score;
-    bool is_valid = true;
-    zset_reserve(edit, reader->left);
-    while (is_valid && rdb_read_part(reader)) {
-        rdb_save_part(reader, &member);
-        is_valid = read_score(reader, format, &score) && zset_put(edit, buf_bytes(&member), score);
-    }
-    buf_free(&member);
-    return is_valid && rdb_has_read_all_parts(reader);
+    return rdb_read_part_into(reader, &reader->name) && read_score(reader, &score) &&
+           zset_put(edit, buf_bytes(&reader->name), score);
 }
 
-static bool read_zset(struct rdb_reader *reader, uint8_t format, struct edit *edit)
+static enum rdb_step read_step(struct rdb_reader *reader, struct edit *edit)
 {
-    enum packed_form form = format == RDB_ZSET_ZIPLIST ? PACKED_ZIPLIST : PACKED_LISTPACK;
-    bool is_plain = format == RDB_ZSET || format == RDB_ZSET_2;
-    bool has_begun =
-        is_plain ? rdb_begin_plain_parts(reader, 1) : rdb_begin_packed_parts(reader, form);
-    return has_begun && read_members(reader, format, edit);
+    if (reader->format == RDB_ZSET || reader->format == RDB_ZSET_2)
+        return rdb_step_items(reader, edit, read_member, zset_reserve);
+    enum packed_form form = reader->format == RDB_ZSET_ZIPLIST ? PACKED_ZIPLIST : PACKED_LISTPACK;
+    return rdb_done_if(rdb_read_packed(reader, edit, form, read_member));
 }
 
 static bool accepts(uint8_t format, struct bytes input)
@@ -42,4 +34,4 @@ static bool accepts(uint8_t format, struct bytes input)
            format == RDB_ZSET_LISTPACK;
 }
 
-const struct rdb_codec zset_codec = {.accepts = accepts, .read = read_zset};
+const struct rdb_codec zset_codec = {.accepts = accepts, .read_step = read_step};

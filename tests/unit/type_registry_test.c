@@ -10,7 +10,6 @@
 #include "commands/acl_category.h"
 #include "commands/all/register.h"
 #include "rdb/codec.h"
-#include "rdb/value.h"
 #include "rdb_samples.h"
 #include "types/all/types.h"
 
@@ -66,13 +65,17 @@ static void a_value_is_read_to_its_end_and_no_further(void **state)
     for (size_t i = 0; i < COUNT_OF(RDB_SAMPLES); i++) {
         const struct rdb_sample *sample = &RDB_SAMPLES[i];
         struct buf input = {0};
-        struct rdb_result result;
+        struct rdb_reader reader = {0};
         buf_append(&input, bytes_of(sample->body, sample->size));
         buf_append_string(&input, "next");
         struct bytes rest = buf_bytes(&input);
-        assert_true(rdb_read_value(&rest, sample->type, RDB_VERSION_VALKEY, &env, &result));
+        struct edit edit = edit_begin_detached(
+            rdb_reader_begin(&reader, sample->type, RDB_VERSION_VALKEY, rest), &env);
+        for (enum rdb_step step; (step = rdb_reader_step(&reader, &rest, &edit)) != RDB_STEP_DONE;)
+            assert_int_not_equal(step, RDB_STEP_FAILED);
         assert_true(bytes_equal(rest, BYTES_LITERAL("next")));
-        rdb_result_free(&result);
+        value_free(edit.value);
+        rdb_reader_free(&reader);
         buf_free(&input);
     }
 }

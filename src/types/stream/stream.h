@@ -259,6 +259,9 @@ void stream_message_add(struct edit *edit, struct bytes producer, struct bytes n
 /* Counts a message that the stream did not add, because the history already contains it. */
 void stream_message_count_duplicate(struct edit *edit);
 
+/* Raises the totals of struct stream_message_history_info to those of a stream that is imported. */
+void stream_raise_message_totals(struct edit *edit, uint64_t added, uint64_t duplicates);
+
 /* Sets how long and how many messages stay in the message history, and empties the history. If the
  * settings are unchanged, does nothing and returns false. */
 bool stream_configure_message_history(struct edit *edit, uint32_t duration_s, uint32_t size_max);

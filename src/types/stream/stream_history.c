@@ -436,6 +436,15 @@ void stream_message_count_duplicate(struct edit *edit)
     get_or_create_history(edit)->duplicates++;
 }
 
+void stream_raise_message_totals(struct edit *edit, uint64_t added, uint64_t duplicates)
+{
+    if (added == 0 && duplicates == 0)
+        return;
+    struct message_history *history = get_or_create_history(edit);
+    history->added = added > history->added ? added : history->added;
+    history->duplicates = duplicates > history->duplicates ? duplicates : history->duplicates;
+}
+
 bool stream_configure_message_history(struct edit *edit, uint32_t duration_s, uint32_t size_max)
 {
     ASSERT(duration_s >= 1 && duration_s <= STREAM_IDMP_DURATION_MAX);
