@@ -46,6 +46,16 @@ struct watchdog {
     atomic_bool must_send_crash;
 };
 
+/* What earlier turns have measured. */
+struct node_timings {
+    /* Processor time of the event loop thread at the end of the last turn. */
+    uint64_t cpu_us;
+    /* Until this time, the event loop thread does not write to the log itself. Microseconds since
+     * the machine started. */
+    uint64_t log_slow_until_us;
+    uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
+};
+
 struct node {
     struct node_options options;
     struct config *config;
@@ -86,13 +96,8 @@ struct node {
     uint32_t collect_first;
 
     struct turn_time now;
-    /* Processor time of the event loop thread at the end of the last turn. */
-    uint64_t cpu_us;
-    /* Until this time, the event loop thread does not write to the log itself. Microseconds since
-     * the machine started. */
-    uint64_t log_slow_until_us;
-    uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
-    uint64_t start_us;    /* when the process started, in microseconds since the machine started */
+    struct node_timings timings;
+    uint64_t start_us; /* when the process started, in microseconds since the machine started */
     struct startup *startup;
     struct stopping *stopping;
     char failure[512]; /* why the log cannot be written; "": it can */

@@ -7,10 +7,10 @@
 void node_record_log_sync(struct node *node)
 {
     uint64_t sync_us = wal_counters(node->wal).sync_us;
-    ASSERT(sync_us >= node->log_sync_us);
+    ASSERT(sync_us >= node->timings.log_sync_us);
     if (wal_sync_mode(node->wal) == WAL_SYNC_ALWAYS)
-        server_record_delay(node->server, LATENCY_LOG_SYNC, sync_us - node->log_sync_us);
-    node->log_sync_us = sync_us;
+        server_record_delay(node->server, LATENCY_LOG_SYNC, sync_us - node->timings.log_sync_us);
+    node->timings.log_sync_us = sync_us;
 }
 
 void node_record_delays(struct node *node)

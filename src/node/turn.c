@@ -145,7 +145,7 @@ static void acknowledge_durable_batches(struct node *node)
  */
 static void write_log_inline(struct node *node)
 {
-    if (!node_is_alone(node) || node->now.boot_us < node->log_slow_until_us)
+    if (!node_is_alone(node) || node->now.boot_us < node->timings.log_slow_until_us)
         return;
     uint64_t begin_us = node_read_duration_clock_us(node);
     bool may_sync =
@@ -155,7 +155,7 @@ static void write_log_inline(struct node *node)
     uint64_t taken_us = node_read_duration_clock_us(node) - begin_us;
     server_record_delay(node->server, LATENCY_LOG_WRITE, taken_us);
     if (taken_us >= (may_sync ? LOG_SYNC_SLOW_US : LOG_SLOW_US))
-        node->log_slow_until_us = node->now.boot_us + taken_us * LOG_SLOW_SHARE;
+        node->timings.log_slow_until_us = node->now.boot_us + taken_us * LOG_SLOW_SHARE;
     /* The entries are written, so they can be committed and applied in this turn. */
     acknowledge_durable_batches(node);
     node_handle_raft_output(node);
@@ -251,9 +251,9 @@ static void record_turn_duration(struct node *node, uint64_t begin_us)
 {
     uint64_t cpu_us = node->options.measure_cpu_us == NULL ? 0 : node->options.measure_cpu_us();
     /* The first turn does not include the time that opening took. */
-    uint64_t taken_us = node->cpu_us == 0 ? 0 : cpu_us - node->cpu_us;
+    uint64_t taken_us = node->timings.cpu_us == 0 ? 0 : cpu_us - node->timings.cpu_us;
     server_record_turn(node->server, node_read_duration_clock_us(node) - begin_us, taken_us);
-    node->cpu_us = cpu_us;
+    node->timings.cpu_us = cpu_us;
 }
 
 /* Runs one turn. The order of the phases matters. The clock is read after the input (L9). No reply
