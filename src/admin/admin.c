@@ -9,6 +9,7 @@
 #include "admin/process/memory_commands.h"
 #include "admin/raft_commands.h"
 #include "admin/replication_commands.h"
+#include "admin/storage/changes_command.h"
 #include "admin/storage/save_commands.h"
 #include "admin/storage/storage_metrics.h"
 #include "base/mem.h"
@@ -22,6 +23,7 @@ struct admin *admin_new(struct command_table *table, struct metrics *metrics)
     command_table_add(table, memory_commands, &admin->memory);
     command_table_add(table, replication_commands, &admin->cluster);
     command_table_add(table, cluster_commands, &admin->cluster);
+    command_table_add(table, changes_commands, &admin->cluster);
     command_table_add(table, raft_commands, admin);
     command_table_add(table, wait_commands, &admin->copy_waits);
     command_table_add(table, save_commands, &admin->saver);

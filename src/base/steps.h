@@ -83,10 +83,15 @@
     X(values_moved)       /* LevelDB durably points to the new places of some values. */           \
     X(value_file_deleted) /* A value file that no reader needs was deleted. */                     \
     X(database_deleted)   /* The LevelDB files of a generation were deleted, after its values. */  \
-    X(mark_put)           /* The next batch of the log contains the snapshot mark. */              \
-    X(mark_noted)         /* The mark is durable. The log may be compacted up to it. */            \
-    X(base_put)           /* The next batch of the log contains the log start. */                  \
-    X(base_noted)         /* The log start is durable. Earlier entries may leave memory. */        \
+    X(archive_written)    /* Entries were written to the archive, but are not synced yet. */       \
+    X(archive_synced)     /* These entries are durable, unless their file is new. */               \
+    X(archive_named)      /* The name of a new file of the archive is durable. */                  \
+    X(archive_noted)      /* The snapshot mark may move up to the archived entries. */             \
+    X(archive_file_deleted) /* A file of the archive was deleted. */                               \
+    X(mark_put)             /* The next batch of the log contains the snapshot mark. */            \
+    X(mark_noted)           /* The mark is durable. The log may be compacted up to it. */          \
+    X(base_put)             /* The next batch of the log contains the log start. */                \
+    X(base_noted)           /* The log start is durable. Earlier entries may leave memory. */      \
     /* ---- installs (L5) ---- */                                                                  \
     X(install_written)        /* Some rows of the received snapshot are durable. */                \
     X(install_completed)      /* All rows of the received snapshot are durable. */                 \

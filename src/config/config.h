@@ -184,6 +184,8 @@ struct config {
     uint64_t flush_bytes;
     int64_t flush_rows;
     int64_t flush_age_ms;
+    int64_t archive_keep_s;
+    uint64_t archive_max_size;
     uint64_t entry_max;
     struct config_amount disk_reserve; /* see config_disk_reserve */
     int64_t clock_skew_max_ms;

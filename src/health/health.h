@@ -132,4 +132,8 @@ size_t health_deletes_max(const struct health *health);
 
 /* True if the disk has no space for the next flush. Then nothing may be written to LevelDB. */
 bool health_lacks_flush_space(const struct health *health);
+/* Returns how many bytes must be freed so that `wanted` bytes are free, as of the last check. The
+ * result is at least 1 while the log or LevelDB has no space, and 0 if the free space is unknown.
+ */
+uint64_t health_disk_shortage(const struct health *health, uint64_t wanted);
 uint64_t health_disk_free(const struct health *health); /* free bytes at the last check */

@@ -81,6 +81,7 @@ struct health {
 
     uint64_t checked_us; /* when disk space was last checked; 0: the next turn checks it */
     uint64_t free_bytes;
+    bool has_measured_space; /* free_bytes is known */
     bool started_full;
     bool took_deletes; /* a delete was executed while writes were refused */
     bool lacks_room;

@@ -153,6 +153,7 @@ bool health_check_disk_space(struct health *health, uint64_t boot_us,
         /* The free space is unknown; the log and LevelDB report a full disk themselves. */
         return true;
     health->free_bytes = free_bytes;
+    health->has_measured_space = true;
     health->lacks_room = free_bytes < stores.needed;
     wal_set_disk_is_low(health->subjects.wal, log_is_full || is_space_low(health, &stores));
     if (log_is_full && free_bytes > 0)
@@ -168,6 +169,13 @@ bool health_check_disk_space(struct health *health, uint64_t boot_us,
 bool health_lacks_flush_space(const struct health *health)
 {
     return health->lacks_room;
+}
+
+uint64_t health_disk_shortage(const struct health *health, uint64_t wanted)
+{
+    if (health->has_measured_space && health->free_bytes < wanted)
+        return wanted - health->free_bytes;
+    return health->space_sickness == SICKNESS_FULL ? 1 : 0;
 }
 
 uint64_t health_disk_free(const struct health *health)

@@ -18,6 +18,7 @@
 enum record_kind {
     RECORD_USER = 'u',    /* an ACL user */
     RECORD_LIBRARY = 'f', /* a function library */
+    RECORD_READER = 'a',  /* a kind of reader of the archive (archive/archive.h) */
     RECORD_SCRIPT = 's',  /* a script for EVALSHA (exec/records/stored_scripts.h) */
     /* The number of SCRIPT FLUSH commands. There is one such record, with an empty name. */
     RECORD_SCRIPT_FLUSHES = 'n',
@@ -27,7 +28,7 @@ enum record_kind {
      * all other records, each shard has its own. */
     RECORD_CHANGE_STREAM = 'x',
 };
-enum { RECORD_KIND_COUNT = 7 };
+enum { RECORD_KIND_COUNT = 8 };
 
 enum { RECORD_NAME_MAX = 64 * 1024 };
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "admin/admin.h"
+#include "archive/archive.h"
 #include "membership/cluster_list.h"
 #include "membership/membership.h"
 #include "node/directory.h"
@@ -87,6 +88,7 @@ struct node {
     struct read_index *read_index; /* NULL if there are no links */
     struct watermarks *watermarks;
     struct cuts *cuts;
+    struct archive *archive;
     struct membership *membership;
     struct transfer *transfer;
     struct health *health;
@@ -106,6 +108,11 @@ struct node {
 static inline uint64_t node_id(const struct node *node)
 {
     return node->directory.identity.node_id;
+}
+
+static inline uint64_t node_archive_keep_us(const struct node *node)
+{
+    return (uint64_t)node->config->archive_keep_s * 1000 * 1000;
 }
 
 /* Returns the time of a clock that is used only to measure durations. Simulators have none, because

@@ -462,6 +462,25 @@ static void open_cuts(struct node *node)
     });
 }
 
+static void open_archive(struct node *node)
+{
+    node->archive = archive_open(&(struct archive_options){
+        .disk = node->directory.disk,
+        .dir = node->config->dir,
+        .cluster_id = node->directory.identity.cluster_id,
+        .shards = node->shards,
+        .shard_count = node->shard_count,
+        .exec = node->exec,
+        .watermarks = node->watermarks,
+        .writer = node->workers.archive,
+        .readers = node->workers.readers,
+        .log = node->log,
+        .now = &node->now,
+        .keep_us = node_archive_keep_us(node),
+        .is_memory_only = node->config->memory_only,
+    });
+}
+
 static void open_stopping(struct node *node)
 {
     struct stopping_options options = {
@@ -493,6 +512,7 @@ static void open_admin(struct node *node)
         .exec = node->exec,
         .watermarks = node->watermarks,
         .cuts = node->cuts,
+        .archive = node->archive,
         .membership = node->membership,
         .health = node->health,
         .peers = node->peers,
@@ -506,6 +526,7 @@ static void add_metrics(struct node *node)
 {
     exec_add_metrics(node->exec, node->metrics);
     metrics_add(node->metrics, &wal_metrics, node->wal);
+    archive_add_metrics(node->archive, node->metrics);
     transfer_add_metrics(node->transfer, node->metrics);
     if (node->peers != NULL)
         metrics_add(node->metrics, &peers_metrics, node->peers);
@@ -536,11 +557,14 @@ static bool open_components(struct node *node, struct buf *error)
     open_workers(node);
     connect_health_to_components(node);
     open_transfer(node);
-    if (!open_exec(node, error) || !open_server(node, error))
+    if (!open_exec(node, error))
+        return false;
+    open_cuts(node);
+    open_archive(node); /* before the server, which passes the records to their handlers */
+    if (!open_server(node, error))
         return false;
     node_open_forwarding(node);
     open_read_index(node);
-    open_cuts(node);
     node_open_watchdog(node);
     node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);
     open_stopping(node);
@@ -634,7 +658,8 @@ void node_close(struct node *node)
     peers_close(node->peers);
     read_index_free(node->read_index);
     admin_free(node->admin);
-    cuts_free(node->cuts); /* after the owners of cuts, and before the shards */
+    archive_close(node->archive); /* after its readers */
+    cuts_free(node->cuts);        /* after the owners of cuts, and before the shards */
     watermarks_free(node->watermarks);
     resident_free(node->resident);
     for (uint32_t id = 0; node->shards != NULL && id < node->shard_count; id++)

@@ -112,6 +112,7 @@ void node_handle_done_jobs(struct node *node)
         health_record_store_progress(node->health);
     }
     (void)worker_complete_jobs(node->workers.readers);
+    (void)worker_complete_jobs(node->workers.archive);
     (void)worker_complete_jobs(node->workers.freer);
     (void)worker_complete_jobs(node->workers.migrate);
     (void)worker_complete_jobs(node->workers.export);
@@ -216,6 +217,16 @@ static void check_disk_space(struct node *node)
                        health_deletes_max(node->health));
 }
 
+/* The archive frees disk space before writes are refused. */
+static void continue_archive(struct node *node)
+{
+    uint64_t needed = node->limits.health.disk_reserve + node->limits.health.disk_reserve / 4;
+    struct archive_space space = {.size_max = node->config->archive_max_size,
+                                  .shortage = health_disk_shortage(node->health, needed)};
+    archive_observe(node->archive, node_archive_keep_us(node));
+    archive_continue(node->archive, space);
+}
+
 /* ---- the turn ---- */
 
 /* True if the log could not be written or synced. The process must then end: no write can be made
@@ -293,6 +304,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
      * this turn. */
     exec_apply_entries(node->exec);
     check_disk_space(node);
+    continue_archive(node);
     cuts_update(node->cuts);
     flush_shards(node);
     admin_update(node->admin);

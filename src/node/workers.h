@@ -8,6 +8,7 @@ struct workers {
     struct worker *wal;     /* writes and syncs the log; every reply may wait for it */
     struct worker *store;   /* flushes to LevelDB */
     struct worker *readers; /* reads from LevelDB, and long commands */
+    struct worker *archive; /* writes the archive; a flush may wait for it */
     struct worker *freer;   /* frees big objects */
     struct worker *migrate; /* connections to other servers */
     struct worker *export;  /* reads cuts, for saves, backups and replicas */

@@ -5,7 +5,8 @@
  *
  * The mark is the index up to which LevelDB has all rows. The base is the log start: entries up to
  * it are no longer needed. The entries between the base and the mark are the tail, which the log
- * keeps for slow followers. */
+ * keeps for slow followers. While the archive is on, both also wait until it has synced the
+ * entries. */
 #include "base/mutants.h"
 #include "base/steps.h"
 #include "shard/internal.h"
@@ -25,7 +26,8 @@ static bool write_mark(struct shard *shard)
     ASSERT(shard->compaction.state == SHARD_MARK_NONE);
     struct store_meta flushed = NODE_MUTANT(mark_before_flush) ? store_applied(shard->fsm.store)
                                                                : store_flushed(shard->fsm.store);
-    if (flushed.applied_index <= shard->compaction.mark.index)
+    if (flushed.applied_index <= shard->compaction.mark.index ||
+        flushed.applied_index > shard->compaction.archived_index)
         return false;
     ASSERT(flushed.applied_index <= entry_log_last(&shard->log) && flushed.applied_term > 0);
     shard->compaction.marking = (struct wal_position){flushed.applied_index, flushed.applied_term};
@@ -75,6 +77,7 @@ static void write_log_start(struct shard *shard)
     uint64_t index = find_tail_begin(shard);
     index = index > least ? index : least;
     index = index < shard->compaction.mark.index ? index : shard->compaction.mark.index;
+    index = index < shard->compaction.archived_index ? index : shard->compaction.archived_index;
     if (index <= shard->compaction.base.index)
         return;
     shard->compaction.basing = (struct wal_position){index, raft_term_at(shard->raft, index)};
@@ -118,6 +121,11 @@ void shard_keep_log_above(struct shard *shard, uint64_t index)
     set_compaction_limit(shard);
 }
 
+void shard_keep_log_for_archive(struct shard *shard, uint64_t index)
+{
+    shard->compaction.archived_index = index;
+}
+
 /* Returns the index up to which this turn frees entries. After a long transfer a million entries
  * may have to be freed one by one, so each turn frees only a part of them. */
 static uint64_t choose_last_entry_to_free(const struct entry_log *log, uint64_t through)
@@ -138,8 +146,11 @@ static void free_compacted_entries(struct shard *shard)
     /* memory keeps all entries that the disk keeps */
     ASSERT(shard->compaction.compact_to <= shard->compaction.base.index);
     struct entry_log *log = &shard->log, *replaced = &shard->replaced;
-    if (shard->compaction.compact_to > log->base) {
-        uint64_t through = choose_last_entry_to_free(log, shard->compaction.compact_to);
+    uint64_t limit = shard->compaction.compact_to < shard->compaction.archived_index
+                         ? shard->compaction.compact_to
+                         : shard->compaction.archived_index;
+    if (limit > log->base) {
+        uint64_t through = choose_last_entry_to_free(log, limit);
         raft_note_compacted(shard->raft, through);
         entry_log_compact(log, through);
     }

@@ -93,6 +93,8 @@ void entry_log_compact(struct entry_log *log, uint64_t through)
     while (log->base < through) {
         uint64_t index = log->base + 1;
         log->start = total_bytes_up_to(log, index);
+        if (entry_log_at(log, index)->kind == ENTRY_ROWS)
+            log->base_us = entry_stamp_us(entry_log_at(log, index));
         release_entry(log, index);
         log->base = index;
     }

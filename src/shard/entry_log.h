@@ -13,10 +13,11 @@ struct entry_slot {
 struct entry_log {
     struct entry_slot *ring;
     uint64_t mask;
-    uint64_t base;  /* the index before the first entry */
-    uint64_t last;  /* index of the last entry; equal to base if the log is empty */
-    uint64_t start; /* payload bytes of all entries up to base, since the log was created */
-    uint64_t bytes; /* payload bytes of all entries in the log */
+    uint64_t base;    /* the index before the first entry */
+    uint64_t last;    /* index of the last entry; equal to base if the log is empty */
+    uint64_t start;   /* payload bytes of all entries up to base, since the log was created */
+    uint64_t bytes;   /* payload bytes of all entries in the log */
+    uint64_t base_us; /* no entry up to base has a later stamp; the owner sets the first value */
 };
 
 void entry_log_init(struct entry_log *log, uint64_t base);

@@ -25,6 +25,7 @@ struct shard_compaction {
     struct wal_position base;    /* the last durable log start */
     /* Entries up to this index are no longer needed in memory; each turn frees a part of them. */
     uint64_t compact_to;
+    uint64_t archived_index; /* see shard_keep_log_for_archive */
 };
 
 /* How the shard has started, for the server log and INFO. */

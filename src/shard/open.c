@@ -210,6 +210,17 @@ static void load_entries(struct shard *shard, const struct wal_group_state *grou
     shard->compaction.compact_to = group->base.index;
 }
 
+/* The stamp at the log start is not stored. It is lower than that of the next ROWS entry. */
+static uint64_t find_log_start_time_us(const struct entry_log *log, struct store_meta applied)
+{
+    for (uint64_t index = log->base + 1; index <= applied.applied_index; index++) {
+        const struct entry *entry = entry_log_at(log, index);
+        if (entry->kind == ENTRY_ROWS && entry_stamp_us(entry) > 0)
+            return entry_stamp_us(entry) - 1;
+    }
+    return applied.stamp_us;
+}
+
 /* Returns the log with which the shard starts. After FIT_INSTALLED all recovered entries precede
  * the snapshot, so the log is empty and begins after the snapshot. */
 static struct wal_group_state make_starting_log(const struct shard_options *options, enum fit fit,
@@ -281,6 +292,7 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
                          applied.applied_index, 0);
     load_entries(shard, &group);
     ASSERT(applied.applied_index <= last_index(&group)); /* compare_with_log has checked this */
+    shard->log.base_us = find_log_start_time_us(&shard->log, applied);
     shard->recovery.replayed = last_index(&group) - applied.applied_index;
     shard->recovery.kind = classify_start(shard, options, fit);
     shard->has_lost_rows = fit == FIT_ROWS_LOST; /* shard_reload_members depends on it */
@@ -336,6 +348,7 @@ bool shard_open(struct shard **out, const struct shard_options *options, struct 
     shard->node_id = options->node_id;
     shard->wal = options->wal;
     shard->tail_max = options->tail_max;
+    shard->compaction.archived_index = UINT64_MAX;
     shard->apply_backlog_max = options->apply_backlog_max;
     enum fit fit = open_rows(shard, options, error);
     if (fit != FIT_REFUSED && start_shard(shard, options, fit, error)) {

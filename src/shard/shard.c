@@ -78,6 +78,7 @@ static void reset_log(struct shard *shard)
     entry_log_fini(&shard->replaced);
     shard->replaced = shard->log;
     entry_log_init(&shard->log, applied.applied_index);
+    shard->log.base_us = applied.stamp_us;
     shard->compaction.mark = (struct wal_position){applied.applied_index, applied.applied_term};
     shard->compaction.base = shard->compaction.mark;
     shard->compaction.state = SHARD_MARK_NONE;
@@ -362,6 +363,25 @@ uint64_t shard_commit_index(const struct shard *shard)
 uint64_t shard_applied_index(const struct shard *shard)
 {
     return raft_applied_index(shard->raft);
+}
+
+uint64_t shard_synced_index(const struct shard *shard)
+{
+    return shard->synced_index;
+}
+
+/* After a snapshot, the entry log is reset somewhat later than the log start moves. */
+uint64_t shard_log_start_time_us(const struct shard *shard)
+{
+    return shard_log_start(shard) == shard_applied_index(shard)
+               ? store_applied(shard->fsm.store).stamp_us
+               : shard->log.base_us;
+}
+
+struct entry *shard_applied_entry(const struct shard *shard, uint64_t index)
+{
+    ASSERT(index > shard_log_start(shard) && index <= shard_applied_index(shard));
+    return entry_log_at(&shard->log, index);
 }
 
 uint64_t shard_backlog_bytes(const struct shard *shard)

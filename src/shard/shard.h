@@ -249,6 +249,16 @@ uint64_t shard_last_index(const struct shard *shard);
 uint64_t shard_last_term(const struct shard *shard); /* the term of the last entry */
 /* Returns the log start: the entries up to this index are compacted. */
 uint64_t shard_log_start(const struct shard *shard);
+/* Returns a time that the stamp of no entry up to the log start exceeds, and that is lower than the
+ * stamps of all later entries. Not valid while the rows are lost. */
+uint64_t shard_log_start_time_us(const struct shard *shard);
+/* Returns an entry of the log in memory, which is borrowed until the next call that changes the
+ * shard. REQUIRES: log start < index <= applied index, and the rows are not lost. */
+struct entry *shard_applied_entry(const struct shard *shard, uint64_t index);
+/* Until the next call, neither the mark nor the log start rises above `index`, unless a snapshot
+ * replaces the log. UINT64_MAX: no limit. */
+void shard_keep_log_for_archive(struct shard *shard, uint64_t index);
+uint64_t shard_synced_index(const struct shard *shard);  /* the WAL has synced the log up to here */
 uint64_t shard_flushed_index(const struct shard *shard); /* LevelDB has the rows up to this index */
 
 /* Returns the payload bytes of the entries above the mark. The row buffer, the log in memory and

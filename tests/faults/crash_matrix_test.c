@@ -10,6 +10,7 @@
  *
  *   crash_matrix_test [one | lives | three]      one: a single node; lives: a kill and a power cut;
  *                                                three: three nodes; no argument: all runs
+ *   crash_matrix_test archive                    a single node with a reader of the archive
  *   QUOIN_PLAN="RUN STEP PASSING STRIKE CRASH"   runs only this plan, as a failure has printed it;
  *                                                after a kill: STEP PASSING STRIKE CRASH again
  *   QUOIN_LOG=1                                  prints the logs of the nodes
@@ -30,9 +31,11 @@
 
 #include <cmocka.h>
 
+#include "archive/mutants.h"
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "kv_memory.h"
+#include "steps/archive_user.h"
 #include "steps/box.h"
 #include "steps/building.h"
 #include "steps/forming.h"
@@ -227,6 +230,35 @@ static void run_everysec(struct box *box)
     run_alone(box);
 }
 
+static void write_with_archive(struct box *box, struct archive_user *user, int ticks)
+{
+    for (int i = 0; i < ticks; i++) {
+        write_for(box, 1);
+        archive_user_watch(user, box);
+    }
+}
+
+/* The archive must have every applied entry, although the log is compacted, and although a power
+ * cut takes applied entries from the log. */
+static void run_archive(struct box *box)
+{
+    struct archive_user user = {0};
+    box->machines[0].config.appendfsync = CONFIG_FSYNC_EVERYSEC;
+    box->writer.may_forget = true;
+    write_with_archive(box, &user, 30);
+    box_crash(box, 0, SIM_CRASH_TEAR);
+    write_with_archive(box, &user, 22);
+    box_crash(box, 0, SIM_CRASH_LOSE);
+    write_with_archive(box, &user, 60);
+    box_crash(box, 0, SIM_CRASH_LOSE);
+    write_with_archive(box, &user, 5);
+    archive_user_check(&user, box);
+    box->machines[0].config.archive_keep_s = 0; /* deletes the files */
+    write_for(box, 40);
+    wait_until(box, is_answered, "an answer to everything");
+    archive_user_fini(&user);
+}
+
 /* ---- three nodes ---- */
 
 enum { LAST = 2 }; /* the position of the node that is stopped and receives snapshots */
@@ -317,9 +349,11 @@ struct run_kind {
 };
 
 static const struct run_kind RUNS[] = {
-    {"alone", 1, 0, run_alone},     {"everysec", 1, 0, run_everysec}, {"leader", 3, 0, run_three},
-    {"member", 3, LAST, run_three}, {"founder", 2, 0, NULL},          {"joiner", 2, 1, NULL},
+    {"alone", 1, 0, run_alone},     {"everysec", 1, 0, run_everysec},
+    {"leader", 3, 0, run_three},    {"member", 3, LAST, run_three},
+    {"founder", 2, 0, NULL},        {"joiner", 2, 1, NULL},
     {"lives", 1, 0, run_lives},     {"building", 1, 0, building_run},
+    {"archive", 1, 0, run_archive},
 };
 
 /* The current plan, as text for the signal handler. */
@@ -597,6 +631,32 @@ static void a_built_directory_is_complete_or_discarded(void **state)
     try_all("building");
 }
 
+static int try_archive_steps(const struct run_kind *kind)
+{
+    static const enum durable_step steps[] = {
+        DURABLE_STEP_archive_written,      DURABLE_STEP_archive_synced,
+        DURABLE_STEP_archive_named,        DURABLE_STEP_archive_noted,
+        DURABLE_STEP_archive_file_deleted, DURABLE_STEP_flush_written,
+        DURABLE_STEP_mark_noted,           DURABLE_STEP_base_noted};
+    struct result first = run_plan(kind, &(struct plan){0});
+    int failures = first.broken[0] != 0, tried = 0;
+    for (size_t i = 0; i < COUNT_OF(steps) && failures == 0; i++)
+        failures += try_step(kind, &first, steps[i], &tried);
+    for (size_t i = 0; i < 2 && failures == 0; i++) {
+        const struct plan kill = {steps[i], 1, STRIKE_AFTER, SIM_CRASH_KILL};
+        failures += try_lives(kind, &kill, 2, &tried);
+    }
+    printf("# %s: %d planned crashes and failures tested\n", kind->name, tried);
+    return failures;
+}
+
+static void the_archive_has_every_entry_after_a_stop_at_each_of_its_steps(void **state)
+{
+    (void)state;
+    (void)run_unharmed("archive");
+    assert_int_equal(try_archive_steps(kind_named("archive")), 0);
+}
+
 static void a_leader_of_three_survives_a_stop_at_every_step(void **state)
 {
     (void)state;
@@ -718,6 +778,18 @@ static void planted_bugs_of_durability_are_found(void **state)
     assert_true(is_found("lives", try_kill_in_a_flush, NODE_MUTANT_found_is_trusted));
 }
 
+static void planted_bugs_of_the_archive_are_found(void **state)
+{
+    (void)state;
+    for (int mutant = ARCHIVE_MUTANT_none + 1; mutant < ARCHIVE_MUTANT_COUNT; mutant++) {
+        archive_mutant_planted = mutant;
+        bool was_found = is_found("archive", try_archive_steps, NODE_MUTANT_none);
+        archive_mutant_planted = ARCHIVE_MUTANT_none;
+        if (!was_found)
+            fail_msg("planted bug %d of the archive is not found", mutant);
+    }
+}
+
 /* ---- one plan from QUOIN_PLAN ---- */
 
 static int number_of(const char *word, const char *const *words, size_t count)
@@ -766,6 +838,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(two_nodes_form_one_cluster_whoever_is_stopped_at_it),
         cmocka_unit_test(planted_bugs_of_durability_are_found),
     };
+    const struct CMUnitTest archive[] = {
+        cmocka_unit_test(the_archive_has_every_entry_after_a_stop_at_each_of_its_steps),
+        cmocka_unit_test(planted_bugs_of_the_archive_are_found),
+    };
     const struct CMUnitTest lives[] = {
         cmocka_unit_test(a_power_cut_behind_any_kill_finds_nothing_built_on_the_page_cache),
         cmocka_unit_test(a_member_that_was_killed_keeps_its_promises_through_a_power_cut),
@@ -784,6 +860,8 @@ int main(int argc, char **argv)
     int failed = 0;
     if (argc < 2 || strcmp(argv[1], "one") == 0)
         failed += cmocka_run_group_tests(one, NULL, NULL);
+    if (argc < 2 || strcmp(argv[1], "archive") == 0)
+        failed += cmocka_run_group_tests(archive, NULL, NULL);
     if (argc < 2 || strcmp(argv[1], "lives") == 0)
         failed += cmocka_run_group_tests(lives, NULL, NULL);
     if (argc < 2 || strcmp(argv[1], "three") == 0)

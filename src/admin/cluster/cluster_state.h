@@ -10,6 +10,7 @@
 #include "shard/shard.h"
 #include "wal/wal.h"
 
+struct archive;
 struct cuts;
 struct exec;
 struct home;
@@ -28,6 +29,7 @@ struct cluster_state {
     struct exec *exec;
     struct watermarks *watermarks;
     struct cuts *cuts;
+    struct archive *archive;
     struct membership *membership;
     const struct health *health;
     const struct peers *peers; /* NULL: this node has no links */

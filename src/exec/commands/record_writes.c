@@ -38,11 +38,11 @@ static command_fn record_write_command;
         .runs = RUN_CHANGES_RECORDS | RUN_INTERNAL | (runs_),                                      \
     }
 
-/* An operator needs settings and CLIENT UNPAUSE also while the disk is full. */
+/* An operator needs settings, CLIENT UNPAUSE and backups also while the disk is full. */
 static const struct command rows[RECORD_CHANGE_COUNT] = {
     [RECORD_CHANGE_EVAL_SCRIPT] = ROW(0),        [RECORD_CHANGE_LOAD_SCRIPT] = ROW(0),
     [RECORD_CHANGE_FLUSH_SCRIPTS] = ROW(0),      [RECORD_CHANGE_SETTINGS] = ROW(RUN_MAKES_ROOM),
-    [RECORD_CHANGE_PAUSE] = ROW(RUN_MAKES_ROOM),
+    [RECORD_CHANGE_PAUSE] = ROW(RUN_MAKES_ROOM), [RECORD_CHANGE_READER] = ROW(RUN_MAKES_ROOM),
 };
 
 static void record_write_command(struct call *c)

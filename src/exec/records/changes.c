@@ -83,6 +83,52 @@ static const char *write_pause(struct record_entry *entry, struct bytes argument
     return NULL;
 }
 
+/* ---- readers of the archive ---- */
+
+void record_change_append_reader(struct buf *argument, struct bytes name, uint64_t lifetime_us,
+                                 bool is_use)
+{
+    put_u8(argument, is_use);
+    put_u64(argument, lifetime_us);
+    buf_append(argument, name);
+}
+
+struct reader_record reader_record_parse(struct bytes data)
+{
+    struct fields fields = fields_of(data);
+    struct reader_record reader;
+    reader.written_us = read_u64(&fields);
+    reader.since_us = read_u64(&fields);
+    reader.used_us = read_u64(&fields);
+    reader.until_us = read_u64(&fields);
+    bool is_valid = fields_are_complete(&fields) && reader.written_us <= INT64_MAX &&
+                    reader.used_us <= reader.until_us && reader.until_us <= INT64_MAX;
+    return is_valid ? reader : (struct reader_record){0};
+}
+
+static const char *write_reader(struct record_entry *entry, struct bytes argument)
+{
+    struct fields fields = fields_of(argument);
+    bool is_use = read_u8(&fields) != 0;
+    uint64_t lifetime_us = read_u64(&fields);
+    struct bytes name = fields.rest, old_data = {0};
+    if (fields.is_short || lifetime_us > INT64_MAX / 2 || name.size > RECORD_NAME_MAX)
+        return MALFORMED;
+    (void)records_find(entry->records, RECORD_READER, name, &old_data);
+    struct reader_record old = reader_record_parse(old_data);
+    if (!is_use && old.until_us <= old.used_us + lifetime_us)
+        return NULL;
+    uint64_t used_us = is_use ? entry->now_us : old.used_us;
+    struct buf data = {0};
+    put_u64(&data, entry->now_us > old.written_us ? entry->now_us : old.written_us + 1);
+    put_u64(&data, old.until_us > used_us ? old.since_us : used_us);
+    put_u64(&data, used_us);
+    put_u64(&data, used_us + lifetime_us);
+    record_entry_put(entry, RECORD_READER, name, buf_bytes(&data));
+    buf_free(&data);
+    return NULL;
+}
+
 /* ---- all changes ---- */
 
 const char *record_change_execute(struct record_entry *entry, struct stored_scripts *scripts,
@@ -100,6 +146,8 @@ const char *record_change_execute(struct record_entry *entry, struct stored_scri
         return write_settings(entry, argument);
     case RECORD_CHANGE_PAUSE:
         return write_pause(entry, argument);
+    case RECORD_CHANGE_READER:
+        return write_reader(entry, argument);
     }
     UNREACHABLE();
 }

@@ -21,6 +21,21 @@ struct pause_record {
 /* Returns a pause that has ended if the data are malformed. */
 struct pause_record pause_record_parse(struct bytes data);
 
+/* Appends the argument of RECORD_CHANGE_READER. The record `name` then ends lifetime_us after its
+ * last use. With is_use, this use is now. Without, the record can only end earlier. */
+void record_change_append_reader(struct buf *argument, struct bytes name, uint64_t lifetime_us,
+                                 bool is_use);
+
+/* The data of a record RECORD_READER. Times are those of the log, in microseconds. */
+struct reader_record {
+    uint64_t written_us; /* increases with each change */
+    uint64_t since_us;   /* the record has been valid without a break since then */
+    uint64_t used_us, until_us;
+};
+
+/* Returns all zero if the data are malformed. */
+struct reader_record reader_record_parse(struct bytes data);
+
 /* Executes a write in the open entry of shard 0. Returns NULL, or the error for the client if
  * nothing was changed. The argument may be malformed (L11). */
 const char *record_change_execute(struct record_entry *entry, struct stored_scripts *scripts,

@@ -1,0 +1,246 @@
+#!/usr/bin/env python3
+"""A consumer of CHANGES gets each change once and in order, or a clear error, whatever fails."""
+
+import contextlib
+import glob
+import os
+import random
+import sys
+import threading
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from cluster import Cluster  # noqa: E402
+from power_cut import MIB, PowerDisk  # noqa: E402
+from preload import PRELOAD, rule  # noqa: E402
+from quoin import E, Server, ask, main, same, test, wait_for  # noqa: E402
+from resp import Client, ConnectionClosed, Error  # noqa: E402
+
+IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
+FAULTS = 150 if IS_SOAK else 4
+CUTS = 60 if IS_SOAK else 3
+PADDING = "x" * 50_000
+
+
+class Consumer:
+    """Appends the pushed elements to lists, as the changes describe. Each request goes to a random
+    node."""
+
+    def __init__(self, ports, position):
+        self.ports, self.position = ports, position
+        self.lists, self.pushes, self.gaps = {}, [], 0
+
+    def step(self):
+        try:
+            with Client(random.choice(self.ports), timeout=1) as client:
+                reply = client("CHANGES", self.position, "COUNT", random.choice((1, 30, 1000)),
+                               "BLOCK", 20)
+        except (OSError, ConnectionClosed):
+            return
+        if isinstance(reply, Error):
+            assert reply.startswith((b"GAP", b"CLUSTERDOWN")), reply
+            self.gaps += reply.startswith(b"GAP")
+            return
+        times = [self.position] + [time for time, _, _ in reply[1]] + [reply[0]]
+        assert times == sorted(times) and self.position not in times[1:-1], times
+        self.position = reply[0]
+        for _, _, (name, key, *elements) in reply[1]:
+            if name == b"RPUSH":
+                self.lists.setdefault(key, []).extend(elements)
+                self.pushes += elements
+
+    def expect_lists_of(self, client, keys):
+        """All pushes were made before this call."""
+        wanted = {key: found for key in keys if (found := client("LRANGE", key, 0, -1))}
+        count = sum(map(len, wanted.values()))
+        deadline = time.monotonic() + 30
+        while len(self.pushes) < count and time.monotonic() < deadline:
+            self.step()
+        same(self.lists, wanted)
+
+
+class Pusher(threading.Thread):
+    """Pushes increasing numbers to lists in all shards, one after the other."""
+
+    KEYS = [b"list%d" % number for number in range(8)]
+
+    def __init__(self, ports, name):
+        super().__init__(daemon=True)
+        self.ports, self.name, self.acknowledged, self.stops = ports, name, [], False
+        self.sent = 0
+        self.start()
+
+    def run(self):
+        while not self.stops:
+            with contextlib.suppress(OSError, ConnectionClosed):
+                with Client(random.choice(self.ports), timeout=5) as client:
+                    self.push(client)
+            time.sleep(0.01)
+
+    def push(self, client):
+        while not self.stops:
+            self.sent += 1
+            element = b"%s-%d" % (self.name.encode(), self.sent)
+            if isinstance(client("RPUSH", random.choice(self.KEYS), element), Error):
+                return
+            self.acknowledged.append(element)
+            time.sleep(0.001)
+
+    def finish(self):
+        self.stops = True
+        self.join()
+
+
+def consume_during(consumer, pusher, count):
+    goal = len(pusher.acknowledged) + count
+    wait_for(lambda: consumer.step() or len(pusher.acknowledged) >= goal, seconds=30, what="writes")
+
+
+def start_position(server):
+    with server.client() as client:
+        return client("CHANGES", "NOW")[0]
+
+
+def persistence(server, field):
+    return server.info("persistence")[field]
+
+
+def wait_for_compaction(server, shard=0):
+    def is_compacted():
+        line = dict(part.split("=") for part in server.info("raft")[f"shard{shard}"].split(","))
+        return line["base"] == line["applied"]
+    wait_for(is_compacted, seconds=20, what="the compaction of the log")
+
+
+def push_large_values(client, numbers):
+    for number in numbers:
+        client.pipeline(("SET", "padding", f"{number}{PADDING}"), ("RPUSH", "list", number))
+
+
+@test
+def a_consumer_at_any_node_gets_each_change_once_while_leaders_are_killed(_):
+    with Cluster(3, shards=3, flush_age_ms=50, log_tail="16kb") as cluster:
+        ports = [server.port for server in cluster.nodes.values()]
+        start = start_position(cluster.nodes[1])
+        consumer, pushers = Consumer(ports, start), [Pusher(ports, name) for name in "ab"]
+        for _ in range(FAULTS):
+            consume_during(consumer, pushers[0], 40)
+            victim = cluster.wait_for_leader(shard=random.randrange(3))
+            if random.random() < 0.75:
+                cluster.kill9(victim)
+            else:
+                cluster.nodes[victim].stop()
+            consume_during(consumer, pushers[0], random.choice((1, 150)))
+            cluster.restart(victim)
+            for shard in range(3):
+                cluster.wait_until_caught_up(victim, shard=shard)
+        for pusher in pushers:
+            pusher.finish()
+        late = Consumer(ports, start)  # It reads only files, and crosses gaps at other nodes.
+        with cluster.client(cluster.wait_for_leader()) as client:
+            consumer.expect_lists_of(client, Pusher.KEYS)
+            late.expect_lists_of(client, Pusher.KEYS)
+        same(late.pushes, consumer.pushes)
+        for pusher in pushers:
+            assert set(pusher.acknowledged) <= set(consumer.pushes)
+        print(f"# {len(consumer.pushes)} changes, {consumer.gaps + late.gaps} replies GAP")
+
+
+@test
+def a_snapshot_leaves_a_gap_that_another_node_fills(_):
+    with Cluster(3, flush_age_ms=20, log_tail=0) as cluster:
+        leader = cluster.wait_for_leader()
+        number = cluster.followers(leader)[0]
+        follower = cluster.nodes[number]
+        start = start_position(follower)
+        with cluster.client(leader) as client:
+            push_large_values(client, range(3))
+            cluster.wait_until_caught_up(number)
+            follower.stop()
+            for first in range(3, 30, 3):
+                push_large_values(client, range(first, first + 3))
+        wait_for_compaction(cluster.nodes[leader])
+        cluster.restart(number)
+        cluster.wait_until_caught_up(number)
+        consumer = Consumer([follower.port], start)
+        wait_for(lambda: consumer.step() or consumer.gaps, what="the gap")
+        same(consumer.pushes, [b"0", b"1", b"2"])
+        same(persistence(follower, "archive_gaps"), "1")
+        consumer.ports = [cluster.nodes[leader].port]
+        with cluster.client(leader) as client:
+            consumer.expect_lists_of(client, [b"list"])
+            later = Consumer([follower.port], start_position(follower))
+            ask(client, "RPUSH other x", 1)
+            later.expect_lists_of(client, [b"other"])
+
+
+@test
+def power_cuts_take_nothing_from_the_archive(_):
+    with PowerDisk() as disk, Server(directory=disk.root, shards=2, flush_age_ms=20,
+                                     wal_segment_size="4mb") as server:
+        start = start_position(server)
+        for _ in range(CUTS):
+            pusher = Pusher([server.port], f"p{random.random()}")
+            wait_for(lambda: len(pusher.acknowledged) > random.randrange(80, 200), what="writes")
+            disk.cut(server)
+            pusher.finish()
+            server.start()
+        consumer = Consumer([server.port], start)
+        with server.client() as client:
+            consumer.expect_lists_of(client, Pusher.KEYS)
+        same(consumer.gaps, 0)
+
+
+@test
+def the_oldest_files_are_dropped_at_the_largest_size_and_for_a_full_disk(_):
+    def size_of_files():
+        return sum(map(os.path.getsize, glob.glob(f"{server.data}/archive/*")))
+
+    with PowerDisk(128 * MIB) as disk, \
+            Server(directory=disk.root, flush_age_ms=20, flush_bytes="1mb", wal_segment_size="4mb",
+                   disk_reserve="32mb", archive_max_size="10mb") as server, \
+            server.client() as client:
+        start = start_position(server)
+        push_large_values(client, range(120))
+        recent = start_position(server)
+        push_large_values(client, range(120, 140))
+        wait_for_compaction(server)
+        wait_for(lambda: int(persistence(server, "archive_size")) <= 10 * MIB, what="the limit")
+        ask(client, ("CHANGES", start), E("GAP This node does not have …"))
+        assert start < int(persistence(server, "archive_oldest_position")) <= recent
+        same(len(client("CHANGES", recent, "COUNT", 1)[1]) > 0, True)
+
+        found = os.statvfs(disk.root)
+        with open(os.path.join(disk.root, "other"), "wb") as other:
+            os.posix_fallocate(other.fileno(), 0, found.f_bavail * found.f_frsize - 34 * MIB)
+        wait_for(lambda: int(persistence(server, "archive_size")) < 6 * MIB, what="free space")
+        wait_for(lambda: size_of_files() < 6 * MIB, what="the deletion")
+        ask(client, "LLEN list", 140)
+        ask(client, "RPUSH list x", 141)
+        same(len(client("CHANGES", recent, "COUNT", 1)[1]) > 0, True)
+
+
+@test
+def errors_of_the_archive_delay_no_write_and_lose_nothing_if_they_end_soon(_):
+    with Server(start=False, flush_age_ms=20) as server:
+        path = os.path.join(server.directory, "rule")
+        os.environ.update(LD_PRELOAD=os.path.join(PRELOAD, "broken_disk.so"), BROKEN_DISK=path)
+        try:
+            server.start()
+        finally:
+            del os.environ["LD_PRELOAD"], os.environ["BROKEN_DISK"]
+        consumer = Consumer([server.port], start_position(server))
+        with server.client() as client:
+            for number, text in enumerate(("write .arc 5", "sync .arc 5")):
+                errors = persistence(server, "archive_errors")
+                rule(path, text)
+                push_large_values(client, range(number * 5, number * 5 + 5))
+                wait_for(lambda: persistence(server, "archive_errors") != errors, what="an error")
+                os.remove(path)
+                wait_for_compaction(server)
+            consumer.expect_lists_of(client, [b"list"])
+        assert "Archive: cannot change the files" in server.log()
+
+
+main()

@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""The command CHANGES. faults/change_stream.py has consumers that meet failures."""
+
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
+
+
+def now(client):
+    position, changes = client("CHANGES", "NOW")
+    same(changes, [])
+    return position
+
+
+def commands(changes):
+    return [(database, b" ".join(words).decode()) for _, database, words in changes]
+
+
+def read(client, position, *options):
+    """Returns the changes up to the present."""
+    found = []
+    while True:
+        position, changes = client("CHANGES", position, *options)
+        if not changes:
+            return found
+        found += changes
+
+
+@test
+def changes_after_a_position_are_returned_once_in_both_protocols(r, r3):
+    ask(r, "SET before 1", "OK")
+    start = now(r)
+    asks(r, ("SET a 1", "OK"), ("SELECT 3", "OK"), ("RPUSH l x y", 2), ("DEL missing", 0))
+    position, changes = r("CHANGES", start)
+    same(commands(changes), [(0, "SET a 1"), (3, "RPUSH l x y")])
+    assert start < changes[0][0] < changes[1][0] <= position
+    same(r("CHANGES", position)[1], [])
+    same(read(r3, start), changes)
+    same(read(r, changes[0][0]), changes[1:])
+
+
+@test
+def count_never_divides_a_transaction(r):
+    start = now(r)
+    r.pipeline(("MULTI",), *[("SADD", "{t}%d" % number, "m") for number in range(5)], ("EXEC",))
+    ask(r, "SET {t}later 1", "OK")
+    position, changes = r("CHANGES", start, "COUNT", 2)
+    same([time for time, _, _ in changes], [position] * 5)
+    same(commands(r("CHANGES", position, "COUNT", 2)[1]), [(0, "SET {t}later 1")])
+
+
+@test
+def a_reply_ends_after_about_a_mebibyte(r):
+    start = now(r)
+    for number in range(8):
+        ask(r, ("SET", f"k{number}", "v" * 400_000), "OK")
+    same(len(r("CHANGES", start)[1]), 3)
+    same(len(read(r, start)), 8)
+
+
+@test
+def block_waits_for_a_change_a_timeout_or_client_unblock(r, server):
+    def block(position):
+        consumer.send("CHANGES", position, "BLOCK", 0)
+        wait_for(lambda: server.info("clients")["blocked_clients"] == "1", what="the block")
+
+    with server.client() as consumer:
+        number = consumer("CLIENT", "ID")
+        start = now(consumer)
+        same(consumer("CHANGES", start, "BLOCK", 20)[1], [])
+        block(start)
+        ask(r, "SET a 1", "OK")
+        position, changes = consumer.read()
+        same(commands(changes), [(0, "SET a 1")])
+        block(position)
+        ask(r, ("CLIENT", "UNBLOCK", number), 1)
+        same(consumer.read()[1], [])
+        block(position)
+    wait_for(lambda: server.info("clients")["blocked_clients"] == "0", what="the disconnect")
+
+
+@test
+def slots_divide_the_changes_of_several_shards(_):
+    with Server(shards=4) as server, server.client() as r:
+        start = now(r)
+        keys = [f"k{number}" for number in range(40)]
+        for key in keys:
+            ask(r, ("SET", key, 1), "OK")
+        ask(r, "FLUSHALL", "OK")
+        everything = read(r, start)
+        same([words[1].decode() for _, _, words in everything[:40]], keys)
+        same([words[0] for _, _, words in everything[40:]], [b"EVAL"] * 4)
+        low, high = read(r, start, "SLOTS", 0, 8191), read(r, start, "SLOTS", 8192, 16383)
+        assert len(low) > 2 and len(high) > 2
+        same(sorted(low + high), sorted(everything))
+
+
+@test
+def a_user_needs_the_command_and_all_keys_also_while_it_waits(r, server):
+    refused = E("NOPERM CHANGES needs the permission to read all keys")
+    start = now(r)
+    ask(r, ("ACL", "SETUSER", "reader", "on", "nopass", "~a*", "+changes", "(%R~* +get)"), "OK")
+    with server.client() as reader:
+        asks(reader, ("AUTH reader x", "OK"), (("CHANGES", start), refused))
+        ask(r, "ACL SETUSER reader resetkeys %R~*", "OK")
+        reader.send("CHANGES", start, "BLOCK", 0)
+        wait_for(lambda: server.info("clients")["blocked_clients"] == "1", what="the block")
+        asks(r, ("ACL SETUSER reader resetkeys ~a*", "OK"), ("SET secret 1", "OK"))
+        same(reader.read(), refused.encode())
+        ask(r, "ACL SETUSER reader allkeys -changes +@read", "OK")
+        ask(reader, ("CHANGES", start), E("NOPERM …"))
+    ask(r, "ACL DELUSER reader", 1)
+
+
+@test
+def wrong_requests_are_refused(r):
+    asks(r, ("CHANGES x", E("ERR the position must be NOW or a result of CHANGES")),
+         ("CHANGES -1", E("ERR the position must …")),
+         ("CHANGES 9223372036854775807", E("ERR the position is in the future")),
+         ("CHANGES NOW COUNT 0", E("ERR COUNT must be a positive integer")),
+         ("CHANGES NOW BLOCK -1", E("ERR timeout is negative")),
+         ("CHANGES NOW SLOTS 5 4", E("ERR SLOTS needs …")),
+         ("CHANGES NOW SLOTS 0 16384", E("ERR SLOTS needs …")),
+         ("CHANGES NOW SLOTS 5", E("ERR syntax error")),
+         ("CHANGES NOW COUNT", E("ERR syntax error")),
+         ("MULTI", "OK"), ("CHANGES NOW", E("ERR Command not allowed inside a transaction")),
+         ("DISCARD", "OK"))
+
+
+@test
+def writes_from_before_the_stream_are_an_error_and_archive_keep_0_refuses(_):
+    with Server() as server, server.client() as r:
+        ask(r, "SET early 1", "OK")
+        same(server.info("persistence")["archive_state"], "off")
+        now(r)
+        same(server.info("persistence")["archive_state"], "on")
+        asks(r, ("CHANGES 0", E("LOST The stream was off …")), ("CONFIG SET archive-keep 0", "OK"),
+             ("CHANGES NOW", E("ERR this command needs the archive, and archive-keep is 0")))
+        same(server.info("persistence")["archive_state"], "off")
+
+
+@test(single_node="The memory-only mode")
+def memory_only_refuses(_):
+    with Server(memory_only="yes") as server, server.client() as r:
+        ask(r, "CHANGES NOW", E("ERR this command needs the log on disk, and memory-only is yes"))
+
+
+main()
