@@ -193,7 +193,7 @@ static void flush_shards(struct node *node)
             .rows_max = limits->shard_flush_rows,
             .age_ms = (uint64_t)node->config->flush_age_ms,
             .is_wanted = is_wanted || (is_long && id == pinning) ||
-                         admin_needs_flush(node->admin, id) ||
+                         admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
                          transfer_needs_flush(node->transfer, id),
             .lacks_room = health_lacks_flush_space(node->health),
             .is_last = is_last,

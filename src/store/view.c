@@ -14,7 +14,7 @@ struct store_view {
     struct store *store;
     struct store_export export; /* holds the LevelDB snapshot, and has the error */
     uint64_t index;
-    struct row_buffer *buffers[BUFFERED_LAYERS]; /* keep the entries; FROZEN may be NULL */
+    struct row_buffer *buffers[BUFFERED_LAYERS]; /* keep the entries; each may be NULL */
     /* The first entries of buffers[NEWEST], whose own array and tree still change on the loop. */
     struct entry **entries;
     size_t entry_count;
@@ -271,13 +271,13 @@ struct store_view *store_view_new(struct store *store, uint64_t time_us)
     view->source.ops = &ops;
     view->store = store;
     list_init(&view->cursors);
-    view->buffers[NEWEST] = store->active;
+    copy_entries(view, time_us);
+    view->buffers[NEWEST] = view->entry_count > 0 ? store->active : NULL;
     view->buffers[FROZEN] = NODE_MUTANT(cuts_lack_frozen_rows) ? NULL : store->frozen.buffer;
     for (int i = 0; i < BUFFERED_LAYERS; i++) {
         if (view->buffers[i] != NULL)
             view->buffers[i]->refs++;
     }
-    copy_entries(view, time_us);
     store_export_take_snapshot(store, &view->export);
     return view;
 }

@@ -20,7 +20,12 @@
 #include "exec/executor.h"
 #include "store/view.h"
 
+/* A view keeps the row buffers in memory for as long as it is read. So if they have more than
+ * KEPT_SIZE bytes, the cut first waits for a flush, but not for longer than FLUSH_WAIT_US. */
+enum { KEPT_SIZE = 4 << 20, FLUSH_WAIT_US = 3 * 1000 * 1000 };
+
 struct cut_shard {
+    uint64_t flush_index;      /* the cut requests flushes up to this log index */
     uint64_t lead_term, round; /* the heartbeat round of step 1, if this node leads */
     bool has_commit;
     uint64_t commit; /* with has_commit: step 1 ends when this index is applied */
@@ -31,7 +36,9 @@ struct cut {
     struct cuts *cuts;
     struct list link; /* in cuts->all, unless the cut has failed at once */
     enum cut_state state;
-    uint64_t begun_us; /* in microseconds since boot */
+    /* The time of the first turn that has continued the cut, in microseconds since boot; 0: none
+     * has. A time that cut_begin reads could be that of a turn long ago. */
+    uint64_t begun_us;
     bool has_time;
     uint64_t time_us;
     struct row_source **sources;
@@ -68,7 +75,6 @@ struct cut *cut_begin(struct cuts *cuts)
     uint32_t count = cuts->options.shard_count;
     struct cut *cut = mem_zero(sizeof(*cut) + count * sizeof(cut->shards[0]));
     cut->cuts = cuts;
-    cut->begun_us = cuts->options.now->boot_us;
     cut->sources = mem_zero(count * sizeof(struct row_source *));
     list_init(&cut->link);
     if (cuts->options.is_memory_only) {
@@ -176,12 +182,20 @@ static bool has_caught_up(struct cut *cut, uint32_t id)
 
 /* ---- steps 2 and 3 ---- */
 
+static bool waits_for_flush(const struct cut *cut, uint32_t id)
+{
+    const struct cuts_options *options = &cut->cuts->options;
+    return shard_flushed_index(options->shards[id]) < cut->shards[id].flush_index &&
+           options->now->boot_us - cut->begun_us < FLUSH_WAIT_US;
+}
+
 static void choose_time(struct cut *cut)
 {
     const struct cuts_options *options = &cut->cuts->options;
     bool is_possible = true;
     for (uint32_t id = 0; id < options->shard_count; id++)
-        is_possible &= has_caught_up(cut, id) && shard_may_view(options->shards[id]);
+        is_possible &= has_caught_up(cut, id) && shard_may_view(options->shards[id]) &&
+                       !waits_for_flush(cut, id);
     if (!is_possible)
         return;
     cut->has_time = true;
@@ -208,6 +222,8 @@ static void create_views(struct cut *cut)
             return;
         }
         cut->sources[id] = store_view_source(own->view);
+        /* The view keeps the active row buffer, which grows until it is flushed. */
+        own->flush_index = store_view_index(own->view);
     }
     if (is_complete)
         cut->state = CUT_READY;
@@ -238,8 +254,20 @@ static void time_out(struct cut *cut)
     free_views(cut);
 }
 
+static void begin_waiting(struct cut *cut)
+{
+    const struct cuts_options *options = &cut->cuts->options;
+    cut->begun_us = options->now->boot_us;
+    for (uint32_t id = 0; id < options->shard_count; id++) {
+        if (shard_buffer(options->shards[id]).bytes > KEPT_SIZE / options->shard_count)
+            cut->shards[id].flush_index = shard_applied_index(options->shards[id]);
+    }
+}
+
 static void continue_waiting(struct cut *cut)
 {
+    if (cut->begun_us == 0)
+        begin_waiting(cut);
     if (!cut->has_time)
         choose_time(cut);
     if (cut->has_time)
@@ -322,6 +350,16 @@ void cuts_update(struct cuts *cuts)
         else if (cut->owner_job == NULL)
             check_views(cut);
     }
+}
+
+bool cuts_need_flush(const struct cuts *cuts, uint32_t shard)
+{
+    for (const struct list *at = cuts->all.next; at != &cuts->all; at = at->next) {
+        const struct cut *cut = CONTAINER_OF(at, struct cut, link);
+        if (shard_flushed_index(cuts->options.shards[shard]) < cut->shards[shard].flush_index)
+            return true;
+    }
+    return false;
 }
 
 bool cuts_need_turn(const struct cuts *cuts)

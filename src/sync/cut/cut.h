@@ -89,6 +89,9 @@ void cuts_free(struct cuts *cuts); /* REQUIRES: all cuts are freed. NULL is lega
  * flush begins: LevelDB must not receive entries after T before the cut has its snapshot. */
 void cuts_update(struct cuts *cuts);
 
+/* Returns whether the shard should be flushed now, so that a cut keeps few rows in memory. */
+bool cuts_need_flush(const struct cuts *cuts, uint32_t shard);
+
 /* Returns whether the loop must not sleep, because the next turn sends requests for a cut. */
 bool cuts_need_turn(const struct cuts *cuts);
 
