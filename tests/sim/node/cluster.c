@@ -308,6 +308,7 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
         shorten_timeout(cluster);
     modes_init(cluster, mode); /* decides whether keys are evicted */
     pipeliners_init(cluster);
+    cutters_init(cluster);
     watchers_init(cluster);
     listeners_init(cluster);
     cluster_trace(cluster, "%d nodes and %d spares, %u shards, %d callers", cluster->founders,
@@ -376,6 +377,7 @@ void cluster_crash(struct cluster *cluster, int at, bool loses)
             caller_hang_up(&cluster->callers[i]);
     }
     pipeliner_hang_up(cluster, at);
+    cutter_hang_up(cluster, at);
     watcher_hang_up(cluster, at);
     listener_hang_up(cluster, at);
     modes_hang_up(cluster, at);
@@ -516,6 +518,7 @@ static void step(struct cluster *cluster)
         listener_step(cluster, i);
     }
     pipeliners_step(cluster);
+    cutters_step(cluster);
 }
 
 /* ---- the phase without faults ---- */
@@ -680,6 +683,8 @@ static void end_well(struct cluster *cluster)
     wait_for(cluster, pipeliners_are_idle, "the end of a pipeline");
     wait_for(cluster, callers_are_idle, "an answer");
     wait_for(cluster, modes_are_idle, "an answer to a client with a mode");
+    cutters_request_last_cut(cluster);
+    wait_for(cluster, cutters_are_idle, "a cut");
     wait_for(cluster, cluster_has_converged, "to agree");
     if (cluster->storm.is_drawn)
         leave_blocked_requests(cluster);
@@ -695,6 +700,7 @@ static void end_well(struct cluster *cluster)
     read_back(cluster);
     cluster_check_history(cluster);
     pipeliners_check(cluster);
+    cutters_check(cluster);
 }
 
 static void fini(struct cluster *cluster)
@@ -704,6 +710,7 @@ static void fini(struct cluster *cluster)
         caller_fini(&cluster->callers[i]);
     }
     pipeliners_fini(cluster);
+    cutters_fini(cluster);
     watchers_fini(cluster);
     listeners_fini(cluster);
     modes_fini(cluster);

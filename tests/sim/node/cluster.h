@@ -5,6 +5,7 @@
 
 #include "caller.h"
 #include "codec/entry.h"
+#include "cutter.h"
 #include "history.h"
 #include "listener.h"
 #include "pipeliner.h"
@@ -79,6 +80,7 @@ struct cluster {
     struct watchers watchers;
     struct listeners listeners;
     struct pipeliners pipeliners;
+    struct cutters cutters;
     struct modes modes;
     struct history history;
     size_t active[CLUSTER_THINGS_MAX]; /* the things in use (thing.h) */

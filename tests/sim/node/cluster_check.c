@@ -128,6 +128,7 @@ static void check_entry(struct cluster *cluster, int node, uint32_t id, const st
             fact->stamp_us = entry_stamp_us(entry);
             check_stamp(cluster, node, id, entry->index, fact->stamp_us);
             pipeliners_note_entry(cluster, id, entry);
+            cutters_note_entry(cluster, id, entry);
             if (!cluster->history.has_evictions)
                 check_tokens(cluster, id, entry);
         }
