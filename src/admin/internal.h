@@ -5,7 +5,7 @@
 #include "admin/process/memory_report.h"
 #include "admin/process/process.h"
 #include "admin/process/shutdown.h"
-#include "admin/storage/saver.h"
+#include "admin/storage/flusher.h"
 #include "admin/storage/wait_commands.h"
 #include "commands/call.h"
 

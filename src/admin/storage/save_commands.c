@@ -1,6 +1,6 @@
 #include "admin/storage/save_commands.h"
 
-#include "admin/storage/saver.h"
+#include "admin/storage/flusher.h"
 #include "base/mem.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"

@@ -1,7 +1,7 @@
 /* The metrics of the log, the row buffers and LevelDB, for all shards together. */
 #pragma once
 
-#include "admin/storage/saver.h"
+#include "admin/storage/flusher.h"
 #include "metrics/metrics.h"
 
 void storage_add_metrics(struct cluster_state *cluster, struct saver *saver,

@@ -1,4 +1,4 @@
-#include "admin/storage/saver.h"
+#include "admin/storage/flusher.h"
 
 #include "base/mem.h"
 
