@@ -14,6 +14,7 @@
 #include "admin/storage/storage_metrics.h"
 #include "base/mem.h"
 #include "server/server.h"
+#include "sync/save/saves.h"
 
 struct admin *admin_new(struct command_table *table, struct metrics *metrics)
 {
@@ -26,7 +27,8 @@ struct admin *admin_new(struct command_table *table, struct metrics *metrics)
     command_table_add(table, changes_commands, &admin->cluster);
     command_table_add(table, raft_commands, admin);
     command_table_add(table, wait_commands, &admin->copy_waits);
-    command_table_add(table, save_commands, &admin->saver);
+    command_table_add(table, save_commands, &admin->cluster);
+    command_table_add(table, rewrite_commands, &admin->flusher);
     command_table_add(table, shutdown_commands, &admin->shutdown);
     return admin;
 }
@@ -35,7 +37,7 @@ void admin_free(struct admin *admin)
 {
     if (admin == NULL)
         return;
-    saver_fini(&admin->saver);
+    flusher_fini(&admin->flusher);
     mem_free(admin);
 }
 
@@ -45,7 +47,8 @@ static void add_metrics(struct admin *admin, struct server *server)
     process_add_metrics(&admin->process, admin->metrics);
     memory_report_add_metrics(&admin->memory, admin->metrics);
     server_add_metrics(server, admin->metrics);
-    storage_add_metrics(&admin->cluster, &admin->saver, admin->metrics);
+    storage_add_metrics(&admin->cluster, &admin->flusher, admin->metrics);
+    saves_add_metrics(admin->cluster.saves, admin->metrics);
     role_add_metrics(&admin->cluster, admin->metrics);
     raft_add_metrics(&admin->cluster, admin->metrics);
     fixed_add_metrics(admin->metrics);
@@ -57,30 +60,32 @@ void admin_open(struct admin *admin, const struct cluster_state *cluster, struct
     admin->cluster = *cluster;
     process_init(&admin->process, &admin->cluster, seed);
     memory_report_init(&admin->memory, &admin->cluster, server);
-    saver_init(&admin->saver, &admin->cluster);
+    flusher_init(&admin->flusher, &admin->cluster);
     admin->copy_waits.cluster = &admin->cluster;
+    shutdown_init(&admin->shutdown, cluster->saves);
     add_metrics(admin, server);
 }
 
 bool admin_needs_flush(struct admin *admin, uint32_t shard)
 {
-    return saver_needs_flush(&admin->saver, shard);
+    return flusher_needs_flush(&admin->flusher, shard);
 }
 
 void admin_update(struct admin *admin)
 {
-    admin->has_begun_save = saver_update(&admin->saver);
+    saves_update(admin->cluster.saves);
+    shutdown_update(&admin->shutdown);
     copy_waits_forget_sync(&admin->copy_waits);
 }
 
 bool admin_needs_turn(const struct admin *admin)
 {
-    return admin->has_begun_save || admin->copy_waits.has_requested_sync;
+    return admin->copy_waits.has_requested_sync;
 }
 
 struct shutdown_request admin_shutdown_request(const struct admin *admin)
 {
-    return admin->shutdown;
+    return admin->shutdown.request;
 }
 
 bool admin_is_replica(const struct admin *admin)

@@ -21,13 +21,13 @@ void admin_free(struct admin *admin); /* after server_free; NULL is legal */
 void admin_open(struct admin *admin, const struct cluster_state *cluster, struct server *server,
                 uint64_t seed);
 
-/* Returns whether a save waits for a flush of the shard. Call it in each turn for each shard. */
+/* Returns whether a command waits for a flush of the shard. Call it in each turn for each shard. */
 bool admin_needs_flush(struct admin *admin, uint32_t shard);
 
 /* Call this in each turn, after admin_needs_flush and before the server checks its waits. */
 void admin_update(struct admin *admin);
 
-/* Returns whether the loop must not sleep, because the next turn starts a sync or a flush. */
+/* Returns whether the loop must not sleep, because the next turn starts a sync. */
 bool admin_needs_turn(const struct admin *admin);
 
 struct shutdown_request admin_shutdown_request(const struct admin *admin);

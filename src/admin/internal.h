@@ -14,10 +14,9 @@ struct admin {
     struct cluster_state cluster;
     struct process process;
     struct memory_report memory;
-    struct saver saver;
-    bool has_begun_save; /* the last result of saver_update */
+    struct flusher flusher;
     struct copy_waits copy_waits;
-    struct shutdown_request shutdown;
+    struct shutdown shutdown;
 };
 
 /* For commands whose context is the struct admin. */

@@ -17,9 +17,9 @@ static void raft_snapshot(struct call *c)
     if (!raft_check_argument_count(c, 3))
         return;
     if (c->argc == 2)
-        saver_save_all(&admin->saver);
+        flusher_flush_all(&admin->flusher);
     else if (raft_parse_shard(&admin->cluster, c, 2, &shard))
-        saver_save_shard(&admin->saver, shard);
+        flusher_flush_shard(&admin->flusher, shard);
     else
         return;
     reply_ok(&c->reply);

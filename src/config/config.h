@@ -180,6 +180,9 @@ struct config {
     bool memory_only; /* no log and no LevelDB: a restart begins empty */
     int appendfsync;  /* enum config_appendfsync */
     int64_t shards;
+    struct config_list save; /* (seconds changes)* */
+    char *dbfilename;
+    bool rdbcompression, rdbchecksum;
     uint64_t wal_segment_size;
     uint64_t flush_bytes;
     int64_t flush_rows;

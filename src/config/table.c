@@ -132,7 +132,7 @@ enum scope {
  * A file written for Redis loads without changes, and tools that compare CONFIG GET with the values
  * that they have set find these values. */
 
-#define NO_RDB       "no effect: Quoin writes no RDB files; every write is in its log"
+#define NO_RDB       "no effect: every write is in the log, and an RDB file is only a copy"
 #define NO_AOF       "no effect: the Raft log replaces the append-only file"
 #define AOF_CHOICE   NO_AOF ". To store no data on disk, use memory-only yes"
 #define RAFT         "no effect: Quoin replicates by Raft"
@@ -334,6 +334,11 @@ static const struct config_directive table[] = {
            "when the log is synced to disk"),
     INT("shards", FIXED, shards, 1, 1024, "1",
         "number of Raft groups; cannot change after the first start"),
+    FORMATTED_LIST("save", NODE, save, &save_format, "",
+                   "pairs of seconds and changes after which an RDB file is written"),
+    STRING("dbfilename", FIXED, dbfilename, "dump.rdb", "name of the RDB file in dir"),
+    BOOL("rdbcompression", NODE, rdbcompression, "yes", "compress the strings of RDB files"),
+    BOOL("rdbchecksum", FIXED, rdbchecksum, "yes", "end a saved RDB file with a checksum"),
     MEMORY("wal-segment-size", FIXED, wal_segment_size, MB, GB, "16mb", "size of a log segment"),
     MEMORY("flush-bytes", NODE, flush_bytes, 64 * KB, GB, "256mb",
            "unflushed log bytes of a shard that start a flush"),
@@ -475,7 +480,6 @@ static const struct config_directive table[] = {
     IGNORED_BOOL("cluster-require-full-coverage", NULL, NODE, "yes", CLUSTER_ONLY),
     IGNORED_BOOL("crash-log-enabled", NULL, NODE, "yes", "no effect: a crash is always logged"),
     IGNORED_BOOL("crash-memcheck-enabled", NULL, NODE, "yes", SYSTEM),
-    IGNORED_STRING("dbfilename", NULL, FIXED, "dump.rdb", NO_RDB),
     IGNORED_BOOL("disable-thp", NULL, FIXED, "yes", OWN_MEMORY),
     IGNORED_BOOL("dynamic-hz", NULL, NODE, "yes", NO_USE),
     IGNORED_CHOICE("enable-module-command", FIXED, guarded_choices, "no", MODULES_ONLY),
@@ -502,8 +506,6 @@ static const struct config_directive table[] = {
     IGNORED_CHOICE("propagation-error-behavior", NODE, propagation_choices, "ignore", RAFT),
     IGNORED_BOOL("rdb-del-sync-files", NULL, NODE, "no", NO_RDB),
     IGNORED_BOOL("rdb-save-incremental-fsync", NULL, NODE, "yes", NO_RDB),
-    IGNORED_BOOL("rdbchecksum", NULL, FIXED, "yes", NO_RDB),
-    IGNORED_BOOL("rdbcompression", NULL, NODE, "yes", NO_RDB),
     IGNORED_MEMORY("repl-backlog-size", NODE, 1, "1048576", RAFT),
     IGNORED_INT("repl-backlog-ttl", NULL, NODE, 0, INT64_MAX, "3600", RAFT),
     IGNORED_BOOL("repl-disable-tcp-nodelay", NULL, NODE, "no", RAFT),
@@ -524,7 +526,6 @@ static const struct config_directive table[] = {
     IGNORED_BOOL("replica-serve-stale-data", "slave-serve-stale-data", NODE, "yes",
                  "no effect: use replica-read and replica-staleness-max"),
     IGNORED_CHOICE("sanitize-dump-payload", NODE, sanitize_choices, "no", NO_RDB),
-    IGNORED_LIST("save", NODE, &save_format, "", NO_RDB),
     IGNORED_STRING("server-cpulist", "server_cpulist", FIXED, "", ONE_LOOP),
     IGNORED_BOOL("set-proc-title", NULL, FIXED, "yes", NO_USE),
     IGNORED_LIST("shutdown-on-sigint", NODE, &shutdown_format, "default", OWN_SHUTDOWN),

@@ -16,6 +16,7 @@
 #include "node/workers.h"
 #include "peers/peers.h"
 #include "sync/cut/cut.h"
+#include "sync/save/saves.h"
 
 enum {
     NODE_SOURCE_WAKE = SERVER_SOURCE_KINDS, /* the eventfd with which workers wake the event loop */
@@ -89,6 +90,7 @@ struct node {
     struct watermarks *watermarks;
     struct cuts *cuts;
     struct archive *archive;
+    struct saves *saves;
     struct membership *membership;
     struct transfer *transfer;
     struct health *health;

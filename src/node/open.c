@@ -481,6 +481,21 @@ static void open_archive(struct node *node)
     });
 }
 
+static void open_saves(struct node *node)
+{
+    node->saves = saves_new(&(struct saves_options){
+        .config = node->config,
+        .now = &node->now,
+        .log = node->log,
+        .disk = node->directory.disk,
+        .cuts = node->cuts,
+        .worker = node->workers.export,
+        .cluster_id = node->directory.identity.cluster_id,
+        .disk_reserve = &node->limits.health.disk_reserve,
+        .has_data = watermarks_highest_us(node->watermarks) > 0,
+    });
+}
+
 static void open_stopping(struct node *node)
 {
     struct stopping_options options = {
@@ -513,6 +528,7 @@ static void open_admin(struct node *node)
         .watermarks = node->watermarks,
         .cuts = node->cuts,
         .archive = node->archive,
+        .saves = node->saves,
         .membership = node->membership,
         .health = node->health,
         .peers = node->peers,
@@ -565,6 +581,7 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     node_open_forwarding(node);
     open_read_index(node);
+    open_saves(node);
     node_open_watchdog(node);
     node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);
     open_stopping(node);
@@ -658,6 +675,7 @@ void node_close(struct node *node)
     peers_close(node->peers);
     read_index_free(node->read_index);
     admin_free(node->admin);
+    saves_free(node->saves);
     archive_close(node->archive); /* after its readers */
     cuts_free(node->cuts);        /* after the owners of cuts, and before the shards */
     watermarks_free(node->watermarks);

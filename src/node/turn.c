@@ -305,6 +305,8 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_apply_entries(node->exec);
     check_disk_space(node);
     continue_archive(node);
+    if (stopping_phase(node->stopping) != STOPPING_NOT_YET)
+        cuts_stop(node->cuts);
     cuts_update(node->cuts);
     flush_shards(node);
     admin_update(node->admin);

@@ -284,7 +284,11 @@ struct store_meta store_flushed(const struct store *store)
 
 static void apply_rows(struct store *store, struct entry *entry)
 {
+    const struct row_buffer *active = store->active;
+    size_t rows_before = active->row_count, keys_before = active->key_row_count;
     store->counters.refused_rows += store_add_rows(store, entry);
+    size_t keys = active->key_row_count - keys_before;
+    store->counters.changes += keys > 0 ? keys : (size_t)(active->row_count > rows_before);
     store->applied.stamp_us = entry_stamp_us(entry);
 }
 

@@ -286,6 +286,8 @@ struct store_counters {
     uint64_t flushes, flush_errors, flushed_rows, flushed_bytes;
     uint64_t reads, read_errors, reopens, memtable_writes;
     uint64_t swept_rows, refused_rows;
+    /* Applied K rows. An entry that has only other rows, such as that of FLUSHALL, counts once. */
+    uint64_t changes;
     /* Number of exports that have begun, and of imports that have replaced the rows. */
     uint64_t exports, imports;
 };

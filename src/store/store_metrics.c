@@ -4,8 +4,6 @@
 
 #define AT(member) METRIC_AT(struct store_counters, member)
 const struct metric store_metric_rows[] = {
-    {"rdb_saves", METRIC_COUNTER, UNIT_COUNT, AT(flushes),
-     "The same as flushes, under the name of Redis."},
     {"flushes", METRIC_COUNTER, UNIT_COUNT, AT(flushes), "Flushes of rows to LevelDB."},
     {"flush_errors", METRIC_COUNTER, UNIT_COUNT, AT(flush_errors), "Flushes that have failed."},
     {"flushed_rows", METRIC_COUNTER, UNIT_COUNT, AT(flushed_rows), "Rows written to LevelDB."},

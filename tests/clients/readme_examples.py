@@ -6,7 +6,6 @@ printed_examples.py runs the examples as they are printed.
 Runs under Debian's own Python, for which python3-redis is installed.
 """
 
-import glob
 import os
 import re
 import shlex
@@ -56,10 +55,10 @@ def a_redis_conf_works_and_the_log_warns_of_its_weaker_durability(_):
     warning = "a power failure can lose acknowledged writes"
     assert warning not in log_of_a_start(os.path.join(ROOT, "conf/quoin.conf"))
     with tempfile.NamedTemporaryFile("w") as file:
-        file.write("appendonly no\nappendfsync everysec\nrdbcompression yes\n")
+        file.write("appendonly no\nappendfsync everysec\nactivedefrag yes\n")
         file.flush()
         log = log_of_a_start(file.name)
-    assert warning in log and "rdbcompression" in log, log
+    assert warning in log and "activedefrag" in log, log
 
 
 @test
@@ -136,10 +135,8 @@ def a_cluster_is_restored_from_the_directories_of_all_nodes_but_not_of_one(_):
 
 
 @test
-def there_is_no_dump_file_and_no_sentinel(r, server):
-    asks(r, ("SET k v", "OK"), ("SAVE", "OK"), ("BGSAVE", "Background saving started"),
-         ("SENTINEL get-master-addr-by-name mymaster", E("ERR unknown command…")))
-    same(glob.glob(f"{server.directory}/**/*.rdb", recursive=True), [])
+def there_is_no_sentinel(r, server):
+    ask(r, "SENTINEL get-master-addr-by-name mymaster", E("ERR unknown command…"))
     assert server.info("server")["redis_version"].startswith("7.2.")
 
 

@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from certificates import Certificates  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from quoin import ROOT, Server, free_port, main, same, test, wait_for  # noqa: E402
+from quoin import ROOT, Server, flush, free_port, main, same, test, wait_for  # noqa: E402
 from resp import Client, ConnectionClosed  # noqa: E402
 
 PRELOAD = os.path.join(ROOT, os.environ.get("QUOIN_PRELOAD", "build/preload"), "broken_disk.so")
@@ -62,9 +62,9 @@ def a_server_stops_while_it_deletes_a_large_value(_):
         with server.client(timeout=60) as client:
             for first in range(0, 500000, 5000):
                 client("SADD", "s", *range(first, first + 5000))
-            client("SAVE")
+            flush(client)
             client("DEL", "s")
-            client("SAVE")
+            flush(client)
         same(server.stop(), 0)
         server.start()
         assert "skipped" in server.info("raft")["cold_start"], "a stop leaves nothing to replay"

@@ -30,7 +30,7 @@ PART_MEMORY = 8 + 8 * 8
 # received has one more: where it began.
 ROWS_WITHOUT_KEYS = {"M": 5, "N": 16}
 FIRST_GENERATION = "gen-00000001"
-ZERO = """filters_incomplete unflushed_bytes rdb_changes_since_last_save row_buffer_memory
+ZERO = """filters_incomplete unflushed_bytes unflushed_changes row_buffer_memory
 lazyfree_pending_objects blocked_clients blocked_requests watching_clients total_blocking_keys
 clients_in_timeout_table snapshots_sending snapshots_receiving joining store_read_errors
 flush_errors""".split()

@@ -371,6 +371,13 @@ def wait_for(condition, seconds=10, what="the condition"):
         time.sleep(0.005)
 
 
+def flush(client):
+    """Returns when the node has written its applied changes to LevelDB."""
+    assert client("RAFT", "SNAPSHOT") == b"OK"
+    wait_for(lambda: parse_info(client("INFO", "persistence"))["aof_rewrite_in_progress"] == "0",
+             60, "a flush")
+
+
 def same(found, expected):
     """Equal, or an assertion that shows both."""
     assert found == expected, f"found {shorten(found)}, expected {shorten(expected)}"

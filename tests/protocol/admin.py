@@ -130,13 +130,14 @@ def info_reports_acknowledged_writes_as_saved(r):
 
 
 @test(only="quoin")
-def info_counts_a_flush_as_a_save(r):
+def info_counts_the_changes_that_are_not_flushed(r):
     ask(r, "SET a 1", "OK")
     found = parse_info(r("INFO", "persistence"))
-    assert int(found["rdb_changes_since_last_save"]) > 0, found
-    assert abs(int(found["rdb_last_save_time"]) - int(r("TIME")[0])) <= 60
+    assert int(found["unflushed_changes"]) > 0, found
+    assert 0 <= int(r("TIME")[0]) - int(found["rdb_last_save_time"]) <= int(
+        parse_info(r("INFO", "server"))["uptime_in_seconds"]) + 2
     ask(r, "RAFT SNAPSHOT", "OK")
-    wait_for(lambda: parse_info(r("INFO", "persistence"))["rdb_changes_since_last_save"] == "0")
+    wait_for(lambda: parse_info(r("INFO", "persistence"))["unflushed_changes"] == "0")
 
 
 @test

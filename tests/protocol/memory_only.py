@@ -7,7 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from quoin import E, Server, StartFailed, ask, main, same, test, wait_for  # noqa: E402
+from quoin import E, Server, StartFailed, ask, flush, main, same, test, wait_for  # noqa: E402
 
 
 def fill(client, count, *more):
@@ -31,8 +31,9 @@ def a_restart_begins_empty_and_nothing_is_on_disk(_):
             fill(client, 1000)
             ask(client, "SCRIPT LOAD return", b"63143b6f8007b98c53ca2149822777b3566f9241")
             ask(client, "ACL SETUSER alice on", "OK")
-            for command in ("SAVE", "DEBUG RELOAD"):
-                ask(client, command, "OK")
+            for command in ("SAVE", "BGSAVE"):
+                ask(client, command, E("ERR cannot save: a node with memory-only yes has no rows…"))
+            ask(client, "DEBUG RELOAD", "OK")
             ask(client, "DBSIZE", 1000)
             ask(client, "GET key:7", b"7")
         same(os.listdir(server.data), [])
@@ -60,7 +61,7 @@ def the_log_may_be_longer_than_its_segments(_):
     with Server(memory_only="yes", wal_segment_size="1mb") as server, server.client() as client:
         for number in range(60):
             client("SCRIPT", "LOAD", f"return '{number}{'x' * 100000}'")
-            ask(client, "SAVE", "OK")
+            flush(client)
         assert int(server.info()["wal_segments_reused"]) > 0
         same(len(client("EVAL", "return '59" + "x" * 100000 + "'", 0)), 100002)
 

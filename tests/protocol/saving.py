@@ -58,14 +58,15 @@ def a_script_can_wait_for_a_save_in_the_background(r):
 
 
 @test(only="quoin")
-def lastsave_is_the_time_of_the_oldest_unsaved_change(_):
-    with Server(flush_age_ms=86400000) as server, server.client() as r:
-        ask(r, "SET a 1", "OK")
+def lastsave_changes_only_with_a_new_file(_):
+    with Server(flush_age_ms=1) as server, server.client() as r:
         first = r("LASTSAVE")
-        wait_for(lambda: int(r("TIME")[0]) > first + 1)
-        same(r("LASTSAVE"), first)
+        ask(r, "SET a 1", "OK")
+        wait_for(lambda: int(r("TIME")[0]) > first and persistence(r)["unflushed_changes"] == "0")
+        same((r("LASTSAVE"), persistence(r)["rdb_changes_since_last_save"]), (first, "1"))
         ask(r, "BGSAVE", "Background saving started")
         wait_for(lambda: r("LASTSAVE") > first)
+        assert os.path.exists(os.path.join(server.data, "dump.rdb"))
 
 
 @test(only="quoin")

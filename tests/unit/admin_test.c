@@ -269,7 +269,7 @@ static void a_later_save_does_not_delay_an_earlier_one(void **state)
     struct session *later = server_client_new(node_server(f->node));
     EXPECT(f, "set a 1\r\n", "+OK\r\n");
     feed(f->client, "save\r\n");
-    turn(f); /* The flush begins, but its job does not run yet. */
+    turn(f); /* The cut is taken, but its first job does not run yet. */
     feed(later, "set a 2\r\nsave\r\n");
     for (int i = 0; i < 10; i++) {
         turn(f);

@@ -343,10 +343,11 @@ static void directives_of_redis_are_accepted_with_a_note(void **state)
     buf_clear(&f->messages.notes);
     config_fini(&f->config);
     config_init(&f->config);
-    load(f, "save 900 1\nsave \"\"\nappendonly no\ntimeout 0\nactivedefrag yes\n");
+    load(f, "rdb-del-sync-files yes\nsave \"\"\nappendonly no\ntimeout 0\nactivedefrag yes\n");
     check_text(
         &f->messages.notes,
-        "quoin.conf:1: save: no effect: Quoin writes no RDB files; every write is in its log\n"
+        "quoin.conf:1: rdb-del-sync-files: no effect: every write is in the log, and an RDB file "
+        "is only a copy\n"
         "quoin.conf:3: appendonly: no effect: the Raft log replaces the append-only file. To store "
         "no data on disk, use memory-only yes\n"
         "quoin.conf:5: activedefrag: no effect: Quoin manages memory in its own way\n");

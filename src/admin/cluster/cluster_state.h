@@ -14,6 +14,7 @@ struct archive;
 struct cuts;
 struct exec;
 struct home;
+struct saves;
 struct watermarks;
 
 /* All pointers are borrowed. */
@@ -30,6 +31,7 @@ struct cluster_state {
     struct watermarks *watermarks;
     struct cuts *cuts;
     struct archive *archive;
+    struct saves *saves;
     struct membership *membership;
     const struct health *health;
     const struct peers *peers; /* NULL: this node has no links */

@@ -4,9 +4,10 @@
 #include "commands/command_rows.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
+#include "sync/save/saves.h"
 
 struct shutdown_words {
-    bool is_save, is_nosave, is_now, is_abort;
+    bool is_save, is_nosave, is_now, is_force, is_abort;
 };
 
 static bool parse_shutdown_options(struct call *c, struct shutdown_words *words)
@@ -21,7 +22,9 @@ static bool parse_shutdown_options(struct call *c, struct shutdown_words *words)
             words->is_now = true;
         else if (call_is_word(c, i, "abort"))
             words->is_abort = true;
-        else if (!call_is_word(c, i, "force"))
+        else if (call_is_word(c, i, "force"))
+            words->is_force = true;
+        else
             return false;
     }
     if (words->is_abort)
@@ -35,35 +38,69 @@ static void fail_shutdown(struct session *session, void *state)
     session_fail_waiting_request(session, "ERR Errors trying to SHUTDOWN. Check logs.");
 }
 
-/* As with Redis, the end of the connection shows that the process has ended. */
-static const struct wait_kind shutdown_wait = {
-    .name = "shutdown", .resume = fail_shutdown, .at_stop = WAIT_STOP_KEEPS};
+static bool is_cancelled(struct session *session, void *state)
+{
+    const struct shutdown *shutdown = state;
+    (void)session;
+    return !shutdown->request.is_requested && shutdown->save_number == 0;
+}
 
-/* SHUTDOWN. The client gets no reply until the process ends or another client sends
- * SHUTDOWN ABORT. SAVE and NOSAVE have no effect, because all acknowledged writes are
- * already durable. FORCE has none, because the node also stops if LevelDB cannot be written. These
- * words are accepted because existing scripts use them. */
+/* As with Redis, the end of the connection shows that the process has ended. */
+static const struct wait_kind shutdown_wait = {.name = "shutdown",
+                                               .is_over = is_cancelled,
+                                               .resume = fail_shutdown,
+                                               .at_stop = WAIT_STOP_KEEPS};
+
+void shutdown_init(struct shutdown *shutdown, struct saves *saves)
+{
+    *shutdown = (struct shutdown){.saves = saves};
+}
+
+void shutdown_update(struct shutdown *shutdown)
+{
+    if (shutdown->save_number == 0 || saves_ended_count(shutdown->saves) < shutdown->save_number)
+        return;
+    shutdown->save_number = 0;
+    if (!shutdown->request.is_requested &&
+        (shutdown->is_forced || saves_last_error(shutdown->saves) == NULL))
+        shutdown->request = shutdown->after_save;
+}
+
+static void abort_shutdown(struct call *c, struct shutdown *shutdown)
+{
+    if (is_cancelled(c->session, shutdown)) {
+        call_error(c, "ERR No shutdown in progress.");
+        return;
+    }
+    shutdown_init(shutdown, shutdown->saves);
+    waits_end_all(&c->session->sessions->waits, &shutdown_wait);
+    reply_ok(&c->reply);
+}
+
+/* SHUTDOWN. The client gets no reply until the process ends, its save fails, or another client
+ * sends SHUTDOWN ABORT. Only SAVE writes an RDB file, because all acknowledged writes are already
+ * durable. So NOSAVE has no effect. */
 static void shutdown_command(struct call *c)
 {
-    struct shutdown_request *request = call_context(c);
+    struct shutdown *shutdown = call_context(c);
     struct shutdown_words words;
     if (!parse_shutdown_options(c, &words)) {
         call_error_syntax(c);
         return;
     }
     if (words.is_abort) {
-        if (!request->is_requested) {
-            call_error(c, "ERR No shutdown in progress.");
-            return;
-        }
-        *request = (struct shutdown_request){0};
-        waits_end_all(&c->session->sessions->waits, &shutdown_wait);
-        reply_ok(&c->reply);
+        abort_shutdown(c, shutdown);
         return;
     }
-    request->is_requested = true;
-    request->is_now |= words.is_now;
-    session_wait(c->session, &shutdown_wait, NULL, WAIT_NO_DEADLINE);
+    struct shutdown_request request = {true, words.is_now || shutdown->request.is_now};
+    if (words.is_save) {
+        shutdown->save_number = saves_request(shutdown->saves);
+        shutdown->after_save = request;
+        shutdown->is_forced = words.is_force;
+    } else {
+        shutdown->request = request;
+    }
+    session_wait(c->session, &shutdown_wait, shutdown, WAIT_NO_DEADLINE);
 }
 
 static const struct argument save_parts[] = {

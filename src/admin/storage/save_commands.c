@@ -6,17 +6,18 @@
 #include "commands/command_rows.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
+#include "sync/save/saves.h"
 
 struct save_wait {
-    const struct saver *saver;
-    uint64_t number; /* result of saver_request */
+    const struct saves *saves;
+    uint64_t number; /* result of saves_request */
 };
 
 static bool is_save_over(struct session *session, void *state)
 {
     const struct save_wait *wait = state;
     (void)session;
-    return wait->saver->ended_count >= wait->number;
+    return saves_ended_count(wait->saves) >= wait->number;
 }
 
 static bool free_wait(struct session *session, void *state)
@@ -26,20 +27,20 @@ static bool free_wait(struct session *session, void *state)
     return true;
 }
 
-/* At most one save ends in a turn, so ended_error belongs to the save of this client. */
+/* At most one save ends in a turn, so the last error belongs to the save of this client. */
 static void reply_to_save(struct session *session, void *state)
 {
     const struct save_wait *wait = state;
     struct reply reply = session_begin_reply(session);
-    if (wait->saver->ended_error != NULL)
-        reply_error(&reply, "%s", wait->saver->ended_error);
+    if (saves_last_error(wait->saves) != NULL)
+        reply_error(&reply, "ERR cannot save: %s", saves_last_error(wait->saves));
     else
         reply_ok(&reply);
     mem_free(state);
     session_finish_delayed_reply(session);
 }
 
-/* A node that stops would end this wait only with its last flush. */
+/* A node that stops does not complete the save. */
 static const struct wait_kind save_kind = {.name = "save",
                                            .is_over = is_save_over,
                                            .resume = reply_to_save,
@@ -49,31 +50,39 @@ static const struct wait_kind save_kind = {.name = "save",
 /* Other clients are served while this client waits. In Redis, SAVE blocks the whole server. */
 static void save(struct call *c)
 {
-    struct saver *saver = call_context(c);
+    const struct cluster_state *cluster = call_context(c);
     struct save_wait *wait = mem_alloc(sizeof(*wait));
-    *wait = (struct save_wait){saver, saver_request(saver)};
+    *wait = (struct save_wait){cluster->saves, saves_request(cluster->saves)};
     session_wait(c->session, &save_kind, wait, WAIT_NO_DEADLINE);
 }
 
 static void save_in_background(struct call *c)
 {
+    const struct cluster_state *cluster = call_context(c);
+    bool is_active = saves_is_active(cluster->saves);
     if (c->argc > 2 || (c->argc == 2 && !call_is_word(c, 1, "schedule"))) {
         call_error_syntax(c);
-        return;
+    } else if (cluster->config->memory_only) {
+        call_error(c, "ERR cannot save: " CUT_MEMORY_ONLY_TEXT);
+    } else if (is_active && c->argc == 1) {
+        call_error(c, "ERR Background save already in progress");
+    } else {
+        (void)saves_request(cluster->saves);
+        reply_simple(&c->reply,
+                     is_active ? "Background saving scheduled" : "Background saving started");
     }
-    (void)saver_request(call_context(c));
-    reply_simple(&c->reply, "Background saving started");
 }
 
 static void rewrite_log(struct call *c)
 {
-    (void)saver_request(call_context(c));
+    flusher_flush_all(call_context(c));
     reply_simple(&c->reply, "Background append only file rewriting started");
 }
 
 static void last_save(struct call *c)
 {
-    reply_int(&c->reply, (int64_t)saver_saved_until_s(call_context(c)));
+    const struct cluster_state *cluster = call_context(c);
+    reply_int(&c->reply, (int64_t)saves_last_success_s(cluster->saves));
 }
 
 static const struct argument bgsave_arguments[] = {
@@ -95,7 +104,7 @@ static const char *const lastsave_tips[] = {"nondeterministic_output", NULL};
 const struct command save_commands[] = {
     {
         .name = "save",
-        .summary = "Writes all changes to LevelDB and waits for it.",
+        .summary = "Writes all data to an RDB file and waits for it.",
         .complexity = "O(N) where N is the total number of keys in all databases",
         .since = "1.0.0",
         .group = GROUP_SERVER,
@@ -107,7 +116,7 @@ const struct command save_commands[] = {
     },
     {
         .name = "bgsave",
-        .summary = "Writes all changes to LevelDB in the background.",
+        .summary = "Writes all data to an RDB file in the background.",
         .complexity = "O(1)",
         .since = "1.0.0",
         .group = GROUP_SERVER,
@@ -120,6 +129,23 @@ const struct command save_commands[] = {
         .history = bgsave_history,
     },
     {
+        .name = "lastsave",
+        .summary = "Returns the time of the last successful save.",
+        .complexity = "O(1)",
+        .since = "1.0.0",
+        .group = GROUP_SERVER,
+        .arity = 1,
+        .flags = CMD_LOADING | CMD_STALE | CMD_FAST,
+        .runs = RUN_LOCAL,
+        .function = last_save,
+        .tips = lastsave_tips,
+        .acl_extra = "@admin @dangerous",
+    },
+    {0},
+};
+
+const struct command rewrite_commands[] = {
+    {
         .name = "bgrewriteaof",
         .summary = "Shortens the log in the background.",
         .complexity = "O(1)",
@@ -130,19 +156,6 @@ const struct command save_commands[] = {
         .runs = RUN_LOCAL,
         .traits = TRAIT_USES_APPLIED,
         .function = rewrite_log,
-    },
-    {
-        .name = "lastsave",
-        .summary = "Returns the time up to which all changes are in LevelDB.",
-        .complexity = "O(1)",
-        .since = "1.0.0",
-        .group = GROUP_SERVER,
-        .arity = 1,
-        .flags = CMD_LOADING | CMD_STALE | CMD_FAST,
-        .runs = RUN_LOCAL,
-        .function = last_save,
-        .tips = lastsave_tips,
-        .acl_extra = "@admin @dangerous",
     },
     {0},
 };

@@ -3,4 +3,5 @@
 
 #include "commands/command.h"
 
-extern const struct command save_commands[]; /* The context is the struct saver. */
+extern const struct command save_commands[];    /* The context is the struct cluster_state. */
+extern const struct command rewrite_commands[]; /* The context is the struct flusher. */

@@ -1,5 +1,5 @@
-/* The section "persistence" of INFO. Monitoring tools use the fields rdb_* and aof_* of Redis.
- * Here, the first describe the flushes to LevelDB, and the second describe the write-ahead log. */
+/* The section "persistence" of INFO, without the fields rdb_* (sync/save/saves.c). Monitoring tools
+ * use the fields aof_* of Redis, which describe the write-ahead log here. */
 #include "admin/storage/storage_metrics.h"
 
 #include "store/store_metrics.h"
@@ -97,7 +97,7 @@ static void collect_log(void *context, struct metric_output *out)
 
 #define AT(member) METRIC_AT(struct shard_buffer, member)
 static const struct metric buffer_rows[] = {
-    {"rdb_changes_since_last_save", METRIC_GAUGE, UNIT_COUNT, AT(key_rows),
+    {"unflushed_changes", METRIC_GAUGE, UNIT_COUNT, AT(key_rows),
      "Changes of keys that are in the log, but not in LevelDB yet."},
     {"unflushed_bytes", METRIC_GAUGE, UNIT_BYTES, AT(bytes),
      "Size of the rows that are not in LevelDB yet."},
@@ -132,36 +132,25 @@ static void collect_stores(void *context, struct metric_output *out)
     metrics_put(out, &sum);
 }
 
-/* ---- saves ---- */
+/* ---- requested flushes ---- */
 
-struct save_values {
-    uint64_t saved_until_s;
+struct rewrite_values {
     bool is_active;
-    const char *status;
 };
 
-#define AT(member) METRIC_AT(struct save_values, member)
-static const struct metric save_rows[] = {
-    {"rdb_last_save_time", METRIC_GAUGE, UNIT_SECONDS, AT(saved_until_s),
-     "The time up to which all changes are in LevelDB."},
-    {"rdb_bgsave_in_progress", METRIC_GAUGE, UNIT_FLAG, AT(is_active),
-     "Whether SAVE, BGSAVE, BGREWRITEAOF or RAFT SNAPSHOT is in progress."},
-    {"rdb_last_bgsave_status", METRIC_TEXT, UNIT_NONE, AT(status),
-     "Whether changes can be written to LevelDB: ok or err."},
-    {"aof_rewrite_in_progress", METRIC_GAUGE, UNIT_FLAG, AT(is_active),
-     "The same as rdb_bgsave_in_progress."},
+static const struct metric rewrite_rows[] = {
+    {"aof_rewrite_in_progress", METRIC_GAUGE, UNIT_FLAG,
+     METRIC_AT(struct rewrite_values, is_active),
+     "Whether BGREWRITEAOF or RAFT SNAPSHOT is in progress."},
     {0},
 };
-#undef AT
 
-static void collect_saves(void *saver, struct metric_output *out)
+static void collect_rewrites(void *flusher, struct metric_output *out)
 {
-    metrics_put(out, &(struct save_values){.saved_until_s = saver_saved_until_s(saver),
-                                           .is_active = saver_is_active(saver),
-                                           .status = saver_error(saver) == NULL ? "ok" : "err"});
+    metrics_put(out, &(struct rewrite_values){.is_active = flusher_is_active(flusher)});
 }
 
-void storage_add_metrics(struct cluster_state *cluster, struct saver *saver,
+void storage_add_metrics(struct cluster_state *cluster, struct flusher *flusher,
                          struct metrics *metrics)
 {
     static const struct metric_table tables[] = {
@@ -170,8 +159,8 @@ void storage_add_metrics(struct cluster_state *cluster, struct saver *saver,
         {.section = SECTION_MEMORY, .rows = buffer_memory_rows, .collect = collect_buffers},
         {.section = SECTION_PERSISTENCE, .rows = store_metric_rows, .collect = collect_stores},
     };
-    static const struct metric_table saves = {
-        .section = SECTION_PERSISTENCE, .rows = save_rows, .collect = collect_saves};
+    static const struct metric_table rewrites = {
+        .section = SECTION_PERSISTENCE, .rows = rewrite_rows, .collect = collect_rewrites};
     metrics_add_all(metrics, tables, COUNT_OF(tables), cluster);
-    metrics_add(metrics, &saves, saver);
+    metrics_add(metrics, &rewrites, flusher);
 }

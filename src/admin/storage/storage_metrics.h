@@ -4,5 +4,5 @@
 #include "admin/storage/flusher.h"
 #include "metrics/metrics.h"
 
-void storage_add_metrics(struct cluster_state *cluster, struct saver *saver,
+void storage_add_metrics(struct cluster_state *cluster, struct flusher *flusher,
                          struct metrics *metrics);

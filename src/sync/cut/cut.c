@@ -40,7 +40,7 @@ struct cut {
      * has. A time that cut_begin reads could be that of a turn long ago. */
     uint64_t begun_us;
     bool has_time;
-    uint64_t time_us;
+    uint64_t time_us, change_count;
     struct row_source **sources;
     struct job job;
     struct job *owner_job; /* the job that `job` runs; NULL: none is in progress */
@@ -78,7 +78,7 @@ struct cut *cut_begin(struct cuts *cuts)
     cut->sources = mem_zero(count * sizeof(struct row_source *));
     list_init(&cut->link);
     if (cuts->options.is_memory_only) {
-        fail(cut, "a node with memory-only yes has no rows to copy");
+        fail(cut, CUT_MEMORY_ONLY_TEXT);
     } else if (cuts->is_stopped) {
         fail(cut, STOPPING_TEXT);
     } else if (cuts->count == CUTS_MAX) {
@@ -126,6 +126,12 @@ uint64_t cut_time_us(const struct cut *cut)
 {
     ASSERT(cut->has_time);
     return cut->time_us;
+}
+
+uint64_t cut_change_count(const struct cut *cut)
+{
+    ASSERT(cut->has_time);
+    return cut->change_count;
 }
 
 uint64_t cut_log_index(const struct cut *cut, uint32_t shard)
@@ -199,6 +205,7 @@ static void choose_time(struct cut *cut)
     if (!is_possible)
         return;
     cut->has_time = true;
+    cut->change_count = cuts_change_count(cut->cuts);
     cut->time_us = watermarks_highest_us(options->watermarks);
     watermarks_request(options->watermarks, cut->time_us);
 }
@@ -350,6 +357,16 @@ void cuts_update(struct cuts *cuts)
         else if (cut->owner_job == NULL)
             check_views(cut);
     }
+}
+
+uint64_t cuts_change_count(const struct cuts *cuts)
+{
+    uint64_t count = 0;
+    for (uint32_t id = 0; id < cuts->options.shard_count; id++) {
+        struct store_counters counters = shard_store_counters(cuts->options.shards[id]);
+        count += counters.changes + counters.imports;
+    }
+    return count;
 }
 
 bool cuts_need_flush(const struct cuts *cuts, uint32_t shard)

@@ -26,6 +26,8 @@ enum {
     CUT_WAIT_MAX_US = 10 * 1000 * 1000, /* a cut fails if it is not ready after this time */
 };
 
+#define CUT_MEMORY_ONLY_TEXT "a node with memory-only yes has no rows to copy"
+
 enum cut_state {
     CUT_WAITING, /* for the leaders of the shards, or for entries that are not applied yet */
     CUT_READY,
@@ -58,6 +60,11 @@ uint64_t cut_time_us(const struct cut *cut);
 
 /* Returns a log index of the shard. The cut contains exactly the entries up to this index. */
 uint64_t cut_log_index(const struct cut *cut, uint32_t shard);
+
+/* cuts_change_count returns how many changes of keys this process has applied; a received snapshot
+ * counts as one. The cut contains at least the first cut_change_count of them. */
+uint64_t cuts_change_count(const struct cuts *cuts); /* only on the loop; O(shards) */
+uint64_t cut_change_count(const struct cut *cut);
 
 uint32_t cut_shard_count(const struct cut *cut);
 
