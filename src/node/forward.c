@@ -10,40 +10,40 @@ void node_open_forwarding(struct node *node)
     ASSERT(node->exec != NULL && node->home == NULL);
     if (node->peers == NULL)
         return;
-    node->transport = transport_new();
+    node->forwarding.transport = transport_new();
     struct home_options options = {
-        .transport = node->transport,
+        .transport = node->forwarding.transport,
         .node = node_id(node),
         .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
         .shard_count = node->shard_count,
         .timeout_us = (uint64_t)node->config->forward_timeout_ms * 1000,
     };
     node->home = home_new(&options);
-    node->serving = serving_new(node->transport, node->shard_count);
+    node->forwarding.serving = serving_new(node->forwarding.transport, node->shard_count);
     exec_set_home(node->exec, node->home);
-    server_set_serving(node->server, node->serving);
+    server_set_serving(node->server, node->forwarding.serving);
     server_set_home(node->server, node->home);
     struct forward_links_options links = {
         .rpc = peers_rpc(node->peers),
-        .transport = node->transport,
+        .transport = node->forwarding.transport,
         .home = node->home,
-        .serving = node->serving,
+        .serving = node->forwarding.serving,
         .node = node_id(node),
     };
-    node->forward_links = forward_links_new(&links);
+    node->forwarding.links = forward_links_new(&links);
 }
 
 /* To be called after the server and exec were freed, because both use the home. */
 void node_close_forwarding(struct node *node)
 {
-    forward_links_free(node->forward_links);
-    serving_free(node->serving);
+    forward_links_free(node->forwarding.links);
+    serving_free(node->forwarding.serving);
     home_free(node->home);
-    transport_free(node->transport);
-    node->forward_links = NULL;
-    node->serving = NULL;
+    transport_free(node->forwarding.transport);
+    node->forwarding.links = NULL;
+    node->forwarding.serving = NULL;
     node->home = NULL;
-    node->transport = NULL;
+    node->forwarding.transport = NULL;
 }
 
 /* ---- the phases of a turn ---- */
@@ -53,15 +53,16 @@ static void exchange_causal_time(struct node *node)
 {
     if (node->shard_count > 1)
         exec_advance_causal_time(
-            node->exec, transport_exchange_time(node->transport, exec_causal_time_us(node->exec)));
+            node->exec,
+            transport_exchange_time(node->forwarding.transport, exec_causal_time_us(node->exec)));
 }
 
 void node_send_forwarded(struct node *node)
 {
-    if (node->forward_links == NULL)
+    if (node->forwarding.links == NULL)
         return;
     exchange_causal_time(node);
-    forward_links_send(node->forward_links);
+    forward_links_send(node->forwarding.links);
 }
 
 static struct home_trouble find_trouble(const struct node *node, const struct shard *shard)
@@ -85,11 +86,11 @@ void node_update_forwarding(struct node *node)
     for (uint32_t id = 0; id < node->shard_count; id++) {
         struct shard *shard = node->shards[id];
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
-        serving_set_leadership(node->serving, id, term);
+        serving_set_leadership(node->forwarding.serving, id, term);
         home_set_leader(node->home, id, shard_leader(shard), shard_term(shard));
-        struct bytes sample = serving_get_reads(node->serving, id);
+        struct bytes sample = serving_get_reads(node->forwarding.serving, id);
         if (sample.size > 0 && exec_use_sampled_keys(node->exec, id, sample))
-            serving_forget_reads(node->serving, id);
+            serving_forget_reads(node->forwarding.serving, id);
         bool has_requests = home_open_count(node->home) > 0;
         home_set_trouble(node->home, id,
                          has_requests ? find_trouble(node, shard) : (struct home_trouble){0});
@@ -116,7 +117,7 @@ void node_welcome_homes(struct node *node)
             continue;
         if (NODE_MUTANT(homes_learn_the_commit_index))
             index = shard_commit_index(node->shards[id]);
-        if (serving_welcome_homes(node->serving, id, index))
+        if (serving_welcome_homes(node->forwarding.serving, id, index))
             node->published[id].awaited_index = index;
         announce_awaited_index(node, id);
     }
@@ -124,5 +125,6 @@ void node_welcome_homes(struct node *node)
 
 bool node_has_forwarded_work(const struct node *node)
 {
-    return node->home != NULL && (home_has_answers(node->home) || serving_has_tasks(node->serving));
+    return node->home != NULL &&
+           (home_has_answers(node->home) || serving_has_tasks(node->forwarding.serving));
 }

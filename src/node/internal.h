@@ -58,6 +58,13 @@ struct node_timings {
     uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
 };
 
+/* The components of forward/ that only forward.c uses; all NULL if there are no links. */
+struct forwarding_parts {
+    struct transport *transport;
+    struct serving *serving; /* the requests that this node executes for other nodes */
+    struct forward_links *links;
+};
+
 struct node {
     struct node_options options;
     struct config *config;
@@ -80,11 +87,8 @@ struct node {
     struct metrics *metrics;
 
     struct peers *peers; /* NULL: no links to other nodes */
-    /* Forwarded requests; NULL if there are no links. */
-    struct transport *transport;
-    struct home *home;       /* those of the clients of this node */
-    struct serving *serving; /* those that this node executes for other nodes */
-    struct forward_links *forward_links;
+    struct home *home;   /* the forwarded requests of this node's clients; NULL: no links */
+    struct forwarding_parts forwarding;
     struct watchdog watchdog;
     struct read_index *read_index; /* NULL if there are no links */
     struct watermarks *watermarks;
