@@ -176,6 +176,11 @@ struct config {
     int enable_debug_command; /* enum config_debug_command */
     int64_t hz;
 
+    /* importing from Redis */
+    char *appenddirname;
+    char *appendfilename;
+    bool import_skip_unsupported;
+
     /* durability */
     bool memory_only; /* no log and no LevelDB: a restart begins empty */
     int appendfsync;  /* enum config_appendfsync */

@@ -134,7 +134,7 @@ enum scope {
 
 #define NO_RDB       "no effect: every write is in the log, and an RDB file is only a copy"
 #define NO_AOF       "no effect: the Raft log replaces the append-only file"
-#define AOF_CHOICE   NO_AOF ". To store no data on disk, use memory-only yes"
+#define AOF_CHOICE   "only chooses the files to import. To store no data on disk, use memory-only yes"
 #define RAFT         "no effect: Quoin replicates by Raft"
 #define OWN_MEMORY   "no effect: Quoin manages memory in its own way"
 #define NOT_EVICTED  "no effect: only the limits of each client's buffers apply"
@@ -328,6 +328,12 @@ static const struct config_directive table[] = {
            "which clients may use DEBUG"),
     INT("hz", NODE, hz, 1, 500, "10", "only returned by INFO and CONFIG GET"),
 
+    STRING("appenddirname", FIXED, appenddirname, "appendonlydir",
+           "the folder of the AOF of Redis that a first start imports"),
+    STRING("appendfilename", FIXED, appendfilename, "appendonly.aof", "the name of this AOF"),
+    BOOL("import-skip-unsupported", NODE, import_skip_unsupported, "no",
+         "an import from Redis leaves out what this server cannot store or execute"),
+
     BOOL("memory-only", FIXED, memory_only, "no",
          "write no data to disk: all data is lost when the server ends"),
     CHOICE("appendfsync", NODE, appendfsync, appendfsync_choices, "always",
@@ -456,8 +462,6 @@ static const struct config_directive table[] = {
     IGNORED_BOOL("aof-rewrite-incremental-fsync", NULL, NODE, "yes", NO_AOF),
     IGNORED_BOOL("aof-timestamp-enabled", NULL, NODE, "no", NO_AOF),
     IGNORED_BOOL("aof-use-rdb-preamble", NULL, NODE, "yes", NO_AOF),
-    IGNORED_STRING("appenddirname", NULL, FIXED, "appendonlydir", NO_AOF),
-    IGNORED_STRING("appendfilename", NULL, FIXED, "appendonly.aof", NO_AOF),
     IGNORED_BOOL("appendonly", NULL, NODE, "yes", AOF_CHOICE),
     IGNORED_MEMORY("auto-aof-rewrite-min-size", NODE, 0, "67108864", NO_AOF),
     IGNORED_INT("auto-aof-rewrite-percentage", NULL, NODE, 0, INT_MAX, "100", NO_AOF),

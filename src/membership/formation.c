@@ -199,13 +199,10 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
 
 /* ---- founding ---- */
 
-/* True if this node should found the cluster: it has the smallest number, all listed nodes are
- * linked, and none of them belongs to a cluster. If one does, this node must be added to that
- * cluster instead. */
-static bool can_found_cluster(const struct formation_wait *wait)
+bool formation_may_found_cluster(const struct formation_wait *wait)
 {
     uint64_t self = wait->options.identity->node_id;
-    if (wait->listed.at[0].node != self)
+    if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self)
         return false;
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct formation_node *node = &wait->nodes[i];
@@ -218,7 +215,7 @@ static bool can_found_cluster(const struct formation_wait *wait)
 /* Founds the cluster. Only one node does this, and it stores the cluster durably before it sends it
  * to the others. If this node is lost before that, no cluster exists. If it is lost later, the
  * other nodes already belong to the cluster and do not found a second one. */
-static bool found_cluster(struct formation_wait *wait, struct buf *error)
+bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
 {
     const struct formation_options *options = &wait->options;
     const struct identity *identity = options->identity;
@@ -234,7 +231,7 @@ static bool found_cluster(struct formation_wait *wait, struct buf *error)
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         bool is_self = wait->listed.at[i].node == identity->node_id;
         formation.members.at[i].store_id = is_self ? identity->store_id : wait->nodes[i].store_id;
-        ASSERT(formation.members.at[i].store_id != 0); /* can_found_cluster has checked it (L4). */
+        ASSERT(formation.members.at[i].store_id != 0); /* The caller has checked it (L4). */
     }
     if (!adopt_cluster(wait, &formation, error))
         return false;
@@ -280,10 +277,7 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
 bool formation_continue_waiting(struct formation_wait *wait, uint64_t boot_us, struct buf *error)
 {
     ASSERT(wait->options.identity->cluster_id == 0);
-    const struct identity *identity = wait->options.identity;
     if (!handle_inputs(wait, error))
-        return false;
-    if (identity->cluster_id == 0 && can_found_cluster(wait) && !found_cluster(wait, error))
         return false;
     log_listed_nodes(wait, boot_us);
     return true;

@@ -64,8 +64,16 @@ struct formation_wait {
 void formation_begin_waiting(struct formation_wait *wait, const struct formation_options *options,
                              const struct members *listed);
 
-/* Handles what other nodes have sent, and founds the cluster if this node is the one that must
- * found it. Call it until identity->cluster_id is not 0. Blocks while it writes the identity.
- * Returns false if this failed; error has the reason, and the node cannot start. */
+/* Handles what other nodes have sent. Call it until identity->cluster_id is not 0. Blocks while it
+ * writes the identity. Returns false if this failed; error has the reason, and the node cannot
+ * start. */
 MUST_USE bool formation_continue_waiting(struct formation_wait *wait, uint64_t boot_us,
                                          struct buf *error);
+
+/* True if this node should found the cluster now: it has the smallest number, all listed nodes are
+ * linked, and none of them belongs to a cluster. If one does, this node must be added to that
+ * cluster instead. */
+bool formation_may_found_cluster(const struct formation_wait *wait);
+
+/* Blocks and fails like formation_continue_waiting. REQUIRES: formation_may_found_cluster. */
+MUST_USE bool formation_found_cluster(struct formation_wait *wait, struct buf *error);

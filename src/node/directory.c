@@ -38,20 +38,6 @@ static bool has_file_with_prefix(struct directory *directory, const char *dir, c
     return has;
 }
 
-/* Without this warning, somebody who replaces Redis could take the empty database for a loss. */
-static void warn_about_redis_files(struct directory *directory)
-{
-    ASSERT(directory->identity.store_id == 0); /* only at the first start */
-    const char *dir = directory->config->dir;
-    if (has_file_with_prefix(directory, dir, "dump.rdb") ||
-        has_file_with_prefix(directory, dir, "appendonly"))
-        log_write(
-            directory->log, LOG_LEVEL_WARNING,
-            "%s contains files of Redis (dump.rdb or appendonlydir). They are not read, so the "
-            "database is empty. conf/guide/starting.md explains how to copy the keys from Redis",
-            dir);
-}
-
 /* Returns a random id. 0 is not an id, because it means "unknown". */
 static uint64_t random_id(struct prng *prng)
 {
@@ -75,7 +61,6 @@ static bool create_identity(struct directory *directory, uint64_t seed, struct b
                    config->dir);
         return false;
     }
-    warn_about_redis_files(directory);
     struct prng prng = prng_init(seed);
     bool is_alone = config->cluster[0] == 0;
     directory->identity = (struct identity){

@@ -128,6 +128,12 @@ static inline uint64_t node_read_duration_clock_us(const struct node *node)
     return node->options.measure_us == NULL ? 0 : node->options.measure_us();
 }
 
+/* import.c: node_import_redis_files builds the data directory from the files of Redis that it has,
+ * if any, and replaces the identity. Blocks. node_import_if_alone does so at the first start of a
+ * single node. */
+MUST_USE bool node_import_redis_files(struct node *node, struct buf *error);
+MUST_USE bool node_import_if_alone(struct node *node, struct buf *error);
+
 /* join.c: waits until this node belongs to a cluster. After a restart the cluster is in quoin.id,
  * and there is nothing to wait for. Returns false with an empty error if a signal to stop has
  * arrived. */

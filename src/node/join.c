@@ -17,6 +17,19 @@ static bool has_stop_signal(const struct node *node, struct net_events events)
     return false;
 }
 
+/* With files of Redis, the cluster begins as a single node, which then adds the other listed nodes.
+ * If they were voters from the beginning, they could elect a leader without the data. */
+static bool found_cluster(struct node *node, struct formation_wait *wait, struct buf *error)
+{
+    if (!node_import_redis_files(node, error))
+        return false;
+    if (node->directory.identity.cluster_id != 0) {
+        peers_set_cluster(node->peers, node->directory.identity.cluster_id);
+        return true;
+    }
+    return formation_found_cluster(wait, error);
+}
+
 /* Runs the event loop until this node belongs to a cluster. The node has links, but no log and no
  * shards yet. Returns false with an empty error if a signal to stop has arrived. */
 static bool wait_for_cluster(struct node *node, struct formation_wait *wait, struct buf *error)
@@ -30,6 +43,8 @@ static bool wait_for_cluster(struct node *node, struct formation_wait *wait, str
         node->now = node->options.read_clocks(node->options.clock_context);
         peers_tick(node->peers, node->now);
         bool is_ok = formation_continue_waiting(wait, node->now.boot_us, error);
+        if (is_ok && formation_may_found_cluster(wait))
+            is_ok = found_cluster(node, wait, error);
         peers_flush(node->peers);
         if (!is_ok)
             return false;

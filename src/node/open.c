@@ -562,6 +562,8 @@ static bool open_components(struct node *node, struct buf *error)
         !directory_open(&node->directory, &node->options, error))
         return false;
     limits_init(&node->limits, node->config, node->directory.disk_size);
+    if (!node_import_if_alone(node, error))
+        return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
     open_health(node);

@@ -31,7 +31,8 @@ struct disk_ops {
      * after a failed sync the cache may contain bytes that never reached the disk. */
     enum disk_err (*open)(struct disk *disk, const char *path, bool create, struct disk_file **out);
     /* Opens an existing file without this: its pages stay in the page cache. Only for files whose
-     * readers verify what they read, and of which an unsynced part is never read. */
+     * readers verify what they read, and of which an unsynced part is never read. A file that
+     * this process may not write is opened for reading only. */
     enum disk_err (*open_cached)(struct disk *disk, const char *path, struct disk_file **out);
     /* Closes without syncing. Errors are ignored. */
     void (*close)(struct disk_file *file);

@@ -50,12 +50,11 @@ static enum disk_err result_of_system_call(int result)
 
 static const struct disk_ops real_ops;
 
-static enum disk_err open_file(const char *path, int more_flags, struct disk_file **out)
+static enum disk_err open_file(const char *path, int flags, struct disk_file **out)
 {
-    int flags = O_RDWR | O_CLOEXEC | more_flags;
     int fd;
     do
-        fd = open(path, flags, 0640);
+        fd = open(path, flags | O_CLOEXEC, 0640);
     while (fd < 0 && errno == EINTR);
     if (fd < 0)
         return error_from_errno();
@@ -69,7 +68,7 @@ static enum disk_err real_open(struct disk *disk, const char *path, bool create,
                                struct disk_file **out)
 {
     (void)disk;
-    enum disk_err err = open_file(path, create ? O_CREAT : 0, out);
+    enum disk_err err = open_file(path, create ? O_RDWR | O_CREAT : O_RDWR, out);
     if (err == DISK_OK)
         (void)posix_fadvise(fd_of(*out), 0, 0, POSIX_FADV_DONTNEED);
     return err;
@@ -78,7 +77,10 @@ static enum disk_err real_open(struct disk *disk, const char *path, bool create,
 static enum disk_err real_open_cached(struct disk *disk, const char *path, struct disk_file **out)
 {
     (void)disk;
-    return open_file(path, 0, out);
+    enum disk_err err = open_file(path, O_RDWR, out);
+    /* The files of Redis usually belong to another user. */
+    return err == DISK_IO && (errno == EACCES || errno == EROFS) ? open_file(path, O_RDONLY, out)
+                                                                 : err;
 }
 
 static void real_close(struct disk_file *file)

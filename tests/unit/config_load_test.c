@@ -348,7 +348,7 @@ static void directives_of_redis_are_accepted_with_a_note(void **state)
         &f->messages.notes,
         "quoin.conf:1: rdb-del-sync-files: no effect: every write is in the log, and an RDB file "
         "is only a copy\n"
-        "quoin.conf:3: appendonly: no effect: the Raft log replaces the append-only file. To store "
+        "quoin.conf:3: appendonly: only chooses the files to import. To store "
         "no data on disk, use memory-only yes\n"
         "quoin.conf:5: activedefrag: no effect: Quoin manages memory in its own way\n");
 }

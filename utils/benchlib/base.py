@@ -16,8 +16,8 @@ import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PARTS = ["throughput", "fsync", "new", "volatile", "mixed", "types", "memory", "elements",
-         "restart", "beyond", "cold", "hits", "amplification", "queue", "pubsub", "cluster",
-         "forward", "iothreads"]
+         "restart", "import", "beyond", "cold", "hits", "amplification", "queue", "pubsub",
+         "cluster", "forward", "iothreads"]
 LONG_PARTS = ["hour"]  # measured only if --only names them
 
 

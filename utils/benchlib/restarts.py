@@ -11,8 +11,8 @@ from .base import (MILLION, NAMES, PEERS, ROUNDS, headings, keep, load, ratio_te
                    say_headings, say_row, server)
 
 
-def seconds_to_first_get(one):
-    """Starts a server, and returns the time until a GET succeeds. Tries every 0.2 ms."""
+def seconds_to_first_get(one, pause=0.0002):
+    """Starts a server, and returns the time until a GET succeeds. Sleeps between tries."""
     start = time.monotonic()
     one.start(wait=False)
     one.port = one.chosen_port
@@ -24,11 +24,11 @@ def seconds_to_first_get(one):
                     if isinstance(reply, bytes) and not reply.startswith((b"LOADING", b"CLUSTER")):
                         return time.monotonic() - start
                     assert reply is not None, "a key is gone"
-                    time.sleep(0.0002)
+                    time.sleep(pause)
         except OSError:
             if one.process.poll() is not None:
                 raise StartFailed(one.process.returncode, one.log()) from None
-            time.sleep(0.0002)
+            time.sleep(pause)
     raise AssertionError("no GET in 120 s")
 
 
