@@ -11,8 +11,7 @@
 #include "base/steps.h"
 #include "builder/state.h"
 #include "os/random.h"
-#include "os/worker.h"
-#include "wal/wal.h"
+#include "wal/create.h"
 
 /* The log has only the state of the shards, and each start begins a new segment. */
 enum { SEGMENT_SIZE = 64 << 10 };
@@ -110,27 +109,10 @@ bool builder_put_row(struct builder *builder, enum row_op op, struct bytes value
 
 /* ---- the end ---- */
 
-/* Writes the collecting batch on this thread. */
-static bool write_log_batch(struct builder *builder, struct wal *wal)
-{
-    struct worker *worker = worker_new_manual(1);
-    uint64_t batch = wal_collecting_batch(wal);
-    const char *text = "no space left on device";
-    while (wal_synced_batch(wal) < batch && wal_submit(wal, worker) &&
-           worker_run_oldest_job(worker))
-        (void)worker_complete_jobs(worker);
-    worker_free(worker);
-    if (!wal_failed(wal, &text) && wal_synced_batch(wal) >= batch)
-        return true;
-    return builder_fail(builder, "%s: cannot write the log: %s", builder->options.dir, text);
-}
-
 /* Creates the log of a member that has just received a snapshot of each shard. */
 static bool write_log(struct builder *builder, struct bytes members)
 {
-    struct buf dir = {0}, note = {0}, error = {0};
-    struct wal *wal = NULL;
-    struct wal_recovery *recovery = NULL;
+    struct buf dir = {0}, error = {0};
     buf_printf(&dir, "%s/wal%c", builder->options.dir, 0);
     uint64_t secret;
     random_fill(&secret, sizeof(secret));
@@ -140,21 +122,14 @@ static bool write_log(struct builder *builder, struct bytes members)
                                         .sync = WAL_SYNC_ALWAYS,
                                         .store_id = builder->identity.store_id,
                                         .new_secret = secret};
-    bool is_ok =
-        wal_open(&wal, builder->options.disk, &options, &recovery, &note, &error) == WAL_OK;
+    struct wal_position *starts = mem_alloc(options.group_count * sizeof(*starts));
+    for (uint32_t id = 0; id < options.group_count; id++)
+        starts[id] = (struct wal_position){BUILDER_INDEX, BUILDER_TERM};
+    bool is_ok = wal_create(builder->options.disk, &options, starts, members, &error);
     if (!is_ok)
         (void)builder_fail(builder, "%.*s", (int)error.size, (const char *)error.data);
-    const struct wal_hard_state hard = {.term = BUILDER_TERM};
-    const struct wal_position position = {BUILDER_INDEX, BUILDER_TERM};
-    for (uint32_t id = 0; is_ok && id < options.group_count; id++) {
-        DURABLE_STEP_VOID(hard_state_put, wal_put_hard_state(wal, id, hard));
-        DURABLE_STEP_VOID(reset_put, wal_put_reset(wal, id, position, members));
-    }
-    is_ok = is_ok && write_log_batch(builder, wal);
-    wal_recovery_free(recovery);
-    wal_free(wal);
+    mem_free(starts);
     buf_free(&dir);
-    buf_free(&note);
     buf_free(&error);
     return is_ok;
 }
