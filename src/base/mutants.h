@@ -129,6 +129,10 @@
     X(newer_views_are_ignored)                                                                     \
     /* L4: Votes of a node whose disk was replaced count as votes of the old member. */            \
     X(replaced_disks_count)                                                                        \
+    /* L4: A node with a new disk takes its predecessor in an old member list for itself. */       \
+    X(new_disks_inherit_votes)                                                                     \
+    /* L4: A leader counts the entries of a lost disk for the disk that replaces it. */            \
+    X(new_disks_inherit_entries)                                                                   \
     /* L8: A write of a lost leadership is sent to the new leader although it was committed. */    \
     X(committed_writes_are_repeated)                                                               \
     /* New requests of a client do not wait until its lost writes were executed again. */          \

@@ -83,3 +83,17 @@ const struct member *members_find(const struct members *members, uint64_t node)
     }
     return NULL;
 }
+
+bool member_has_same_address(const struct member *a, const struct member *b)
+{
+    return a->port == b->port && a->peer_port == b->peer_port && strcmp(a->host, b->host) == 0;
+}
+
+struct member member_with_address(const struct member *member, const struct member *address)
+{
+    struct member result = *address;
+    result.node = member->node;
+    result.is_voter = member->is_voter;
+    result.store_id = member->store_id;
+    return result;
+}

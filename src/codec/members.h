@@ -48,5 +48,10 @@ MUST_USE bool members_decode(struct bytes bytes, struct members *out);
 /* Returns whether any member is a voter. A group without voters cannot have a leader. */
 bool members_have_voter(const struct members *members);
 
+/* Returns whether the hosts and both ports are equal. */
+bool member_has_same_address(const struct member *a, const struct member *b);
+/* Returns `member` with the host and both ports of `address`. */
+struct member member_with_address(const struct member *member, const struct member *address);
+
 /* Returns the member with this node id, or NULL. */
 const struct member *members_find(const struct members *members, uint64_t node);

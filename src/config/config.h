@@ -155,6 +155,7 @@ struct config {
     uint64_t install_log_max;
     int64_t cluster_port; /* 0: port + 10000 */
     char *cluster_secret; /* "": the port for other nodes is not opened */
+    char *cluster_secret_other;
     /* The longest time for which pulses report a busy event loop as alive. */
     int64_t busy_max_ms;
     /* The longest time for which a forwarded request waits for a leader. */

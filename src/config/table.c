@@ -304,6 +304,8 @@ static const struct config_directive table[] = {
         "TCP port for other nodes; 0: port + 10000"),
     STRING("cluster-secret", FIXED, cluster_secret, "",
            "secret shared by the nodes of a cluster; empty: do not listen for nodes"),
+    STRING("cluster-secret-other", FIXED, cluster_secret_other, "",
+           "another secret that is accepted while cluster-secret is being replaced"),
     INT("busy-max", FIXED, busy_max_ms, 0, 3600000, "60000",
         "ms that one command may block a leader before the others elect a new one"),
     INT("forward-timeout", NODE, forward_timeout_ms, 100, 3600000, "5000",

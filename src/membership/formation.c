@@ -179,6 +179,15 @@ static void record_listed_node(struct formation_wait *wait, const struct peers_i
     }
 }
 
+/* Without a link, the state of a listed node is unknown: it may have joined a cluster since. */
+static void forget_listed_node(struct formation_wait *wait, const struct peers_input *input)
+{
+    for (uint32_t i = 0; input->link.channel == PEERS_CONTROL && i < wait->listed.count; i++) {
+        if (wait->listed.at[i].node == input->node)
+            wait->nodes[i] = (struct formation_node){0};
+    }
+}
+
 /* Handles input from other nodes. Returns false if this node could not write its identity to disk.
  * Requests that a node without a cluster cannot handle get an empty answer. All other input is
  * ignored, because its sender repeats it. */
@@ -189,6 +198,8 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
     while (peers_next_input(wait->options.peers, &input)) {
         if (input.kind == PEERS_IN_LINK_UP)
             record_listed_node(wait, &input);
+        if (input.kind == PEERS_IN_LINK_DOWN)
+            forget_listed_node(wait, &input);
         if (input.kind != PEERS_IN_REQUEST || input.request.kind != RPC_FORM)
             peers_pass_to_rpc(wait->options.peers, &input);
         else if (wait->options.identity->cluster_id == 0 && is_ok)
@@ -257,6 +268,9 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
     if (wait->logged_us != 0 && boot_us - wait->logged_us < LOG_PERIOD_US)
         return;
     wait->logged_us = boot_us;
+    log_write(options->log, LOG_LEVEL_NOTICE,
+              "Waiting for a cluster. A former member rejoins as soon as a majority of the others "
+              "runs; if that majority is lost, see conf/guide/recovery.md");
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct member *member = &wait->listed.at[i];
         struct peers_status status;

@@ -48,7 +48,7 @@ struct formation_options {     /* all pointers must remain valid until the node 
 
 /* The state of another node that the directive `cluster` lists. */
 struct formation_node {
-    uint64_t store_id; /* 0: no link has been established yet */
+    uint64_t store_id; /* 0: there is no link */
     bool is_formed;    /* the node already belongs to a cluster */
 };
 

@@ -11,10 +11,10 @@ enum { VERSION = 3, HEX_SIZE = 16 };
 #define HEADER     "quoin-id 3\n"
 #define HEADER_ANY BYTES_LITERAL("quoin-id ")
 
-static char *identity_path(const char *dir)
+static char *identity_path(const char *dir, const char *name)
 {
     struct buf path = {0};
-    buf_printf(&path, "%s/quoin.id", dir);
+    buf_printf(&path, "%s/%s", dir, name);
     buf_append_u8(&path, 0);
     return (char *)path.data;
 }
@@ -151,10 +151,10 @@ static enum identity_err check_identity_text(const char *path, struct bytes text
     return IDENTITY_DAMAGED;
 }
 
-enum identity_err identity_read(struct disk *disk, const char *dir, struct identity *out,
-                                struct buf *error)
+enum identity_err identity_read_named(struct disk *disk, const char *dir, const char *name,
+                                      struct identity *out, struct buf *error)
 {
-    char *path = identity_path(dir);
+    char *path = identity_path(dir, name);
     struct buf text = {0};
     enum identity_err result;
     enum disk_err err = disk_read_file(disk, path, &text);
@@ -171,13 +171,25 @@ enum identity_err identity_read(struct disk *disk, const char *dir, struct ident
     return result;
 }
 
+enum identity_err identity_read(struct disk *disk, const char *dir, struct identity *out,
+                                struct buf *error)
+{
+    return identity_read_named(disk, dir, IDENTITY_FILE, out, error);
+}
+
 enum identity_err identity_write(struct disk *disk, const char *dir,
                                  const struct identity *identity, struct buf *error)
+{
+    return identity_write_named(disk, dir, IDENTITY_FILE, identity, error);
+}
+
+enum identity_err identity_write_named(struct disk *disk, const char *dir, const char *name,
+                                       const struct identity *identity, struct buf *error)
 {
     ASSERT(disk != NULL && identity->shards > 0);
     /* The next start refuses a file that has members but no voter. */
     ASSERT(identity->members.count == 0 || members_have_voter(&identity->members));
-    char *path = identity_path(dir);
+    char *path = identity_path(dir, name);
     struct buf text = {0};
     format_identity(identity, &text);
     enum disk_err err = disk_replace_file(disk, dir, path, buf_bytes(&text));

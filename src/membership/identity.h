@@ -22,6 +22,8 @@
 #include "codec/members.h"
 #include "os/disk.h"
 
+#define IDENTITY_FILE "quoin.id"
+
 struct identity {
     uint64_t store_id; /* random id of the data directory; not 0 */
     /* Random id of the cluster. 0: the node has no cluster yet, and seed and shards have no
@@ -48,3 +50,10 @@ MUST_USE enum identity_err identity_read(struct disk *disk, const char *dir, str
                                          struct buf *error);
 MUST_USE enum identity_err identity_write(struct disk *disk, const char *dir,
                                           const struct identity *identity, struct buf *error);
+
+/* The same for a file with another name, which has a future or a former identity. */
+MUST_USE enum identity_err identity_read_named(struct disk *disk, const char *dir, const char *name,
+                                               struct identity *out, struct buf *error);
+MUST_USE enum identity_err identity_write_named(struct disk *disk, const char *dir,
+                                                const char *name, const struct identity *identity,
+                                                struct buf *error);

@@ -45,6 +45,7 @@ struct membership {
     struct leaving leaving[MEMBERS_MAX];
     size_t leaving_count;
     struct upkeep *upkeep; /* one for each shard */
+    bool is_growing;       /* listed nodes may still lack a place in shard 0 (rejoin.c) */
 
     uint64_t now_us;
     uint64_t stepped_us;    /* when changes were last proposed; 0: the next step proposes them */
@@ -72,6 +73,38 @@ bool membership_has_current_members(const struct membership *membership, uint32_
  * shard. */
 bool membership_has_quorum_without(const struct membership *membership, uint32_t shard,
                                    uint64_t voter);
+
+/* ---- upkeep.c ---- */
+
+/* Proposes a change of members. Returns false if this is not possible now; the caller tries again
+ * in a later step. REQUIRES: this node leads the shard. */
+bool membership_propose_change(struct membership *membership, uint32_t shard,
+                               enum raft_change_kind kind, const struct member *member);
+
+/* True if the node is a voter of any shard except shard 0, or if this is unknown. */
+bool membership_may_vote_in_other_shard(const struct membership *membership, uint64_t node);
+
+/* ---- rejoin.c ---- */
+
+/* Decides at the start whether this node grows to the directive `cluster`. Otherwise logs how the
+ * directive differs from the members. */
+void rejoin_compare_with_list(struct membership *membership);
+
+/* Proposes the next change that gives a new data directory its place. REQUIRES: this node leads
+ * shard 0. */
+void rejoin_step(struct membership *membership);
+
+/* Returns the node that should replace this member of shard 0, or NULL. */
+const struct member *rejoin_find_successor(const struct membership *membership,
+                                           const struct member *member);
+
+/* ---- addresses.c ---- */
+
+/* Returns the record that this node writes for itself with each change of members. */
+struct member addresses_own_record(const struct membership *membership);
+
+/* Proposes to store one address that has changed. REQUIRES: this node leads the shard. */
+void addresses_step(struct membership *membership, uint32_t shard);
 
 /* ---- balance.c ---- */
 

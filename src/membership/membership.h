@@ -8,6 +8,7 @@
  *
  *   RAFT ADD    -> joining -> learner in shard 0 -> learner in the other shards -> voter
  *   RAFT REMOVE -> leaving -> learner in all shards -> removed from shard 0 -> from the others
+ *   a new disk  -> the old one is a learner in all shards -> the new one replaces it -> voter
  *
  * Requests of operators are kept only in memory. They are dropped when another node becomes the
  * leader of shard 0, because executing them later might undo newer changes.
@@ -28,6 +29,10 @@ struct membership_options { /* all pointers must remain valid until membership_f
     const struct wal *wal;
     struct log *log;
     const struct identity *identity;
+    struct members listed; /* the directive `cluster`; a single node grows to this list */
+    /* The operator has configured the address of this node. Otherwise the address is a guess, which
+     * does not replace the one that other nodes use. */
+    bool has_stated_address;
     /* Returns whether the shard has an open entry. The open entry already has the next log index,
      * so no change of members can be proposed. */
     bool (*has_open_entry)(void *context, uint32_t shard);
@@ -39,9 +44,8 @@ struct membership;
 struct membership *membership_new(const struct membership_options *options);
 void membership_free(struct membership *membership); /* NULL is legal */
 
-/* Sets the address of this node, which is copied. The node writes it into the log with each change
- * of members that it proposes. Call this before the first membership_step, and again when the
- * address changes. */
+/* Sets the address of this node, which is copied. Call this before the first membership_step, and
+ * again when the address changes. */
 void membership_set_own_address(struct membership *membership, const struct member *self);
 const struct member *membership_own_address(const struct membership *membership);
 

@@ -40,6 +40,24 @@ bool plan_find_removal(const struct members *first, const struct members *own,
     return false;
 }
 
+bool plan_find_update(const struct members *first, const struct members *own, uint64_t self,
+                      struct plan_change *out)
+{
+    for (uint32_t i = 0; i < own->count; i++) {
+        const struct member *member = &own->at[i];
+        const struct member *wanted = members_find(first, member->node);
+        if (wanted == NULL || member->node == self)
+            continue;
+        bool is_same = is_same_member(wanted, member);
+        if (is_same ? member_has_same_address(wanted, member) : member->is_voter)
+            continue;
+        *out = is_same ? (struct plan_change){RAFT_RESTATE, member_with_address(member, wanted)}
+                       : (struct plan_change){RAFT_REPLACE, *wanted};
+        return true;
+    }
+    return false;
+}
+
 bool plan_has_quorum_without(const struct plan_peer *peers, size_t count, uint64_t node)
 {
     uint32_t voters = 1, well = 1; /* both numbers include the leader */

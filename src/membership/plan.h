@@ -25,6 +25,12 @@ size_t plan_find_additions(const struct members *first, const struct members *ow
 MUST_USE bool plan_find_removal(const struct members *first, const struct members *own,
                                 struct plan_change *out);
 
+/* Finds the first member whose record differs from that in shard 0: a learner with another store
+ * id, or a member with another address. The address of `self` is not compared, because a leader
+ * knows its address better than shard 0. Returns false if there is none. */
+MUST_USE bool plan_find_update(const struct members *first, const struct members *own,
+                               uint64_t self, struct plan_change *out);
+
 /* The state of another member, as the leader of the shard knows it. */
 struct plan_peer {
     uint64_t node;

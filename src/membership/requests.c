@@ -106,7 +106,9 @@ static bool is_unknown_to_all_shards(const struct membership *membership, uint64
         bool is_member = members_find(members, node) != NULL;
         if (!is_member && (id == 0 || membership_has_current_members(membership, id)))
             continue;
-        if (id == 0)
+        if (id == 0 && membership_is_leaving(membership, node))
+            buf_printf(error, "node %llu is still being removed, try again", (ull)node);
+        else if (id == 0)
             buf_printf(error, "node %llu is already a member", (ull)node);
         else if (!is_member)
             buf_printf(error, "the members of shard %u are not known here yet, try again", id);
@@ -115,6 +117,28 @@ static bool is_unknown_to_all_shards(const struct membership *membership, uint64
         return false;
     }
     return true;
+}
+
+static bool is_loopback(const char *host)
+{
+    return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 ||
+           strcmp(host, "localhost") == 0;
+}
+
+/* A node that listens on all addresses guesses 127.0.0.1 as its own. A new member on another
+ * machine would store this address, and send its clients there. */
+static bool is_reachable_from(const struct membership *membership, const struct member *member,
+                              struct buf *error)
+{
+    struct member self = addresses_own_record(membership);
+    if (membership->options.has_stated_address || !is_loopback(self.host) ||
+        is_loopback(member->host))
+        return true;
+    buf_printf(error,
+               "this node would be a member with the address %s, at which %s cannot reach it: "
+               "restart it with cluster-announce-ip",
+               self.host, member->host);
+    return false;
 }
 
 void membership_drop_add_request(struct membership *membership, size_t position)
@@ -164,7 +188,8 @@ bool membership_add_node(struct membership *membership, uint64_t boot_us,
         buf_append_string(error, "this node has no cluster-secret, so no other node can connect");
         return false;
     }
-    if (!is_unknown_to_all_shards(membership, member->node, error))
+    if (!is_unknown_to_all_shards(membership, member->node, error) ||
+        !is_reachable_from(membership, member, error))
         return false;
     size_t at = find_joining(membership, member->node);
     if (at == MEMBERS_MAX || membership_first_shard_members(membership)->count == MEMBERS_MAX) {

@@ -19,8 +19,10 @@ enum {
 
 /* ---- proposing ---- */
 
-static void log_change(struct log *log, uint32_t id, enum raft_change_kind kind, ull node)
+static void log_change(struct log *log, uint32_t id, enum raft_change_kind kind,
+                       const struct member *member)
 {
+    ull node = member->node;
     switch (kind) {
     case RAFT_ADD_LEARNER:
         log_write(log, LOG_LEVEL_NOTICE, "Shard %u: adding node %llu as a learner", id, node);
@@ -34,14 +36,22 @@ static void log_change(struct log *log, uint32_t id, enum raft_change_kind kind,
     case RAFT_REMOVE:
         log_write(log, LOG_LEVEL_NOTICE, "Shard %u: removing node %llu", id, node);
         return;
+    case RAFT_REPLACE:
+        log_write(log, LOG_LEVEL_NOTICE,
+                  "Shard %u: node %llu joins as a learner with the data directory %016llx", id,
+                  node, (ull)member->store_id);
+        return;
+    case RAFT_RESTATE:
+        log_write(log, LOG_LEVEL_NOTICE, "Shard %u: the address of node %llu is now %s:%u@%u", id,
+                  node, member->host, member->port, member->peer_port);
+        return;
     }
     UNREACHABLE();
 }
 
-/* Proposes a change of members. Returns false if this is not possible now; the caller tries again
- * in a later step. If an open entry is the reason, the next turn tries again. */
-static bool propose_change(struct membership *membership, uint32_t id, enum raft_change_kind kind,
-                           const struct member *member)
+/* If an open entry prevents the change, the next turn tries again. */
+bool membership_propose_change(struct membership *membership, uint32_t id,
+                               enum raft_change_kind kind, const struct member *member)
 {
     const struct membership_options *options = &membership->options;
     struct shard *shard = options->shards[id];
@@ -55,10 +65,10 @@ static bool propose_change(struct membership *membership, uint32_t id, enum raft
     if (loses_voter && !membership_has_quorum_without(membership, id, member->node))
         return false;
     struct raft_change change = {.kind = kind, .node = member->node};
-    if (shard_change_members(shard, membership->now_us, change, member, &membership->self) !=
-        RAFT_OK)
+    struct member self = addresses_own_record(membership);
+    if (shard_change_members(shard, membership->now_us, change, member, &self) != RAFT_OK)
         return false;
-    log_change(options->log, id, kind, member->node);
+    log_change(options->log, id, kind, member);
     return true;
 }
 
@@ -85,7 +95,8 @@ static void add_joining_node(struct membership *membership)
             continue;
         }
         joining->member.is_voter = false;
-        if (joining->is_formed && propose_change(membership, 0, RAFT_ADD_LEARNER, &joining->member))
+        if (joining->is_formed &&
+            membership_propose_change(membership, 0, RAFT_ADD_LEARNER, &joining->member))
             return;
     }
 }
@@ -98,14 +109,13 @@ static void promote_learners(struct membership *membership)
     for (uint32_t i = 0; i < members->count; i++) {
         struct member member = members->at[i];
         if (!member.is_voter && !membership_is_leaving(membership, member.node) &&
-            propose_change(membership, 0, RAFT_PROMOTE, &member))
+            rejoin_find_successor(membership, &member) == NULL &&
+            membership_propose_change(membership, 0, RAFT_PROMOTE, &member))
             return;
     }
 }
 
-/* True if the node is a voter of any shard except shard 0. Also true if this is unknown, because
- * this node does not have the current member list of a shard. */
-static bool may_vote_in_other_shard(const struct membership *membership, uint64_t node)
+bool membership_may_vote_in_other_shard(const struct membership *membership, uint64_t node)
 {
     for (uint32_t id = 1; id < membership->options.shard_count; id++) {
         const struct member *member =
@@ -138,10 +148,10 @@ static void remove_leaving_node(struct membership *membership)
             continue;
         }
         struct member member = *found; /* copied, because a change replaces the member list */
-        if (member.is_voter && propose_change(membership, 0, RAFT_DEMOTE, &member))
+        if (member.is_voter && membership_propose_change(membership, 0, RAFT_DEMOTE, &member))
             return;
-        if (!member.is_voter && !may_vote_in_other_shard(membership, leaving.node) &&
-            propose_change(membership, 0, RAFT_REMOVE, &member))
+        if (!member.is_voter && !membership_may_vote_in_other_shard(membership, leaving.node) &&
+            membership_propose_change(membership, 0, RAFT_REMOVE, &member))
             return;
     }
 }
@@ -156,10 +166,20 @@ static bool add_missing_member(struct membership *membership, uint32_t id)
     size_t count = plan_find_additions(membership_first_shard_members(membership),
                                        shard_members(membership->options.shards[id]), changes);
     for (size_t i = 0; i < count; i++) {
-        if (propose_change(membership, id, changes[i].kind, &changes[i].member))
+        if (membership_propose_change(membership, id, changes[i].kind, &changes[i].member))
             return true;
     }
     return false;
+}
+
+/* Proposes to copy one store id or address from shard 0. Returns true if this was proposed. */
+static bool update_member(struct membership *membership, uint32_t id)
+{
+    struct plan_change change;
+    return plan_find_update(membership_first_shard_members(membership),
+                            shard_members(membership->options.shards[id]), membership->self.node,
+                            &change) &&
+           membership_propose_change(membership, id, change.kind, &change.member);
 }
 
 /* Demotes or removes a member of another shard. If the member is this node, this node transfers its
@@ -169,7 +189,7 @@ static bool remove_or_demote(struct membership *membership, uint32_t id,
 {
     ASSERT(change->kind == RAFT_DEMOTE || change->kind == RAFT_REMOVE);
     if (change->member.node != membership->options.identity->node_id)
-        return propose_change(membership, id, change->kind, &change->member);
+        return membership_propose_change(membership, id, change->kind, &change->member);
     uint64_t successor =
         shard_transfer_leadership_now(membership->options.shards[id], membership->now_us, 0);
     if (successor != 0)
@@ -205,7 +225,7 @@ static void match_members_to_first_shard(struct membership *membership, uint32_t
 {
     ASSERT(id > 0 && id < membership->options.shard_count);
     if (shard_members_are_committed(membership->options.shards[0]) &&
-        !add_missing_member(membership, id))
+        !update_member(membership, id) && !add_missing_member(membership, id))
         remove_surplus_member(membership, id);
 }
 
@@ -235,8 +255,11 @@ static void propose_changes(struct membership *membership)
         } else {
             remove_leaving_node(membership);
             add_joining_node(membership);
+            rejoin_step(membership);
             promote_learners(membership);
         }
+        if (shard_may_execute(options->shards[id]))
+            addresses_step(membership, id);
     }
     if (options->shard_count > 1 && membership->now_us - membership->balanced_us >= BALANCE_US) {
         membership->balanced_us = membership->now_us;
@@ -316,6 +339,7 @@ struct membership *membership_new(const struct membership_options *options)
     membership->upkeep = mem_zero(options->shard_count * sizeof(*membership->upkeep));
     register_invitations(membership);
     reports_register(membership);
+    rejoin_compare_with_list(membership);
     return membership;
 }
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "membership/cluster_list.h"
 
@@ -57,6 +58,50 @@ uint16_t address_peer_port(const struct config *config, const struct identity *i
     else if (find_this_node_in_config(config, identity, &listed))
         port = listed.peer_port;
     return port > 0 && port <= UINT16_MAX ? (uint16_t)port : 0;
+}
+
+bool address_is_stated(const struct config *config, const struct identity *identity)
+{
+    struct member listed;
+    return config->cluster_announce_ip[0] != 0 ||
+           find_this_node_in_config(config, identity, &listed);
+}
+
+bool address_overrides_announced_ip(const struct config *config, const struct identity *identity)
+{
+    struct member listed;
+    return config->cluster_announce_ip[0] != 0 &&
+           find_this_node_in_config(config, identity, &listed) &&
+           strcmp(listed.host, config->cluster_announce_ip) != 0;
+}
+
+/* The name of the machine may be followed by a domain, as for the pods of a StatefulSet. */
+static bool is_own_host(const struct config *config, const char *host)
+{
+    char name[MEMBERS_HOST_MAX + 1] = "";
+    for (size_t i = 0; i < config->bind.count; i++) {
+        const char *bound = config->bind.items[i];
+        if (strcmp(host, bound + (bound[0] == '-')) == 0)
+            return true;
+    }
+    size_t size = gethostname(name, sizeof(name) - 1) == 0 ? strlen(name) : 0;
+    return strcmp(host, config->cluster_announce_ip) == 0 ||
+           (size > 0 && strncmp(host, name, size) == 0 && (host[size] == 0 || host[size] == '.'));
+}
+
+uint64_t address_find_own_number(const struct config *config, const struct members *listed)
+{
+    int64_t port = config->cluster_announce_port != 0 ? config->cluster_announce_port
+                                                      : address_client_port(config);
+    uint64_t number = 0;
+    for (uint32_t i = 0; i < listed->count; i++) {
+        if (listed->at[i].port != port || !is_own_host(config, listed->at[i].host))
+            continue;
+        if (number != 0)
+            return 0;
+        number = listed->at[i].node;
+    }
+    return number;
 }
 
 void address_describe_node(const struct config *config, const struct identity *identity,

@@ -42,7 +42,7 @@ bool node_is_alone(const struct node *node)
 
 /* Opens the port for other nodes. In simulators there is no port, and the simulator moves the bytes
  * between the nodes. */
-static bool open_links(struct node *node, struct buf *error)
+static bool open_links(struct node *node, const struct members *listed, struct buf *error)
 {
     ASSERT(node_id(node) != 0 && node->directory.identity.store_id != 0);
     const struct config *config = node->config;
@@ -59,6 +59,8 @@ static bool open_links(struct node *node, struct buf *error)
         .store_id = node->directory.identity.store_id,
         .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
         .secret = bytes_of_string(config->cluster_secret),
+        .other_secret = bytes_of_string(config->cluster_secret_other),
+        .configured = *listed,
         .use_tls = config->tls_cluster || config->tls_replication,
         .tls_files = tls_settings_files(config),
         .tick_us = SHARD_HEARTBEAT_US,
@@ -68,6 +70,13 @@ static bool open_links(struct node *node, struct buf *error)
         .entry_part_size = node->options.entry_part_size,
         .has_thread = node->options.has_threads,
     };
+    if (address_is_stated(config, &node->directory.identity))
+        address_describe_node(config, &node->directory.identity, &options.address);
+    if (address_overrides_announced_ip(config, &node->directory.identity))
+        log_write(node->log, LOG_LEVEL_WARNING,
+                  "Configuration: cluster-announce-ip is ignored, because the directive cluster "
+                  "lists this node as %s",
+                  options.address.host);
     return peers_open(&node->peers, &options, node->now.boot_us, error);
 }
 
@@ -93,7 +102,7 @@ bool node_open_peers(struct node *node, struct buf *error)
                    (long long)address_client_port(config));
         return false;
     }
-    if (!open_links(node, error) || !cluster_list_parse(config->cluster, &listed, error))
+    if (!cluster_list_parse(config->cluster, &listed, error) || !open_links(node, &listed, error))
         return false;
     /* A node that has no members yet knows the other nodes only from this directive. */
     for (uint32_t i = 0; i < listed.count; i++) {
@@ -267,6 +276,20 @@ static void send_append(struct node *node, uint32_t id, const struct raft_messag
     shard_note_append_sent(shard, message, sent);
 }
 
+/* True if the message is for a member, but the link leads to another data directory with the same
+ * number. The links follow shard 0, so this happens in other shards while a member is replaced. The
+ * commit index in the message is valid only for the log of the member (L4). */
+static bool is_for_other_store(const struct node *node, uint32_t id,
+                               const struct raft_message *message)
+{
+    const struct member *member = members_find(shard_members(node->shards[id]), message->to);
+    if (member == NULL || member->store_id == 0 || !is_raft_request(message->kind) ||
+        NODE_MUTANT(replaced_disks_count))
+        return false;
+    uint64_t linked = peers_store_id(node->peers, message->to);
+    return linked != 0 && linked != member->store_id;
+}
+
 /* Queues the messages of a Raft core. A node without links drops them, as if the network were
  * down. */
 static void send_messages(struct node *node, uint32_t id, const struct raft_ready *ready)
@@ -274,10 +297,13 @@ static void send_messages(struct node *node, uint32_t id, const struct raft_read
     for (size_t i = 0; node->peers != NULL && i < ready->message_count; i++) {
         const struct raft_message *message = &ready->messages[i];
         ASSERT(message->from == node_id(node) && message->to != message->from);
-        if (message->kind == RAFT_APPEND)
-            send_append(node, id, message);
-        else
+        bool is_dropped = is_for_other_store(node, id, message);
+        if (message->kind != RAFT_APPEND && !is_dropped)
             peers_send_message(node->peers, id, message);
+        else if (message->kind == RAFT_APPEND && !is_dropped)
+            send_append(node, id, message);
+        else if (message->kind == RAFT_APPEND)
+            shard_note_append_sent(node->shards[id], message, message->append.count);
     }
 }
 

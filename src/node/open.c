@@ -140,6 +140,7 @@ static bool open_shard(struct node *node, struct wal_recovery *recovery, uint32_
     struct shard_options options = {
         .id = id,
         .node_id = node_id(node),
+        .store_id = node->directory.identity.store_id,
         .seed = node->options.seed + id,
         .wal = node->wal,
         .recovered = &recovery->groups[id],
@@ -298,7 +299,12 @@ static void open_membership(struct node *node)
         .identity = &node->directory.identity,
         .has_open_entry = has_open_entry,
         .context = node,
+        .has_stated_address = address_is_stated(node->config, &node->directory.identity),
     };
+    struct buf ignored = {0}; /* node_open_peers has checked the list */
+    if (!cluster_list_parse(node->config->cluster, &options.listed, &ignored))
+        options.listed.count = 0;
+    buf_free(&ignored);
     node->membership = membership_new(&options);
     announce_address(node);
     /* Sets the member list that the links send in their handshakes. The first turn may already have

@@ -152,6 +152,8 @@ void peers_close_link(struct peers *peers, struct peer *peer, enum peers_channel
     }
     add_link_to_counters(peers, peer, link);
     log_closed_link(peers, peer, link);
+    if (at == PEERS_CONTROL && link->state != LINK_UP && has_failed(link))
+        claims_note_failed_dial(peers, peer);
     peers_schedule_dial(peers, peer, channel);
     link_free(link);
 }

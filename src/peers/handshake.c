@@ -2,8 +2,8 @@
  *
  *   D  HELLO      ids of both nodes, channel, dial number, nonce of D
  *   A  CHALLENGE  the same fields from A's side, nonce of A         or REFUSE and close
- *   D  PROOF      membership view of D, HMAC as dialler             or REFUSE and close
- *   A  VERDICT    welcome or a reason, membership view of A,
+ *   D  PROOF      address and membership view of D, HMAC as dialler or REFUSE and close
+ *   A  VERDICT    welcome or a reason, address and view of A,
  *                 HMAC as acceptor                                  or REFUSE and close
  *
  * The dialler sends its proof first. Otherwise anyone who can connect would get a value to test
@@ -134,7 +134,9 @@ static void make_proof(const struct peers *peers, const struct link *link, bool 
         tls_export_keying_material(&link->conn, session);
         proof.session = bytes_of(session, sizeof(session));
     }
-    hello_make_proof(buf_bytes(&peers->secret), &proof, out);
+    hello_make_proof(link->uses_other_secret ? peers->options.other_secret
+                                             : buf_bytes(&peers->secret),
+                     &proof, out);
 }
 
 /* Verifies the proof at the end of the payload. Sets *content to the payload without the proof. */
@@ -147,6 +149,16 @@ static bool verify_proof(const struct peers *peers, const struct link *link, str
     *content = bytes_of(payload.data, payload.size - HMAC_SIZE);
     make_proof(peers, link, !link->is_dialler, *content, expected);
     return hmac_equal(payload.data + content->size, expected);
+}
+
+/* Like verify_proof, but also accepts the other secret, which the verdict then uses as well. */
+static bool verify_proof_of_dialler(const struct peers *peers, struct link *link,
+                                    struct bytes payload, struct bytes *content)
+{
+    if (verify_proof(peers, link, payload, content))
+        return true;
+    link->uses_other_secret = peers->options.other_secret.size > 0;
+    return link->uses_other_secret && verify_proof(peers, link, payload, content);
 }
 
 static void send_proof(const struct peers *peers, struct link *link, enum frame_kind kind,
@@ -174,6 +186,7 @@ static void on_challenge(struct peers *peers, struct link *link, struct bytes pa
     buf_append(&link->greetings, payload);
     link->state = LINK_PROVING;
     struct buf view = {0};
+    hello_append_address(&view, &peers->options.address);
     hello_append_view(&view, &peers->view);
     send_proof(peers, link, FRAME_PROOF, buf_bytes(&view));
     buf_free(&view);
@@ -220,6 +233,7 @@ static void send_verdict(const struct peers *peers, struct link *link, enum hell
 {
     struct buf content = {0};
     buf_append_u8(&content, (uint8_t)verdict);
+    hello_append_address(&content, &peers->options.address);
     hello_append_view(&content, &peers->view);
     send_proof(peers, link, FRAME_VERDICT, buf_bytes(&content));
     buf_free(&content);
@@ -230,15 +244,17 @@ static void on_proof(struct peers *peers, struct link *link, struct bytes payloa
     struct bytes content;
     struct peers_view view;
     struct members members;
-    if (!verify_proof(peers, link, payload, &content)) {
+    struct member address;
+    if (!verify_proof_of_dialler(peers, link, payload, &content)) {
         refuse_handshake(link, HELLO_SECRET_DIFFERS);
         return;
     }
-    if (!hello_decode_view(content, &view, &members)) {
+    if (!hello_take_address(&content, &address) || !hello_decode_view(content, &view, &members)) {
         refuse_handshake(link, HELLO_INVALID);
         return;
     }
     struct hello hello = decode_greeting(link, true);
+    claims_record(peers, &hello, &address, true);
     enum hello_verdict verdict = handshake_check_dialler(peers, &hello, &view);
     if (verdict == HELLO_WELCOME && challenge_is_outdated(link))
         verdict = HELLO_RETRY;
@@ -269,13 +285,14 @@ static void on_verdict(struct peers *peers, struct link *link, struct bytes payl
     struct bytes content;
     struct peers_view view;
     struct members members;
+    struct member address;
     if (!verify_proof(peers, link, payload, &content)) {
         refuse_handshake(link, HELLO_SECRET_DIFFERS);
         return;
     }
-    bool is_valid =
-        content.size > 1 && content.data[0] < HELLO_VERDICTS &&
-        hello_decode_view(bytes_of(content.data + 1, content.size - 1), &view, &members);
+    struct bytes rest = content.size > 0 ? bytes_of(content.data + 1, content.size - 1) : content;
+    bool is_valid = hello_take_address(&rest, &address) && content.data[0] < HELLO_VERDICTS &&
+                    hello_decode_view(rest, &view, &members);
     if (!is_valid) {
         refuse_handshake(link, HELLO_INVALID);
         return;
@@ -283,6 +300,7 @@ static void on_verdict(struct peers *peers, struct link *link, struct bytes payl
     struct hello hello = decode_greeting(link, false);
     struct peer *peer = peers_find(peers, link->node);
     enum hello_verdict verdict = (enum hello_verdict)content.data[0];
+    claims_record(peers, &hello, &address, false);
     handshake_store_view(peers, &hello, verdict, &view);
     if (verdict != HELLO_WELCOME) {
         fail_with_verdict(link, LINK_REFUSED_BY_PEER, verdict);

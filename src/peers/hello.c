@@ -59,9 +59,9 @@ const char *hello_verdict_text(enum hello_verdict verdict)
         [HELLO_PROTOCOL_DIFFERS] = "different versions of the protocol between nodes",
         [HELLO_CLUSTER_DIFFERS] = "different cluster ids",
         [HELLO_WRONG_NODE] = "the dialled address belongs to another node id",
-        [HELLO_WRONG_STORE] = "the dialled node has another store id: its data was replaced",
+        [HELLO_WRONG_STORE] = "the dialled node has another store id: its directory is new",
         [HELLO_NOT_A_MEMBER] = "the dialling node is not a member of the cluster (RAFT ADD)",
-        [HELLO_STORE_DIFFERS] = "the dialling node has another store id: its data was replaced",
+        [HELLO_STORE_DIFFERS] = "the dialling node has another store id than the member",
         [HELLO_DIAL_REQUEST] = "dial request: the node with the smaller id dials",
         [HELLO_STALE] = "a newer link exists",
         [HELLO_SECRET_DIFFERS] = "different cluster-secret",
@@ -76,6 +76,8 @@ enum hello_verdict hello_check(const struct hello *hello, const struct hello_sel
         return HELLO_PROTOCOL_DIFFERS;
     bool is_formed = hello->cluster_id != 0 && self->cluster_id != 0;
     if (is_formed && hello->cluster_id != self->cluster_id)
+        return HELLO_CLUSTER_DIFFERS;
+    if (hello->cluster_id == 0 && self->cluster_id == 0 && self->refuses_formation)
         return HELLO_CLUSTER_DIFFERS;
     return hello->to_node == self->node ? HELLO_WELCOME : HELLO_WRONG_NODE;
 }
@@ -95,6 +97,28 @@ enum hello_verdict hello_check_member(const struct hello *hello, const struct he
     if (member->store_id != 0 && member->store_id != hello->from_store)
         return HELLO_STORE_DIFFERS;
     return HELLO_WELCOME;
+}
+
+void hello_append_address(struct buf *out, const struct member *address)
+{
+    put_u16(out, address->port);
+    put_u16(out, address->peer_port);
+    put_u8(out, (uint8_t)strlen(address->host));
+    buf_append_string(out, address->host);
+}
+
+bool hello_take_address(struct bytes *in, struct member *out)
+{
+    struct fields fields = fields_of(*in);
+    *out = (struct member){.port = read_u16(&fields)};
+    out->peer_port = read_u16(&fields);
+    struct bytes host = read_bytes(&fields, read_u8(&fields));
+    if (fields.is_short)
+        return false;
+    if (host.size > 0)
+        memcpy(out->host, host.data, host.size);
+    *in = fields.rest;
+    return strlen(out->host) == host.size && (host.size == 0 || out->peer_port != 0);
 }
 
 void hello_append_view(struct buf *out, const struct peers_view *view)

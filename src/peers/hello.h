@@ -9,10 +9,11 @@
 
 enum {
     /* Version of the content of frames. FRAME_VERSION is the version of the frame header. */
-    HELLO_PROTOCOL = 5,
+    HELLO_PROTOCOL = 6,
     HELLO_NONCE_SIZE = 32,
     HELLO_SIZE = 104,
     HELLO_VIEW_SIZE_MAX = 16 + MEMBERS_SIZE_MAX,
+    HELLO_ADDRESS_SIZE_MAX = 5 + MEMBERS_HOST_MAX,
 };
 
 /* A greeting: the payload of HELLO (from the dialler) and of CHALLENGE (from the acceptor). The
@@ -57,6 +58,7 @@ struct hello_self {
     uint64_t cluster_id; /* 0: this node belongs to no cluster yet */
     uint64_t node;
     uint64_t store_id;
+    bool refuses_formation; /* see peers_options */
 };
 
 /* Checks a greeting before the proof is received: protocol, cluster and to_node. */
@@ -76,6 +78,11 @@ static inline bool view_is_newer(const struct peers_view *a, const struct peers_
     return a->last_term != b->last_term ? a->last_term > b->last_term
                                         : a->last_index > b->last_index;
 }
+
+/* These functions encode and decode the host and the two ports of a member. hello_take_address
+ * removes the address from the beginning of *in, and sets the other fields of *out to 0. */
+void hello_append_address(struct buf *out, const struct member *address);
+MUST_USE bool hello_take_address(struct bytes *in, struct member *out);
 
 void hello_append_view(struct buf *out, const struct peers_view *view);
 /* Decodes a view. out->members then points to *members. */

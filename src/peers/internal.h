@@ -7,6 +7,7 @@
  * handshake.c  turns a connection into a link
  * views.c      members that only the newer logs of other nodes name
  * members.c    the list of peers
+ * claims.c     store ids and addresses that other nodes state; which address is dialled
  * channel.c    the start and the end of a link
  * receive.c    received frames become inputs
  * call.c       requests and streams
@@ -136,6 +137,12 @@ struct peer_streams {
     uint64_t last_opened, last_received; /* numbers of the last streams */
 };
 
+/* The state of claims.c. A claim with store id 0 does not exist. */
+struct peer_claims {
+    struct peers_claim own, applicant;
+    uint32_t dial_choice; /* which of the known addresses is dialled, modulo their number */
+};
+
 struct peer {
     struct peers_member member; /* the record in use: `reported` if there is one, else `listed` */
     bool is_listed;
@@ -143,6 +150,7 @@ struct peer {
     struct peers_member reported; /* the member record in a newer view of another node */
     /* The position of the view that `reported` is from; last_index 0: none. */
     struct peers_view reported_at;
+    struct peer_claims claims;
     struct channel channels[PEERS_CHANNELS];
     struct peer_watch watch;
     uint64_t wire_store_id; /* set by peers_wire_handshake */
@@ -254,11 +262,23 @@ void peers_delete(struct peers *peers, struct peer *peer); /* closes its links a
 /* Sets peer->member after a change of `listed` or `reported`. Closes links to a node with another
  * store id. */
 void peers_update_member(struct peers *peers, struct peer *peer);
+/* The part of peers_update_member that closes no link. */
+void peers_update_address(const struct peers *peers, struct peer *peer);
 /* Returns whether this node dials the peer. Of two nodes, the one with the smaller id dials. */
 static inline bool peers_is_dialler(const struct peers *peers, const struct peer *peer)
 {
     return peers->self.node < peer->member.node;
 }
+
+/* ---- functions of claims.c ---- */
+
+/* Records the greeting and the announced address of a node whose proof was valid. */
+void claims_record(struct peers *peers, const struct hello *greeting, const struct member *address,
+                   bool is_dialler);
+/* Replaces the address in peer->member by the one that is dialled next. */
+void claims_choose_address(const struct peers *peers, struct peer *peer);
+/* Continues with the next known address of the peer, because a dial has failed. */
+void claims_note_failed_dial(struct peers *peers, struct peer *peer);
 
 /* ---- functions of views.c ---- */
 

@@ -93,7 +93,8 @@ struct link {
     enum link_reason reason;
     char detail[LINK_DETAIL_SIZE];
     char remote_address[NET_ADDRESS_TEXT_SIZE]; /* accepted links only */
-    uint8_t verdict; /* enum hello_verdict, for LINK_REFUSED and LINK_REFUSED_BY_PEER */
+    uint8_t verdict;        /* enum hello_verdict, for LINK_REFUSED and LINK_REFUSED_BY_PEER */
+    bool uses_other_secret; /* the dialler has proved peers_options.other_secret */
     bool is_dialler;
     enum peers_channel channel;
     uint64_t node;                 /* 0: unknown until the HELLO */

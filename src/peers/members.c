@@ -84,13 +84,19 @@ struct peer *peers_add(struct peers *peers, uint64_t node)
     return peer;
 }
 
-void peers_update_member(struct peers *peers, struct peer *peer)
+void peers_update_address(const struct peers *peers, struct peer *peer)
 {
     bool is_reported = peer->reported_at.last_index != 0;
     ASSERT(is_reported || peer->is_listed);
     peer->member = is_reported ? peer->reported : peer->listed;
+    claims_choose_address(peers, peer);
     peer->is_named = !dial_parse_address(peer->member.host, peer->member.port, &peer->address);
     peer->resolved_us = 0;
+}
+
+void peers_update_member(struct peers *peers, struct peer *peer)
+{
+    peers_update_address(peers, peer);
     close_links_if(peers, peer, has_other_store);
 }
 
@@ -151,6 +157,12 @@ void peers_set_cluster(struct peers *peers, uint64_t cluster_id)
     peers->self.cluster_id = cluster_id;
     for (size_t i = 0; i < peers->peer_count; i++)
         close_links_if(peers, peers->peers[i], has_other_cluster);
+}
+
+uint64_t peers_store_id(const struct peers *peers, uint64_t node)
+{
+    const struct peer *peer = peers_find(peers, node);
+    return peer == NULL ? 0 : peer->member.store_id;
 }
 
 size_t peers_count(const struct peers *peers)

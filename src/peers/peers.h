@@ -117,6 +117,15 @@ struct peers_options {
     uint64_t incarnation; /* random number of this process; not 0 */
     /* the cluster's secret, which is copied; must not be empty if there is a loop */
     struct bytes secret;
+    /* Diallers with this secret are accepted as well; empty: none. Must exist until peers_close. */
+    struct bytes other_secret;
+    /* While this node has no cluster, it refuses nodes without one. So no cluster is founded with
+     * this node. */
+    bool refuses_formation;
+    struct member address; /* is announced to the other nodes; host "": none is */
+    /* The directive `cluster`. A peer that is not found at its address is also dialled at this
+     * one. */
+    struct members configured;
 
     bool use_tls;               /* links use TLS, and both nodes verify the other's certificate */
     struct tls_files tls_files; /* borrowed until peers_open returns */
@@ -185,6 +194,22 @@ void peers_set_view(struct peers *peers, const struct peers_view *view);
 /* To be called when this node has formed or joined a cluster. From now on nodes of other clusters
  * are refused, and existing links to them are closed. */
 void peers_set_cluster(struct peers *peers, uint64_t cluster_id);
+
+/* What another node has stated about itself in a handshake with a valid proof. */
+struct peers_claim {
+    /* The number, store id and announced address; host "": it has announced none. */
+    struct member member;
+    uint64_t first_us, last_us; /* when this store id was first and last seen, since boot */
+};
+
+/* Returns the last claim of the peer itself, or NULL if there is none. */
+const struct peers_claim *peers_own_claim(const struct peers *peers, uint64_t node);
+/* Returns the claim of an *applicant*, or NULL: a node with the number of the peer, but with
+ * another store id, and with no other cluster. An applicant gets no link. It is forgotten with each
+ * handshake of the peer itself. */
+const struct peers_claim *peers_applicant(const struct peers *peers, uint64_t node);
+/* Returns the store id that links to the node must have; 0: any, or there is no such peer. */
+uint64_t peers_store_id(const struct peers *peers, uint64_t node);
 
 size_t peers_count(const struct peers *peers);
 uint64_t peers_node_at(const struct peers *peers, size_t at); /* node id; ordered by id */

@@ -163,6 +163,7 @@ static void store_resolved_address(struct peers *peers, const struct resolution 
         log_write(peers->log, LOG_LEVEL_WARNING,
                   "Node %llu: the host name %.200s cannot be resolved",
                   (unsigned long long)peer->member.node, peer->member.host);
+    claims_note_failed_dial(peers, peer);
 }
 
 static void end_resolution(struct job *job)
@@ -195,6 +196,8 @@ static void dial_channel(struct peers *peers, struct peer *peer, enum peers_chan
         link = link_new(peers->loop, fd, peers->options.link_kind, LINK_CONNECTING);
     if (link == NULL) {
         (void)snprintf(peer->error, sizeof(peer->error), "cannot connect: %s", strerror(errno));
+        if (at == PEERS_CONTROL)
+            claims_note_failed_dial(peers, peer);
         peers_schedule_dial(peers, peer, channel);
         return;
     }

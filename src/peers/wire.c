@@ -18,9 +18,14 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
     };
     if (hello_check(&hello, &acceptor->self) != HELLO_WELCOME)
         return false;
+    claims_record(acceptor, &hello, &dialler->options.address, true);
     enum hello_verdict verdict = handshake_check_dialler(acceptor, &hello, &dialler->view);
-    struct hello challenge = {.from_node = acceptor->self.node,
-                              .from_store = acceptor->self.store_id};
+    struct hello challenge = {.protocol = HELLO_PROTOCOL,
+                              .cluster_id = acceptor->self.cluster_id,
+                              .from_node = acceptor->self.node,
+                              .from_store = acceptor->self.store_id,
+                              .to_node = dialler->self.node};
+    claims_record(dialler, &challenge, &acceptor->options.address, false);
     handshake_store_view(dialler, &challenge, verdict, &acceptor->view);
     bool is_welcome = verdict == HELLO_WELCOME;
     if (is_welcome) {

@@ -170,6 +170,11 @@ static enum raft_err change_members(struct raft *raft, struct raft_members *memb
         return set_voter(members, change.node, false);
     case RAFT_REMOVE:
         return remove_member(members, change.node);
+    case RAFT_REPLACE:
+        return peer != NULL && !peer->is_voter && change.node != raft->config.id ? RAFT_OK
+                                                                                 : RAFT_UNKNOWN;
+    case RAFT_RESTATE:
+        return raft_members_find(members, change.node) != NULL ? RAFT_OK : RAFT_UNKNOWN;
     }
     UNREACHABLE();
 }
@@ -190,6 +195,8 @@ enum raft_err raft_propose_change(struct raft *raft, uint64_t now_us, struct raf
      * leader already needs a quorum of the new configuration. */
     raft_log_append(&raft->log, raft->hard.term);
     next.index = raft->log.last;
+    if (change.kind == RAFT_REPLACE)
+        raft_peer_find(raft, change.node)->id = 0; /* raft_update_peers creates a new peer */
     raft_members_adopt(raft, &next);
     *index = next.index;
     return RAFT_OK;

@@ -42,7 +42,7 @@
 
 typedef uint64_t raft_index; /* 1 is the first entry; 0 is the position before it */
 typedef uint64_t raft_term;  /* 0 before the first election */
-typedef uint64_t raft_node;  /* a member; a node that joins again gets a new number; 0: no node */
+typedef uint64_t raft_node;  /* a member; see RAFT_REPLACE for a new disk; 0: no node */
 
 enum {
     RAFT_MEMBERS_MAX = 9, /* voters and learners; adding another returns RAFT_FULL */
@@ -416,6 +416,10 @@ enum raft_change_kind {
     RAFT_DEMOTE,      /* voter -> learner */
     /* Member -> removed; a leader that removes itself leads until the change is committed. */
     RAFT_REMOVE,
+    /* Learner -> another learner with the same id. The leader forgets what the earlier one has
+     * acknowledged. The caller passes no further answers of the earlier one. */
+    RAFT_REPLACE,
+    RAFT_RESTATE, /* the same members; the entry stores a new address, which the core lacks */
 };
 
 struct raft_change {

@@ -41,7 +41,7 @@ struct shard_recovery {
 
 struct shard {
     uint32_t id;
-    uint64_t node_id;
+    uint64_t node_id, store_id;
     struct raft *raft;
     struct wal *wal;
     struct fsm fsm;
@@ -116,4 +116,6 @@ void shard_update_caught_up(struct shard *shard);
  * were removed. */
 void shard_reload_members(struct shard *shard);
 
-struct raft_membership shard_membership_of(const struct members *members, uint64_t index);
+/* Converts a member list into a configuration for the Raft core of this node. */
+struct raft_membership shard_membership_of(const struct shard *shard, const struct members *members,
+                                           uint64_t index);

@@ -1,16 +1,29 @@
 /* The members of the Raft group. The Raft core needs only their ids and roles. The MEMBERS entries
  * of the log also have addresses and store ids, which other components need. */
+#include "base/mutants.h"
 #include "shard/internal.h"
 
 _Static_assert(MEMBERS_MAX == (int)RAFT_MEMBERS_MAX, "one limit");
 
-struct raft_membership shard_membership_of(const struct members *members, uint64_t index)
+/* Returns the id under which the Raft core knows the member. A new node replays old member lists,
+ * which may have its number with the store id of a predecessor. If the core took this member for
+ * itself, it would campaign with the vote of the predecessor, but without its entries (L4). So the
+ * predecessor gets an id that no node has. */
+static raft_node raft_id_of(const struct shard *shard, const struct member *member)
+{
+    bool is_predecessor = member->node == shard->node_id && member->store_id != 0 &&
+                          shard->store_id != 0 && member->store_id != shard->store_id;
+    return is_predecessor && !NODE_MUTANT(new_disks_inherit_votes) ? UINT64_MAX : member->node;
+}
+
+struct raft_membership shard_membership_of(const struct shard *shard, const struct members *members,
+                                           uint64_t index)
 {
     struct raft_membership membership = {.index = index, .members = {.count = members->count}};
     ASSERT(members->count <= MEMBERS_MAX);
     for (uint32_t i = 0; i < members->count; i++)
-        membership.members.at[i] =
-            (struct raft_member){.id = members->at[i].node, .is_voter = members->at[i].is_voter};
+        membership.members.at[i] = (struct raft_member){.id = raft_id_of(shard, &members->at[i]),
+                                                        .is_voter = members->at[i].is_voter};
     return membership;
 }
 
@@ -55,15 +68,18 @@ uint64_t shard_members_version(const struct shard *shard)
 
 /* Combines the new configuration of the Raft core with the addresses, which the Raft core does not
  * have. */
-static void update_members(struct shard *shard, const struct member *info,
-                           const struct member *self)
+static void update_members(struct shard *shard, struct raft_change change,
+                           const struct member *info, const struct member *self)
 {
     const struct raft_members *now = &raft_membership(shard->raft)->members;
     struct members next = {.count = now->count};
     ASSERT(now->count > 0 && now->count <= MEMBERS_MAX);
     for (uint32_t i = 0; i < now->count; i++) {
-        const struct member *known = members_find(&shard->members, now->at[i].id);
-        ASSERT(known != NULL || info->node == now->at[i].id); /* only the added member is new */
+        bool is_rewritten = change.kind == RAFT_REPLACE || change.kind == RAFT_RESTATE;
+        const struct member *known = is_rewritten && change.node == now->at[i].id
+                                         ? NULL
+                                         : members_find(&shard->members, now->at[i].id);
+        ASSERT(known != NULL || info->node == now->at[i].id); /* only one member is new */
         next.at[i] = now->at[i].id == self->node ? *self : known != NULL ? *known : *info;
         next.at[i].node = now->at[i].id;
         next.at[i].is_voter = now->at[i].is_voter;
@@ -78,12 +94,14 @@ enum raft_err shard_change_members(struct shard *shard, uint64_t boot_us, struct
     uint64_t index;
     ASSERT(change.kind != RAFT_ADD_LEARNER || info != NULL);
     ASSERT(self->node == shard->node_id);
+    if (change.kind == RAFT_REPLACE && NODE_MUTANT(new_disks_inherit_entries))
+        change.kind = RAFT_RESTATE;
     enum raft_err err = raft_propose_change(shard->raft, boot_us, change, &index);
     if (err != RAFT_OK)
         return err;
     ASSERT(shard->lead_term == raft_term_now(shard->raft));
     struct buf payload = {0};
-    update_members(shard, info, self);
+    update_members(shard, change, info, self);
     members_append(&payload, &shard->members);
     struct entry *entry = entry_new(ENTRY_MEMBERS, payload.data, payload.size);
     entry->index = index;

@@ -7,7 +7,7 @@
 /* ---- messages ---- */
 
 /* Decodes the MEMBERS entries of an append message. Returns false if one is malformed (L11). */
-static bool decode_configurations(const struct raft_message *message,
+static bool decode_configurations(const struct shard *shard, const struct raft_message *message,
                                   const struct entry_view *entries, struct raft_membership *changes,
                                   uint32_t *count)
 {
@@ -18,7 +18,8 @@ static bool decode_configurations(const struct raft_message *message,
             continue;
         if (entries[i].payload.size == 0 || !members_decode(entries[i].payload, &members))
             return false;
-        changes[(*count)++] = shard_membership_of(&members, message->append.prev_index + 1 + i);
+        changes[(*count)++] =
+            shard_membership_of(shard, &members, message->append.prev_index + 1 + i);
     }
     return true;
 }
@@ -117,7 +118,7 @@ static void handle_append(struct shard *shard, uint64_t boot_us, struct raft_mes
         message->append.count = count = 0;
         is_full_now = false;
     }
-    if (!is_full_now && decode_configurations(message, entries, changes, &count)) {
+    if (!is_full_now && decode_configurations(shard, message, entries, changes, &count)) {
         message->append.changes = changes;
         message->append.change_count = count;
         struct raft_accepted accepted = raft_step(shard->raft, boot_us, message);

@@ -1,7 +1,7 @@
 /* Opening a shard. At a start, the log and LevelDB must fit together (L4). If LevelDB is behind the
  * log's snapshot mark, rows are lost, and a snapshot from another member replaces them. If the log
  * is behind LevelDB, this member has lost entries or votes that it had acknowledged. Then it must
- * not continue under its id. */
+ * not continue under its store id. */
 #include "base/mem.h"
 #include "base/steps.h"
 #include "shard/internal.h"
@@ -73,17 +73,19 @@ static bool leveldb_is_behind(const struct wal_group_state *group, uint64_t inde
 void shard_append_repair_command(uint64_t node_id, struct buf *error)
 {
     buf_printf(error,
-               "; node %llu must not vote again: send RAFT REMOVE %llu to the cluster, and start a "
-               "node with an empty directory and a new number",
+               "; node %llu must not vote again with these files: it can rejoin without them, or "
+               "be removed by RAFT REMOVE %llu (conf/guide/recovery.md)",
                (unsigned long long)node_id, (unsigned long long)node_id);
 }
 
 /* Refuses the start, because this member has lost votes or entries that it had acknowledged, and
- * must not continue under its id. */
+ * must not continue under its store id. */
 static enum fit refuse_lost_raft_state(const struct shard_options *options, const char *why,
                                        uint64_t a, uint64_t b, struct buf *error)
 {
     (void)add_error(error, options->id, why, a, b);
+    if (options->has_lost_promises != NULL)
+        *options->has_lost_promises = true;
     if (options->has_others)
         shard_append_repair_command(options->node_id, error);
     return FIT_REFUSED;
@@ -137,7 +139,8 @@ static enum fit compare_with_log(const struct shard_options *options, struct sto
 
 /* Returns the configurations in the log above the applied index, in order. The caller frees
  * them. */
-static struct raft_membership *find_configurations(const struct wal_group_state *group,
+static struct raft_membership *find_configurations(const struct shard *shard,
+                                                   const struct wal_group_state *group,
                                                    uint64_t applied, size_t *count)
 {
     struct raft_membership *changes =
@@ -150,20 +153,20 @@ static struct raft_membership *find_configurations(const struct wal_group_state 
             continue;
         bool is_good = members_decode(bytes_of(entry->payload, entry->size), &members);
         ASSERT(is_good); /* the members were checked before they were stored */
-        changes[(*count)++] = shard_membership_of(&members, group->base.index + 1 + i);
+        changes[(*count)++] = shard_membership_of(shard, &members, group->base.index + 1 + i);
     }
     return changes;
 }
 
 /* Creates the Raft core from the recovered log. This node does not know which entries after the
  * applied index are committed. It learns this from the next leader. */
-static struct raft *new_raft(const struct shard_options *options,
+static struct raft *new_raft(const struct shard *shard, const struct shard_options *options,
                              const struct wal_group_state *group, struct store_meta applied,
                              const struct members *members, bool has_lost_rows)
 {
     size_t change_count;
     struct raft_membership *changes =
-        find_configurations(group, applied.applied_index, &change_count);
+        find_configurations(shard, group, applied.applied_index, &change_count);
     raft_term *terms = mem_alloc((group->entry_count + 1) * sizeof(*terms));
     for (size_t i = 0; i < group->entry_count; i++)
         terms[i] = group->entries[i]->term;
@@ -186,7 +189,7 @@ static struct raft *new_raft(const struct shard_options *options,
         .commit = applied.applied_index,
         .terms = terms,
         .term_count = group->entry_count,
-        .membership = shard_membership_of(members, 0),
+        .membership = shard_membership_of(shard, members, 0),
         .changes = changes,
         .change_count = change_count,
         .rows_lost = has_lost_rows,
@@ -298,7 +301,7 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
     shard->has_lost_rows = fit == FIT_ROWS_LOST; /* shard_reload_members depends on it */
     if (shard->has_lost_rows)
         shard_set_start_reason(shard, buf_bytes(error));
-    shard->raft = new_raft(options, &group, applied, &members, fit == FIT_ROWS_LOST);
+    shard->raft = new_raft(shard, options, &group, applied, &members, fit == FIT_ROWS_LOST);
     ASSERT(raft_last_index(shard->raft) == entry_log_last(&shard->log));
     shard->first_members = members;
     shard_reload_members(shard);
@@ -346,6 +349,7 @@ bool shard_open(struct shard **out, const struct shard_options *options, struct 
     struct shard *shard = mem_zero(sizeof(*shard));
     shard->id = options->id;
     shard->node_id = options->node_id;
+    shard->store_id = options->store_id;
     shard->wal = options->wal;
     shard->tail_max = options->tail_max;
     shard->compaction.archived_index = UINT64_MAX;

@@ -33,8 +33,9 @@ enum shard_mark_state {
 
 struct shard_options {
     uint32_t id;
-    uint64_t node_id; /* the number of this node */
-    uint64_t seed;    /* for random election timeouts */
+    uint64_t node_id;  /* the number of this node */
+    uint64_t store_id; /* of this node; 0: unknown */
+    uint64_t seed;     /* for random election timeouts */
     /* The WAL of all shards; must exist as long as the shard. */
     struct wal *wal;
     const struct wal_group_state *recovered; /* the recovered log; used only by shard_open */
@@ -47,6 +48,8 @@ struct shard_options {
     uint64_t apply_backlog_max; /* a follower with more unflushed bytes stops applying */
     uint64_t boot_us;           /* the current time in microseconds since boot */
     uint64_t wall_us;           /* the current time of the wall clock */
+    /* May be NULL. Set to true if shard_open fails because votes or entries are lost (L4). */
+    bool *has_lost_promises;
 };
 
 /* What a start found. The server log and INFO show it (L4). */
@@ -366,9 +369,9 @@ uint64_t shard_members_version(const struct shard *shard);
  * to be committed. */
 bool shard_members_are_committed(const struct shard *shard);
 
-/* Leader only: proposes a change of one member. `info` has the address of an added member. `self`
- * has the current address of this node. The entry contains it too, because it may have changed
- * since the last configuration. */
+/* Leader only: proposes a change of one member. `info` is the new record of an added, replaced or
+ * restated member. `self` has the current address of this node. The entry contains it too, because
+ * it may have changed since the last configuration. */
 MUST_USE enum raft_err shard_change_members(struct shard *shard, uint64_t boot_us,
                                             struct raft_change change, const struct member *info,
                                             const struct member *self);

@@ -110,7 +110,7 @@ bool shard_report_snapshot_installed(struct shard *shard, const struct store_met
     struct members members;
     bool is_good = members_decode(meta->members, &members);
     ASSERT(is_good && shard->is_frozen); /* the members were checked when the snapshot was opened */
-    struct raft_membership membership = shard_membership_of(&members, meta->applied_index);
+    struct raft_membership membership = shard_membership_of(shard, &members, meta->applied_index);
     if (!raft_note_snapshot_installed(shard->raft, meta->applied_index, meta->applied_term,
                                       &membership))
         return false;

@@ -141,6 +141,10 @@ static void try_view(struct bytes in, struct log *log)
     struct buf bytes = {0};
     struct peers_view view;
     struct members members;
+    struct member address;
+    struct bytes rest = in;
+    if (hello_take_address(&rest, &address))
+        ASSERT(strlen(address.host) + 5 == in.size - rest.size);
     draw_view(in, &bytes);
     if (hello_decode_view(buf_bytes(&bytes), &view, &members)) {
         struct peers *receiver = open_node(log, 2, 1), *sender = open_node(log, 1, 2);

@@ -224,22 +224,28 @@ def a_removed_node_is_ignored_until_it_is_added_again(_):
 
 
 @test(only="quoin")
-def a_member_whose_directory_was_emptied_is_refused_under_its_number(_):
+def a_member_whose_directory_was_emptied_is_refused_until_it_is_a_learner(_):
     with Nodes(3) as nodes:
         same(nodes.on_leader("SET", "a", "1"), b"OK")
         leader = nodes.leader()
         lost = 1 + leader % 3
+        before = nodes.members()[lost]["store-id"]
         nodes[lost].kill()
         shutil.rmtree(nodes[lost].data)
         nodes[lost].start(wait=False)
         wait_for(lambda: "store" in nodes.raft(leader).get(f"link{lost}", "") or
                  "store" in nodes[leader].log().split("is the leader in term")[-1],
                  what="a refusal that names the store")
-        same(nodes.members()[lost]["linked"], 0)
         same(nodes.on_leader("INCR", "n"), 1)
-        same(nodes.ask_leader("RAFT", "REMOVE", lost), b"OK")
-        nodes.wait_for_role(lost, None)
-        nodes.add(lost, sorted({1, 2, 3} - {lost}))
+
+        def is_replaced():
+            member = nodes.members()[lost]
+            assert member["store-id"] != before or member["linked"] == 0, member
+            return member["store-id"] != before
+        wait_for(is_replaced, seconds=20, what="the new store id in the member list")
+        nodes.wait_for_role(lost, b"voter")
+        log = nodes[leader].log()
+        assert log.index(f"demoting node {lost}") < log.index(f"node {lost} joins as a learner")
         nodes[leader].kill()
         same(nodes.on_leader("GET", "a"), b"1")
 
@@ -322,7 +328,7 @@ def invalid_starts_report_the_reason(_):
     listed = f"1=127.0.0.1:{port},2=127.0.0.1:{free_port()}"
     refused("cluster: needs a cluster-secret, the same on all nodes", port=port, node=1,
             cluster=listed)
-    refused("cluster: needs the directive node, the number of this node in the list", port=port,
+    refused("cluster: needs the directive node, the number of this node in the list",
             cluster=listed, cluster_secret=SECRET)
     refused("cluster: does not list node 3, which is this node", port=port, node=3, cluster=listed,
             cluster_secret=SECRET)

@@ -60,7 +60,8 @@ static bool draws_storm(uint64_t seed)
         node_mutant_planted == NODE_MUTANT_deposed_leaders_trust_old_rounds ||
         node_mutant_planted == NODE_MUTANT_snapshots_invalidate_nothing ||
         node_mutant_planted == NODE_MUTANT_newer_views_are_ignored ||
-        node_mutant_planted == NODE_MUTANT_replaced_disks_count)
+        (node_mutant_planted >= NODE_MUTANT_replaced_disks_count &&
+         node_mutant_planted <= NODE_MUTANT_new_disks_inherit_entries))
         return false;
     if (node_mutant_planted >= NODE_MUTANT_lost_writes_are_not_repeated)
         return true;

@@ -64,6 +64,23 @@ static void a_node_with_another_data_directory_is_not_promoted_but_removed(void 
     assert_false(plan_find_removal(&first, &own, &removal));
 }
 
+static void addresses_and_the_store_ids_of_learners_are_copied_from_the_first_shard(void **state)
+{
+    (void)state;
+    struct members first = members_of("1v 2l 3v"), own = members_of("1v 2v 3v");
+    struct plan_change change;
+    first.at[0].port++;
+    first.at[1].store_id = 555;
+    assert_false(plan_find_update(&first, &own, 1, &change)); /* a voter is never replaced */
+    assert_true(plan_find_update(&first, &own, 3, &change));
+    assert_int_equal(change.kind, RAFT_RESTATE);
+    assert_int_equal(change.member.port, first.at[0].port);
+    own.at[1].is_voter = false;
+    assert_true(plan_find_update(&first, &own, 1, &change));
+    assert_int_equal(change.kind, RAFT_REPLACE);
+    assert_int_equal(change.member.store_id, 555);
+}
+
 static void members_that_the_first_shard_lacks_are_removed_and_others_demoted(void **state)
 {
     (void)state;
@@ -312,6 +329,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_shard_lacks_the_members_and_voters_of_the_first_shard),
         cmocka_unit_test(a_node_with_another_data_directory_is_not_promoted_but_removed),
+        cmocka_unit_test(addresses_and_the_store_ids_of_learners_are_copied_from_the_first_shard),
         cmocka_unit_test(members_that_the_first_shard_lacks_are_removed_and_others_demoted),
         cmocka_unit_test(a_voter_can_be_spared_if_the_others_are_a_quorum),
         cmocka_unit_test(a_leader_is_moved_to_the_node_that_leads_least_by_two),

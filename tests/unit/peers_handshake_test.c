@@ -415,6 +415,7 @@ static void a_challenge_to_an_old_store_id_ends_in_another_dial(void **state)
 
     static const struct peers_view nothing;
     uint8_t proof[HMAC_SIZE];
+    hello_append_address(&content, &(struct member){0});
     hello_append_view(&content, &nothing);
     hello_make_proof(box.nodes[1].options.secret,
                      &(struct hello_proof){.is_dialler = true,

@@ -274,6 +274,27 @@ static void shorten_timeout(struct cluster *cluster)
     }
 }
 
+/* Planted bugs get lost disks only if they need them. */
+static bool draws_wipes(const struct cluster *cluster)
+{
+    if (cluster->storm.is_drawn || cluster->options.replace > 0 || cluster->founders < 3)
+        return false;
+#ifdef NODE_MUTANTS
+    if (node_mutant_planted != NODE_MUTANT_none)
+        return NODE_MUTANT(new_disks_inherit_votes) || NODE_MUTANT(new_disks_inherit_entries);
+#endif
+    return cluster->seed % 3 == 2;
+}
+
+/* A rejoin takes seconds, so each step is longer. Lost rows would be a second lost copy. */
+static void allow_wipes(struct cluster *cluster)
+{
+    cluster->options.wipe = 2000;
+    cluster->options.step_us_max = 20000;
+    for (int i = 0; i < cluster->node_count; i++)
+        cluster->nodes[i].world.options.lose_rows = 0;
+}
+
 static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool is_storm,
                   enum mode mode)
 {
@@ -304,6 +325,8 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
         differ_in_time(cluster);
     if (NODE_MUTANT(replicas_answer_at_once))
         cluster->options.kill = 3000;
+    if (draws_wipes(cluster))
+        allow_wipes(cluster);
     if (draws_short_timeout(cluster))
         shorten_timeout(cluster);
     modes_init(cluster, mode); /* decides whether keys are evicted */
@@ -506,6 +529,8 @@ static void step(struct cluster *cluster)
         cluster_transfer(cluster);
     if (draws(cluster, cluster->options.replace))
         cluster_replace_members(cluster);
+    if (cluster->options.wipe > 0 && draws(cluster, cluster->options.wipe))
+        cluster_wipe(cluster);
     for (int i = 0; i < cluster->node_count; i++)
         step_node(cluster, i);
     for (int i = 0; i < cluster->caller_count; i++)
@@ -539,7 +564,8 @@ static int send_away(struct cluster *cluster)
 {
     int away = 0;
     int first = (int)prng_below(&cluster->prng, (uint64_t)cluster->node_count);
-    if (!prng_chance(&cluster->prng, MILLION / 2) || has_lost_rows(cluster))
+    if (!prng_chance(&cluster->prng, MILLION / 2) || has_lost_rows(cluster) ||
+        cluster->options.wipe > 0)
         return 0;
     for (int i = 0; i < cluster->node_count; i++) {
         int at = (first + i) % cluster->node_count;
@@ -680,6 +706,8 @@ static void leave_blocked_requests(struct cluster *cluster)
 static void end_well(struct cluster *cluster)
 {
     calm(cluster);
+    if (cluster->options.wipe > 0)
+        wait_for(cluster, cluster_has_all_voters, "to make all machines voters again");
     wait_for(cluster, pipeliners_are_idle, "the end of a pipeline");
     wait_for(cluster, callers_are_idle, "an answer");
     wait_for(cluster, modes_are_idle, "an answer to a client with a mode");

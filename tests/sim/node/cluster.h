@@ -27,6 +27,7 @@ struct cluster_options {
     uint32_t crash_installing;
     uint32_t transfer; /* the chance of a leadership transfer */
     uint32_t replace;  /* the chance that a member is added or removed */
+    uint32_t wipe;     /* the chance that a machine gets another disk, without an operator */
     /* The chance that a node stops for so long that members are replaced in the meantime. */
     uint32_t leave_long;
     uint32_t turn_chance; /* the chance that a node runs a turn in a step */
@@ -52,6 +53,7 @@ struct cluster_shard {
 struct cluster_node {
     struct world world;
     uint64_t store_id;
+    uint64_t shelved_store_id; /* of the disk that the machine had before; 0: none */
     bool is_running;
     bool stays_down;
     bool is_spare;        /* a machine without a node, which can join as a new member */
@@ -130,6 +132,18 @@ void cluster_note_newest(struct cluster *cluster, int node);
 bool cluster_is_member(const struct cluster *cluster, uint32_t shard, int node);
 /* Returns whether the running nodes are a majority of every configuration that may be in effect. */
 bool cluster_has_majorities(const struct cluster *cluster);
+
+/* Forgets what was recorded about the disk of a stopped machine, which has got another one. */
+void cluster_forget_disk(struct cluster *cluster, int node);
+
+/* ---- wipes.c ---- */
+
+/* Gives one machine an empty disk, or the one that it had before. */
+void cluster_wipe(struct cluster *cluster);
+/* Each of the first machines is a voter of all shards, with its present disk. */
+bool cluster_has_all_voters(const struct cluster *cluster);
+/* Checks that no disk gets the vote or the acknowledgements of another one (L4). */
+void cluster_check_inheritance(struct cluster *cluster, int node, uint32_t shard);
 
 /* ---- cluster_check.c ---- */
 

@@ -229,6 +229,7 @@ void cluster_look_at(struct cluster *cluster, int node)
             note_leader(cluster, node, id, term);
         check_applied_index(cluster, node, id);
         check_durable(cluster, node, id);
+        cluster_check_inheritance(cluster, node, id);
     }
     cluster_note_newest(cluster, node);
 }

@@ -186,6 +186,15 @@ static int draw_spare(struct cluster *cluster)
     return -1;
 }
 
+void cluster_forget_disk(struct cluster *cluster, int at)
+{
+    struct cluster_node *node = &cluster->nodes[at];
+    if (cluster->watchers.all != NULL)
+        cluster->watchers.all[at].seen = 0;
+    memset(node->newest, 0, sizeof(node->newest));
+    memset(node->newest_index, 0, sizeof(node->newest_index));
+}
+
 static void add_member(struct cluster *cluster, struct node *leader)
 {
     int at = draw_spare(cluster);
@@ -195,10 +204,7 @@ static void add_member(struct cluster *cluster, struct node *leader)
     cluster_stop(cluster, at);
     spare->store_id = prng_next(&cluster->prng) | 1;
     world_replace_disk(&spare->world, spare->store_id);
-    if (cluster->watchers.all != NULL)
-        cluster->watchers.all[at].seen = 0; /* the machine has a new node without data */
-    memset(spare->newest, 0, sizeof(spare->newest));
-    memset(spare->newest_index, 0, sizeof(spare->newest_index));
+    cluster_forget_disk(cluster, at);
     spare->is_spare = spare->stays_down = false;
     struct members listed = spare->world.members;
     struct member member = *members_find(&listed, (uint64_t)at + 1);

@@ -273,8 +273,27 @@ void world_replace_disk(struct world *world, uint64_t store_id)
     world_trace(world, "has an empty disk, store %016llx", (unsigned long long)store_id);
 }
 
+void world_swap_disks(struct world *world)
+{
+    ASSERT(world->node == NULL);
+    struct world_disk shelved = world->shelved;
+    world->shelved = (struct world_disk){world->disk, world->kv, world->values};
+    if (shelved.disk == NULL) {
+        make_databases(world);
+        return;
+    }
+    world->disk = shelved.disk;
+    world->kv = shelved.kv;
+    world->values = shelved.values;
+}
+
 void world_fini(struct world *world)
 {
+    if (world->shelved.disk != NULL) {
+        kv_values_free(world->shelved.values);
+        kv_memory_free(world->shelved.kv);
+        sim_disk_free(world->shelved.disk);
+    }
     free_databases(world);
     config_fini(&world->config);
     log_fini(&world->log);

@@ -35,7 +35,13 @@ struct world_options {
     bool reads_need_quorum;
 };
 
+struct world_disk {
+    struct disk *disk;
+    struct kv_env *kv, *values;
+};
+
 struct world {
+    struct world_disk shelved; /* see world_swap_disks; all NULL: none */
     uint64_t seed;
     int number;             /* number of the node; 0: a single node */
     struct members members; /* the members of its cluster */
@@ -77,6 +83,8 @@ void world_init_member(struct world *world, uint64_t seed, bool is_traced, int n
  * REQUIRES: the node is not running. */
 void world_replace_disk(struct world *world, uint64_t store_id);
 struct world_options world_draw_options(struct prng *prng);
+/* Exchanges the disk of a stopped machine with a second one, which is empty at first. */
+void world_swap_disks(struct world *world);
 void world_fini(struct world *world); /* REQUIRES: the node is closed */
 
 /* Starts the node, and repeats this after simulated crashes during the start. A failed start

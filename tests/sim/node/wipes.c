@@ -1,0 +1,72 @@
+/* Lost disks without an operator: a machine starts with a new, empty disk, or with the disk that it
+ * had before, and must become a voter again by itself (membership/REJOIN.md). The victims are a
+ * fixed minority of the machines, so a majority always keeps its data. */
+#include "cluster.h"
+#include "node/internal.h"
+#include "raft/internal.h"
+#include "shard/internal.h"
+
+enum { MILLION = 1000000 };
+
+static int count_victims(const struct cluster *cluster)
+{
+    return (cluster->founders - 1) / 2;
+}
+
+void cluster_wipe(struct cluster *cluster)
+{
+    uint64_t victim = prng_below(&cluster->prng, (uint64_t)count_victims(cluster));
+    int at = (int)((cluster->seed + victim) % (uint64_t)cluster->founders);
+    struct cluster_node *node = &cluster->nodes[at];
+    uint64_t earlier = node->shelved_store_id;
+    bool returns = earlier != 0 && prng_chance(&cluster->prng, MILLION / 2);
+    cluster_stop(cluster, at);
+    world_swap_disks(&node->world);
+    node->shelved_store_id = node->store_id;
+    node->store_id = returns ? earlier : prng_next(&cluster->prng) | 1;
+    if (!returns)
+        world_replace_disk(&node->world, node->store_id);
+    cluster_forget_disk(cluster, at);
+    cluster_trace(cluster, "fault: node %d gets %s disk", at + 1,
+                  returns ? "its earlier" : "a new");
+}
+
+bool cluster_has_all_voters(const struct cluster *cluster)
+{
+    for (uint32_t id = 0; id < cluster->shards; id++) {
+        for (int at = 0; at < cluster->founders; at++) {
+            if (!cluster_is_member(cluster, id, at) ||
+                !members_find(&cluster->facts[id].members, (uint64_t)at + 1)->is_voter)
+                return false;
+        }
+    }
+    return true;
+}
+
+/* A leader must not count entries for a disk that has never had any. */
+static void check_acknowledged(struct cluster *cluster, int at, uint32_t id)
+{
+    struct shard *shard = cluster->nodes[at].world.node->shards[id];
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    size_t count = shard_peers(shard, peers);
+    for (size_t i = 0; i < count; i++) {
+        const struct cluster_node *other = &cluster->nodes[peers[i].id - 1];
+        if (peers[i].match > 0 && other->is_running &&
+            members_find(shard_members(shard), peers[i].id)->store_id == other->store_id &&
+            shard_last_index(other->world.node->shards[id]) == 0)
+            cluster_violation(cluster, "L4: shard %u: node %d counts entries for the empty node %d",
+                              id, at + 1, (int)peers[i].id);
+    }
+}
+
+void cluster_check_inheritance(struct cluster *cluster, int at, uint32_t id)
+{
+    const struct cluster_node *node = &cluster->nodes[at];
+    struct shard *shard = node->world.node->shards[id];
+    const struct member *own = members_find(shard_members(shard), (uint64_t)at + 1);
+    if (own != NULL && own->store_id != node->store_id && raft_is_voter(shard->raft))
+        cluster_violation(cluster, "L4: shard %u: node %d has the vote of its earlier disk", id,
+                          at + 1);
+    if (shard_lead_term(shard) != 0)
+        check_acknowledged(cluster, at, id);
+}
