@@ -137,7 +137,7 @@ FOLLOWER_SHARE = $(shell printf '%s\n' $(FOLLOWER_ALL) | awk 'NR % $(SHARES) + 1
 # The crash matrix in three parts, because each may take minutes. Only the last one uses no real clock.
 FAULTS_RUN   := $(TRAPS) $(filter-out %/crash_matrix_test %_trace,$(STEPS)) $(sort $(wildcard tests/faults/*.py)) \
                 $(foreach runs,one lives archive,"$(BUILD)/faults/crash_matrix_test $(runs)")
-MATRIX_RUN   := "$(BUILD)/faults/crash_matrix_test three"
+MATRIX_RUN   := "$(BUILD)/faults/crash_matrix_test three" "$(BUILD)/faults/crash_matrix_test repairs"
 # The models of tla/ are checked by tla/check; models.txt says what each must find.
 TLA_RUN      := $(if $(wildcard tla/models.txt),tla/tlc_test.mjs tla/check \
                 "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace" "tla/trace Forwarding $(FORWARD_TRACE)")

@@ -53,6 +53,13 @@
     X(sort_file_written)  /* Sorted rows were written to the temporary file. */                    \
     X(build_file_removed) /* BUILDING, or a file of an incomplete build, was deleted. */           \
     X(build_dir_synced)   /* The names in the data directory are durable. */                       \
+    /* ---- repair/ ---- */                                                                        \
+    X(quarantine_begun)    /* It is durable that the files of this member are not used again. */   \
+    X(recover_begun)       /* The future identity is durable. No server starts. */                 \
+    X(recover_converted)   /* The rows of a shard durably belong to the new cluster. */            \
+    X(recover_log_deleted) /* A file of the old log was deleted. */                                \
+    X(repair_renamed)      /* A file or directory has a new name, which is not durable yet. */     \
+    X(repair_synced)       /* The names in a directory are durable. */                             \
     /* ---- the log ---- */                                                                        \
     X(wal_spare_renamed)       /* A spare file was renamed to the next segment. */                 \
     X(wal_spare_removed)       /* A spare file was deleted. */                                     \

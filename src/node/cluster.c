@@ -60,6 +60,7 @@ static bool open_links(struct node *node, const struct members *listed, struct b
         .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
         .secret = bytes_of_string(config->cluster_secret),
         .other_secret = bytes_of_string(config->cluster_secret_other),
+        .refuses_formation = node->directory.has_quarantine,
         .configured = *listed,
         .use_tls = config->tls_cluster || config->tls_replication,
         .tls_files = tls_settings_files(config),

@@ -9,6 +9,8 @@
 #include "node/descriptors.h"
 #include "os/disk_null.h"
 #include "os/filesystem.h"
+#include "repair/recover.h"
+#include "repair/quarantine.h"
 #include "shard/shard.h"
 #include "store/kv/kv_leveldb.h"
 #include "store/kv/kv_temporary.h"
@@ -45,41 +47,6 @@ static uint64_t random_id(struct prng *prng)
     return number != 0 ? number : 1;
 }
 
-/* Creates the identity at the first start. Without the directive `cluster`, the node immediately
- * forms a cluster of its own. With the directive, the cluster id is 0 until the cluster is
- * formed. */
-static bool create_identity(struct directory *directory, uint64_t seed, struct buf *error)
-{
-    ASSERT(directory->identity.store_id == 0);
-    const struct config *config = directory->config;
-    /* A new identity beside old data would mix the data of two nodes. */
-    if (has_file_with_prefix(directory, config->dir, "wal") ||
-        has_file_with_prefix(directory, config->dir, "shard-")) {
-        buf_printf(error,
-                   "%s/quoin.id is missing, but the directory contains data. Restore the file, "
-                   "or start with an empty directory",
-                   config->dir);
-        return false;
-    }
-    struct prng prng = prng_init(seed);
-    bool is_alone = config->cluster[0] == 0;
-    directory->identity = (struct identity){
-        .store_id = random_id(&prng),
-        .cluster_id = is_alone ? random_id(&prng) : 0,
-        .seed = random_id(&prng),
-        .node_id = config->node != 0 ? (uint64_t)config->node : SHARD_NODE_ID,
-        .shards = (uint64_t)config->shards,
-    };
-    if (is_alone) {
-        directory->identity.members.count = 1;
-        address_describe_node(config, &directory->identity, &directory->identity.members.at[0]);
-    }
-    enum identity_err err =
-        DURABLE_STEP(identity_written,
-                     identity_write(directory->disk, config->dir, &directory->identity, error));
-    return err == IDENTITY_OK;
-}
-
 /* Checks that the configuration has the same node number and number of shards as the identity. Both
  * are fixed at the first start, because row keys and other nodes depend on them. */
 static bool identity_matches_config(const struct directory *directory, struct buf *error)
@@ -104,26 +71,69 @@ static bool identity_matches_config(const struct directory *directory, struct bu
     return false;
 }
 
-/* Checks at the first start that the directive `cluster` lists this node. An empty directive
- * `cluster` is valid as well. */
-static bool check_node_is_listed(struct directory *directory, struct buf *error)
+/* Chooses the number of this node at the first start. The directive `cluster` must list it, unless
+ * it is empty. */
+static bool choose_node_number(const struct config *config, uint64_t *number, struct buf *error)
 {
-    ASSERT(directory->identity.node_id == 0); /* later, the number in quoin.id counts */
     struct members listed;
-    if (!cluster_list_parse(directory->config->cluster, &listed, error))
+    if (!cluster_list_parse(config->cluster, &listed, error))
         return false;
-    if (directory->config->cluster[0] == 0)
+    *number = (uint64_t)config->node;
+    if (*number == 0)
+        *number = listed.count == 0 ? SHARD_NODE_ID : address_find_own_number(config, &listed);
+    if (listed.count == 0 || members_find(&listed, *number) != NULL)
         return true;
-    if (directory->config->node != 0 &&
-        members_find(&listed, (uint64_t)directory->config->node) != NULL)
-        return true;
-    if (directory->config->node == 0)
+    if (config->node == 0)
         buf_append_string(error,
                           "cluster: needs the directive node, the number of this node in the list");
     else
         buf_printf(error, "cluster: does not list node %lld, which is this node",
-                   (long long)directory->config->node);
+                   (long long)config->node);
     return false;
+}
+
+/* Draws the identity of a new node. Without the directive `cluster`, the node immediately forms a
+ * cluster of its own. With the directive, the cluster id is 0 until the cluster is formed. */
+static bool draw_identity(struct directory *directory, struct prng *prng, struct buf *error)
+{
+    const struct config *config = directory->config;
+    bool is_alone = config->cluster[0] == 0 && !directory->has_quarantine;
+    uint64_t number;
+    if (!choose_node_number(config, &number, error))
+        return false;
+    directory->identity = (struct identity){
+        .store_id = random_id(prng),
+        .cluster_id = is_alone ? random_id(prng) : 0,
+        .seed = random_id(prng),
+        .node_id = number,
+        .shards = (uint64_t)config->shards,
+    };
+    if (is_alone) {
+        directory->identity.members.count = 1;
+        address_describe_node(config, &directory->identity, &directory->identity.members.at[0]);
+    }
+    return true;
+}
+
+/* Creates the identity at the first start. A node whose files were set aside stays in its cluster,
+ * but is a new member: it has another store id, no log and no member list (L4). */
+static bool create_identity(struct directory *directory, const struct identity *former,
+                            uint64_t seed, struct buf *error)
+{
+    const struct config *config = directory->config;
+    struct prng prng = prng_init(seed);
+    if (former->cluster_id != 0)
+        directory->identity = (struct identity){.store_id = random_id(&prng),
+                                                .cluster_id = former->cluster_id,
+                                                .seed = former->seed,
+                                                .node_id = former->node_id,
+                                                .shards = former->shards};
+    else if (!draw_identity(directory, &prng, error))
+        return false;
+    return identity_matches_config(directory, error) &&
+           DURABLE_STEP(identity_written, identity_write(directory->disk, config->dir,
+                                                         &directory->identity, error)) ==
+               IDENTITY_OK;
 }
 
 /* Syncs quoin.id, which a killed process may have replaced only in the page cache. The file must be
@@ -139,17 +149,37 @@ static bool sync_identity(struct directory *directory, struct buf *error)
     return err == DISK_OK;
 }
 
+/* Fails if the directory has data, because a new identity beside old data would mix two nodes. */
+static bool check_is_empty(struct directory *directory, struct buf *error)
+{
+    const char *dir = directory->config->dir;
+    if (!has_file_with_prefix(directory, dir, "wal") &&
+        !has_file_with_prefix(directory, dir, "shard-"))
+        return true;
+    buf_printf(error,
+               "%s/quoin.id is missing, but the directory contains data. Restore the file, "
+               "or start with an empty directory",
+               dir);
+    directory->has_lost_promises = true;
+    return false;
+}
+
 /* Reads quoin.id, or creates it at the first start. If the file is damaged, the start fails,
  * because no other file says to which node and cluster the data belongs. */
 static bool open_identity(struct directory *directory, uint64_t seed, struct buf *error)
 {
+    struct identity former;
+    directory->has_quarantine = quarantine_find(directory->disk, directory->config->dir, &former);
     switch (identity_read(directory->disk, directory->config->dir, &directory->identity, error)) {
     case IDENTITY_OK:
         return identity_matches_config(directory, error) && sync_identity(directory, error);
     case IDENTITY_ABSENT:
-        return check_node_is_listed(directory, error) && create_identity(directory, seed, error);
-    case IDENTITY_NEWER_FORMAT:
+        return check_is_empty(directory, error) && create_identity(directory, &former, seed, error);
     case IDENTITY_DAMAGED:
+        directory->identity = (struct identity){0};
+        directory->has_lost_promises = true;
+        return false;
+    case IDENTITY_NEWER_FORMAT:
     case IDENTITY_DISK:
         return false;
     }
@@ -166,6 +196,48 @@ static bool discard_incomplete_build(struct directory *directory, struct buf *er
     if (was_incomplete)
         log_write(directory->log, LOG_LEVEL_WARNING,
                   "%s: an import or restore was interrupted. Its incomplete data was deleted", dir);
+    return true;
+}
+
+/* Completes or refuses what repair/ has begun in an earlier process. */
+static bool finish_repairs(struct directory *directory, struct buf *error)
+{
+    const char *dir = directory->config->dir;
+    if (!recover_is_unfinished(directory->disk, dir))
+        return quarantine_finish(directory->disk, dir, error);
+    buf_printf(error, "%s: quoin-admin recover was interrupted; run it again", dir);
+    return false;
+}
+
+/* True if other nodes may have the data. The log cannot be used to find this out. */
+static bool may_have_other_members(const struct directory *directory)
+{
+    const struct identity *identity = &directory->identity;
+    struct members listed;
+    struct buf ignored = {0};
+    bool lists_others =
+        cluster_list_parse(directory->config->cluster, &listed, &ignored) && listed.count > 1;
+    buf_free(&ignored);
+    return directory->config->cluster_secret[0] != 0 &&
+           (lists_others || (identity->cluster_id != 0 && identity->members.count != 1));
+}
+
+bool directory_prepare_rejoin(struct directory *directory, struct buf *error)
+{
+    if (!directory->has_lost_promises || !may_have_other_members(directory))
+        return false;
+    const char *dir = directory->config->dir;
+    int size = (int)error->size;
+    buf_append_string(error, "; ");
+    if (!quarantine_begin(directory->disk, dir, error))
+        return false;
+    log_write(directory->log, LOG_LEVEL_WARNING, "Start: the data directory is damaged: %.*s", size,
+              (const char *)error->data);
+    log_write(directory->log, LOG_LEVEL_WARNING,
+              "Start: moving the files to %s/" QUARANTINE_DIR ", and rejoining the cluster as a "
+              "learner. Delete these files when this node is a voter again",
+              dir);
+    buf_clear(error);
     return true;
 }
 
@@ -197,6 +269,8 @@ bool directory_open(struct directory *directory, const struct node_options *opti
         return false;
     if (has_lock &&
         DURABLE_STEP(lock_taken, lock_acquire(config->dir, &directory->lock, error)) != LOCK_OK)
+        return false;
+    if (!finish_repairs(directory, error))
         return false;
     directory->disk_size = has_lock ? filesystem_size_bytes(config->dir) : 0;
     if (!discard_incomplete_build(directory, error) ||

@@ -17,6 +17,8 @@ struct directory {
     struct lock *lock;        /* NULL: the directory is not locked */
     struct identity identity; /* the content of quoin.id */
     uint64_t disk_size;       /* bytes; 0: unknown */
+    bool has_quarantine;      /* DIR/damaged exists: this node has belonged to a cluster */
+    bool has_lost_promises;   /* the start has found that votes or log entries are lost (L4) */
     char *wal_dir;
     struct kv_env *kv; /* opens the databases of the shards */
     /* `kv`, and the databases below it. Both are NULL if the rows are not in LevelDB. */
@@ -27,6 +29,11 @@ struct directory {
  * line, and directory_close must still be called. */
 MUST_USE bool directory_open(struct directory *directory, const struct node_options *options,
                              struct buf *error);
+
+/* Call this after a start has failed with `error`. If a member of a cluster has lost promises,
+ * makes the next directory_open set its files aside (repair/quarantine.h), clears `error`, and
+ * returns true. */
+MUST_USE bool directory_prepare_rejoin(struct directory *directory, struct buf *error);
 
 /* Call this after the log and the shards are closed. A zeroed struct is legal. */
 void directory_close(struct directory *directory);

@@ -105,7 +105,8 @@ static bool open_wal(struct node *node, struct wal_recovery **recovery, struct b
         log_write(node->log, LOG_LEVEL_WARNING, "Write-ahead log: recovery: %.*s", (int)note.size,
                   (const char *)note.data);
     buf_free(&note);
-    if (err == WAL_GONE && node->directory.identity.members.count != 1)
+    node->directory.has_lost_promises = err == WAL_GONE || err == WAL_DAMAGED;
+    if (node->directory.has_lost_promises && node->directory.identity.members.count != 1)
         shard_append_repair_command(node_id(node), error);
     return err == WAL_OK;
 }
@@ -150,6 +151,7 @@ static bool open_shard(struct node *node, struct wal_recovery *recovery, uint32_
         .apply_backlog_max = node->limits.backlog_max,
         .boot_us = node->now.boot_us,
         .wall_us = node->now.wall_us,
+        .has_lost_promises = &node->directory.has_lost_promises,
         .store =
             {
                 .dir = (const char *)dir.data,
@@ -598,7 +600,9 @@ static bool open_components(struct node *node, struct buf *error)
     return true;
 }
 
-bool node_open(struct node **out, const struct node_options *options, struct buf *error)
+/* Sets *rejoins if the files are set aside, so that another attempt can succeed. */
+static bool try_open(struct node **out, const struct node_options *options, bool *rejoins,
+                     struct buf *error)
 {
     ASSERT(options->config->shards > 0 && options->read_clocks != NULL);
     struct node *node = mem_zero(sizeof(*node));
@@ -611,12 +615,20 @@ bool node_open(struct node **out, const struct node_options *options, struct buf
     node->start_us = node->now.boot_us;
     *out = NULL;
     if (!open_components(node, error)) {
+        *rejoins = directory_prepare_rejoin(&node->directory, error);
         /* node_close accepts a node of which only some components are open. */
         node_close(node);
         return false;
     }
     *out = node;
     return true;
+}
+
+bool node_open(struct node **out, const struct node_options *options, struct buf *error)
+{
+    bool rejoins = false;
+    return try_open(out, options, &rejoins, error) ||
+           (rejoins && try_open(out, options, &rejoins, error));
 }
 
 /* Waits for jobs in progress, because they use memory that is freed next, and for suspended

@@ -11,6 +11,7 @@
  *   crash_matrix_test [one | lives | three]      one: a single node; lives: a kill and a power cut;
  *                                                three: three nodes; no argument: all runs
  *   crash_matrix_test archive                    a single node with a reader of the archive
+ *   crash_matrix_test repairs                    quoin-admin recover, and setting files aside
  *   QUOIN_PLAN="RUN STEP PASSING STRIKE CRASH"   runs only this plan, as a failure has printed it;
  *                                                after a kill: STEP PASSING STRIKE CRASH again
  *   QUOIN_LOG=1                                  prints the logs of the nodes
@@ -39,6 +40,7 @@
 #include "steps/box.h"
 #include "steps/building.h"
 #include "steps/forming.h"
+#include "steps/repairs.h"
 #include "shard/internal.h"
 
 enum {
@@ -47,6 +49,7 @@ enum {
     FORMING_SECONDS = 60,
     /* Runs of three nodes take four times as long, so only every 24th step is tested. */
     MEMBER_STRIDE = 24,
+    REPAIR_STRIDE = 4,
     MINUTE_US = 60 * 1000 * 1000,
     NEW_NODE = 9, /* the id of a learner that never starts */
     FAILURES_SHOWN = 10,
@@ -340,6 +343,39 @@ static void run_three(struct box *box)
     end_run(box);
 }
 
+/* ---- repairs ---- */
+
+/* Ends with some acknowledged writes in LevelDB, and later ones only in the log. */
+static void prepare_repair(struct box *box, struct machine *victim)
+{
+    struct held_plans held;
+    repairs_hold_plans(victim, &held);
+    wait_until(box, is_answered, "a leader");
+    write_for(box, 8);
+    victim->config.flush_age_ms = 100000;
+    write_for(box, 8);
+    wait_until(box, is_answered, "an answer to everything");
+    victim->config.flush_age_ms = 30;
+    repairs_resume_plans(victim, &held);
+}
+
+static void run_recover(struct box *box)
+{
+    struct held_plans held;
+    prepare_repair(box, &box->machines[0]);
+    repairs_recover(box);
+    repairs_hold_plans(&box->machines[0], &held);
+    wait_until(box, is_answered, "reading back");
+    repairs_resume_plans(&box->machines[0], &held);
+    repairs_end_recovery(box);
+}
+
+static void run_quarantine(struct box *box)
+{
+    prepare_repair(box, &box->machines[LAST]);
+    repairs_quarantine(box);
+}
+
 /* ---- a set of plans ---- */
 
 struct run_kind {
@@ -349,11 +385,17 @@ struct run_kind {
 };
 
 static const struct run_kind RUNS[] = {
-    {"alone", 1, 0, run_alone},     {"everysec", 1, 0, run_everysec},
-    {"leader", 3, 0, run_three},    {"member", 3, LAST, run_three},
-    {"founder", 2, 0, NULL},        {"joiner", 2, 1, NULL},
-    {"lives", 1, 0, run_lives},     {"building", 1, 0, building_run},
+    {"alone", 1, 0, run_alone},
+    {"everysec", 1, 0, run_everysec},
+    {"leader", 3, 0, run_three},
+    {"member", 3, LAST, run_three},
+    {"founder", 2, 0, NULL},
+    {"joiner", 2, 1, NULL},
+    {"lives", 1, 0, run_lives},
+    {"building", 1, 0, building_run},
     {"archive", 1, 0, run_archive},
+    {"recover", 3, 0, run_recover},
+    {"quarantine", 3, LAST, run_quarantine},
 };
 
 /* The current plan, as text for the signal handler. */
@@ -681,6 +723,35 @@ static void a_member_that_was_killed_keeps_its_promises_through_a_power_cut(void
     try_all_lives("member", MEMBER_STRIDE);
 }
 
+/* Tests the steps of repair/ itself. With QUOIN_SOAK, tests also the steps of the store and the log
+ * in between, and a power cut after each kill. */
+static void try_repair(const char *name)
+{
+    if (getenv("QUOIN_SOAK") != NULL) {
+        try_all(name);
+        try_all_lives(name, REPAIR_STRIDE);
+        return;
+    }
+    struct result first = run_unharmed(name);
+    int failures = 0, tried = 0;
+    for (int step = DURABLE_STEP_quarantine_begun; step <= DURABLE_STEP_repair_synced; step++)
+        failures += try_step(kind_named(name), &first, (enum durable_step)step, &tried);
+    assert_int_equal(failures, 0);
+    assert_true(tried > 0);
+}
+
+static void a_recovery_can_be_repeated_after_a_stop_at_every_step(void **state)
+{
+    (void)state;
+    try_repair("recover");
+}
+
+static void files_are_quarantined_completely_after_a_stop_at_every_step(void **state)
+{
+    (void)state;
+    try_repair("quarantine");
+}
+
 /* Two nodes that form a cluster must belong to the same cluster in the end, even if one of them is
  * stopped while it stores the cluster id. The other steps of a start are tested by the other
  * runs. */
@@ -851,6 +922,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_leader_of_three_survives_a_stop_at_every_step),
         cmocka_unit_test(a_member_that_is_installed_survives_a_stop_at_every_step),
     };
+    const struct CMUnitTest repairs[] = {
+        cmocka_unit_test(a_recovery_can_be_repeated_after_a_stop_at_every_step),
+        cmocka_unit_test(files_are_quarantined_completely_after_a_stop_at_every_step),
+    };
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGABRT, on_abort);
     signal(SIGALRM, on_abort);
@@ -866,5 +941,7 @@ int main(int argc, char **argv)
         failed += cmocka_run_group_tests(lives, NULL, NULL);
     if (argc < 2 || strcmp(argv[1], "three") == 0)
         failed += cmocka_run_group_tests(three, NULL, NULL);
+    if (argc < 2 || strcmp(argv[1], "repairs") == 0)
+        failed += cmocka_run_group_tests(repairs, NULL, NULL);
     return failed;
 }

@@ -13,7 +13,6 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from cluster import Cluster, Follower, Workload, distinct_ports  # noqa: E402
-from data_files import is_refused  # noqa: E402
 from preload import preloaded, rule  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 
@@ -157,7 +156,7 @@ def lost_rows_are_restored_from_other_members(_):
 
 
 @test
-def a_node_that_lost_its_log_does_not_start_under_its_number(_):
+def a_node_that_lost_its_log_does_not_start_as_the_same_member(_):
     with Cluster(3) as cluster:
         filled(cluster)
         leader = cluster.wait_for_leader()
@@ -169,9 +168,22 @@ def a_node_that_lost_its_log_does_not_start_under_its_number(_):
             wait_for(lambda: int(cluster.shard(victim)["mark"]) > 0, what="a mark")
         cluster.kill9(victim)
         shutil.rmtree(os.path.join(data_of(cluster, victim), "wal"))
-        is_refused(cluster.nodes[victim], "promises lost")
+        starts_as_new_member(cluster, victim)
         with cluster.client(leader) as client:  # the others go on
             same(client("GET", "k3:77"), b"77")
+
+
+def starts_as_new_member(cluster, number):
+    def store_id(*folders):
+        with open(os.path.join(data_of(cluster, number), *folders, "quoin.id")) as file:
+            return file.read().splitlines()[1]
+    before = store_id()
+    node = cluster.nodes[number]
+    node.may_quarantine = True
+    node.start(wait=False)
+    cluster.wait_until_answers(number)
+    assert "promises lost" in node.log(), node.log()
+    assert store_id("damaged") == before != store_id()
 
 
 def lose_log(directory):
@@ -204,7 +216,7 @@ def elect_nobody(lose):
         lose(data_of(cluster, forgetful))
         cluster.nodes[behind].start(wait=False)
         cluster.wait_until_answers(behind)
-        is_refused(cluster.nodes[forgetful], "promises lost")
+        starts_as_new_member(cluster, forgetful)
         begin = time.monotonic()
         while time.monotonic() - begin < 3:  # several election timeouts
             assert cluster.leader() is None, "somebody leads who lacks acknowledged writes"

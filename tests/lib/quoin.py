@@ -97,6 +97,8 @@ class Server:
         self.owns_directory = directory is None
         self.directory = directory or tempfile.mkdtemp(prefix="quoin-test-")
         self.process = None
+        # A member that finds its log damaged rejoins, which would hide the damage from a test.
+        self.may_quarantine = False
         has_companions = OPTIONS.via_follower and not self.is_redis and "--node" not in words
         self.companions = Companions(self, Server, free_port) if has_companions else None
         self.port = self.directives.pop("port", None)
@@ -201,6 +203,8 @@ class Server:
             try:
                 with Client(port, timeout=5) as client:
                     if self._is_ours(client("INFO", "everything")):
+                        assert self.may_quarantine or not os.path.exists(
+                            os.path.join(self.data, "damaged")), self.log()
                         return
             except (OSError, ConnectionClosed):
                 pass

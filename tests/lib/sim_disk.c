@@ -253,6 +253,25 @@ static void names_clear(struct list *names)
         name_drop(CONTAINER_OF(names->next, struct name, node));
 }
 
+/* Moves the names below a directory that is renamed. */
+static void names_move_below(struct list *names, const char *from, const char *to)
+{
+    size_t size = strlen(from);
+    struct list *node;
+    struct list *after;
+    LIST_FOR_EACH(node, after, names)
+    {
+        struct name *name = CONTAINER_OF(node, struct name, node);
+        if (strncmp(name->path, from, size) != 0 || name->path[size] != '/')
+            continue;
+        struct buf path = {0};
+        buf_printf(&path, "%s%s", to, name->path + size);
+        buf_append_u8(&path, 0);
+        mem_free(name->path);
+        name->path = (char *)path.data;
+    }
+}
+
 /* Applies a change to a list of names. Returns false if this is impossible, because the crash has
  * lost an earlier change. */
 static bool change_apply(const struct change *change, struct list *names)
@@ -265,6 +284,8 @@ static bool change_apply(const struct change *change, struct list *names)
     case CHANGE_RENAME:
         if (name == NULL)
             return false;
+        if (name->inode == NULL)
+            names_move_below(names, change->path, change->to);
         name_set(names, change->to, name->inode);
         name_drop(name);
         return true;

@@ -2,13 +2,15 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/assert.h"
 #include "codec/redis_version.h"
 #include "inspect/inspect.h"
+#include "recover.h"
 #include "status.h"
 
 static const struct tool_command *const commands[] = {
     &status_command,
+    &recover_command,
     &inspect_command,
 };
 

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
-#include "base/mem.h"
 #include "base/number.h"
 #include "client.h"
 #include "json.h"
@@ -17,7 +16,8 @@ enum { SILENT_MS = 2000 }; /* a member without a message for this long is a prob
 struct status {
     struct bytes info;                  /* the text of INFO */
     const struct client_reply *members; /* the reply to RAFT MEMBERS */
-    struct buf problems;                /* lines, each with a terminator */
+    bool is_for_readiness; /* only the problems that keep this node from serving count */
+    struct buf problems;   /* lines, each with a terminator */
 };
 
 /* ---- the text of INFO ---- */
@@ -100,11 +100,12 @@ static void find_problems(struct status *status)
     struct bytes sickness = info_value(status, "sick");
     if (number_of(info_value(status, "has_majority")) == 0)
         add_problem(status, "this node has no majority; see conf/guide/recovery.md");
-    if (!bytes_is_word(sickness, "none"))
+    if (!status->is_for_readiness && !bytes_is_word(sickness, "none"))
         add_problem(status, "this node is sick: %.*s", TEXT(sickness));
     if (number_of(info_value(status, "writes_refused")) != 0)
         add_problem(status, "writes are refused, because a disk is full");
-    find_problems_of_members(status);
+    if (!status->is_for_readiness)
+        find_problems_of_members(status);
     for (uint64_t shard = 0; shard < count_shards(status); shard++) {
         if (number_of(shard_value(status, shard, "leader")) == 0)
             add_problem(status, "shard %" PRIu64 " has no leader", shard);
@@ -199,7 +200,7 @@ static bool query(struct client *client, struct buf *info, const struct client_r
 static enum tool_exit run_status(struct tool *tool)
 {
     struct buf error = {0}, info = {0};
-    struct status status = {0};
+    struct status status = {.is_for_readiness = tool_option(tool, "--ready") != NULL};
     struct client *client = client_new(tool, &error);
     enum tool_exit code = TOOL_UNABLE;
     if (client == NULL || !query(client, &info, &status.members, &error)) {
@@ -217,12 +218,18 @@ static enum tool_exit run_status(struct tool *tool)
     return code;
 }
 
+static const struct tool_option status_options[] = {
+    {"--ready", NULL, "ignore sickness and missing members, as long as this node can serve", false},
+    {0},
+};
+
 const struct tool_command status_command = {
     .name = "status",
     .summary = "show the members and the problems of a running cluster",
     .description = "Shows the cluster as one node sees it. The exit code is 0 if this node is not\n"
                    "sick, all members are reachable voters, and each shard has a leader.\n"
                    "The user needs the commands INFO and RAFT MEMBERS.\n",
+    .options = status_options,
     .connects = true,
     .run = run_status,
 };

@@ -202,6 +202,8 @@ static void check_durable(struct cluster *cluster, int node, uint32_t id)
 void cluster_note_open(struct cluster *cluster, int node)
 {
     struct cluster_node *n = &cluster->nodes[node];
+    if (n->world.node->directory.has_quarantine)
+        cluster_violation(cluster, "L4: node %d says that its log is damaged", node + 1);
     for (uint32_t id = 0; id < cluster->shards; id++) {
         struct shard *shard = n->world.node->shards[id];
         n->applied[id] = shard_applied_index(shard);

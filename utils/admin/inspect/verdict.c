@@ -63,9 +63,10 @@ static void append_start_result(const struct report *report, struct buf *out)
         replayed += report->restart.shards[shard].start_replayed;
         lost += rows_are_lost(report, shard);
     }
+    bool is_member = report->shard_count > 0 && report->identity.members.count != 1;
     if (!report->restart.starts)
-        buf_printf(out, "a start is refused: %.*s", (int)report->restart.error.size,
-                   (const char *)report->restart.error.data);
+        buf_printf(out, "a start %s: %.*s", is_member ? "cannot use these files" : "is refused",
+                   (int)report->restart.error.size, (const char *)report->restart.error.data);
     else if (lost > 0)
         buf_printf(out, "a start waits for snapshots of %u shards from other nodes", lost);
     else if (replayed == 0)

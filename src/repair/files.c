@@ -1,0 +1,54 @@
+#include "repair/files.h"
+
+#include "base/mem.h"
+#include "base/steps.h"
+
+char *repair_path(const char *dir, const char *name)
+{
+    struct buf path = {0};
+    buf_printf(&path, "%s/%s", dir, name);
+    buf_append_u8(&path, 0);
+    return (char *)path.data;
+}
+
+const char *repair_next_name(const struct buf *names, const char *previous)
+{
+    const char *first = (const char *)names->data;
+    size_t at = previous == NULL ? 0 : (size_t)(previous - first) + strlen(previous) + 1;
+    return at < names->size ? first + at : NULL;
+}
+
+bool repair_has_name(struct disk *disk, const char *dir, const char *name)
+{
+    struct buf names = {0};
+    (void)disk->ops->list_dir(disk, dir, &names);
+    const char *at = repair_next_name(&names, NULL);
+    while (at != NULL && strcmp(at, name) != 0)
+        at = repair_next_name(&names, at);
+    bool has = at != NULL;
+    buf_free(&names);
+    return has;
+}
+
+bool repair_check(enum disk_err err, const char *path, struct buf *error)
+{
+    if (err != DISK_OK)
+        buf_printf(error, "%s: %s", path, disk_err_text(err));
+    return err == DISK_OK;
+}
+
+bool repair_sync_dir(struct disk *disk, const char *dir, struct buf *error)
+{
+    return repair_check(DURABLE_STEP(repair_synced, disk->ops->sync_dir(disk, dir)), dir, error);
+}
+
+bool repair_rename(struct disk *disk, const char *from_dir, const char *from, const char *to_dir,
+                   const char *to, struct buf *error)
+{
+    char *from_path = repair_path(from_dir, from), *to_path = repair_path(to_dir, to);
+    enum disk_err err = DURABLE_STEP(repair_renamed, disk->ops->rename(disk, from_path, to_path));
+    bool is_ok = repair_check(err, from_path, error);
+    mem_free(from_path);
+    mem_free(to_path);
+    return is_ok;
+}

@@ -1,0 +1,24 @@
+/* Operations on the names in a directory, which the files of repair/ share. Those that can fail
+ * append one line with the path to `error`. */
+#pragma once
+
+#include "os/disk.h"
+
+/* Returns "DIR/NAME". The caller frees it with mem_free. */
+char *repair_path(const char *dir, const char *name);
+
+/* Returns false if the name does not exist, or if the directory cannot be read. */
+bool repair_has_name(struct disk *disk, const char *dir, const char *name);
+
+/* Returns whether err is DISK_OK. */
+MUST_USE bool repair_check(enum disk_err err, const char *path, struct buf *error);
+
+/* Makes the names in the directory durable. */
+MUST_USE bool repair_sync_dir(struct disk *disk, const char *dir, struct buf *error);
+
+MUST_USE bool repair_rename(struct disk *disk, const char *from_dir, const char *from,
+                            const char *to_dir, const char *to, struct buf *error);
+
+/* Returns the name after `previous` in the result of list_dir, or the first one if previous is
+ * NULL. Returns NULL at the end. */
+const char *repair_next_name(const struct buf *names, const char *previous);

@@ -1,0 +1,67 @@
+#include "repair/quarantine.h"
+
+#include "base/mem.h"
+#include "base/steps.h"
+#include "repair/files.h"
+
+#define UNFINISHED_DIR QUARANTINE_DIR ".tmp"
+
+bool quarantine_begin(struct disk *disk, const char *dir, struct buf *error)
+{
+    if (repair_has_name(disk, dir, QUARANTINE_DIR)) {
+        buf_printf(error,
+                   "%s/" QUARANTINE_DIR " has the files of an earlier damage: check the disk, and "
+                   "delete this directory, so that the node can rejoin",
+                   dir);
+        return false;
+    }
+    char *path = repair_path(dir, UNFINISHED_DIR);
+    enum disk_err err = DURABLE_STEP(quarantine_begun, disk_make_dir(disk, path));
+    bool is_ok = repair_check(err, path, error);
+    mem_free(path);
+    return is_ok;
+}
+
+static bool is_data(const char *name)
+{
+    return strcmp(name, IDENTITY_FILE) == 0 || strcmp(name, "wal") == 0 ||
+           strcmp(name, "archive") == 0 || strncmp(name, "shard-", strlen("shard-")) == 0;
+}
+
+static bool move_files(struct disk *disk, const char *dir, const char *to, struct buf *error)
+{
+    struct buf names = {0};
+    bool is_ok = repair_check(disk->ops->list_dir(disk, dir, &names), dir, error);
+    for (const char *at = NULL; is_ok && (at = repair_next_name(&names, at)) != NULL;)
+        is_ok = !is_data(at) || repair_rename(disk, dir, at, to, at, error);
+    buf_free(&names);
+    return is_ok;
+}
+
+bool quarantine_finish(struct disk *disk, const char *dir, struct buf *error)
+{
+    /* The last rename must be durable before there is a new identity, also after a kill. */
+    if (!repair_has_name(disk, dir, UNFINISHED_DIR))
+        return !repair_has_name(disk, dir, QUARANTINE_DIR) || repair_sync_dir(disk, dir, error);
+    char *to = repair_path(dir, UNFINISHED_DIR);
+    /* The first sync is needed if a killed process has made the directory only in the page
+     * cache. */
+    bool is_ok = repair_sync_dir(disk, dir, error) && move_files(disk, dir, to, error) &&
+                 repair_sync_dir(disk, to, error) && repair_sync_dir(disk, dir, error) &&
+                 repair_rename(disk, dir, UNFINISHED_DIR, dir, QUARANTINE_DIR, error) &&
+                 repair_sync_dir(disk, dir, error);
+    mem_free(to);
+    return is_ok;
+}
+
+bool quarantine_find(struct disk *disk, const char *dir, struct identity *former)
+{
+    char *path = repair_path(dir, QUARANTINE_DIR);
+    struct buf ignored = {0};
+    bool exists = repair_has_name(disk, dir, QUARANTINE_DIR);
+    if (!exists || identity_read(disk, path, former, &ignored) != IDENTITY_OK)
+        *former = (struct identity){0};
+    buf_free(&ignored);
+    mem_free(path);
+    return exists;
+}

@@ -1,0 +1,318 @@
+#!/usr/bin/env python3
+"""The bad day: lost and damaged disks, a lost majority, and nodes that move.
+
+conf/guide/recovery.md has the runbooks, which clients/printed_examples.py executes.
+"""
+
+import hashlib
+import os
+import shutil
+import socket
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from admin import admin, admin_json, url  # noqa: E402
+from data_files import batches, flip, is_refused, last_segment  # noqa: E402
+from nodes import SECRET, Nodes, Writer, fields, free_ports, shard_line  # noqa: E402
+from quoin import Server, main, same, test, wait_for  # noqa: E402
+
+PLAIN = {"cluster-enabled": "no"}
+KEYS = 40
+# These tests wait for seconds. The simulator has the same faults in each run of `make test`.
+soak_test = test if os.environ.get("QUOIN_SOAK") else lambda function: function
+
+
+def fill(server, prefix="k"):
+    with server.client() as client:
+        for number in range(KEYS):
+            same(client("SET", f"{prefix}{number}", f"{number}" * (1 + number ** 2)), b"OK")
+
+
+def check(server, prefix="k"):
+    with server.client() as client:
+        for number in range(KEYS):
+            same(client("GET", f"{prefix}{number}"), b"%d" % number * (1 + number ** 2))
+
+
+def wait_until_healthy(nodes, count, through):
+    """Until the node `through` sees `count` reachable voters, with their present directories."""
+    def is_healthy():
+        status = admin_json("status", "-u", url(nodes[through]), code=None)
+        if not status.get("is_healthy") or len(status["members"]) != count:
+            return False
+        return all(member["store-id"].decode() == nodes.raft(number)["store_id"]
+                   for number, member in nodes.members(through).items())
+    nodes.wait_for_answers(*nodes.running())
+    wait_for(is_healthy, seconds=40, what=f"{count} voters")
+
+
+def wipe(nodes, *numbers):
+    for number in numbers:
+        nodes[number].kill()
+        shutil.rmtree(nodes[number].data)
+    for number in numbers:
+        nodes[number].start(wait=False)
+
+
+def move(nodes, number):
+    """Gives a stopped node other ports."""
+    nodes.ports[2 * number - 2:2 * number] = free_ports(2)
+    nodes[number].port = nodes.port(number)
+    nodes[number].directives.update({"cluster-port": nodes.peer_port(number),
+                                     "cluster": nodes.listed(nodes.formed)})
+
+
+def digest(directory):
+    found = {}
+    for folder, _, names in os.walk(directory):
+        for name in set(names) - {"LOCK"}:
+            with open(os.path.join(folder, name), "rb") as file:
+                found[folder, name] = hashlib.sha256(file.read()).digest()
+    return found
+
+
+def damage_log(server):
+    """Flips a bit in the middle of the log."""
+    path = last_segment(server)
+    found = batches(path)
+    flip(path, found[len(found) // 2][0] + 70)
+
+
+# --- quoin-admin recover ---
+
+@test
+def the_last_node_keeps_every_acknowledged_write_and_grows_again(_):
+    with Nodes(3, shards=2, flush_age_ms=600000, **PLAIN) as nodes:
+        fill(nodes[1])
+        with nodes[1].client() as client:
+            same(client("ACL", "SETUSER", "ann", "on", ">word", "+@all", "~*"), b"OK")
+        nodes.wait_until_alike()
+        data, old_cluster = nodes[3].data, nodes.raft(3)["cluster_id"]
+        assert "stop the server" in admin("recover", "--dir", data, "--force", code=2).stderr
+        for number in (3, 1, 2):
+            nodes[number].kill()
+
+        before = digest(data)
+        text = admin("recover", "--dir", data, code=3).stdout
+        assert "May be missing" in text and f"node 1 at {nodes.address(1)}" in text, text
+        same(digest(data), before)
+        report = admin_json("recover", "--dir", data, "--force")
+        assert all(shard["entries_from_log"] > 0 for shard in report["shards"]), report
+        assert report["cluster"] != old_cluster == report["old_cluster"], report
+        admin("inspect", data, code=0)
+
+        nodes.start(1)  # a node of the old cluster, at an address of the new one
+        move(nodes, 3)
+        nodes.start(3)
+        check(nodes[3])
+        wait_for(lambda: "different cluster ids" in nodes[3].log(), what="the refusal")
+        nodes[3].restart(hard=True)
+        fill(nodes[3], "new")
+        nodes[1].kill()
+        for number in (1, 2):
+            nodes.make(number, [1, 2, 3]).start(wait=False)
+        wait_until_healthy(nodes, 3, through=3)
+        nodes[3].kill()
+        check(nodes[1])
+        check(nodes[2], "new")
+        with nodes[2].client() as client:
+            same(client("AUTH", "ann", "word"), b"OK")
+
+
+@test
+def a_damaged_log_needs_consent_and_keeps_the_writes_before_the_damage(_):
+    with Server(flush_age_ms=600000) as server:
+        fill(server)
+        server.kill()
+        damage_log(server)
+        report = admin_json("recover", "--dir", server.data, "--force", code=3)
+        assert "wal/" in report["log_damage"] and not report["is_recovered"], report
+        admin("recover", "--dir", server.data, "--force", "--accept-damage", "--node", 7, code=0)
+        server.start()
+        same(server.info("raft")["node"], "7")
+        with server.client() as client:
+            kept = [client("EXISTS", f"k{number}") for number in range(KEYS)]
+        assert kept == sorted(kept, reverse=True) and KEYS // 4 < sum(kept) < KEYS, kept
+
+
+@test
+def a_directory_without_the_rows_is_not_recovered(_):
+    with Server() as server:
+        fill(server)
+        same(server.stop(), 0)
+        os.remove(os.path.join(server.data, "shard-0000", "CURRENT"))
+        before = digest(server.data)
+        assert "another node" in admin("recover", "--dir", server.data, "--force", code=1).stderr
+        same(digest(server.data), before)
+        assert "quoin.id" in admin("recover", "--dir", server.directory, code=2).stderr
+
+
+# --- Rejoining ---
+
+@soak_test
+def two_wiped_nodes_of_five_rejoin_under_writes_though_one_is_the_founder(_):
+    with Nodes(5, **PLAIN) as nodes:
+        fill(nodes[1])
+        cluster = nodes.raft(1)["cluster_id"]
+        with Writer(nodes) as writer:
+            wipe(nodes, 1, 2)
+            wait_until_healthy(nodes, 5, through=3)
+        same({nodes.raft(number)["cluster_id"] for number in nodes.formed}, {cluster})
+        nodes[3].kill()
+        nodes[4].kill()
+        writer.check()
+        check(nodes[1])
+
+
+@test
+def a_wiped_majority_founds_nothing_and_elects_nobody(_):
+    with Nodes(3, **PLAIN) as nodes:
+        fill(nodes[1])
+        wipe(nodes, 1, 2)
+        wait_for(lambda: all("another store id" in nodes[number].log() and
+                             "link established" in nodes[number].log() for number in (1, 2)),
+                 what="handshakes between all nodes")
+        wait_for(lambda: admin("status", "--ready", "-u", url(nodes[3])).returncode == 1)
+        for number in (1, 2):
+            assert "Formation:" not in nodes[number].log(), nodes[number].log()
+            assert "recovery.md" in nodes[number].log()
+
+
+@test
+def damaged_members_quarantine_their_files_and_rejoin(_):
+    with Nodes(5, flush_age_ms=600000, **PLAIN) as nodes:
+        fill(nodes[1])
+        nodes.wait_until_alike()
+        for number in (1, 2):
+            nodes[number].kill()
+            nodes[number].may_quarantine = True
+        damage_log(nodes[1])
+        flip(os.path.join(nodes[2].data, "quoin.id"), 30)
+        kept = digest(os.path.join(nodes[2].data, "wal")).values()
+        nodes.start(1, 2)
+        wait_until_healthy(nodes, 5, through=3)
+        same(sorted(digest(os.path.join(nodes[2].data, "damaged", "wal")).values()), sorted(kept))
+        assert admin_json("recover", "--dir", os.path.join(nodes[1].data, "damaged"),
+                          code=3)["log_damage"]
+        check(nodes[2])
+        nodes[1].kill()
+        shutil.rmtree(os.path.join(nodes[1].data, "wal"))
+        is_refused(nodes[1], "has the files of an earlier damage")
+
+
+@test
+def no_cluster_is_founded_with_a_node_that_has_quarantined_files(_):
+    with Nodes(2, **PLAIN) as nodes:
+        fill(nodes[1])
+        nodes[2].kill()
+        os.remove(os.path.join(nodes[2].data, "quoin.id"))
+        nodes[2].start(wait=False)
+        wipe(nodes, 1)
+        wait_for(lambda: "different cluster ids" in nodes[1].log(), what="the refusal")
+        assert "Formation:" not in nodes[1].log(), nodes[1].log()
+
+
+@soak_test
+def a_running_member_is_not_displaced_and_its_old_disk_returns_as_a_learner(_):
+    with Nodes(3, count=4, **PLAIN) as nodes:
+        fill(nodes[1])
+        leader = nodes.leader()
+        number = 1 + leader % 3
+        old, store = nodes[number], nodes.raft(number)["store_id"]
+        listed = f"{nodes.listed({1, 2, 3} - {number})},{number}={nodes.address(4)}" \
+                 f"@{nodes.peer_port(4)}"
+        with Server(port=nodes.port(4), node=number, cluster=listed, cluster_secret=SECRET,
+                    start=False) as new:
+            new.start(wait=False)
+            wait_for(lambda: int(fields(nodes.raft(leader)[f"link{number}"])["refused"]) >= 3,
+                     seconds=20, what="several refusals")
+            same(nodes.members()[number]["store-id"].decode(), store)
+            assert "demoting" not in nodes[leader].log()
+            old.kill()
+            wait_for(lambda: nodes.members()[number]["address"].decode() == nodes.address(4),
+                     seconds=20, what="the new machine as a member")
+            nodes.wait_for_role(number, b"voter")
+            fill(new, "new")
+        old.start()
+        wait_until_healthy(nodes, 3, through=leader)
+        same(nodes.members()[number]["store-id"].decode(), store)
+        nodes[leader].kill()
+        check(old, "new")
+
+
+# --- Addresses and secrets ---
+
+def addresses(nodes, through):
+    return {number: (member["address"].decode(), member["peer-port"])
+            for number, member in nodes.members(through).items()}
+
+
+def wait_for_addresses(nodes):
+    wanted = {number: (nodes.address(number), nodes.peer_port(number)) for number in nodes.formed}
+    wait_for(lambda: all(addresses(nodes, number) == wanted for number in nodes.formed),
+             seconds=20, what="the new addresses in the log")
+
+
+@test
+def one_node_moves_and_then_all_at_once(_):
+    with Nodes(3, shards=2, **PLAIN) as nodes:
+        fill(nodes[1])
+        nodes[3].kill()
+        move(nodes, 3)  # the others dial it, and have its old address in their lists
+        nodes.start(3)
+        wait_for_addresses(nodes)
+        for number in nodes.formed:
+            nodes[number].kill()
+            move(nodes, number)
+        for number in nodes.formed:
+            nodes[number].directives.update({"cluster": nodes.listed(nodes.formed),
+                                             "cluster-enabled": "yes"})
+        nodes.start(1, 2, 3)
+        wait_for_addresses(nodes)
+
+        def redirects_to_leader():  # {a} is in a slot of shard 1
+            leader = int(shard_line(nodes.raft(1), 1)["leader"])
+            with nodes[1 + leader % 3].client() as client:
+                return leader and (client("GET", "{a}") or b"").endswith(
+                    nodes.address(leader).encode())
+        wait_for(redirects_to_leader, what="a redirect to the new address")
+
+
+@test
+def the_secret_is_replaced_node_by_node(_):
+    with Nodes(2, **PLAIN) as nodes:
+        for secret, other in ((SECRET, "new"), ("new", SECRET), ("new", "")):
+            for number in (1, 2):
+                nodes[number].directives.update({"cluster-secret": secret,
+                                                 "cluster-secret-other": other})
+                nodes[number].restart(hard=True)
+                wait_for(lambda: nodes.members(number)[3 - number]["linked"] == 1, what="links")
+
+
+@test
+def a_node_finds_its_number_in_the_list(_):
+    port, peer_port, other = free_ports(3)
+    for host in ("127.0.0.1", socket.gethostname() + ".invalid"):
+        with Server(port=port, cluster_secret=SECRET, start=False,
+                    cluster=f"1=127.0.0.1:{other}@{other},5={host}:{port}@{peer_port}") as server:
+            server.start(wait=False)
+            wait_for(lambda: "State of node 1" in server.log(), what="a node that waits")
+            with open(os.path.join(server.data, "quoin.id")) as file:
+                assert "node 0000000000000005" in file.read()
+
+
+@test
+def ignored_and_unreachable_addresses_are_reported(_):
+    with Nodes(2, count=3, **PLAIN) as nodes:
+        nodes[1].directives.update({"cluster": nodes.listed([1, 3]),
+                                    "cluster-announce-ip": "127.0.0.9"})
+        nodes[1].restart(hard=True)
+        for text in ("lists node 3, which is not a member", "does not list the member 2",
+                     "cluster-announce-ip is ignored"):
+            assert text in nodes[1].log(), nodes[1].log()
+    with Nodes(1) as nodes:
+        assert b"cluster-announce-ip" in nodes.ask_leader("RAFT", "ADD", 2, "node.invalid:6379")
+
+
+main()
