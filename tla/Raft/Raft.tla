@@ -14,6 +14,9 @@
 (* stored before they are sent.  The only effect of a restart is therefore *)
 (* that a leader loses its leadership.                                     *)
 (*                                                                         *)
+(* A member is a number and a disk (src/membership/REJOIN.md).  A node     *)
+(* with a new disk is another member, which begins with the first log.     *)
+(*                                                                         *)
 (* Time, leases and leadership transfers are in the module Lease.          *)
 (***************************************************************************)
 EXTENDS Naturals, Sequences, FiniteSets
@@ -23,6 +26,8 @@ CONSTANTS
     First,         \* the voters of the first configuration
     Changes,       \* the configurations that a leader may propose
     Candidates,    \* the members that may become candidates
+    OldDisk,       \* empty, or the member whose disk was replaced; it may come back
+    NewDisk,       \* empty, or the member that has the same number as OldDisk
     MaxTerm, MaxLog,
     Gap            \* the rule that this configuration leaves out; "none": the design
 
@@ -34,6 +39,9 @@ ASSUME Gap \in {
     "acknowledged entries are stored",
     "changes follow the no-op",
     "one change is open",
+    "answers name the disk",
+    "candidates know their disk",
+    "a disk is replaced in two changes",
     "old entries are not counted"}
 
 Without(rule) == Gap = rule
@@ -65,6 +73,12 @@ IsQuorum(Q, C) ==
     THEN (Cardinality(Q \cap C) * 2) >= Cardinality(C)
     ELSE (Cardinality(Q \cap C) * 2) > Cardinality(C)
 
+\* The members for which c counts the votes of Q.  Only a gap adds one.
+IsConfused(c, Q) ==
+    IF c \in NewDisk THEN Without("candidates know their disk")
+    ELSE Without("answers name the disk") /\ ((Q \cap NewDisk) # {})
+Counted(c, Q) == IF IsConfused(c, Q) THEN Q \cup OldDisk ELSE Q
+
 \* The election restriction (3.6.1).
 YieldsTo(v, c) ==
     \/ Without("votes compare logs")
@@ -77,7 +91,7 @@ NewTerm(c, Q) ==
     1 + (CHOOSE t \in {term[n] : n \in (Q \cup {c})} : \A n \in (Q \cup {c}) : term[n] <= t)
 
 Elect(c, Q) ==
-    /\ IsQuorum(Q, Config(c))
+    /\ IsQuorum(Counted(c, Q), Config(c))
     /\ \A v \in Q : YieldsTo(v, c)
     /\ NewTerm(c, Q) <= MaxTerm
     /\ term' = [n \in Server |-> IF n \in (Q \cup {c}) THEN NewTerm(c, Q) ELSE term[n]]
@@ -115,6 +129,8 @@ ForgetEntry(n) ==
 \* A change adds or removes one voter.  It waits until the no-op of the leader and the
 \* previous change are committed (4.1).
 Neighbours(C) == {C \cup {s} : s \in (Server \ C)} \cup {C \ {s} : s \in C}
+Shortcuts(C) ==
+    IF Without("a disk is replaced in two changes") THEN {(C \ OldDisk) \cup NewDisk} ELSE {}
 NoOpenChange(n) ==
     \A i \in (commit[n] + 1)..Len(log[n]) : log[n][i].voters = log[n][commit[n]].voters
 MayChange(n) ==
@@ -126,7 +142,7 @@ Change(n, C) ==
     /\ role[n] = "leader"
     /\ Len(log[n]) < MaxLog
     /\ C # {}
-    /\ C \in Neighbours(Config(n))
+    /\ C \in (Neighbours(Config(n)) \cup Shortcuts(Config(n)))
     /\ MayChange(n)
     /\ log' = [log EXCEPT ![n] = Append(@, [term |-> term[n], voters |-> C])]
     /\ UNCHANGED <<term, role, commit, noop, chosen>>
@@ -170,11 +186,11 @@ MayCampaign(c) ==
     /\ role[c] = "follower"
     /\ term[c] < MaxTerm
     /\ Len(log[c]) < MaxLog
-    /\ c \in (Config(c) \cup Before(c))
+    /\ (c \in (Config(c) \cup Before(c))) \/ IsConfused(c, {})
 
 Campaign(c) ==
     /\ MayCampaign(c)
-    /\ \E Q \in SUBSET Config(c) : Elect(c, Q)
+    /\ \E Q \in SUBSET (Config(c) \cup NewDisk) : Elect(c, Q)
 
 Next ==
     \/ \E c \in Server : Campaign(c)
