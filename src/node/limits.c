@@ -65,14 +65,18 @@ static struct hot_policy policy_of(const struct config *config)
 {
     static const struct hot_policy policies[] = {
         [CONFIG_POLICY_NOEVICTION] = {0},
-        [CONFIG_POLICY_ALLKEYS_LRU] = {HOT_ORDER_RECENCY, true, false},
-        [CONFIG_POLICY_ALLKEYS_LFU] = {HOT_ORDER_FREQUENCY, true, false},
-        [CONFIG_POLICY_ALLKEYS_LHD] = {HOT_ORDER_DENSITY, true, false},
-        [CONFIG_POLICY_ALLKEYS_RANDOM] = {HOT_ORDER_RANDOM, true, false},
-        [CONFIG_POLICY_VOLATILE_LRU] = {HOT_ORDER_RECENCY, true, true},
-        [CONFIG_POLICY_VOLATILE_LFU] = {HOT_ORDER_FREQUENCY, true, true},
-        [CONFIG_POLICY_VOLATILE_RANDOM] = {HOT_ORDER_RANDOM, true, true},
-        [CONFIG_POLICY_VOLATILE_TTL] = {HOT_ORDER_EXPIRY, true, true},
+        [CONFIG_POLICY_ALLKEYS_LRU] = {HOT_ORDER_RECENCY, .is_evicting = true},
+        [CONFIG_POLICY_ALLKEYS_LFU] = {HOT_ORDER_FREQUENCY, .is_evicting = true},
+        [CONFIG_POLICY_ALLKEYS_LHD] = {HOT_ORDER_DENSITY, .is_evicting = true},
+        [CONFIG_POLICY_ALLKEYS_RANDOM] = {HOT_ORDER_RANDOM, .is_evicting = true},
+        [CONFIG_POLICY_VOLATILE_LRU] = {HOT_ORDER_RECENCY, .is_evicting = true,
+                                        .only_expiring = true},
+        [CONFIG_POLICY_VOLATILE_LFU] = {HOT_ORDER_FREQUENCY, .is_evicting = true,
+                                        .only_expiring = true},
+        [CONFIG_POLICY_VOLATILE_RANDOM] = {HOT_ORDER_RANDOM, .is_evicting = true,
+                                           .only_expiring = true},
+        [CONFIG_POLICY_VOLATILE_TTL] = {HOT_ORDER_EXPIRY, .is_evicting = true,
+                                        .only_expiring = true},
     };
     struct hot_policy policy = policies[config->maxmemory_policy];
     policy.samples = (uint32_t)config->maxmemory_samples;
