@@ -481,7 +481,7 @@ static void open_archive(struct node *node)
         .exec = node->exec,
         .watermarks = node->watermarks,
         .writer = node->workers.archive,
-        .readers = node->workers.readers,
+        .readers = node->workers.history,
         .log = node->log,
         .now = &node->now,
         .keep_us = node_archive_keep_us(node),

@@ -113,6 +113,7 @@ void node_handle_done_jobs(struct node *node)
     }
     (void)worker_complete_jobs(node->workers.readers);
     (void)worker_complete_jobs(node->workers.archive);
+    (void)worker_complete_jobs(node->workers.history);
     (void)worker_complete_jobs(node->workers.freer);
     (void)worker_complete_jobs(node->workers.migrate);
     (void)worker_complete_jobs(node->workers.export);

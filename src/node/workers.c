@@ -15,7 +15,8 @@ struct all_workers {
 static struct all_workers list_workers(const struct workers *workers)
 {
     return (struct all_workers){{workers->wal, workers->store, workers->readers, workers->freer,
-                                 workers->migrate, workers->export, workers->archive}};
+                                 workers->migrate, workers->export, workers->archive,
+                                 workers->history}};
 }
 
 /* Creates a worker whose jobs clients wait for. */
@@ -39,6 +40,7 @@ void workers_open(struct workers *workers, int reader_threads, int wake_fd)
     workers->store = new_background_worker("quoin-store", wake_fd);
     workers->readers = new_worker("quoin-read", reader_threads, wake_fd);
     workers->archive = new_worker("quoin-archive", 1, wake_fd);
+    workers->history = new_worker("quoin-history", 1, wake_fd);
     workers->freer = new_background_worker("quoin-free", wake_fd);
     workers->migrate = new_worker("quoin-migrate", MIGRATE_THREADS, wake_fd);
     workers->export = new_background_worker("quoin-export", wake_fd);

@@ -44,7 +44,8 @@ static void step(struct fixture *f, uint64_t duration_us)
     f->now.wall_us += duration_us;
     assert_int_equal(node_turn(f->node, (struct net_events){0}), NODE_RUNNING);
     while (worker_run_oldest_job(workers->wal) || worker_run_oldest_job(workers->store) ||
-           worker_run_oldest_job(workers->readers) || worker_run_oldest_job(workers->freer))
+           worker_run_oldest_job(workers->readers) || worker_run_oldest_job(workers->freer) ||
+           worker_run_oldest_job(workers->history))
         continue;
     sim_disk_fail(f->disk, f->fails_archive ? SIM_FAULT_SYNC_IO : SIM_FAULT_NONE, true);
     if (!f->holds_archive)

@@ -43,9 +43,9 @@ static enum archive_status load_next(struct node *node, struct archive_reader *r
 {
     enum archive_status status;
     while ((status = archive_reader_peek(reader, entry)) == ARCHIVE_LOADING) {
-        while (worker_run_oldest_job(node->workers.readers))
+        while (worker_run_oldest_job(node->workers.history))
             continue;
-        (void)worker_complete_jobs(node->workers.readers);
+        (void)worker_complete_jobs(node->workers.history);
     }
     return status;
 }
