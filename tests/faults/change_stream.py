@@ -5,6 +5,9 @@ import contextlib
 import glob
 import os
 import random
+import re
+import shutil
+import subprocess
 import sys
 import threading
 import time
@@ -15,11 +18,12 @@ from cluster import Cluster  # noqa: E402
 from power_cut import MIB, PowerDisk  # noqa: E402
 from preload import PRELOAD, rule  # noqa: E402
 from quoin import E, Server, ask, main, same, test, wait_for  # noqa: E402
+from references import debian_redis  # noqa: E402
 from resp import Client, ConnectionClosed, Error  # noqa: E402
 
 IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
-FAULTS = 150 if IS_SOAK else 4
-CUTS = 60 if IS_SOAK else 3
+FAULTS = 150 if IS_SOAK else 3
+CUTS = 60 if IS_SOAK else 2
 PADDING = "x" * 50_000
 
 
@@ -148,6 +152,30 @@ def a_consumer_at_any_node_gets_each_change_once_while_leaders_are_killed(_):
 
 
 @test
+def a_saved_file_and_the_changes_after_its_position_give_the_data(_):
+    with Server(shards=3) as server, server.client() as client:
+        pusher = Pusher([server.port], "p")
+        wait_for(lambda: len(pusher.acknowledged) > 20, what="writes before the stream")
+        start_position(server)
+        ask(client, "SAVE", "OK")
+        saved = len(pusher.acknowledged)
+        wait_for(lambda: len(pusher.acknowledged) > saved + 20, what="writes after the save")
+        pusher.finish()
+        path = os.path.join(server.data, "dump.rdb")
+        report = subprocess.run([debian_redis().tool("check-rdb"), path], check=True,
+                                capture_output=True, text=True).stdout
+        consumer = Consumer([server.port], int(re.search(r"quoin-position = '(\d+)'", report)[1]))
+        with debian_redis().server(start=False) as redis:
+            os.makedirs(redis.data, exist_ok=True)
+            shutil.copy(path, redis.data)
+            redis.start()
+            with redis.client() as copy:
+                consumer.lists = {key: copy("LRANGE", key, 0, -1) for key in copy("KEYS", "*")}
+        consumer.pushes = sum(consumer.lists.values(), [])
+        consumer.expect_lists_of(client, Pusher.KEYS)
+
+
+@test
 def a_snapshot_leaves_a_gap_that_another_node_fills(_):
     with Cluster(3, flush_age_ms=20, log_tail=0) as cluster:
         leader = cluster.wait_for_leader()
@@ -209,7 +237,7 @@ def the_oldest_files_are_dropped_at_the_largest_size_and_for_a_full_disk(_):
         wait_for(lambda: int(persistence(server, "archive_size")) <= 10 * MIB, what="the limit")
         ask(client, ("CHANGES", start), E("GAP This node does not have …"))
         assert start < int(persistence(server, "archive_oldest_position")) <= recent
-        same(len(client("CHANGES", recent, "COUNT", 1)[1]) > 0, True)
+        assert client("CHANGES", recent, "BLOCK", 0)[1]
 
         found = os.statvfs(disk.root)
         with open(os.path.join(disk.root, "other"), "wb") as other:
@@ -218,7 +246,7 @@ def the_oldest_files_are_dropped_at_the_largest_size_and_for_a_full_disk(_):
         wait_for(lambda: size_of_files() < 6 * MIB, what="the deletion")
         ask(client, "LLEN list", 140)
         ask(client, "RPUSH list x", 141)
-        same(len(client("CHANGES", recent, "COUNT", 1)[1]) > 0, True)
+        assert client("CHANGES", recent, "BLOCK", 0)[1]
 
 
 @test

@@ -30,6 +30,7 @@ struct fixture {
     struct buf taken;
     bool holds_archive; /* the thread of the archive does not run */
     bool fails_archive; /* its syncs fail */
+    bool fills_disk;    /* its next job finds the disk full */
 };
 
 static struct turn_time read_clocks(void *context)
@@ -48,8 +49,10 @@ static void step(struct fixture *f, uint64_t duration_us)
            worker_run_oldest_job(workers->history))
         continue;
     sim_disk_fail(f->disk, f->fails_archive ? SIM_FAULT_SYNC_IO : SIM_FAULT_NONE, true);
-    if (!f->holds_archive)
-        (void)worker_run_oldest_job(workers->archive);
+    if (f->fills_disk)
+        sim_disk_fail(f->disk, SIM_FAULT_WRITE_FULL, false);
+    if (!f->holds_archive && worker_run_oldest_job(workers->archive))
+        f->fills_disk = false;
     sim_disk_fail(f->disk, SIM_FAULT_NONE, false);
 }
 
@@ -326,6 +329,23 @@ static void a_failing_disk_leaves_a_gap_and_does_not_stop_the_log(void **state)
     check_that_trouble_leaves_a_gap(*state, &((struct fixture *)*state)->fails_archive);
 }
 
+static void a_write_that_finds_the_disk_full_drops_the_oldest_file_and_is_repeated(void **state)
+{
+    struct fixture *f = *state;
+    unsigned long long first = position_of(ask(f, "changes now"));
+    write_values(f, 0, 20);
+    pass(f, 110 * SECOND_US);
+    unsigned long long later = position_of(ask(f, "changes now"));
+    pass(f, SECOND_US);
+    f->fills_disk = true;
+    write_values(f, 20, 4);
+    pass(f, SECOND_US);
+    assert_true(is_compacted(f));
+    assert_non_null(strstr(ask(f, "info persistence"), "archive_files_dropped:1\r"));
+    expect_error(f, first, "-GAP ");
+    (void)expect_values(f, later, 20, 4);
+}
+
 static void a_wrong_bit_is_a_gap(void **state)
 {
     struct fixture *f = *state;
@@ -407,6 +427,7 @@ int main(void)
         TEST(the_log_waits_for_a_slow_archive),
         TEST(a_stalled_disk_leaves_a_gap_and_does_not_stop_the_log),
         TEST(a_failing_disk_leaves_a_gap_and_does_not_stop_the_log),
+        TEST(a_write_that_finds_the_disk_full_drops_the_oldest_file_and_is_repeated),
         TEST(a_wrong_bit_is_a_gap),
         TEST(entries_with_changes_are_archived_before_the_record_of_their_reader),
         TEST(files_of_another_cluster_are_deleted_and_others_are_kept),

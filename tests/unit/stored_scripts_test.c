@@ -198,6 +198,7 @@ static void malformed_writes_change_nothing(void **state)
         struct bytes part = bytes_of("\1\0\0\0\0\0\0\0", size);
         expect_result(f, RECORD_CHANGE_EVAL_SCRIPT, part, "malformed");
         expect_result(f, RECORD_CHANGE_PAUSE, part, "malformed");
+        expect_result(f, RECORD_CHANGE_READER, part, "malformed");
         expect_result(f, RECORD_CHANGE_SETTINGS, bytes_of(settings.data, settings.size - 1 - size),
                       "malformed");
     }
