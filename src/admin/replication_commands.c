@@ -6,51 +6,12 @@
 #include "admin/failover.h"
 #include "commands/command_rows.h"
 
-/* REPLICAOF NO ONE makes a server a master. This is accepted on a master, because tools send it to
- * servers whose role they do not know. */
-static void replicaof(struct call *c)
-{
-    const struct cluster_state *cluster = call_context(c);
-    if (cluster->config->cluster_enabled)
-        call_error(c, "ERR REPLICAOF not allowed in cluster mode.");
-    else if (!call_is_word(c, 1, "no") || !call_is_word(c, 2, "one"))
-        call_error(c, "ERR REPLICAOF is not supported: add this node to a cluster with RAFT ADD");
-    else if (role_is_replica(cluster))
-        call_error(c, "ERR this node follows the leader of its cluster: send FAILOVER or RAFT "
-                      "TRANSFER to the leader");
-    else
-        reply_ok(&c->reply);
-}
-
 /* SYNC, PSYNC and REPLCONF begin a replication stream of Redis. */
 static void refuse_stream(struct call *c)
 {
     call_error(c, "ERR Quoin does not send the replication stream of Redis; use RAFT ADD to add a "
                   "replica");
 }
-
-static const struct argument host_port[] = {
-    ARGUMENT("host", ARG_STRING),
-    ARGUMENT("port", ARG_INTEGER),
-    ARGUMENTS_END,
-};
-
-static const struct argument no_one[] = {
-    ARGUMENT_WORD("no", "NO", 0),
-    ARGUMENT_WORD("one", "ONE", 0),
-    ARGUMENTS_END,
-};
-
-static const struct argument replicaof_choices[] = {
-    {.name = "host-port", .type = ARG_BLOCK, .parts = host_port},
-    {.name = "no-one", .type = ARG_BLOCK, .parts = no_one},
-    ARGUMENTS_END,
-};
-
-static const struct argument replicaof_arguments[] = {
-    {.name = "args", .type = ARG_ONEOF, .parts = replicaof_choices},
-    ARGUMENTS_END,
-};
 
 static const struct argument target[] = {
     ARGUMENT("host", ARG_STRING),
@@ -84,32 +45,6 @@ const struct command replication_commands[] = {
         .runs = RUN_LOCAL,
         .function = role_command,
         .acl_extra = "@admin @dangerous",
-    },
-    {
-        .name = "replicaof",
-        .summary = "Accepts only NO ONE on a node that leads a shard.",
-        .complexity = "O(1)",
-        .since = "5.0.0",
-        .group = GROUP_SERVER,
-        .arity = 3,
-        .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE | CMD_NO_ASYNC_LOADING,
-        .runs = RUN_LOCAL,
-        .function = replicaof,
-        .arguments = replicaof_arguments,
-    },
-    {
-        .name = "slaveof",
-        .summary = "Accepts only NO ONE on a node that leads a shard.",
-        .complexity = "O(1)",
-        .since = "1.0.0",
-        .group = GROUP_SERVER,
-        .arity = 3,
-        .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_STALE | CMD_NO_ASYNC_LOADING,
-        .runs = RUN_LOCAL,
-        .function = replicaof,
-        .arguments = replicaof_arguments,
-        .deprecated_since = "5.0.0",
-        .replaced_by = "`REPLICAOF`",
     },
     {
         .name = "failover",

@@ -69,17 +69,23 @@ static struct call_found *find_cached_lookup(struct call *c, struct bytes key, b
 
 static bool is_expired(const struct call *c, const struct object *object)
 {
-    return object_is_expired(object, c->now_ms);
+    return object_is_expired(object, c->expired_ms);
+}
+
+/* Returns whether only the commands of an upstream may delete expired keys and fields. */
+static bool follows_upstream(const struct call *c)
+{
+    return records_upstream_mode(c->shard.hot->records) != UPSTREAM_OFF;
 }
 
 /* Deletes the key if it has expired, and returns its object or NULL. The deletion is a change of
- * this run, so the reply waits until it is committed. While CLIENT PAUSE forbids deletions, a
- * read-only command treats the key as missing instead. */
+ * this run, so the reply waits until it is committed. While CLIENT PAUSE or an upstream
+ * forbids deletions, a read-only command treats the key as missing instead. */
 static struct object *delete_if_expired(struct call *c, struct object *object)
 {
     if (object == NULL || !object_is_present(object) || !is_expired(c, object))
         return object;
-    if (c->env->keeps_expired && (c->command->flags & CMD_WRITE) == 0) {
+    if ((c->env->keeps_expired && (c->command->flags & CMD_WRITE) == 0) || follows_upstream(c)) {
         make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
         return NULL;
     }
@@ -110,7 +116,7 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
 {
     while (object != NULL && object->state == OBJECT_LOADED && object->encoding == ENCODING_VALUE) {
         int64_t due_ms = value_earliest_expiry_ms(object_tail_pointer(object));
-        if (due_ms == 0 || due_ms > c->now_ms)
+        if (due_ms == 0 || due_ms > c->expired_ms || follows_upstream(c))
             break;
         struct bytes key = object_key(object);
         c->env->notify(c, 'h', "hexpired", key);
@@ -372,7 +378,7 @@ static void finish_change(struct call *c)
 /* Returns true if an expiry is in the past, so that the key must be deleted. */
 static bool is_expiry_past(const struct call *c, int64_t expire_ms)
 {
-    return expire_ms != CALL_NO_EXPIRE && expire_ms <= c->now_ms;
+    return expire_ms != CALL_NO_EXPIRE && expire_ms <= c->expired_ms;
 }
 
 void call_set_string(struct call *c, struct bytes key, struct bytes value, int64_t expire_ms)

@@ -138,6 +138,9 @@ struct call {
     int database;
     int64_t now_ms; /* Unix time from the log; never decreases (L10) */
     int64_t now_us;
+    /* Keys and fields have expired if their time is at most this one. It equals now_ms, except for
+     * the commands of an upstream, which sends its own deletions. */
+    int64_t expired_ms;
     uint64_t random;     /* a new random number for each run */
     bool in_transaction; /* in a transaction or script, where a command must not block */
     bool in_script;

@@ -62,6 +62,11 @@ void call_count_changes(struct call *c, uint64_t count)
     c->changes += count;
 }
 
+void call_ignore_expiry(struct call *c)
+{
+    c->expired_ms = 0;
+}
+
 void call_set_env(struct call *c, struct call_env *env)
 {
     c->env = env;

@@ -47,7 +47,7 @@ static inline void call_init(struct call *c, const struct call_setup *setup)
     c->table = setup->table;
     c->reply = setup->reply;
     c->database = setup->database;
-    c->now_ms = (int64_t)(setup->now_us / 1000);
+    c->expired_ms = c->now_ms = (int64_t)(setup->now_us / 1000);
     c->now_us = (int64_t)setup->now_us;
     c->random = setup->random;
     c->session = setup->session;
@@ -127,6 +127,9 @@ void call_count_changes(struct call *c, uint64_t count);
 
 /* Reserves `size` bytes of the log entry, which the changes of the command may not use. */
 void call_reserve_entry_size(struct call *c, uint64_t size);
+
+/* From now on, the call treats keys and fields as alive whatever their expiry is. */
+void call_ignore_expiry(struct call *c);
 
 /* Replaces the environment, while the command is on a helper thread. */
 void call_set_env(struct call *c, struct call_env *env);

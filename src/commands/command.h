@@ -267,6 +267,28 @@ static inline bool command_publishes(const struct command *command)
     return (command->flags & both) == both;
 }
 
+/* Returns whether this is FLUSHALL or FLUSHDB. */
+static inline bool command_flushes(const struct command *command)
+{
+    const uint32_t both = RUN_ALL_SHARDS | RUN_MAKES_ROOM;
+    return (command->runs & both) == both;
+}
+
+/* Returns whether the command is executed if an upstream sends it (codec/upstream.h). */
+static inline bool command_is_importable(const struct command *command)
+{
+    if (command->function == NULL || (command->runs & (RUN_LOCAL | RUN_EXTERNAL)) != 0)
+        return command_publishes(command);
+    return (command->flags & CMD_WRITE) != 0 || (command->runs & RUN_SCRIPT) != 0 ||
+           ((command->flags & CMD_READONLY) != 0 && (command->runs & RUN_ALL_SHARDS) == 0);
+}
+
+/* Returns whether this is the request that applies a batch of an upstream. */
+static inline bool command_is_upstream_batch(const struct command *command)
+{
+    return (command->runs & RUN_INTERNAL) != 0 && (command->flags & CMD_WRITE) != 0;
+}
+
 /* Declares the rows of the commands of all data types, such as list_commands. Each array ends with
  * an entry whose name is NULL. */
 #define COMMANDS_DECLARATION(rows) extern const struct command rows[];

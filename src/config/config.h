@@ -163,6 +163,10 @@ struct config {
     bool tls_cluster;     /* encrypt links between nodes */
     bool tls_replication; /* like tls_cluster, because the nodes replicate over the same links */
 
+    /* following Redis */
+    struct config_list replicaof; /* empty, "no one", or a host and a port */
+    char *masterauth, *masteruser;
+
     /* process */
     char *dir;
     bool daemonize;

@@ -1,4 +1,4 @@
-/* Redis directives without effect in Quoin whose value is a list. The words are checked as in
+/* Redis directives whose value is a list. The words are checked as in
  * Redis, so that Quoin reports the same mistakes in a file. */
 #include "config/list_formats.h"
 
@@ -73,4 +73,24 @@ const struct config_list_format oom_scores_format = {
     .is_valid = are_oom_scores,
     .plain = " is not a list of three numbers from -2000 to 2000",
     .reply = "Invalid oom-score-adj-values, elements must be between -2000 and 2000.",
+};
+
+static bool is_master_address(const struct bytes *words, size_t count)
+{
+    enum { HOST_MAX = 255 };
+    uint64_t port;
+    if (count != 2 || (bytes_is_word(words[0], "no") && bytes_is_word(words[1], "one")))
+        return count == 0 || count == 2;
+    for (size_t i = 0; i < words[0].size; i++) {
+        if (words[0].data[i] <= ' ')
+            return false;
+    }
+    return words[0].size > 0 && words[0].size <= HOST_MAX && number_parse_u64(words[1], &port) &&
+           port > 0 && port <= UINT16_MAX;
+}
+
+const struct config_list_format replicaof_format = {
+    .is_valid = is_master_address,
+    .plain = " does not begin a host and a port, such as: 10.0.0.1 6379",
+    .reply = "Invalid master port",
 };

@@ -8,3 +8,4 @@ extern const struct config_list_format save_format;     /* (seconds changes)*: "
 extern const struct config_list_format shutdown_format; /* default, save, nosave, now, force */
 extern const struct config_list_format percentiles_format; /* numbers from 0 to 100 */
 extern const struct config_list_format oom_scores_format;  /* three numbers, -2000 to 2000 */
+extern const struct config_list_format replicaof_format;

@@ -140,7 +140,7 @@ enum scope {
 #define NOT_EVICTED  "no effect: only the limits of each client's buffers apply"
 #define ALWAYS_LAZY  "no effect: large values are always freed in the background"
 #define CLUSTER_ONLY "no effect: only Redis Cluster uses it"
-#define TLS_DIALLER  "no effect: a node uses tls-cert-file also for its own connections to nodes"
+#define TLS_DIALLER  "no effect: a node uses tls-cert-file also for its own connections"
 #define ONE_LOOP     "no effect: Quoin has a fixed set of threads"
 #define IO_THREADS   "no effect: the threads of io-threads read and write"
 #define MODULES_ONLY "no effect: modules cannot be loaded"
@@ -311,7 +311,21 @@ static const struct config_directive table[] = {
     INT("forward-timeout", NODE, forward_timeout_ms, 100, 3600000, "5000",
         "ms that a request waits at most for a leader before the client gets an error"),
     BOOL("tls-cluster", FIXED, tls_cluster, "no", "encrypt links between nodes"),
-    BOOL("tls-replication", FIXED, tls_replication, "no", "the same as tls-cluster"),
+    BOOL("tls-replication", FIXED, tls_replication, "no",
+         "tls-cluster, and encrypt the connection to the master of REPLICAOF"),
+
+    {.name = "replicaof",
+     .alias = "slaveof",
+     .kind = CONFIG_KIND_LIST,
+     SCOPE(FIXED),
+     .offset = FIELD(struct config_list, replicaof),
+     .format = &replicaof_format,
+     .initial = "",
+     .help = "host and port of a Redis server whose data replace those of a new cluster"},
+    ROW("masterauth", "primaryauth", CONFIG_KIND_STRING, NODE, char *, masterauth, 0, 0, NULL, "",
+        "password for the master of REPLICAOF"),
+    ROW("masteruser", "primaryuser", CONFIG_KIND_STRING, NODE, char *, masteruser, 0, 0, NULL, "",
+        "user for the master of REPLICAOF; empty: default"),
 
     STRING("dir", FIXED, dir, "./data", "data directory"),
     BOOL("daemonize", FIXED, daemonize, "no", "run in the background"),
@@ -333,7 +347,7 @@ static const struct config_directive table[] = {
     STRING("appenddirname", FIXED, appenddirname, "appendonlydir",
            "the folder of the AOF of Redis that a first start imports"),
     STRING("appendfilename", FIXED, appendfilename, "appendonly.aof", "the name of this AOF"),
-    BOOL("import-skip-unsupported", NODE, import_skip_unsupported, "no",
+    BOOL("import-skip-unsupported", CLUSTER, import_skip_unsupported, "no",
          "an import from Redis leaves out what this server cannot store or execute"),
 
     BOOL("memory-only", FIXED, memory_only, "no",
@@ -499,8 +513,6 @@ static const struct config_directive table[] = {
     IGNORED_BOOL("lazyfree-lazy-user-del", NULL, NODE, "yes", ALWAYS_LAZY),
     IGNORED_BOOL("lazyfree-lazy-user-flush", NULL, NODE, "yes", ALWAYS_LAZY),
     IGNORED_STRING("locale-collate", NULL, NODE, "", NO_USE),
-    IGNORED_STRING("masterauth", "primaryauth", NODE, "", RAFT),
-    IGNORED_STRING("masteruser", "primaryuser", NODE, "", RAFT),
     IGNORED_AMOUNT("maxmemory-clients", NODE, "0", NOT_EVICTED),
     IGNORED_INT("maxmemory-eviction-tenacity", NULL, NODE, 0, 100, "10",
                 "no effect: writes wait until enough keys are evicted"),

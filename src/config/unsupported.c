@@ -1,15 +1,11 @@
-/* An operator who sets a directive for replicas or modules relies on its effect. The server
+/* An operator who sets a directive for modules relies on its effect. The server
  * therefore refuses to start with an unsupported directive instead of ignoring it. */
 #include "config/unsupported.h"
 
 #include "base/assert.h"
 
-#define NOT_REPLICA "not supported: add replicas with RAFT ADD"
-
 static const struct config_unsupported table[] = {
     {"loadmodule", NULL, "not supported: modules cannot be loaded"},
-    {"replicaof", "", NOT_REPLICA},
-    {"slaveof", "", NOT_REPLICA},
 };
 
 const struct config_unsupported *config_unsupported_directives(size_t *count)

@@ -17,6 +17,8 @@ struct record_owner;
 struct stored_scripts;
 struct session;
 struct records;
+struct upstream_position;
+struct upstream_target;
 
 /* The result of one command inside a transaction or a script, for statistics. Commands that a
  * script was not allowed to run are reported, too. */
@@ -264,11 +266,29 @@ struct stored_scripts *exec_stored_scripts(const struct exec *exec);
  * before requests are executed, and after entries were applied. */
 void exec_apply_records(struct exec *exec);
 
-/* Returns the command for a forwarded record write (exec/records/writer.h), or NULL. */
+/* Returns the command for a record write (exec/records/writer.h) or a batch of an upstream, or
+ * NULL.
+ */
 const struct command *exec_find_record_write_command(struct bytes name);
 
 /* Returns the error with which this node refuses writes, for instance on a full disk, or NULL. */
 const char *exec_get_write_refusal(const struct exec *exec);
+
+/* Copy the applied records of the upstream (codec/upstream.h). The text of the target is valid
+ * until an entry is applied. */
+void exec_get_upstream_target(const struct exec *exec, struct upstream_target *target);
+void exec_get_upstream_position(const struct exec *exec, uint32_t shard,
+                                struct upstream_position *position);
+
+/* Returns the error for clients while an import has left any shard incomplete, or NULL. O(shards).
+ */
+const char *exec_get_loading_error(const struct exec *exec);
+#define EXEC_LOADING "LOADING Redis is loading the dataset in memory"
+
+static inline bool exec_is_loading(const struct exec *exec)
+{
+    return exec_get_loading_error(exec) != NULL;
+}
 
 /* Returns whether this node is the only member of the cluster. */
 bool exec_is_single_node(const struct exec *exec);

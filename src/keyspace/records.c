@@ -22,6 +22,7 @@ struct records {
     uint64_t applied_index;
     struct buf open_rows; /* rows of the open entry */
     uint64_t library_version, library_index;
+    enum upstream_mode upstream_mode;
 };
 
 struct records *records_new(void)
@@ -172,6 +173,22 @@ uint64_t records_library_index(const struct records *records)
     return records->library_index;
 }
 
+enum upstream_mode records_upstream_mode(const struct records *records)
+{
+    return records->upstream_mode;
+}
+
+/* To be called after the newest data of a record have changed. */
+static void update_upstream_mode(struct records *records, const struct record *record)
+{
+    struct upstream_position position = {0};
+    if (record_kind(record) != RECORD_UPSTREAM_POSITION)
+        return;
+    if (exists_in_newest_state(record))
+        (void)upstream_position_parse(record_newest_data(record), &position);
+    records->upstream_mode = position.mode;
+}
+
 /* ---- the leader ---- */
 
 /* Updates library_version and library_index if the record is a function library. `index` is the log
@@ -215,6 +232,7 @@ void records_put(struct records *records, uint64_t index, enum record_kind kind,
     record->newest_exists = true;
     record->newest_index = index;
     count_library_change(records, record, index);
+    update_upstream_mode(records, record);
 }
 
 void records_delete(struct records *records, uint64_t index, enum record_kind kind,
@@ -229,6 +247,7 @@ void records_delete(struct records *records, uint64_t index, enum record_kind ki
     record->newest_exists = false;
     record->newest_index = index;
     count_library_change(records, record, index);
+    update_upstream_mode(records, record);
 }
 
 bool records_has_changes(const struct records *records)
@@ -253,6 +272,7 @@ void records_drop_unapplied_changes(struct records *records)
         struct record *record = CONTAINER_OF(at, struct record, link);
         buf_free(&record->newest);
         record->newest_index = 0;
+        update_upstream_mode(records, record);
         if (!record->exists && list_is_empty(&record->changed_link)) {
             ASSERT(record != records->taken);
             record_free(records, record);
@@ -269,6 +289,7 @@ static void add_to_changed_records(struct records *records, struct record *recor
     list_remove(&record->changed_link);
     list_push_back(&records->changed, &record->changed_link);
     count_library_change(records, record, 0);
+    update_upstream_mode(records, record);
 }
 
 /* Call this when the entry at `index` is applied. On the leader, drops record->newest, unless a

@@ -14,6 +14,7 @@
 #include "base/hash_index.h"
 #include "base/list.h"
 #include "codec/rows.h"
+#include "codec/upstream.h"
 
 enum record_kind {
     RECORD_USER = 'u',    /* an ACL user */
@@ -25,10 +26,13 @@ enum record_kind {
     RECORD_SETTING = 'c', /* a directive of the cluster (server/commands/settings.h) */
     RECORD_PAUSE = 'p',   /* CLIENT PAUSE. There is one such record, with an empty name. */
     /* Until when the change stream is on (exec/state/change_stream.h). The name is empty. Unlike
-     * all other records, each shard has its own. */
+     * most records, each shard has its own. */
     RECORD_CHANGE_STREAM = 'x',
+    /* The next two records have empty names (codec/upstream.h). Each shard has its own position. */
+    RECORD_UPSTREAM = 'U',
+    RECORD_UPSTREAM_POSITION = 'P',
 };
-enum { RECORD_KIND_COUNT = 8 };
+enum { RECORD_KIND_COUNT = 10 };
 
 enum { RECORD_NAME_MAX = 64 * 1024 };
 
@@ -110,6 +114,10 @@ void records_clear(struct records *records);
  * empty. The caller then uses the fields `exists` and `data`. The record is valid until the next
  * call. */
 const struct record *records_take_next_change(struct records *records);
+
+/* Returns the mode in the newest data of RECORD_UPSTREAM_POSITION. O(1). A helper thread to which
+ * the shard is lent may call this function, too. */
+enum upstream_mode records_upstream_mode(const struct records *records);
 
 /* Returns a number that increases with every change of a function library, also with a change that
  * is not applied yet, or that was dropped. */

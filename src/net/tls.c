@@ -42,6 +42,11 @@ struct tls *tls_new_for_clients(const struct tls_options *options, struct buf *e
     return create_tls_from_context(tls_context_new_for_clients(options, error));
 }
 
+struct tls *tls_new_for_dialling(const struct tls_options *options, struct buf *error)
+{
+    return create_tls_from_context(tls_context_new_for_dialling(options, error));
+}
+
 void tls_free(struct tls *tls)
 {
     if (tls == NULL)

@@ -267,3 +267,25 @@ SSL_CTX *tls_context_new_for_clients(const struct tls_options *options, struct b
     SSL_CTX_free(context);
     return NULL;
 }
+
+/* ---- contexts for connections to a master ---- */
+
+SSL_CTX *tls_context_new_for_dialling(const struct tls_options *options, struct buf *error)
+{
+    const struct tls_files *files = &options->files;
+    if (!has_authority(files)) {
+        buf_append_string(error, "tls-replication needs the authority that has signed the "
+                                 "certificate of the master: set tls-ca-cert-file");
+        return NULL;
+    }
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    ASSERT(context != NULL);
+    set_common_options(context);
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    if (set_protocols(context, options, error) && set_ciphers(context, options, error) &&
+        (!is_configured(files->cert_file) || load_own_certificate(context, files, error)) &&
+        load_authorities(context, files, error))
+        return context;
+    SSL_CTX_free(context);
+    return NULL;
+}

@@ -6,6 +6,8 @@
 
 #include "net/tls.h"
 
-/* See tls_new_for_nodes and tls_new_for_clients. On an error, these functions return NULL. */
+/* See tls_new_for_nodes and the like. On an error, these functions return NULL. */
 MUST_USE SSL_CTX *tls_context_new_for_nodes(const struct tls_files *files, struct buf *error);
 MUST_USE SSL_CTX *tls_context_new_for_clients(const struct tls_options *options, struct buf *error);
+MUST_USE SSL_CTX *tls_context_new_for_dialling(const struct tls_options *options,
+                                               struct buf *error);

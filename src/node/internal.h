@@ -15,6 +15,7 @@
 #include "node/stopping.h"
 #include "node/workers.h"
 #include "peers/peers.h"
+#include "sync/in/upstream.h"
 #include "sync/cut/cut.h"
 #include "sync/save/saves.h"
 
@@ -84,6 +85,7 @@ struct node {
     struct command_table *table;
     struct server *server;
     struct admin *admin;
+    struct upstream *upstream;
     struct metrics *metrics;
 
     struct peers *peers; /* NULL: no links to other nodes */

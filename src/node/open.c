@@ -381,6 +381,7 @@ static bool create_command_table(struct node *node, struct buf *error)
     node->server = server_new(node->table);
     node->metrics = metrics_new();
     node->admin = admin_new(node->table, node->metrics);
+    node->upstream = upstream_new(node->table);
     return rename_commands(node, error);
 }
 
@@ -520,8 +521,8 @@ static void open_stopping(struct node *node)
     node->stopping = stopping_new(&options);
 }
 
-/* Passes all other components to the commands of operators. */
-static void open_admin(struct node *node)
+/* Passes all other components to the commands of operators, and to imports. */
+static bool open_admin(struct node *node, struct buf *error)
 {
     struct cluster_state cluster = {
         .config = node->config,
@@ -543,6 +544,9 @@ static void open_admin(struct node *node)
         .home = node->home,
     };
     admin_open(node->admin, &cluster, node->server, node->options.seed);
+    struct upstream_options upstream = {
+        .cluster = cluster, .server = node->server, .wake_fd = node->wake.fd};
+    return upstream_open(node->upstream, &upstream, error);
 }
 
 /* Adds the tables that admin_open has not added. */
@@ -595,7 +599,8 @@ static bool open_components(struct node *node, struct buf *error)
     node_open_watchdog(node);
     node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);
     open_stopping(node);
-    open_admin(node);
+    if (!open_admin(node, error))
+        return false;
     add_metrics(node);
     return true;
 }
@@ -684,6 +689,7 @@ void node_close(struct node *node)
         return;
     close_workers(node);
     node_close_watchdog(node);
+    upstream_free(node->upstream);
     server_free(node->server);
     /* The memory of all requests is free now. */
     ASSERT(node->exec == NULL || exec_blocked_count(node->exec) == 0);

@@ -290,6 +290,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_apply_entries(node->exec);
     node_confirm_users(node);
     server_execute(node->server, node->now);
+    upstream_execute(node->upstream, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     exec_start_background_work(node->exec);
     if (node->read_index != NULL)
         read_index_exchange(node->read_index);
@@ -312,6 +313,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     flush_shards(node);
     admin_update(node->admin);
     server_handle_applied_entries(node->server);
+    upstream_handle_applied_entries(node->upstream);
     node_send_forwarded(node);
     node_flush_late_messages(node);
     server_write(node->server);

@@ -189,9 +189,9 @@ def contents(client):
     return found
 
 
-def same_data(left, right):
+def same_data(left, right, read=contents):
     """Compares the data of the servers of two clients, and returns the number of keys."""
-    ours, theirs = contents(left), contents(right)
+    ours, theirs = read(left), read(right)
     different = [key for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key)]
     assert not different, f"{len(different)} keys differ:" + "".join(
         f"\n{key}\n  {shorten(ours.get(key))}\n  {shorten(theirs.get(key))}" for key in different[:3])

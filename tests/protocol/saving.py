@@ -109,8 +109,7 @@ def a_master_alone_stays_a_master(r):
 
 @test(only="quoin")
 def a_replication_stream_is_refused(r):
-    asks(r, ("REPLICAOF 127.0.0.1 6379", E("ERR REPLICAOF is not supported…")),
-         ("SYNC", E("ERR Quoin does not send the replication stream of Redis…")),
+    asks(r, ("SYNC", E("ERR Quoin does not send the replication stream of Redis…")),
          ("PSYNC ? -1", E("ERR Quoin does not send the replication stream of Redis…")),
          ("REPLCONF listening-port 1", E("ERR Quoin does not send the replication stream…")))
 

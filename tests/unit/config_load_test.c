@@ -221,8 +221,8 @@ static void errors_for_unsupported_values_give_the_reason(void **state)
     struct fixture *f = *state;
     check_refused(f, "databases 32", "quoin.conf:1: databases: '32' is not between 1 and 16");
     check_refused(f, "user", "quoin.conf:1: user: a name and rules are expected");
-    check_refused(f, "replicaof 10.0.0.1 6379",
-                  "quoin.conf:1: replicaof: not supported: add replicas with RAFT ADD");
+    check_refused(f, "loadmodule json.so",
+                  "quoin.conf:1: loadmodule: not supported: modules cannot be loaded");
     check_refused(f, "rename-command FLUSHALL",
                   "quoin.conf:1: rename-command: a command and its new name are expected");
     check_refused(f, "rename-command \"\" x",

@@ -104,13 +104,13 @@ static void values_without_effect_are_written_too(void **state)
     load(f, text);
     set(f, "repl-timeout", "33");
     set(f, "replica-priority", "7");
-    set(f, "masterauth", "a b");
+    set(f, "locale-collate", "a b");
     set(f, "maxmemory-clients", "5%");
     set(f, "latency-tracking-info-percentiles", "50 99");
     check_rewritten(f, text,
                     "repl-timeout 33\nsave 900 1 300 10\nreplica-priority 7\n"
                     "# Written by CONFIG REWRITE\nlatency-tracking-info-percentiles 50 99\n"
-                    "masterauth \"a b\"\nmaxmemory-clients 5%\n");
+                    "locale-collate \"a b\"\nmaxmemory-clients 5%\n");
 }
 
 static void the_shipped_file_is_not_changed(void **state)

@@ -251,7 +251,7 @@ static void invalid_values_are_refused_with_the_errors_of_redis(void **state)
         FAILED("client-output-buffer-limit",
                "Error in hard, soft or soft_seconds setting in buffer limit configuration."));
     check_refused(f, WORDS("replicaof", "10.0.0.1 6379"),
-                  FAILED("replicaof", "not supported: add replicas with RAFT ADD"));
+                  FAILED("replicaof", "can't set immutable config"));
 }
 
 static void event_letters_are_returned_in_the_order_of_redis(void **state)

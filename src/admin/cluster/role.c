@@ -7,11 +7,14 @@
  *
  * In plain mode, every node forwards requests to the leaders, so every node is a master. An
  * exception is a node that has had no contact to the leader of a shard for several seconds. It
- * reports that it is a replica whose master is down, so that load balancers avoid it. */
+ * reports that it is a replica whose master is down, so that load balancers avoid it.
+ *
+ * After REPLICAOF, every node is a replica of that Redis server. */
 #include "admin/cluster/role.h"
 
 #include <stdio.h>
 
+#include "codec/upstream.h"
 #include "exec/exec.h"
 
 /* True if this node leads at least one shard. It then accepts writes, so load balancers must treat
@@ -176,11 +179,48 @@ bool role_is_replica(const struct cluster_state *cluster)
     return !is_alone && !leads_any_shard(cluster) && !forwards_all_requests(cluster);
 }
 
+bool role_has_upstream(const struct cluster_state *cluster)
+{
+    struct upstream_target target;
+    exec_get_upstream_target(cluster->exec, &target);
+    return target.kind == UPSTREAM_SERVER;
+}
+
+/* Describes the cluster as a replica of its upstream, with the lowest offset of all shards. A
+ * master sends PING regularly, so the time of the last batch is near that of its last message. */
+static void describe_upstream(const struct cluster_state *cluster, struct replication *out)
+{
+    struct upstream_target target;
+    struct upstream_position position;
+    uint64_t newest_us = 0, now_us = cluster->now->wall_us;
+    exec_get_upstream_target(cluster->exec, &target);
+    memcpy(out->master.host, target.text.data, target.text.size);
+    out->master.port = target.port;
+    out->is_replica = out->has_upstream = out->master.is_linked = true;
+    out->offset = UINT64_MAX;
+    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+        exec_get_upstream_position(cluster->exec, id, &position);
+        out->master.is_linked &= position.link == UPSTREAM_UP && position.epoch == target.epoch &&
+                                 shard_leader(cluster->shards[id]) != 0;
+        out->is_installing |= position.link == UPSTREAM_SYNCING;
+        out->offset = position.offset < out->offset ? position.offset : out->offset;
+        if (position.read_offset > out->read_offset)
+            out->read_offset = position.read_offset;
+        newest_us = position.time_us > newest_us ? position.time_us : newest_us;
+    }
+    out->master.last_message_s =
+        newest_us != 0 && newest_us < now_us ? (now_us - newest_us) / 1000000 : 0;
+    if (position.history[0] != 0)
+        memcpy(out->id, position.history, sizeof(out->id));
+}
+
 void role_describe(const struct cluster_state *cluster, struct replication *out)
 {
     *out = (struct replication){0};
     cluster_write_shard_name(cluster, 0, out->id);
-    if (role_is_replica(cluster))
+    if (role_has_upstream(cluster))
+        describe_upstream(cluster, out);
+    else if (role_is_replica(cluster))
         describe_replica(cluster, out);
     else
         describe_master(cluster, out);
@@ -207,7 +247,7 @@ static void reply_master(struct reply *reply, const struct replication *replicat
 static const char *master_link_state(const struct replication *replication)
 {
     if (!replication->master.is_linked)
-        return "connect";
+        return replication->has_upstream && replication->is_installing ? "sync" : "connect";
     return replication->is_installing ? "sync" : "connected";
 }
 

@@ -21,11 +21,14 @@ struct replication {
     uint64_t offset;                /* number of log entries, summed over all shards */
     bool is_installing;             /* this node has no data yet and receives a snapshot */
     struct replication_peer master; /* set only if this node is a replica */
+    bool has_upstream;              /* The master is the Redis server of REPLICAOF. */
+    uint64_t read_offset;           /* of a replica: what it has received */
     uint32_t replica_count;         /* number of replicas; 0 if this node is a replica */
     struct replication_peer replicas[MEMBERS_MAX];
 };
 
 void role_describe(const struct cluster_state *cluster, struct replication *out);
+bool role_has_upstream(const struct cluster_state *cluster);
 bool role_is_replica(const struct cluster_state *cluster);
 
 void role_command(struct call *c); /* ROLE; the context is the struct cluster_state */

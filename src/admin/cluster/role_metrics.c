@@ -4,6 +4,7 @@
 
 #include "admin/cluster/cluster_metrics.h"
 #include "admin/cluster/role.h"
+#include "codec/upstream.h"
 #include "exec/exec.h"
 
 /* ---- the role ---- */
@@ -66,33 +67,35 @@ struct master_values {
     uint32_t port;
     int64_t last_message_s;
     double down_s;
-    bool is_installing;
-    uint64_t offset;
+    bool is_installing, is_announced;
+    uint64_t offset, read_offset;
+    uint32_t priority;
 };
 
 #define AT(member) METRIC_AT(struct master_values, member)
 static const struct metric master_rows[] = {
-    {"master_host", METRIC_TEXT, UNIT_NONE, AT(host), "The host of the leader of the first shard."},
-    {"master_port", METRIC_GAUGE, UNIT_NONE, AT(port),
-     "The port of the leader of the first shard."},
+    {"master_host", METRIC_TEXT, UNIT_NONE, AT(host),
+     "The host of the leader of the first shard, or that of REPLICAOF."},
+    {"master_port", METRIC_GAUGE, UNIT_NONE, AT(port), "The port of this master."},
     {"master_link_status", METRIC_TEXT, UNIT_NONE, AT(link),
      "Whether this replica receives entries: up or down."},
     {"master_last_io_seconds_ago", METRIC_GAUGE, UNIT_SECONDS, AT(last_message_s),
      "Time since the last message of the master; -1 without a link."},
     {"master_sync_in_progress", METRIC_GAUGE, UNIT_FLAG, AT(is_installing),
      "Whether this replica waits for a snapshot."},
-    {"slave_read_repl_offset", METRIC_GAUGE, UNIT_NONE, AT(offset),
-     "The same as slave_repl_offset."},
+    {"slave_read_repl_offset", METRIC_GAUGE, UNIT_NONE, AT(read_offset),
+     "After REPLICAOF, the offset that was received. Otherwise the same as slave_repl_offset."},
     {"slave_repl_offset", METRIC_GAUGE, UNIT_NONE, AT(offset),
-     "Log entries that this replica has applied, summed over all shards."},
+     "The applied offset of the master of REPLICAOF, or the applied log entries of all shards."},
     {"master_link_down_since_seconds", METRIC_GAUGE, UNIT_SECONDS,
      METRIC_ROUNDED_AT(struct master_values, down_s, 0),
      "Time since the last message of the master, while the link is down."},
-    {"slave_priority", METRIC_FIXED, UNIT_NONE, METRIC_IS("100"),
-     "Raft elects the leaders, so there are no priorities."},
+    {"slave_priority", METRIC_GAUGE, UNIT_NONE, AT(priority),
+     "After REPLICAOF 0, so that Sentinel does not promote this node. Otherwise 100."},
     {"slave_read_only", METRIC_FIXED, UNIT_FLAG, METRIC_IS("1"),
      "A replica never executes writes itself."},
-    {"replica_announced", METRIC_FIXED, UNIT_FLAG, METRIC_IS("1"), "All replicas are listed."},
+    {"replica_announced", METRIC_GAUGE, UNIT_FLAG, AT(is_announced),
+     "Whether clients of the master should use this replica; not after REPLICAOF."},
     {0},
 };
 #undef AT
@@ -111,8 +114,33 @@ static void collect_master(void *cluster, struct metric_output *out)
                          .last_message_s = master->is_linked ? (int64_t)master->last_message_s : -1,
                          .down_s = master->is_linked ? NAN : (double)master->last_message_s,
                          .is_installing = replication.is_installing,
+                         .is_announced = !replication.has_upstream,
+                         .priority = replication.has_upstream ? 0 : 100,
+                         .read_offset = replication.has_upstream ? replication.read_offset
+                                                                 : replication.offset,
                          .offset = replication.offset,
                      });
+}
+
+/* ---- imports ---- */
+
+struct import_values {
+    const char *problem;
+};
+
+static const struct metric import_rows[] = {
+    {"import_last_error", METRIC_TEXT, UNIT_NONE, METRIC_AT(struct import_values, problem),
+     "Why the commands of the master of REPLICAOF or of an AOF are not being applied."},
+    {0},
+};
+
+static void collect_import(void *context, struct metric_output *out)
+{
+    const struct cluster_state *cluster = context;
+    struct upstream_position position;
+    exec_get_upstream_position(cluster->exec, 0, &position);
+    if (position.problem[0] != 0)
+        metrics_put(out, &(struct import_values){position.problem});
 }
 
 /* ---- the replicas of a master ---- */
@@ -159,6 +187,7 @@ void role_add_metrics(struct cluster_state *cluster, struct metrics *metrics)
     static const struct metric_table tables[] = {
         {.section = SECTION_REPLICATION, .rows = role_rows, .collect = collect_role},
         {.section = SECTION_REPLICATION, .rows = master_rows, .collect = collect_master},
+        {.section = SECTION_REPLICATION, .rows = import_rows, .collect = collect_import},
         {.section = SECTION_REPLICATION,
          .rows = replica_rows,
          .collect = collect_replicas,

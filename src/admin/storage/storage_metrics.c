@@ -2,20 +2,21 @@
  * use the fields aof_* of Redis, which describe the write-ahead log here. */
 #include "admin/storage/storage_metrics.h"
 
+#include "exec/exec.h"
 #include "store/store_metrics.h"
 
 /* ---- the log ---- */
 
 struct log_values {
     const char *sync_mode, *weakest_sync_mode, *write_status;
-    bool is_memory_only, is_durable, is_full, is_busy, refuses_writes;
+    bool is_loading, is_memory_only, is_durable, is_full, is_busy, refuses_writes;
     uint64_t size, base_size, collected, disk_free;
 };
 
 #define AT(member) METRIC_AT(struct log_values, member)
 static const struct metric log_rows[] = {
-    {"loading", METRIC_FIXED, UNIT_FLAG, METRIC_IS("0"),
-     "Data are loaded on demand, so the start has no such phase."},
+    {"loading", METRIC_GAUGE, UNIT_FLAG, AT(is_loading),
+     "Whether an import from Redis is incomplete."},
     {"memory_only", METRIC_GAUGE, UNIT_FLAG, AT(is_memory_only), "The directive memory-only."},
     {"aof_enabled", METRIC_GAUGE, UNIT_FLAG, AT(is_durable),
      "Whether the write-ahead log is on disk."},
@@ -80,6 +81,7 @@ static void collect_log(void *context, struct metric_output *out)
         .sync_mode = sync_mode_name(wal_sync_mode(cluster->wal)),
         .weakest_sync_mode = sync_mode_name(membership_weakest_sync(cluster->membership)),
         .write_status = refuses_writes ? "err" : "ok",
+        .is_loading = exec_is_loading(cluster->exec),
         .is_memory_only = is_memory_only,
         .is_durable = !is_memory_only,
         .is_full = wal_is_full(cluster->wal),

@@ -64,7 +64,7 @@ static bool meets_conditions(const struct conditions *conditions, int64_t old_ms
  * the key and reports "del". */
 static void apply_expire(struct call *c, struct bytes key, int64_t expire_ms)
 {
-    bool has_passed = expire_ms <= c->now_ms;
+    bool has_passed = expire_ms <= c->expired_ms;
     if (has_passed)
         (void)call_delete(c, key);
     else

@@ -115,7 +115,7 @@ static int expire_field(struct call *c, struct edit *edit, struct bytes field,
         return NO_FIELD;
     if (!meets_condition(condition, item.expire_ms, expire_ms))
         return NOT_MET;
-    if (expire_ms <= c->now_ms) {
+    if (expire_ms <= c->expired_ms) {
         (void)hash_remove(edit, field);
         return DELETED;
     }
@@ -199,6 +199,7 @@ static void reply_expiry(struct call *c, bool is_relative, bool is_seconds)
         struct hash_item item;
         bool exists = hash_get(hash, c->argv[fields.first + i], &item);
         int64_t time_ms = !exists ? 0 : is_relative ? item.expire_ms - c->now_ms : item.expire_ms;
+        time_ms = time_ms < 0 ? 0 : time_ms; /* An upstream has not deleted the field yet. */
         if (!exists || item.expire_ms == 0)
             reply_int(&c->reply, exists ? NO_EXPIRY : NO_FIELD);
         else
@@ -321,7 +322,7 @@ static bool change_expiries(struct call *c, struct edit *edit, const struct fiel
         if (!hash_get(edit->value, field, &item) || (ttl->keeps && item.expire_ms == 0))
             continue;
         has_changed = true;
-        if (!ttl->keeps && ttl->expire_ms <= c->now_ms)
+        if (!ttl->keeps && ttl->expire_ms <= c->expired_ms)
             *deleted += hash_remove(edit, field);
         else
             set_expiry(edit, field, item.value, ttl->keeps ? 0 : ttl->expire_ms);
@@ -478,7 +479,7 @@ static void set_fields(struct call *c, struct edit *edit, const struct fields *f
                        const struct field_ttl *ttl)
 {
     int64_t expire_ms = ttl->keeps ? HASH_KEEP_EXPIRE : ttl->expire_ms;
-    bool has_passed = ttl->is_given && !ttl->keeps && ttl->expire_ms <= c->now_ms;
+    bool has_passed = ttl->is_given && !ttl->keeps && ttl->expire_ms <= c->expired_ms;
     for (int i = 0; i < fields->count; i++) {
         struct bytes field = c->argv[fields->first + 2 * i];
         if (has_passed)

@@ -159,7 +159,7 @@ static void set_string(struct call *c, struct bytes key, struct bytes value, int
     if (expire_ms > 0)
         call_notify(c, 'g', "expire", key);
     /* EXAT and PXAT allow a time that has passed. call_set_string has then deleted the key. */
-    if (expire_ms > 0 && expire_ms <= c->now_ms)
+    if (expire_ms > 0 && expire_ms <= c->expired_ms)
         call_notify(c, 'x', "expired", key);
 }
 
@@ -288,7 +288,7 @@ static void change_ttl(struct call *c, const struct object *object,
 {
     struct bytes key = c->argv[1];
     if (options->time_at > 0) {
-        bool has_passed = options->expire_ms <= c->now_ms;
+        bool has_passed = options->expire_ms <= c->expired_ms;
         call_set_expire(c, key, options->expire_ms);
         call_notify(c, 'g', has_passed ? "del" : "expire", key);
     } else if (options->ttl == TTL_PERSIST && call_expire_ms(c, object) != 0) {

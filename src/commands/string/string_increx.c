@@ -240,7 +240,7 @@ static void store_number(struct call *c, const struct increx *increx, const stru
                     sets_expire ? increx->expire_ms
                     : persists  ? CALL_NO_EXPIRE
                                 : CALL_KEEP_EXPIRE);
-    if (sets_expire && increx->expire_ms <= c->now_ms) { /* The key was deleted at once. */
+    if (sets_expire && increx->expire_ms <= c->expired_ms) { /* The key was deleted at once. */
         if (existed)
             call_notify(c, 'g', "del", key);
         return;

@@ -11,6 +11,7 @@
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
+#include "exec/state/following.h"
 
 enum {
     EVICTIONS_PER_TURN = 4000, /* of all shards together; about 10 ms */
@@ -286,12 +287,13 @@ static bool has_checked_room(const struct exec_shard *es, const struct eviction 
            es->hot->open_size < eviction->checked_until;
 }
 
-/* Returns whether evictions can be written to the log now, and clients are not paused. */
+/* Returns whether evictions can be written to the log now, clients are not paused, and the shard
+ * follows no upstream, whose later commands need all keys. */
 static bool may_evict_now(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
     return exec_may_change_shard(es) && exec->refusal.error == NULL && !exec->env.keeps_expired &&
-           shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
+           !exec_follows_upstream(es) && shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
 }
 
 /* The limits apply to all shards together. So a shard that has no key to evict gets room from the

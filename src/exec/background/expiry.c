@@ -17,6 +17,7 @@
 #include "exec/state/queue.h"
 #include "exec/state/row_scan.h"
 #include "exec/state/state.h"
+#include "exec/state/following.h"
 
 enum {
     EXPIRY_PERIOD_US = 100000,
@@ -160,14 +161,15 @@ static void expire_objects(struct expiry_scan *scan)
 /* ---- reading T rows ---- */
 
 /* Starts the next read of T rows if it is due. No key is deleted while clients are paused (CLIENT
- * PAUSE) or writes are refused. */
+ * PAUSE), writes are refused, or the shard follows an upstream. */
 void exec_start_reading_expired_keys(struct exec_shard *es)
 {
     ASSERT(es->holder == NULL);
     struct exec *exec = es->exec;
     struct expiry_scan *scan = get_expiry_scan(es);
     if (scan->rows.is_running || !exec->parts.background->expires_actively ||
-        exec->env.keeps_expired || exec->refusal.error != NULL || exec->now.boot_us < scan->due_us)
+        exec->env.keeps_expired || exec->refusal.error != NULL ||
+        exec->now.boot_us < scan->due_us || exec_follows_upstream(es))
         return;
     if (es->hot->is_only_copy) {
         expire_objects(scan);
@@ -264,7 +266,8 @@ static void handle_expiry_slice(struct row_scan *rows, enum store_err err)
     /* The result is only used if this node can still change the shard. Otherwise the same range is
      * read again later. */
     uint64_t begin_us = exec_measure_us(exec);
-    if (err == STORE_OK && exec_may_change_shard(es) && !exec->env.keeps_expired)
+    if (err == STORE_OK && exec_may_change_shard(es) && !exec->env.keeps_expired &&
+        !exec_follows_upstream(es))
         process_due_rows(scan);
     uint64_t took_us = exec_measure_us(exec) - begin_us;
     counters_of(exec)->expiry_us += took_us;

@@ -11,6 +11,7 @@
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 #include "keyspace/slot.h"
+#include "exec/state/following.h"
 
 static bool check_flush_arguments(struct call *c)
 {
@@ -96,6 +97,8 @@ static void flush_databases(struct call *c, int first, int last)
     for (uint32_t id = 0; id < run->exec->shard_count; id++) {
         for (int database = first; database <= last && shard_set_has(&run->shards, id); database++)
             flush_shard(c, &run->exec->shards[id], database);
+        if (first != last && shard_set_has(&run->shards, id))
+            exec_forget_abandoned_import(&run->exec->shards[id]);
     }
     call_use_database(c, c->database); /* The database has a new keyspace. */
     reply_ok(&c->reply);
@@ -153,14 +156,16 @@ static void swapdb_command(struct call *c)
     int a, b;
     if (!parse_database_arguments(c, &a, &b))
         return;
-    if (exec->shard_count > 1) {
+    /* Each shard gets the SWAPDB of an upstream in a batch of its own. */
+    if (run_of(c)->shard == NULL ||
+        (exec->shard_count > 1 && !command_is_upstream_batch(run_of(c)->request->command))) {
         call_error(
             c,
             "ERR SWAPDB is only possible with one shard, because it cannot be atomic on several");
         return;
     }
     if (a != b)
-        swap_databases(c, &exec->shards[0], a, b);
+        swap_databases(c, run_of(c)->shard, a, b);
     call_count_changes(c, 1);
     call_use_database(c, c->database); /* The database may have another keyspace. */
     reply_ok(&c->reply);

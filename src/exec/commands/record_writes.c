@@ -10,6 +10,7 @@
 #include "exec/state/entry.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
+#include "exec/commands/upstream_batch.h"
 
 /* Returns NULL or the error. *size becomes the bytes that were added to the open entry. */
 static const char *execute_change(struct exec_shard *es, enum record_change change,
@@ -40,9 +41,10 @@ static command_fn record_write_command;
 
 /* An operator needs settings, CLIENT UNPAUSE and backups also while the disk is full. */
 static const struct command rows[RECORD_CHANGE_COUNT] = {
-    [RECORD_CHANGE_EVAL_SCRIPT] = ROW(0),        [RECORD_CHANGE_LOAD_SCRIPT] = ROW(0),
-    [RECORD_CHANGE_FLUSH_SCRIPTS] = ROW(0),      [RECORD_CHANGE_SETTINGS] = ROW(RUN_MAKES_ROOM),
-    [RECORD_CHANGE_PAUSE] = ROW(RUN_MAKES_ROOM), [RECORD_CHANGE_READER] = ROW(RUN_MAKES_ROOM),
+    [RECORD_CHANGE_EVAL_SCRIPT] = ROW(0),           [RECORD_CHANGE_LOAD_SCRIPT] = ROW(0),
+    [RECORD_CHANGE_FLUSH_SCRIPTS] = ROW(0),         [RECORD_CHANGE_SETTINGS] = ROW(RUN_MAKES_ROOM),
+    [RECORD_CHANGE_PAUSE] = ROW(RUN_MAKES_ROOM),    [RECORD_CHANGE_READER] = ROW(RUN_MAKES_ROOM),
+    [RECORD_CHANGE_UPSTREAM] = ROW(RUN_MAKES_ROOM),
 };
 
 static void record_write_command(struct call *c)
@@ -65,7 +67,8 @@ const struct command *exec_find_record_write_command(struct bytes name)
         if (bytes_is_word(name, record_change_name((enum record_change)change)))
             return &rows[change];
     }
-    return NULL;
+    return bytes_is_word(name, exec_upstream_batch_command.name) ? &exec_upstream_batch_command
+                                                                 : NULL;
 }
 
 /* ---- a node without links ---- */

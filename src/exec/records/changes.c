@@ -129,6 +129,37 @@ static const char *write_reader(struct record_entry *entry, struct bytes argumen
     return NULL;
 }
 
+/* ---- the upstream ---- */
+
+void record_change_append_upstream(struct buf *argument, const struct upstream_target *target,
+                                   bool is_initial)
+{
+    put_u8(argument, is_initial);
+    upstream_target_append(argument, target);
+}
+
+/* The epoch is a time, so that it also exceeds the epochs in other shards if shard 0 was recovered
+ * from a node that lacked its last entries. */
+static const char *write_upstream(struct record_entry *entry, struct bytes argument)
+{
+    struct fields fields = fields_of(argument);
+    bool is_initial = read_u8(&fields) != 0;
+    struct upstream_target target, old;
+    struct bytes name = BYTES_LITERAL(""), old_data = {0};
+    if (!upstream_target_parse(fields.rest, &target) || target.kind == UPSTREAM_FILES)
+        return MALFORMED;
+    bool exists = records_find(entry->records, RECORD_UPSTREAM, name, &old_data);
+    (void)upstream_target_parse(old_data, &old);
+    if (exists ? is_initial : target.kind == UPSTREAM_NONE)
+        return NULL;
+    struct buf data = {0};
+    target.epoch = entry->now_us > old.epoch ? entry->now_us : old.epoch + 1;
+    upstream_target_append(&data, &target);
+    record_entry_put(entry, RECORD_UPSTREAM, name, buf_bytes(&data));
+    buf_free(&data);
+    return NULL;
+}
+
 /* ---- all changes ---- */
 
 const char *record_change_execute(struct record_entry *entry, struct stored_scripts *scripts,
@@ -142,6 +173,8 @@ const char *record_change_execute(struct record_entry *entry, struct stored_scri
     case RECORD_CHANGE_FLUSH_SCRIPTS:
         stored_scripts_write_flush(scripts, entry);
         return NULL;
+    case RECORD_CHANGE_UPSTREAM:
+        return write_upstream(entry, argument);
     case RECORD_CHANGE_SETTINGS:
         return write_settings(entry, argument);
     case RECORD_CHANGE_PAUSE:

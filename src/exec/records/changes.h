@@ -2,6 +2,7 @@
  * net/PEER.md describes the arguments, and store/FORMAT.md the records. */
 #pragma once
 
+#include "codec/upstream.h"
 #include "exec/records/stored_scripts.h"
 
 /* Appends a directive and its value to the argument of RECORD_CHANGE_SETTINGS. */
@@ -11,6 +12,11 @@ void record_change_append_setting(struct buf *argument, struct bytes name, struc
  * stricter. With ends_pause, the other parameters are not used. */
 void record_change_append_pause(struct buf *argument, uint64_t duration_us, bool is_all,
                                 bool ends_pause);
+
+/* Appends the argument of RECORD_CHANGE_UPSTREAM. The leader chooses the epoch. With is_initial,
+ * the write has an effect only if the cluster has never had a target. */
+void record_change_append_upstream(struct buf *argument, const struct upstream_target *target,
+                                   bool is_initial);
 
 /* The data of the record RECORD_PAUSE. Times are those of the log (L10), in microseconds. */
 struct pause_record {

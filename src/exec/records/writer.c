@@ -27,6 +27,7 @@ const char *record_change_name(enum record_change change)
         [RECORD_CHANGE_LOAD_SCRIPT] = "load-script",
         [RECORD_CHANGE_FLUSH_SCRIPTS] = "flush-scripts",
         [RECORD_CHANGE_READER] = "reader",
+        [RECORD_CHANGE_UPSTREAM] = "upstream",
         [RECORD_CHANGE_SETTINGS] = "settings",
         [RECORD_CHANGE_PAUSE] = "pause",
     };

@@ -20,6 +20,9 @@
 
 /* The client id of the forwarded requests. The leader recognises record writes by this id. */
 #define RECORD_WRITER_CLIENT UINT64_MAX
+/* The batches of an upstream have this client id plus the id of their shard. No client of a
+ * connection has such a high id. */
+#define UPSTREAM_CLIENT_FIRST (UINT64_MAX - 65536)
 
 enum {
     /* Limits of the pending writes. The writes of EVAL are optional, and have lower limits. */
@@ -34,6 +37,7 @@ enum record_change {
     RECORD_CHANGE_LOAD_SCRIPT,
     RECORD_CHANGE_FLUSH_SCRIPTS,
     RECORD_CHANGE_READER,
+    RECORD_CHANGE_UPSTREAM,
     RECORD_CHANGE_SETTINGS,
     RECORD_CHANGE_PAUSE,
 };

@@ -11,6 +11,7 @@
 #include "exec/state/load.h"
 #include "exec/state/state.h"
 #include "placement/router.h"
+#include "exec/state/following.h"
 
 /* ---- creating a struct admission ---- */
 
@@ -421,6 +422,27 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
     return callbacks->check_again(callbacks->context, request->session);
 }
 
+/* Refuses an admitted request if its shard follows an upstream. */
+static struct admission check_upstream(const struct request *request, struct admission admission)
+{
+    if (admission.verdict != ADMIT_RUN || !exec_follows_upstream(admission.shard))
+        return admission;
+    const char *error = exec_find_following_error(admission.shard, request);
+    return error == NULL ? admission : refuse_write(admission.shard, request, error);
+}
+
+static struct admission check_upstream_of_all(const struct exec *exec,
+                                              const struct request *request,
+                                              struct admission admission)
+{
+    for (uint32_t id = 0; id < exec->shard_count && admission.verdict == ADMIT_RUN; id++) {
+        const char *error = exec_find_following_error(&exec->shards[id], request);
+        if (error != NULL && request_includes_shard(request, id))
+            return refuse_request(request, error);
+    }
+    return admission;
+}
+
 struct admission exec_admit(struct exec *exec, struct request *request, struct route route)
 {
     ASSERT(request->wait.run == NULL && request->result.redirect.reason == EXEC_REDIRECT_NONE);
@@ -435,9 +457,9 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
                                   .error_prefix = ""};
     switch (route.kind) {
     case ROUTE_ONE:
-        return admit_for_one_shard(&exec->shards[route.shard], request);
+        return check_upstream(request, admit_for_one_shard(&exec->shards[route.shard], request));
     case ROUTE_ALL:
-        return admit_for_all_shards(exec, request);
+        return check_upstream_of_all(exec, request, admit_for_all_shards(exec, request));
     case ROUTE_NONE:
         request_set_replica_read(request, false);
         return admit_to_run(NULL);

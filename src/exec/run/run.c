@@ -20,6 +20,7 @@
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "script/engine.h"
+#include "exec/state/following.h"
 
 struct runs *runs_new(void)
 {
@@ -231,6 +232,8 @@ struct run *exec_create_run(struct exec *exec, struct request *request, struct e
 const char *exec_get_script_write_error(struct run *run)
 {
     ASSERT(run->has_scripts && !run->is_aborted);
+    if (exec_follows_upstream(run->shard))
+        return command_is_upstream_batch(run->request->command) ? NULL : EXEC_READ_ONLY;
     const char *refusal = run->exec->refusal.error;
     if (!run->write_check_done && refusal == NULL && exec_lacks_replicas(run->shard))
         refusal = EXEC_NO_REPLICAS;

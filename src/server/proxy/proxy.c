@@ -233,7 +233,7 @@ static bool read_command(struct proxy *proxy, struct bytes *rest, bool ends_tran
         return false;
     apply_renames(proxy, command->argc, ends_transaction);
     parsed_request_init(&proxy->parsed, command->argv, command->argc, size - rest->size);
-    if (serving_identity(proxy->served).client == RECORD_WRITER_CLIENT)
+    if (serving_identity(proxy->served).client >= UPSTREAM_CLIENT_FIRST)
         lookup_record_write(command->argv[0], &proxy->parsed);
     else
         lookup_command(proxy->session, command->argv, command->argc, &proxy->parsed);

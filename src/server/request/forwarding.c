@@ -36,6 +36,12 @@ void forwarding_set_home(struct requests *requests, struct home *home)
         exec_enable_forwarding(requests->sessions->exec);
 }
 
+void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *handle, void *context)
+{
+    requests->forwarding.handle_upstream_answer = handle;
+    requests->forwarding.upstream = context;
+}
+
 void forwarding_enable(struct session *session, bool is_on)
 {
     struct forwarded *forwarded = forwarded_of(session);
@@ -639,6 +645,8 @@ void forwarding_handle_answers(struct requests *requests)
         if (answer.client == RECORD_WRITER_CLIENT)
             record_writer_handle_answer(
                 record_owner_writer(exec_record_owner(requests->sessions->exec)), &answer);
+        else if (answer.client >= UPSTREAM_CLIENT_FIRST)
+            forwarding->handle_upstream_answer(forwarding->upstream, &answer);
         else if (session != NULL)
             handle_answer(session, &answer);
     }

@@ -26,7 +26,10 @@
     "nothing was changed"
 
 struct home;
+struct home_answer;
 struct requests;
+
+typedef void forwarding_answer_fn(void *context, const struct home_answer *answer);
 
 struct forwarding {
     struct home *home; /* NULL: requests are not forwarded */
@@ -34,6 +37,8 @@ struct forwarding {
      * has dropped the requests of a client that has disconnected. */
     bool is_full;
     bool is_stopping; /* see forwarding_stop */
+    forwarding_answer_fn *handle_upstream_answer;
+    void *upstream;
 };
 
 /* The requests of one session that other nodes execute. Only forwarding.c changes this struct. All
@@ -58,6 +63,10 @@ struct forwarded {
 /* Sets the home of this node. To be called once, before clients connect. With `cluster-enabled
  * yes`, it sends only the writes of records, and clients are redirected. */
 void forwarding_set_home(struct requests *requests, struct home *home);
+
+/* Sets the function that gets the answers for the client ids from UPSTREAM_CLIENT_FIRST on. */
+void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *handle,
+                             void *context);
 
 /* Turns forwarding on or off for a session that has no request under way. If this node
  * redirects its clients, only local commands are forwarded (session_is_forwarded is false). */

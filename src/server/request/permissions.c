@@ -78,7 +78,7 @@ const char *permissions_check_script_command(void *context, struct session *sess
     struct acl_request request = {command, container, argv, argc};
     int position;
     enum acl_denial denial = users_check_permission(session, &request, &position);
-    if (denial == ACL_PERMITTED)
+    if (denial == ACL_PERMITTED || command_is_upstream_batch(session->request->command))
         return NULL;
     struct buf *text = &((struct requests *)context)->denial_text;
     buf_clear(text);

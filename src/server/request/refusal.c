@@ -57,12 +57,14 @@ static bool is_queued_command_denied(struct refusal *refusal, const struct sessi
 static bool is_record_write_denied(struct refusal *refusal, const struct session *session)
 {
     const struct request *request = session->request;
-    if (request->argc == 2)
+    if (request->argc == 2 || command_is_upstream_batch(refusal->command))
         return false;
     struct acl_request named = {.argv = request->argv + 2, .argc = request->argc - 2};
     named.command = command_table_resolve(command_table_before_renames(session->sessions->table),
                                           named.argv, named.argc, &named.container);
-    if (named.command != NULL && named.container != NULL && (named.command->runs & RUN_LOCAL) != 0)
+    if (named.command != NULL &&
+        (named.container != NULL || (named.command->flags & CMD_ADMIN) != 0) &&
+        (named.command->runs & RUN_LOCAL) != 0)
         return is_denied(refusal, session, named);
     refusal->denied = (struct acl_request){refusal->command, NULL, request->argv, request->argc};
     refusal->denial = ACL_DENIED_COMMAND; /* No node sends such a write (L11). */
@@ -141,6 +143,15 @@ static bool is_blocked_by_script(const struct refusal *refusal, const struct ses
            command_publishes(command) || command_has_trait(command, TRAIT_PROBES);
 }
 
+/* Returns whether the command may run while an import is incomplete. Besides the commands that
+ * Redis permits, operators need those that manage the cluster. exec checks FLUSHALL. */
+static bool is_permitted_while_loading(const struct command *command)
+{
+    return (command->flags & CMD_LOADING) != 0 || (command->runs & RUN_INTERNAL) != 0 ||
+           ((command->runs & RUN_LOCAL) != 0 && (command->flags & CMD_STALE) != 0) ||
+           command_flushes(command);
+}
+
 static enum refusal_reason find_refusal_reason(struct refusal *refusal,
                                                const struct session *session)
 {
@@ -162,6 +173,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_NO_MULTI;
     if (is_denied_by_acl(refusal, session))
         return REFUSAL_ACL;
+    if (requests_of(session)->loading_error != NULL && !is_permitted_while_loading(command))
+        return REFUSAL_LOADING;
     if (session->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
         exec_is_full(session->sessions->exec))
         return REFUSAL_MEMORY;
@@ -314,6 +327,9 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
             *code = "NOPERM ";
         users_append_denial_text(buf_bytes(&session->login.user->name), &refusal->denied,
                                  refusal->denial, refusal->position, false, out);
+        break;
+    case REFUSAL_LOADING:
+        append_error_with_code(out, requests_of(session)->loading_error, code);
         break;
     case REFUSAL_MEMORY:
         append_error_with_code(out, EXEC_NO_ROOM, code);

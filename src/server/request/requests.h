@@ -44,7 +44,8 @@ struct requests {
     struct pause pause;
     struct forwarding forwarding;
     struct script_kills script_kills;
-    struct buf denial_text; /* the last error that permissions.h has passed to exec */
+    const char *loading_error; /* see requests_set_loading_error */
+    struct buf denial_text;    /* the last error that permissions.h has passed to exec */
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */
     uint64_t other_work_us;
@@ -109,6 +110,12 @@ static inline void pipeline_end_transaction(struct session *session)
 /* Registers the callbacks of exec. */
 void requests_init(struct requests *requests, const struct requests_options *options);
 void requests_fini(struct requests *requests);
+
+/* Sets the static error for the commands that need complete data; NULL: the data are complete. */
+static inline void requests_set_loading_error(struct requests *requests, const char *error)
+{
+    requests->loading_error = error;
+}
 
 /* To be called in each turn, after records were applied and before any request is executed. */
 void requests_begin_turn(struct requests *requests);

@@ -13,6 +13,8 @@ EXCLUDED_COMMANDS = {
     "shutdown": "ends the node; stage.py stops nodes when it can start them again",
     "debug|segfault": "crashes on purpose",
     "debug|fault": "crashes or hangs on purpose",
+    "replicaof": "replaces all data by those of a drawn address",
+    "slaveof": "the same as replicaof",
     "raft|add": "makes the nodes connect to a drawn address",
     "raft|remove": "the checks at the end need all nodes as members",
 }
@@ -21,6 +23,7 @@ EXCLUDED_COMMANDS = {
 EXCLUDED_DIRECTIVES = {
     "bind|port|unixsocket.*|node|cluster|cluster-(port|secret|announce-.*)|dir|aclfile":
         "stage.py decides where the nodes are",
+    "replicaof": "replaces all data by those of a drawn address",
     "tls-.*": "needs certificates",
     "daemonize|pidfile|logfile|syslog-.*|supervised": "the test needs the process and its log",
     "enable-debug-command|databases": "the checks use DEBUG, and a database of their own",

@@ -1,0 +1,27 @@
+/* What clients may do with a shard that imports the commands of an upstream (codec/upstream.h).
+ * The position record of the shard decides this, so the rules change together with its data. */
+#pragma once
+
+#include "codec/upstream.h"
+#include "exec/state/state.h"
+#include "keyspace/records.h"
+
+#define EXEC_READ_ONLY "READONLY You can't write against a read only replica."
+
+/* Returns whether only the upstream changes keys. They neither expire nor are evicted then. */
+static inline bool exec_follows_upstream(const struct exec_shard *es)
+{
+    return records_upstream_mode(es->records) != UPSTREAM_OFF;
+}
+
+/* Returns the error for a request that is about to use the shard, or NULL if it may run. */
+const char *exec_find_following_error(const struct exec_shard *es, const struct request *request);
+
+/* Returns the position, including changes that are not applied. */
+struct upstream_position exec_newest_position(const struct exec_shard *es);
+
+/* Writes the position into the open entry, with a new version and the log time. */
+void exec_put_position(struct exec_shard *es, struct upstream_position *position);
+
+/* To be called after FLUSHALL has emptied the shard, whose entry is open. */
+void exec_forget_abandoned_import(struct exec_shard *es);

@@ -1,0 +1,409 @@
+#include "sync/in/lanes.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "codec/fields.h"
+#include "os/clock.h"
+
+enum {
+    /* A batch locks its shard. One of this size with small commands takes about 5 ms. */
+    BATCH_SIZE = 256 << 10,
+    QUEUED_SIZE_MAX = 4 << 20, /* of all lanes; the thread then receives nothing more */
+    UPDATE_SIZE = 64 << 10,    /* lanes_advance looks for answers after so many new bytes */
+    WAIT_MS = 100,
+    /* A shard without items stores the newest offset, so that the master need not keep the old one
+     * in its backlog. All shards together write at most IDLE_SHARDS such entries in this time. */
+    IDLE_US = 100000,
+    IDLE_SHARDS = 16,
+};
+
+struct mark {
+    size_t end; /* counted from the first item that the lane ever had */
+    struct place place;
+};
+
+struct lane {
+    struct upstream_position stored;
+    struct place applied; /* No batch stores a lower offset. */
+    struct buf items, marks, replies;
+    size_t removed_size; /* of the items that are confirmed */
+    size_t sent_marks;   /* in the batch that is under way */
+    size_t marks_max;    /* of the next batch; lowered to find the command that fails */
+    uint64_t sent_us;
+    bool is_busy, has_unmarked, is_left_out;
+};
+
+struct lanes {
+    struct attempt *attempt;
+    struct mailbox *mailbox;
+    struct upstream_position wanted; /* Its offset is that of the last lanes_advance. */
+    bool has_mode;
+    bool is_finishing;       /* Idle shards store the newest offset at once. */
+    bool has_failed_command; /* The items are dropped. Only the state is stored. */
+    bool has_lost_position;  /* The position of a shard is unknown, so nothing is sent. */
+    size_t queued_size, unmarked_size, new_size;
+    struct buf unmarked; /* uint32_t: the shards with has_unmarked */
+    void (*keep_alive)(void *context);
+    void *context;
+    struct lane at[];
+};
+
+struct lanes *lanes_new(struct attempt *attempt)
+{
+    struct lanes *lanes = mem_zero(sizeof(*lanes) + attempt->mailbox->count * sizeof(*lanes->at));
+    lanes->attempt = attempt;
+    lanes->mailbox = attempt->mailbox;
+    lanes->wanted.epoch = attempt->settings.target.epoch;
+    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++)
+        lanes->at[shard].marks_max = BATCH_SIZE;
+    return lanes;
+}
+
+void lanes_free(struct lanes *lanes)
+{
+    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
+        buf_free(&lanes->at[shard].items);
+        buf_free(&lanes->at[shard].marks);
+        buf_free(&lanes->at[shard].replies);
+    }
+    buf_free(&lanes->unmarked);
+    mem_free(lanes);
+}
+
+uint32_t lanes_count(const struct lanes *lanes)
+{
+    return lanes->mailbox->count;
+}
+
+const struct upstream_position *lanes_position(const struct lanes *lanes, uint32_t shard)
+{
+    return &lanes->at[shard].stored;
+}
+
+void lanes_set_keep_alive(struct lanes *lanes, void (*keep_alive)(void *context), void *context)
+{
+    lanes->keep_alive = keep_alive;
+    lanes->context = context;
+}
+
+/* ---- the state ---- */
+
+void lanes_set_mode(struct lanes *lanes, enum upstream_mode mode, const char *history)
+{
+    ASSERT(lanes->queued_size == 0);
+    lanes->has_mode = true;
+    lanes->wanted.mode = mode;
+    (void)snprintf(lanes->wanted.history, sizeof(lanes->wanted.history), "%s", history);
+}
+
+void lanes_set_link(struct lanes *lanes, enum upstream_link link, const char *problem)
+{
+    lanes->wanted.link = link;
+    (void)snprintf(lanes->wanted.problem, sizeof(lanes->wanted.problem), "%s", problem);
+}
+
+static void set_wanted_place(struct lanes *lanes, struct place place)
+{
+    lanes->wanted.offset = lanes->wanted.read_offset = place.offset;
+    lanes->wanted.database = place.database;
+}
+
+struct place lanes_resume(struct lanes *lanes)
+{
+    struct place lowest = lanes->at[0].applied;
+    for (uint32_t shard = 1; shard < lanes_count(lanes); shard++) {
+        if (lanes->at[shard].applied.offset < lowest.offset)
+            lowest = lanes->at[shard].applied;
+    }
+    set_wanted_place(lanes, lowest);
+    return lowest;
+}
+
+void lanes_restart(struct lanes *lanes, struct place place)
+{
+    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
+        ASSERT(!lanes->at[shard].is_busy);
+        lanes->at[shard].applied = place;
+    }
+    set_wanted_place(lanes, place);
+}
+
+void lanes_leave_out(struct lanes *lanes, uint32_t shard)
+{
+    lanes->at[shard].is_left_out = true;
+}
+
+/* ---- sending ---- */
+
+static size_t count_marks(const struct lane *lane)
+{
+    return lane->marks.size / sizeof(struct mark);
+}
+
+static const struct mark *mark_at(const struct lane *lane, size_t index)
+{
+    return (const struct mark *)(const void *)lane->marks.data + index;
+}
+
+static size_t size_up_to_mark(const struct lane *lane, size_t count)
+{
+    return count == 0 ? 0 : mark_at(lane, count - 1)->end - lane->removed_size;
+}
+
+static struct place later_place(struct place a, struct place b)
+{
+    return a.offset > b.offset ? a : b;
+}
+
+/* Returns the place that the shard has reached after the items up to its first `count` marks. */
+static struct place place_after(const struct lanes *lanes, const struct lane *lane, size_t count)
+{
+    struct place place = lane->applied;
+    if (count > 0)
+        place = later_place(place, mark_at(lane, count - 1)->place);
+    if (count == count_marks(lane) && !lanes->has_failed_command)
+        place = later_place(place, (struct place){lanes->wanted.offset, lanes->wanted.database});
+    return place;
+}
+
+static bool has_other_state(const struct upstream_position *a, const struct upstream_position *b)
+{
+    return a->mode != b->mode || a->epoch != b->epoch || a->link != b->link ||
+           strcmp(a->history, b->history) != 0 || strcmp(a->problem, b->problem) != 0;
+}
+
+static size_t count_sendable_marks(const struct lanes *lanes, const struct lane *lane)
+{
+    return lanes->has_failed_command ? 0 : count_marks(lane);
+}
+
+static bool needs_batch(const struct lanes *lanes, const struct lane *lane, uint64_t now_us)
+{
+    if (!lanes->has_mode || lane->is_left_out)
+        return false;
+    if (count_sendable_marks(lanes, lane) > 0 || has_other_state(&lane->stored, &lanes->wanted))
+        return true;
+    uint64_t period_us = (uint64_t)IDLE_US * (1 + (lanes_count(lanes) - 1) / IDLE_SHARDS);
+    return place_after(lanes, lane, 0).offset != lane->stored.offset &&
+           (lanes->is_finishing || now_us - lane->sent_us >= period_us);
+}
+
+static void send_batch(struct lanes *lanes, uint32_t shard, uint64_t now_us)
+{
+    struct lane *lane = &lanes->at[shard];
+    size_t count = 0;
+    while (count < count_sendable_marks(lanes, lane) && count < lane->marks_max &&
+           size_up_to_mark(lane, count) < BATCH_SIZE)
+        count++;
+    struct place place = place_after(lanes, lane, count);
+    struct upstream_batch batch = {.position = lanes->wanted,
+                                   .skips_errors = lanes->attempt->settings.skips_unsupported,
+                                   .items =
+                                       bytes_of(lane->items.data, size_up_to_mark(lane, count))};
+    batch.position.version = lane->stored.version;
+    batch.position.offset = place.offset;
+    batch.position.database = place.database;
+    upstream_batch_append(&lanes->mailbox->slots[shard].batch, &batch);
+    lane->sent_marks = count;
+    lane->sent_us = now_us;
+    lane->is_busy = true;
+    mailbox_request(lanes->mailbox, shard);
+}
+
+/* ---- answers ---- */
+
+static void remove_sent_items(struct lanes *lanes, struct lane *lane)
+{
+    size_t size = size_up_to_mark(lane, lane->sent_marks);
+    if (size == 0)
+        return;
+    buf_consume(&lane->items, size);
+    buf_consume(&lane->marks, lane->sent_marks * sizeof(struct mark));
+    lane->removed_size += size;
+    lanes->queued_size -= size;
+    if (lane->items.size == 0 && lane->items.capacity > (size_t)2 * BATCH_SIZE)
+        buf_free(&lane->items);
+    if (lane->marks_max < BATCH_SIZE)
+        lane->marks_max *= 2;
+}
+
+/* Returns false if the reply is not that of a batch. */
+static bool handle_success(struct lanes *lanes, struct lane *lane, struct bytes reply)
+{
+    const uint8_t *line_end = reply.size < 2 ? NULL : memchr(reply.data, '\n', reply.size - 2);
+    if (line_end == NULL || reply.data[0] != '$')
+        return false;
+    struct fields fields =
+        fields_of(bytes_of(line_end + 1, (size_t)(reply.data + reply.size - line_end) - 3));
+    if (!upstream_position_parse(read_bytes(&fields, read_u32(&fields)), &lane->stored))
+        return false;
+    lane->applied = (struct place){lane->stored.offset, lane->stored.database};
+    buf_append(&lane->replies, fields.rest);
+    remove_sent_items(lanes, lane);
+    return true;
+}
+
+/* A failed batch has had no effect. Smaller batches follow, because its commands may only be too
+ * large together. They also bring the shard up to the command that fails. */
+static void handle_failed_command(struct lanes *lanes, struct lane *lane, struct bytes error)
+{
+    if (lane->sent_marks > 1) {
+        lane->marks_max = lane->sent_marks / 2;
+        return;
+    }
+    lanes->has_failed_command = true;
+    (void)attempt_stop(lanes->attempt, "%.*s", (int)error.size, (const char *)error.data);
+}
+
+static void handle_answer(struct lanes *lanes, uint32_t shard)
+{
+    struct mailbox_slot *slot = &lanes->mailbox->slots[shard];
+    struct lane *lane = &lanes->at[shard];
+    struct bytes reply = buf_bytes(&slot->reply), code = BYTES_LITERAL("-" UPSTREAM_FAILURE);
+    struct bytes line = bytes_of(reply.data, reply.size < 2 ? 0 : reply.size - 2);
+    lane->is_busy = false;
+    if (bytes_start_with(line, code)) {
+        handle_failed_command(lanes, lane, bytes_of(line.data + code.size, line.size - code.size));
+    } else if (!handle_success(lanes, lane, reply)) {
+        lanes->has_lost_position = true;
+        (void)attempt_fail(lanes->attempt, "shard %u has replied %.*s", shard, ATTEMPT_SHOWN(line));
+    }
+    buf_free(&slot->batch);
+    buf_free(&slot->reply);
+    slot->state = SLOT_IDLE;
+}
+
+/* ---- waiting ---- */
+
+/* Returns whether a batch is under way afterwards. */
+static bool exchange_batches(struct lanes *lanes)
+{
+    uint64_t now_us = clock_boot_us();
+    bool is_busy = false;
+    lanes->has_lost_position |= lanes->mailbox->order == MAILBOX_ABORT;
+    lanes->new_size = 0;
+    for (uint32_t shard = 0; shard < lanes_count(lanes) && !lanes->has_lost_position; shard++) {
+        struct lane *lane = &lanes->at[shard];
+        if (lanes->mailbox->slots[shard].state == SLOT_ANSWERED)
+            handle_answer(lanes, shard);
+        if (!lane->is_busy && !lanes->has_lost_position && needs_batch(lanes, lane, now_us))
+            send_batch(lanes, shard, now_us);
+        is_busy |= lane->is_busy;
+    }
+    return is_busy && !lanes->has_lost_position;
+}
+
+static bool is_usable(const struct lanes *lanes)
+{
+    return !lanes->has_lost_position && !lanes->has_failed_command;
+}
+
+static void sleep_until_event(struct lanes *lanes, int fd, short events)
+{
+    if (lanes->keep_alive != NULL)
+        lanes->keep_alive(lanes->context);
+    mailbox_wait(lanes->mailbox, fd, events, WAIT_MS);
+}
+
+bool lanes_update(struct lanes *lanes)
+{
+    (void)exchange_batches(lanes);
+    return is_usable(lanes);
+}
+
+bool lanes_wait(struct lanes *lanes, int fd, short events)
+{
+    if (lanes_update(lanes))
+        sleep_until_event(lanes, fd, events);
+    return lanes_update(lanes);
+}
+
+bool lanes_drain(struct lanes *lanes)
+{
+    while (exchange_batches(lanes))
+        sleep_until_event(lanes, -1, 0);
+    return is_usable(lanes);
+}
+
+bool lanes_read_positions(struct lanes *lanes)
+{
+    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
+        lanes->at[shard].is_busy = true;
+        mailbox_request(lanes->mailbox, shard);
+    }
+    return lanes_drain(lanes);
+}
+
+void lanes_finish(struct lanes *lanes)
+{
+    lanes->is_finishing = true;
+    bool is_drained = lanes_drain(lanes);
+    lanes_set_link(lanes, UPSTREAM_DOWN, lanes->attempt->problem);
+    is_drained = lanes_drain(lanes);
+    (void)is_drained; /* The attempt has the problem. */
+}
+
+/* ---- items ---- */
+
+bool lanes_has_applied(const struct lanes *lanes, uint32_t shard, uint64_t offset)
+{
+    return offset <= lanes->at[shard].applied.offset;
+}
+
+void lanes_add(struct lanes *lanes, uint32_t shard, const struct upstream_item *item)
+{
+    struct lane *lane = &lanes->at[shard];
+    size_t before = lane->items.size;
+    upstream_item_append(&lane->items, item);
+    lanes->unmarked_size += lane->items.size - before;
+    if (!lane->has_unmarked)
+        put_u32(&lanes->unmarked, shard);
+    lane->has_unmarked = true;
+}
+
+size_t lanes_unmarked_size(const struct lanes *lanes)
+{
+    return lanes->unmarked_size;
+}
+
+void lanes_mark(struct lanes *lanes, struct place place)
+{
+    for (struct fields shards = fields_of(buf_bytes(&lanes->unmarked)); shards.rest.size > 0;) {
+        struct lane *lane = &lanes->at[read_u32(&shards)];
+        struct mark mark = {lane->removed_size + lane->items.size, place};
+        buf_append(&lane->marks, bytes_of(&mark, sizeof(mark)));
+        lane->has_unmarked = false;
+    }
+    buf_clear(&lanes->unmarked);
+    lanes->queued_size += lanes->unmarked_size;
+    lanes->new_size += lanes->unmarked_size;
+    lanes->unmarked_size = 0;
+}
+
+bool lanes_advance(struct lanes *lanes, struct place place)
+{
+    lanes_mark(lanes, place);
+    set_wanted_place(lanes, place);
+    if (lanes->new_size >= UPDATE_SIZE)
+        (void)exchange_batches(lanes);
+    while (lanes->queued_size > QUEUED_SIZE_MAX && lanes_wait(lanes, -1, 0))
+        continue;
+    return is_usable(lanes);
+}
+
+struct buf *lanes_replies(struct lanes *lanes, uint32_t shard)
+{
+    return &lanes->at[shard].replies;
+}
+
+uint64_t lanes_confirmed_offset(const struct lanes *lanes)
+{
+    uint64_t offset = lanes->wanted.offset;
+    for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
+        const struct lane *lane = &lanes->at[shard];
+        if (count_marks(lane) > 0 && lane->applied.offset < offset)
+            offset = lane->applied.offset;
+    }
+    return offset;
+}

@@ -1,0 +1,54 @@
+/* The memory that the import thread and the event loop share. Each shard has one slot, and so at
+ * most one request under way. The state of a slot says which thread may use its buffers:
+ *
+ *   IDLE --thread--> REQUESTED --loop--> SENT --loop--> ANSWERED --thread--> IDLE
+ *  thread              loop              loop            thread */
+#pragma once
+
+#include <stdatomic.h>
+
+#include "base/assert.h"
+#include "base/buf.h"
+
+enum slot_state { SLOT_IDLE, SLOT_REQUESTED, SLOT_SENT, SLOT_ANSWERED };
+
+/* Plain data: the thread that the state names uses it. */
+struct mailbox_slot {
+    _Atomic int state; /* enum slot_state */
+    struct buf batch;  /* codec/upstream.h */
+    struct buf reply;  /* RESP2 */
+};
+
+enum mailbox_order {
+    MAILBOX_CONTINUE,
+    /* The thread receives nothing more, but applies what it has received. So all shards end at the
+     * same offset. */
+    MAILBOX_FINISH,
+    MAILBOX_ABORT,
+};
+
+struct mailbox {
+    struct mailbox_slot *slots;
+    uint32_t count;
+    _Atomic int order;      /* enum mailbox_order */
+    int loop_fd, thread_fd; /* the eventfds that wake the two threads */
+};
+
+/* Borrows loop_fd. Returns false if the process has no descriptor left. */
+MUST_USE bool mailbox_init(struct mailbox *mailbox, uint32_t count, int loop_fd);
+void mailbox_fini(struct mailbox *mailbox); /* A zeroed struct is legal. */
+
+/* ---- for the loop ---- */
+
+/* Prepares the mailbox for a new job. Returns false while a request of the last job is SENT. */
+MUST_USE bool mailbox_reset(struct mailbox *mailbox);
+/* Has no effect if the thread already has a stricter order. */
+void mailbox_give_order(struct mailbox *mailbox, enum mailbox_order order);
+void mailbox_answer(struct mailbox *mailbox, uint32_t shard, struct bytes reply);
+
+/* ---- for the thread ---- */
+
+void mailbox_request(struct mailbox *mailbox, uint32_t shard);
+/* Blocks until the loop has answered or given an order, the descriptor has one of the `events` of
+ * poll, or the time has passed. fd may be -1. */
+void mailbox_wait(struct mailbox *mailbox, int fd, short events, int timeout_ms);

@@ -1,0 +1,12 @@
+/* Finds keys that belong to a given shard. */
+#pragma once
+
+#include <stdint.h>
+
+/* Plain data. Each key that begins with the text belongs to the shard. */
+struct shard_tag {
+    uint32_t shard;
+    char text[16]; /* such as "{17}" */
+};
+
+struct shard_tag shard_tag_find(uint32_t shard_count, uint32_t shard); /* O(shard_count) */

@@ -1,0 +1,290 @@
+#!/usr/bin/env python3
+"""REPLICAOF: a single node follows real Redis and Valkey servers, and a master that the test plays.
+faults/import_faults.py has clusters and crashes."""
+
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from all_types import FAR_MS, fill  # noqa: E402
+from certificates import Certificates  # noqa: E402
+from following import (CrossWrites, FakeMaster, catch_up, check_copy, encoded, follow,  # noqa: E402
+                       full_syncs, master_of, replication, wait_for_link, wait_for_problem)
+from quoin import (E, Server, StartFailed, ask, asks, builds_cluster, free_port,  # noqa: E402
+                   main, same, test, wait_for)
+from references import debian_redis, references  # noqa: E402
+from resp import Client  # noqa: E402
+
+READ_ONLY = E("READONLY You can't write against a read only replica.")
+LOADING = E("LOADING Redis is loading the dataset in memory")
+ID = "1" * 40
+OFFER = f"+FULLRESYNC {ID} 100\r\n".encode()
+
+
+def rdb_file(*items):
+    """Version 6, as of Redis 2.8, without a checksum."""
+    return b"REDIS0006\xfe\x00" + b"".join(items) + b"\xff" + bytes(8)
+
+
+def string_item(key, value):
+    return b"\x00" + bytes([len(key)]) + key + bytes([len(value)]) + value
+
+
+def full_sync(*items):
+    return OFFER + b"\n\n$%d\r\n" % len(rdb_file(*items)) + rdb_file(*items)
+
+
+def quoin(**directives):
+    builds_cluster()  # These tests choose the node that has the link.
+    return Server(appendfsync="no", **directives)
+
+
+def play(server, master, *requests):
+    """Sends commands as the master, and waits until they are applied."""
+    goal = int(replication(server)["slave_repl_offset"]) + len(encoded(*requests))
+    master.send(encoded(*requests))
+    wait_for(lambda: int(replication(server)["slave_repl_offset"]) == goal)
+
+
+def fill_large(client):
+    """Values of several pieces."""
+    names = [f"element-number-{n:020}" for n in range(9000)]
+    client.pipeline(("RPUSH", "large list", *names), ("SADD", "large set", *names),
+                    ("ZADD", "large zset", *(word for name in names for word in (len(name), name))),
+                    ("HSET", "large hash", *names), ("PEXPIREAT", "large list", FAR_MS),
+                    *(("XADD", "large stream", f"{n}-1", "f", "x" * 900) for n in range(1, 500)),
+                    ("XGROUP", "CREATE", "large stream", "g", 0),
+                    ("XREADGROUP", "GROUP", "g", "ann", "COUNT", 300,
+                     "STREAMS", "large stream", ">"),
+                    ("XDEL", "large stream", "2-1", "499-1"))
+
+
+@test(only="quoin")
+def each_reference_is_copied_and_followed(_):
+    for number, reference in enumerate(references()):
+        diskless, shards = ("no", "yes")[number % 2], (4, 4, 1)[number % 3]
+        with master_of(reference, repl_diskless_sync=diskless) as master, \
+                quoin(shards=shards) as server, master.client() as m, server.client() as r:
+            fill(m, has_functions=reference.has_functions)
+            fill_large(m)
+            if reference.has_field_expiry:
+                m("HPEXPIREAT", "hash100", FAR_MS, "FIELDS", 1, m("HRANDFIELD", "hash100"))
+            r.pipeline(("SET", "old", 1), ("FUNCTION", "LOAD", "#!lua name=old\n"
+                                           "redis.register_function('old', function() end)"))
+            follow(server, master)
+            m.pipeline(*CrossWrites(number).some(1500), ("SWAPDB", 0, 1), ("SWAPDB", 0, 1))
+            if reference.has_field_expiry:
+                m.pipeline(("HSET", "fields", "a", 1, "b", 2),
+                           ("HEXPIRE", "fields", 9999, "FIELDS", 1, "a"))
+            if reference.version >= (7, 0):
+                assert check_copy(server, master) > 30, reference
+            catch_up(server, master)
+            same(r("LRANGE", "{a}log", 0, -1), m("LRANGE", "{a}log", 0, -1))
+            for request in (("HPEXPIRETIME", "fields", "FIELDS", 1, "a"),
+                            ("HPEXPIRETIME", "hash100", "FIELDS", 100, *m("HKEYS", "hash100"))):
+                assert not reference.has_field_expiry or r(*request) == m(*request)
+            same(full_syncs(master), 1)
+
+
+@test(only="quoin")
+def clients_read_but_do_not_write_until_no_one(_):
+    with master_of(debian_redis(), repl_diskless_sync="no") as master, quoin(shards=2) as server, \
+            master.client() as m, server.client() as r, server.client() as listener:
+        m("SET", "a", 1)
+        follow(server, master)
+        asks(r, ("GET a", b"1"), ("SET a 2", READ_ONLY), ("FLUSHALL", READ_ONLY),
+             ("ONCE t INCR a", READ_ONLY), ("FUNCTION FLUSH", READ_ONLY), ("ACL SETUSER ann", "OK"),
+             (("EVAL", "return redis.call('get', KEYS[1])", 1, "a"), b"1"),
+             (("EVAL", "return redis.call('incr', KEYS[1])", 1, "a"), E("READONLY…")),
+             ("MULTI", "OK"), ("INCR a", "QUEUED"), ("EXEC", E("EXECABORT…")))
+        listener("SUBSCRIBE", "news")
+        m.pipeline(("INCR", "a"), ("PUBLISH", "news", "hello"))
+        same(m("WAIT", 1, 0), 1)
+        ask(r, "GET a", b"2")
+        same(listener.read(), [b"message", b"news", b"hello"])
+        catch_up(server, master)
+        same(r("ROLE")[:4], [b"slave", b"127.0.0.1", master.port, b"connected"])
+        same(replication(server)["slave_priority"], "0")
+        ask(r, "REPLICAOF NO ONE", "OK")
+        asks(r, ("INCR a", 3), ("SET b 1", "OK"))
+        same(r("ROLE")[0], b"master")
+        wait_for(lambda: replication(master)["connected_slaves"] == "0")
+        server.restart()
+        ask(server.client(), "INCR a", 4)
+
+
+@test(only="quoin")
+def keys_and_fields_expire_only_when_the_master_says_so(_):
+    expired = b"\xfc" + (1000).to_bytes(8, "little") + string_item(b"copied", b"1")
+    with FakeMaster(full_sync(expired)) as master, quoin() as server, server.client() as r:
+        follow(server, master)
+        play(server, master, "SET a 1 PXAT 1000", "HSET h f 1", "HPEXPIREAT h 1000 FIELDS 1 f",
+             "SET gone 1 PXAT 1000")
+        asks(r, ("MGET a copied", [None, None]), ("HPTTL h FIELDS 1 f", [0]),
+             ("DEBUG RELOAD", "OK"))
+        play(server, master, "INCR a", "PERSIST a", "PERSIST copied", "HPERSIST h FIELDS 1 f",
+             "SETEX relative 1000 v")
+        asks(r, ("MGET a copied", [b"2", b"1"]), ("HGET h f", b"1"), ("DBSIZE", 5))
+        assert 900 < r("TTL", "relative") <= 1000
+        ask(r, "REPLICAOF NO ONE", "OK")
+        wait_for(lambda: r("DBSIZE") == 4)
+
+
+@test(only="quoin")
+def nothing_is_evicted_while_the_master_needs_it(_):
+    with FakeMaster(full_sync()) as master, \
+            quoin(maxdata="1mb", maxmemory_policy="allkeys-lru") as server, server.client() as r:
+        follow(server, master)
+        for begin in range(0, 3000, 500):
+            play(server, master, *(f"SET {n} {'x' * 1000}" for n in range(begin, begin + 500)))
+        ask(r, "DEBUG RELOAD", "OK")
+        play(server, master, *(f"APPEND {n} y" for n in range(3000)))
+        same(set(r.pipeline(*(("STRLEN", n) for n in range(3000)))), {1001})
+
+
+@test(only="quoin")
+def half_a_transaction_is_not_applied_when_the_link_breaks(_):
+    with FakeMaster(full_sync()) as master, quoin() as server, server.client() as r:
+        follow(server, master)
+        master.offer = b"+CONTINUE\r\n"
+        master.send(encoded("SELECT 3", "INCR n", "MULTI", "INCR n"))
+        wait_for(lambda: r.pipeline(("SELECT", 3), ("GET", "n"))[1])
+        master.disconnect()
+        wait_for(lambda: len(master.psyncs) == 2)
+        same(master.psyncs[1], [ID.encode(), b"%d" % (101 + len(encoded("SELECT 3", "INCR n")))])
+        ask(r, "GET n", b"1")
+        play(server, master, "MULTI", "INCR n", "INCR n", "EXEC")
+        ask(r, "GET n", b"3")
+
+
+@test(only="quoin")
+def scripts_of_an_old_master_run_whatever_the_default_user_may_do(_):
+    script = "redis.call('incr',KEYS[1])"
+    with FakeMaster(full_sync()) as master, quoin(shards=2) as server, server.client() as r:
+        follow(server, master)
+        sha = r("EVAL", "return redis.sha1hex(ARGV[1])", 0, script).decode()
+        ask(r, "ACL SETUSER default -@write", "OK")
+        play(server, master, f"SCRIPT LOAD {script}", f"EVALSHA {sha} 1 n",
+             f"EVAL {script};error('late') 1 n")
+        ask(r, "GET n", b"2")
+
+
+@test(only="quoin")
+def an_unknown_or_failing_command_stops_the_import_unless_it_may_be_skipped(_):
+    for command, words in (("JSON.SET doc $ 1", "does not have the command JSON.SET doc"),
+                           ("SET doc 1 NEWOPTION", "SET doc in database 0 has failed: ERR syntax")):
+        with FakeMaster(full_sync()) as master, quoin() as server, server.client() as r:
+            follow(server, master)
+            master.offer = b"+CONTINUE\r\n" + encoded(command, "INCR n")
+            master.send(encoded("INCR n", "INCR n", command, "INCR n"))
+            wait_for_problem(server, words)
+            same(replication(server)["master_link_status"], "down")
+            asks(r, ("GET n", b"2"), ("SET n 0", READ_ONLY),
+                 ("CONFIG SET import-skip-unsupported yes", "OK"))
+            wait_for(lambda: r("GET", "n") == b"3")
+            same(len(master.psyncs), 2)
+            assert "kipped" in server.log()
+
+
+@test(only="quoin")
+def commands_that_are_too_large_together_get_entries_of_their_own(_):
+    with FakeMaster(full_sync()) as master, quoin(entry_max="1mb") as server, server.client() as r:
+        follow(server, master)
+        play(server, master, f"SET a {'x' * 300000}")
+        play(server, master, *(command for n in range(8) for command in (f"COPY a {n}", "INCR n")))
+        asks(r, ("DBSIZE", 10), ("GET n", b"8"))
+
+
+@test(only="quoin")
+def an_incomplete_import_never_looks_complete(_):
+    with FakeMaster(full_sync(string_item(b"a", b"1"), string_item(b"b", b"2"))[:-12]) as master, \
+            quoin(shards=3) as server:
+        with server.client() as r:
+            ask(r, ("REPLICAOF", "127.0.0.1", master.port), "OK")
+            wait_for(lambda: server.info()["loading"] == "1")
+            asks(r, ("GET a", LOADING), ("DBSIZE", LOADING), ("PING", LOADING), ("SAVE", LOADING),
+                 ("FLUSHALL", LOADING), ("REPLICAOF NO ONE", E("LOADING The import was ended…")))
+        server.kill()
+        server.start(wait=False)
+        wait_for(lambda: replication(server))
+        asks(server.client(), ("GET a", E("LOADING The import was ended…")), ("FLUSHALL", "OK"),
+             ("SET b 1", "OK"), ("DBSIZE", 1))
+
+
+@test(only="quoin")
+def a_damaged_file_or_stream_stops_the_import(_):
+    for offer, words in ((full_sync(b"\x63"), "cannot be read"),
+                         (full_sync() + b"junk\r\n", "damaged"),
+                         (OFFER + b"$5\r\n" + rdb_file(), "does not end as announced"),
+                         (b"+CONTINUE\r\n", "refused PSYNC"), (b"x" * 9000, "Redis protocol")):
+        with FakeMaster(offer) as master, quoin() as server, server.client() as r:
+            ask(r, ("REPLICAOF", "127.0.0.1", master.port), "OK")
+            wait_for_problem(server, words)
+
+
+@test(only="quoin")
+def the_data_are_kept_if_the_master_cannot_be_reached(_):
+    with quoin() as server, server.client() as r:
+        asks(r, ("SET a 1", "OK"), (("REPLICAOF", "127.0.0.1", free_port()), "OK"),
+             ("SET a 2", READ_ONLY))
+        wait_for_problem(server, "cannot connect: Connection refused")
+        asks(r, ("GET a", b"1"), ("REPLICAOF NO ONE", "OK"), ("INCR a", 2))
+        assert "import_last_error" not in replication(server)
+
+
+@test(only="quoin")
+def replicaof_is_refused_if_it_cannot_work(_):
+    with quoin() as server, server.client() as r:
+        asks(r, ("REPLICAOF localhost 0", E("ERR Invalid master port")),
+             (("REPLICAOF", "a b", 1), E("ERR Invalid master host")),
+             (("REPLICAOF", "localhost", server.port), E("ERR the master is a node of this…")),
+             ("MULTI", "OK"), ("REPLICAOF localhost 1", "QUEUED"))
+        assert b"not allowed inside MULTI" in r("EXEC")[0]
+        asks(r, ("ACL SETUSER ann on nopass +@all -@dangerous", "OK"), ("AUTH ann x", "OK"),
+             ("REPLICAOF localhost 1", E("NOPERM…")))
+    with quoin(memory_only="yes") as server:
+        ask(server.client(), "REPLICAOF localhost 1", E("ERR a server with memory-only yes…"))
+    try:
+        quoin(memory_only="yes", replicaof=("localhost", 1)).delete()
+        assert False, "the server has started"
+    except StartFailed as failure:
+        assert "replicaof: a server with memory-only yes" in failure.output
+
+
+@test(only="quoin")
+def the_directive_is_used_only_once(_):
+    with FakeMaster(full_sync(string_item(b"a", b"1"))) as master, \
+            quoin(replicaof=("127.0.0.1", master.port)) as server:
+        wait_for_link(server)
+        asks(server.client(), ("SET a 5", READ_ONLY), ("REPLICAOF NO ONE", "OK"), ("INCR a", 2))
+        server.restart()
+        ask(server.client(), "INCR a", 3)
+        assert "The directive replicaof is ignored" in server.log()
+
+
+@test(only="quoin")
+def the_link_uses_tls_and_a_user_with_few_rights(_):
+    with Certificates() as files:
+        files.make("node")
+        files.make_authority("other")
+        tls = dict(tls_cert_file=files["node.crt"], tls_key_file=files["node.key"],
+                   tls_ca_cert_file=files["ca.crt"])
+        port = free_port()
+        with master_of(debian_redis(), tls_port=port, tls_protocols="TLSv1.2", **tls) as master, \
+                quoin(tls_replication="yes", masteruser="copy", masterauth="wrong",
+                      **{**tls, "tls_ca_cert_file": files["other.crt"]}) as server, \
+                Client(master.port) as m, server.client() as r:
+            m("ACL", "SETUSER", "copy", "on", ">secret", "+psync", "+replconf")
+            m("SET", "a", 1)
+            ask(r, ("REPLICAOF", "localhost", port), "OK")
+            wait_for_problem(server, "certificate")
+            ask(r, ("CONFIG", "SET", "tls-ca-cert-file", files["ca.crt"]), "OK")
+            wait_for_problem(server, "the master has refused masterauth: -WRONGPASS")
+            ask(r, "CONFIG SET masterauth secret", "OK")
+            wait_for_link(server)
+            m("INCR", "a")
+            same(check_copy(server, master), 1)
+
+
+main()
