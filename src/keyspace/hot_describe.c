@@ -7,6 +7,7 @@
 #include "codec/row_key.h"
 #include "rdb/value.h"
 #include "types/all/types.h"
+#include "types/string/hyperloglog.h"
 
 _Static_assert((int)CHANGE_DATABASE_COUNT == (int)HOT_DATABASES, "a change names its database");
 
@@ -78,11 +79,25 @@ void hot_describe_int(struct hot *hot, const struct keyspace *keyspace, const st
                         bytes_of(text, number_format_i64(text, value)), object_expire_ms(object));
 }
 
+/* PFCOUNT on the consumer stores its result in the header of a HyperLogLog. So each change of the
+ * registers also writes the byte that marks this result as outdated, even if it has not changed
+ * here. */
+static void write_hyperloglog_flag(struct change_writer *writer, struct bytes value)
+{
+    change_begin(writer, "SETRANGE");
+    change_add_int(writer, HLL_HEADER_SIZE - 1);
+    change_add(writer, bytes_of(value.data + HLL_HEADER_SIZE - 1, 1));
+}
+
 void hot_describe_string_part(struct hot *hot, const struct keyspace *keyspace,
                               const struct object *object, size_t offset, struct bytes bytes)
 {
     struct change_writer *writer = hot_begin_description(hot, keyspace, object_key(object));
-    bool is_at_end = offset == string_size(object);
+    char scratch[STRING_INT_TEXT_MAX];
+    struct bytes value = string_value(object, scratch);
+    if (offset >= HLL_HEADER_SIZE && hll_is_valid(value))
+        write_hyperloglog_flag(writer, value);
+    bool is_at_end = offset == value.size;
     change_begin(writer, is_at_end ? "APPEND" : "SETRANGE");
     if (!is_at_end)
         change_add_int(writer, (int64_t)offset);

@@ -461,6 +461,19 @@ static void a_flush_of_one_shard_deletes_only_the_keys_of_its_slots(void **state
     world_free(w);
 }
 
+static void a_count_that_the_consumer_has_cached_becomes_outdated(void **state)
+{
+    (void)state;
+    struct world *w = world_with_stream(1);
+    w->source.limits.commands.hll_sparse_max = 0;
+    exec_set_limits(w->source.exec, w->source.limits);
+    (void)changes_of(w, "PFADD h a");
+    assert_string_equal(box_call(&w->consumer, &w->applier, "PFCOUNT h"), ":1\r\n");
+    (void)changes_of(w, "PFADD h b");
+    assert_string_equal(box_call(&w->consumer, &w->applier, "PFCOUNT h"), ":2\r\n");
+    world_free(w);
+}
+
 static void tokens_are_not_changes(void **state)
 {
     (void)state;
@@ -563,6 +576,7 @@ int main(void)
         cmocka_unit_test(changes_are_the_commands_that_a_user_expects),
         cmocka_unit_test(a_small_change_of_a_large_value_is_a_small_command),
         cmocka_unit_test(a_flush_of_one_shard_deletes_only_the_keys_of_its_slots),
+        cmocka_unit_test(a_count_that_the_consumer_has_cached_becomes_outdated),
         cmocka_unit_test(tokens_are_not_changes),
         cmocka_unit_test(entries_have_a_c_row_only_until_the_time_of_the_newest_setting),
         cmocka_unit_test(each_shard_continues_the_stream_after_a_restart_without_a_setting),
