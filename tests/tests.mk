@@ -207,10 +207,11 @@ diff: $(SERVER) ## COMMANDS=n random commands of each family, and CASES=n with s
 	done) $(OR_NAME)
 
 soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, and `make follower`
-	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM)
+	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM) $(BUILD)/unit/exec_changes_test
 	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(OR_NAME)
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) $(MATRIX_RUN) tests/protocol/churn.py \
 	    "tests/protocol/differential.py --commands $(COMMANDS)" \
+	    tests/protocol/changes_replay.py $(BUILD)/unit/exec_changes_test \
 	    "tests/protocol/connections_differential.py --cases $(CASES)" \
 	    "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace 3:40" "tla/trace Forwarding $(FORWARD_TRACE) 7:200" \
 	    $(foreach program,$(SIM),"$(program) --seeds 1:20000") $(OR_NAME)
