@@ -263,6 +263,53 @@ static void a_single_node_is_a_master_without_replicas(void **state)
     EXPECT(f, "wait x 1\r\n", "-ERR value is not an integer or out of range\r\n");
 }
 
+static void an_idle_shard_gets_at_most_one_empty_entry_in_each_pause(void **state)
+{
+    struct fixture *f = *state;
+    struct shard *shard = f->node->shards[0];
+    uint64_t first = shard_last_index(shard), begin_us = f->now.boot_us;
+    while (f->now.boot_us - begin_us < 3 * WATERMARKS_PAUSE_US) {
+        watermarks_request(f->node->watermarks, UINT64_MAX);
+        step(f);
+    }
+    assert_in_range(shard_last_index(shard) - first, 2, 4);
+    uint64_t requested_us = f->node->now.wall_us;
+    watermarks_request(f->node->watermarks, UINT64_MAX); /* counts as the present */
+    while (watermarks_deadline_us(f->node->watermarks) != UINT64_MAX) {
+        assert_true(f->now.boot_us - begin_us < 10 * WATERMARKS_PAUSE_US);
+        step(f);
+    }
+    assert_true(shard_watermark_us(shard) >= requested_us);
+}
+
+static void a_node_has_a_limited_number_of_cuts(void **state)
+{
+    struct fixture *f = *state;
+    struct cut *cuts[CUTS_MAX];
+    for (int i = 0; i < CUTS_MAX; i++) {
+        cuts[i] = cut_begin(f->node->cuts);
+        assert_int_equal(cut_state(cuts[i]), CUT_WAITING);
+    }
+    HAS(ask(f, f->client, "save\r\n"), "-ERR cannot save: too many saves, backups");
+    cut_free(cuts[0]);
+    EXPECT(f, "save\r\n", "+OK\r\n");
+    for (int i = 1; i < CUTS_MAX; i++)
+        cut_free(cuts[i]);
+}
+
+static void shutdown_abort_cancels_a_shutdown_that_waits_for_its_save(void **state)
+{
+    struct fixture *f = *state;
+    struct session *other = server_client_new(node_server(f->node));
+    feed(other, "shutdown save\r\n");
+    turn(f);
+    EXPECT(f, "shutdown abort\r\n", "+OK\r\n");
+    HAS(await_reply(f, other), "-ERR Errors trying to SHUTDOWN.");
+    EXPECT(f, "save\r\n", "+OK\r\n");
+    assert_false(admin_shutdown_request(f->node->admin).is_requested);
+    server_client_free(other);
+}
+
 static void a_later_save_does_not_delay_an_earlier_one(void **state)
 {
     struct fixture *f = *state;
@@ -369,6 +416,9 @@ int main(void)
         NODE_TEST(each_field_of_info_has_a_row),
         NODE_TEST(raft_info_selects_the_lines_of_one_shard),
         NODE_TEST(a_single_node_is_a_master_without_replicas),
+        NODE_TEST(an_idle_shard_gets_at_most_one_empty_entry_in_each_pause),
+        NODE_TEST(a_node_has_a_limited_number_of_cuts),
+        NODE_TEST(shutdown_abort_cancels_a_shutdown_that_waits_for_its_save),
         NODE_TEST(a_later_save_does_not_delay_an_earlier_one),
         NODE_TEST(without_cluster_enabled_only_raft_is_accepted),
         NODE_TEST(each_subcommand_has_its_own_reply),

@@ -597,6 +597,40 @@ static void each_large_message_arrives_although_others_follow_it(void **state)
     transport_free(to);
 }
 
+/* Passes a batch with one message from the sender to the receiver, and returns its size. */
+static size_t pass_message(struct transport *sender, struct transport *receiver,
+                           enum transport_result expected)
+{
+    struct buf batch = {0};
+    struct forward_message message = {.kind = FORWARD_FORGET, .client = CLIENT};
+    assert_false(transport_next_batch(sender, LEADER, &batch)); /* A time alone is not sent. */
+    transport_send(sender, LEADER, CLIENT, &message);
+    assert_true(transport_next_batch(sender, LEADER, &batch));
+    struct bytes rest = buf_bytes(&batch);
+    assert_int_equal(transport_receive(receiver, SELF, &rest, &message), expected);
+    assert_true(expected != TRANSPORT_MESSAGE || message.kind == FORWARD_FORGET);
+    size_t size = batch.size;
+    buf_free(&batch);
+    return size;
+}
+
+static void a_batch_carries_the_causal_time_if_it_has_changed(void **state)
+{
+    (void)state;
+    struct transport *sender = transport_new(), *receiver = transport_new();
+    assert_true(transport_open_link(sender, LEADER) && transport_open_link(receiver, SELF));
+    size_t plain_size = pass_message(sender, receiver, TRANSPORT_MESSAGE);
+    assert_int_equal(transport_exchange_time(sender, 500), 500);
+    assert_true(pass_message(sender, receiver, TRANSPORT_MESSAGE) > plain_size);
+    assert_int_equal(transport_exchange_time(receiver, 400), 500);
+    assert_int_equal(pass_message(sender, receiver, TRANSPORT_MESSAGE), plain_size);
+    (void)transport_exchange_time(sender, (UINT64_C(1) << 62) + 1);
+    (void)pass_message(sender, receiver, TRANSPORT_INVALID);
+    assert_int_equal(transport_exchange_time(receiver, 0), 500);
+    transport_free(sender);
+    transport_free(receiver);
+}
+
 static void batches_wait_until_earlier_ones_are_answered(void **state)
 {
     (void)state;
@@ -762,6 +796,7 @@ int main(void)
         cmocka_unit_test(a_reply_that_is_too_large_becomes_an_error),
         cmocka_unit_test(large_messages_delay_only_their_own_client),
         cmocka_unit_test(each_large_message_arrives_although_others_follow_it),
+        cmocka_unit_test(a_batch_carries_the_causal_time_if_it_has_changed),
         cmocka_unit_test(batches_wait_until_earlier_ones_are_answered),
         cmocka_unit_test(rows_about_requests_are_not_written_to_the_store),
         TEST(only_a_valid_notice_makes_a_request_a_culprit),

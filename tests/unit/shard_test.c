@@ -253,6 +253,23 @@ static void time_ahead_of_the_wall_clock_advances_at_nine_tenths_at_any_call_rat
     fini(&box);
 }
 
+static void the_times_of_entries_increase_strictly_and_follow_the_causal_time(void **state)
+{
+    (void)state;
+    struct box box;
+    init(&box);
+    serve(&box);
+    assert_int_equal(shard_take_entry_time_us(box.shard, 1000, 0), 1000);
+    assert_int_equal(shard_take_entry_time_us(box.shard, 1000, 0), 1001);
+    assert_int_equal(shard_take_entry_time_us(box.shard, 1001, 900), 1002);
+    assert_int_equal(shard_take_entry_time_us(box.shard, 1001, 5000000000), 5000000000);
+    assert_int_equal(shard_log_time_us(box.shard, box.boot_us), 5000000000);
+    assert_true(shard_has_proposed_time(box.shard, 5000000000));
+    assert_false(shard_has_proposed_time(box.shard, 5000000001));
+    assert_int_equal(shard_watermark_us(box.shard), 0); /* no entry is applied */
+    fini(&box);
+}
+
 /* ---- flush, mark, compaction ---- */
 
 static void the_log_is_compacted_only_up_to_a_durable_mark(void **state)
@@ -561,6 +578,7 @@ int main(void)
         cmocka_unit_test(nothing_is_applied_before_the_log_holds_it_synced),
         cmocka_unit_test(a_new_leader_serves_only_after_its_own_entry_is_applied),
         cmocka_unit_test(time_ahead_of_the_wall_clock_advances_at_nine_tenths_at_any_call_rate),
+        cmocka_unit_test(the_times_of_entries_increase_strictly_and_follow_the_causal_time),
         cmocka_unit_test(the_log_is_compacted_only_up_to_a_durable_mark),
         cmocka_unit_test(one_turn_frees_only_some_megabytes_of_the_log),
         cmocka_unit_test(a_restart_replays_what_was_not_flushed_and_nothing_else),
