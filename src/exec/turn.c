@@ -19,6 +19,41 @@
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 
+enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
+
+/* ---- entries that no request has caused ---- */
+
+bool exec_propose_time(struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    struct exec_shard *es = &exec->shards[shard];
+    if (exec_is_lent(es) || !exec_may_change_shard(es) || es->hot->is_open ||
+        shard_backlog_is_full(es->shard))
+        return false;
+    /* A backup must be possible while writes are refused, but must not fill the disk. */
+    if (exec_get_write_refusal(exec) != NULL && !exec_take_room_for_deletes(exec, EMPTY_ENTRY_SIZE))
+        return false;
+    exec_propose_empty_entry(es);
+    return true;
+}
+
+/* Proposes the entries that store a new setting of the change stream (change_stream.h). To be
+ * called in each turn. The record has an entry of its own, so no undone run can drop it. */
+static void propose_change_stream(struct exec *exec)
+{
+    if (exec->change_stream.version == 0 || exec->refusal.error != NULL)
+        return;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (!exec_may_change_shard(es) || !exec_must_store_change_stream(es))
+            continue;
+        exec_close_entry(es);
+        exec_store_change_stream(es);
+        exec_open_entry(es);
+        exec_close_entry(es);
+    }
+}
+
 /* ---- first phase of a turn ---- */
 
 void exec_begin_turn(struct exec *exec, struct turn_time now)
@@ -47,7 +82,7 @@ void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     exec_execute_own_record_writes(exec);
-    exec_propose_change_stream(exec);
+    propose_change_stream(exec);
     record_owner_send_status(exec->parts.record_owner);
     exec_continue_background_work(exec);
     worker_start_short_jobs(exec->readers);

@@ -3,13 +3,9 @@
 #include "base/endian.h"
 #include "base/mutants.h"
 #include "codec/changes.h"
-#include "exec/state/leader.h"
 #include "exec/state/state.h"
 
-enum {
-    EFFECTS_KEPT_MAX = 64 << 10, /* a larger buffer is freed when the entry closes */
-    EMPTY_ENTRY_SIZE = 128,      /* in the WAL, with the header of a batch, at most */
-};
+enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
 
 void exec_open_entry(struct exec_shard *es)
 {
@@ -102,36 +98,6 @@ void exec_propose_empty_entry(struct exec_shard *es)
     if (hot_has_change_stream(es->hot))
         changes_append_row(&payload, bytes_of(NULL, 0));
     (void)propose_payload(es, &payload);
-}
-
-bool exec_propose_time(struct exec *exec, uint32_t shard)
-{
-    ASSERT(shard < exec->shard_count);
-    struct exec_shard *es = &exec->shards[shard];
-    if (exec_is_lent(es) || !exec_may_change_shard(es) || es->hot->is_open ||
-        shard_backlog_is_full(es->shard))
-        return false;
-    /* A backup must be possible while writes are refused, but must not fill the disk. */
-    if (exec_get_write_refusal(exec) != NULL && !exec_take_room_for_deletes(exec, EMPTY_ENTRY_SIZE))
-        return false;
-    exec_propose_empty_entry(es);
-    return true;
-}
-
-/* The record has an entry of its own, so no undone run can drop it. */
-void exec_propose_change_stream(struct exec *exec)
-{
-    if (exec->change_stream.version == 0 || exec->refusal.error != NULL)
-        return;
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
-        if (!exec_may_change_shard(es) || !exec_must_store_change_stream(es))
-            continue;
-        exec_close_entry(es);
-        exec_store_change_stream(es);
-        exec_open_entry(es);
-        exec_close_entry(es);
-    }
 }
 
 void exec_close_entry(struct exec_shard *es)

@@ -40,7 +40,3 @@ void exec_propose_earlier_changes(struct exec_shard *es);
 
 /* Proposes an entry without changes. REQUIRES: no entry is open. */
 void exec_propose_empty_entry(struct exec_shard *es);
-
-/* Proposes the entries that store a new setting of the change stream (change_stream.h). To be
- * called in each turn. */
-void exec_propose_change_stream(struct exec *exec);
