@@ -497,6 +497,7 @@ static void open_saves(struct node *node)
         .now = &node->now,
         .log = node->log,
         .disk = node->directory.disk,
+        .exec = node->exec,
         .cuts = node->cuts,
         .worker = node->workers.export,
         .cluster_id = node->directory.identity.cluster_id,

@@ -204,7 +204,8 @@ def an_incomplete_import_never_looks_complete(_):
             ask(r, ("REPLICAOF", "127.0.0.1", master.port), "OK")
             wait_for(lambda: server.info()["loading"] == "1")
             asks(r, ("GET a", LOADING), ("DBSIZE", LOADING), ("PING", LOADING), ("SAVE", LOADING),
-                 ("FLUSHALL", LOADING), ("REPLICAOF NO ONE", E("LOADING The import was ended…")))
+                 ("FLUSHALL", LOADING), ("REPLICAOF NO ONE", E("LOADING The import was ended…")),
+                 ("SHUTDOWN SAVE", E("ERR Errors trying to SHUTDOWN…")))
         server.kill()
         server.start(wait=False)
         wait_for(lambda: replication(server))

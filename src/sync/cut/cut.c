@@ -17,6 +17,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "exec/exec.h"
 #include "exec/executor.h"
 #include "store/view.h"
 
@@ -277,8 +278,12 @@ static void continue_waiting(struct cut *cut)
         begin_waiting(cut);
     if (!cut->has_time)
         choose_time(cut);
-    if (cut->has_time)
+    if (cut->has_time && exec_is_loading(cut->cuts->options.exec)) {
+        fail(cut, "an import from Redis is not complete");
+        free_views(cut);
+    } else if (cut->has_time) {
         create_views(cut);
+    }
     if (cut->state == CUT_WAITING &&
         cut->cuts->options.now->boot_us - cut->begun_us >= CUT_WAIT_MAX_US)
         time_out(cut);

@@ -38,8 +38,9 @@ struct cuts; /* all cuts of a node */
 struct cut;
 
 /* Begins a cut, which the caller owns. Never returns NULL. The cut has failed at once if the node
- * has CUTS_MAX cuts, has no rows (memory-only), or is stopping. The caller checks the state in each
- * turn, after cuts_update; the loop does not sleep through a change of the state. */
+ * has CUTS_MAX cuts, has no rows (memory-only), or is stopping. It fails later if an import has
+ * left the data incomplete. The caller checks the state in each turn, after cuts_update; the loop
+ * does not sleep through a change of the state. */
 struct cut *cut_begin(struct cuts *cuts);
 
 /* REQUIRES: no job of the cut is in progress, and its cursors and walks are freed. `done` of the

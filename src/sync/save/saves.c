@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "exec/exec.h"
 #include "sync/dump/dump.h"
 #include "sync/save/save_file.h"
 
@@ -251,6 +252,8 @@ static bool is_save_due(struct saves *saves)
         (saves->error[0] != 0 && now_us - saves->ended_us < RETRY_US))
         return false;
     saves->checked_us = now_us;
+    if (exec_is_loading(saves->options.exec))
+        return false;
     uint64_t unsaved = count_unsaved_changes(saves);
     for (size_t i = 0; i + 1 < config->save.count; i += 2) {
         uint64_t seconds, changes;

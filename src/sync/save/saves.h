@@ -23,6 +23,7 @@ struct saves_options { /* all pointers are borrowed */
     const struct turn_time *now;
     struct log *log;
     struct disk *disk;
+    const struct exec *exec;
     struct cuts *cuts;
     struct worker *worker; /* the export thread */
     uint64_t cluster_id;
