@@ -20,6 +20,11 @@ struct rdb_codec {
     void (*free_state)(void *state); /* NULL if read_step does not use reader->state */
 };
 
+/* Begins a value. `version` is that of the payload or file, and `input` begins with the value.
+ * Returns the type of the value, or TYPE_NONE if no codec accepts it. */
+enum object_type rdb_reader_begin(struct rdb_reader *reader, uint8_t format, uint16_t version,
+                                  struct bytes input);
+
 /* Declares list_codec and the other implementations. */
 #define CODEC_DECLARATION(constant, number, type, codec) extern const struct rdb_codec codec;
 DATA_TYPES(CODEC_DECLARATION, DATA_SKIP, DATA_SKIP)

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/words.h"
 #include "codec/row_key.h"
+#include "rdb/codec.h"
 #include "rdb/foreign.h"
 #include "rdb/long_string.h"
 #include "types/all/types.h"

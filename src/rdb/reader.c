@@ -2,34 +2,13 @@
 
 #include "rdb/codec.h"
 
-#define CODEC_ENTRY(constant, number, type, codec) [constant] = &(codec),
-
-static const struct rdb_codec *const CODECS[TYPE_COUNT] = {
-    DATA_TYPES(CODEC_ENTRY, DATA_SKIP, DATA_SKIP)};
-
-static void end_value(struct rdb_reader *reader)
+void rdb_reader_end_value(struct rdb_reader *reader)
 {
     if (reader->state != NULL)
         reader->codec->free_state(reader->state);
     reader->state = NULL;
     reader->has_begun = false;
     reader->text_size = 0;
-}
-
-enum object_type rdb_reader_begin(struct rdb_reader *reader, uint8_t format, uint16_t version,
-                                  struct bytes input)
-{
-    end_value(reader);
-    reader->format = format;
-    /* Preview versions of Redis 7.4 used this byte for another format. */
-    if (format == RDB_HASH_VALKEY && version < RDB_VERSION_VALKEY)
-        return TYPE_NONE;
-    for (int type = TYPE_STRING + 1; type < TYPE_COUNT; type++) {
-        reader->codec = CODECS[type];
-        if (reader->codec->accepts(format, input))
-            return (enum object_type)type;
-    }
-    return TYPE_NONE;
 }
 
 enum rdb_step rdb_reader_step(struct rdb_reader *reader, struct bytes *rest, struct edit *edit)
@@ -46,7 +25,7 @@ enum rdb_step rdb_reader_step(struct rdb_reader *reader, struct bytes *rest, str
 
 void rdb_reader_free(struct rdb_reader *reader)
 {
-    end_value(reader);
+    rdb_reader_end_value(reader);
     buf_free(&reader->part);
     buf_free(&reader->name);
     buf_free(&reader->value);

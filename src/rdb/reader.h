@@ -47,16 +47,12 @@ struct rdb_reader {
     struct buf packed_text;
 };
 
-/* Begins a value. `version` is that of the payload or file, and `input` begins with the value.
- * Returns the type of the value, or TYPE_NONE if no codec accepts it. */
-enum object_type rdb_reader_begin(struct rdb_reader *reader, uint8_t format, uint16_t version,
-                                  struct bytes input);
-
 /* Reads one step from *rest into edit->value. After RDB_STEP_FAILED with an empty *rest, the step
  * may be repeated with the same input followed by more bytes. */
 MUST_USE enum rdb_step rdb_reader_step(struct rdb_reader *reader, struct bytes *rest,
                                        struct edit *edit);
 
+void rdb_reader_end_value(struct rdb_reader *reader); /* forgets the position in the value */
 void rdb_reader_free(struct rdb_reader *reader);
 
 /* ---- for codecs ---- */

@@ -1,6 +1,6 @@
 #include "rdb/value.h"
 
-#include "rdb/reader.h"
+#include "rdb/codec.h"
 #include "types/all/types.h"
 
 void rdb_result_free(struct rdb_result *result)
