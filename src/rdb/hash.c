@@ -7,6 +7,7 @@
  *
  * `after` is the difference between the field's expiry and `earliest`, plus 1. For a field without
  * an expiry, `after` is 0, and `time` is 0, or -1 in the format of Valkey. */
+#include "base/hash.h"
 #include "base/number.h"
 #include "rdb/codec.h"
 #include "types/hash/hash.h"
@@ -36,6 +37,21 @@ static bool read_packed_expiry(struct rdb_reader *reader, int64_t *expire_ms)
            *expire_ms >= 0;
 }
 
+/* Returns false if the field exists. Searching each field would make a small hash quadratic. */
+static bool add_field(struct rdb_reader *reader, struct edit *edit, int64_t expire_ms)
+{
+    struct bytes field = buf_bytes(&reader->name), value = buf_bytes(&reader->value);
+    if (edit->value->count == 0)
+        memset(reader->name_filter, 0, sizeof(reader->name_filter));
+    uint64_t bit = hash_bytes(field, 0) % (8 * sizeof(reader->name_filter));
+    uint8_t *byte = &reader->name_filter[bit / 8], mask = (uint8_t)(1U << bit % 8);
+    if ((*byte & mask) != 0)
+        return hash_put(edit, field, value, expire_ms);
+    *byte |= mask;
+    hash_add_new(edit, field, value, expire_ms);
+    return true;
+}
+
 static bool read_field(struct rdb_reader *reader, struct edit *edit)
 {
     uint8_t format = reader->format;
@@ -45,7 +61,7 @@ static bool read_field(struct rdb_reader *reader, struct edit *edit)
            rdb_read_part_into(reader, &reader->value) &&
            (format != RDB_HASH_VALKEY || read_absolute_expiry(reader, &expire_ms)) &&
            (format != RDB_HASH_LISTPACK_DUE || read_packed_expiry(reader, &expire_ms)) &&
-           hash_put(edit, buf_bytes(&reader->name), buf_bytes(&reader->value), expire_ms);
+           add_field(reader, edit, expire_ms);
 }
 
 static enum rdb_step read_step(struct rdb_reader *reader, struct edit *edit)

@@ -34,9 +34,10 @@ struct rdb_reader {
 
     /* The position in the value. */
     bool has_begun;
-    uint64_t left;        /* number of items or nodes that are left */
-    uint64_t earliest_ms; /* of a hash with expiring fields */
-    void *state;          /* what the codec needs besides; its function free_state frees it */
+    uint64_t left;            /* number of items or nodes that are left */
+    uint64_t earliest_ms;     /* of a hash with expiring fields */
+    uint8_t name_filter[512]; /* one bit, chosen by a hash, for each field of the piece */
+    void *state;              /* what the codec needs besides; its function free_state frees it */
 
     /* These fields are valid during one step. */
     struct bytes rest;      /* the input that is not read yet; may continue after the value */

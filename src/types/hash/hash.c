@@ -377,6 +377,21 @@ bool hash_put(struct edit *edit, struct bytes field, struct bytes value, int64_t
     return is_new;
 }
 
+void hash_add_new(struct edit *edit, struct bytes field, struct bytes value, int64_t expire_ms)
+{
+    ASSERT(edit->value->form != VALUE_FORM_HEAD && edit->changes == NULL && expire_ms >= 0);
+    struct hash *hash = as_hash(edit->value);
+    if (is_packed(hash))
+        convert_hash_for_field(hash, field, value, expire_ms, true, edit->env);
+    if (is_packed(hash))
+        put_in_pack(hash, PACK_END, field, value, expire_ms);
+    else
+        put_in_table(hash, NULL, field, value, expire_ms);
+    hash->value.count++;
+    lower_due_ms(hash, expire_ms);
+    hash_put_row(edit, field, value, expire_ms);
+}
+
 void hash_reserve(struct edit *edit, uint64_t count)
 {
     struct hash *hash = as_hash(edit->value);

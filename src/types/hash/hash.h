@@ -38,6 +38,10 @@ MUST_USE bool hash_decode_row(struct bytes element, struct bytes row_value, stru
 bool hash_put(struct edit *edit, struct bytes field, struct bytes value, int64_t expire_ms);
 bool hash_remove(struct edit *edit, struct bytes field); /* false if there was no such field */
 
+/* Like hash_put, but without the search, which is O(n) in a pack. REQUIRES: the field does not
+ * exist, and the hash belongs to no key. */
+void hash_add_new(struct edit *edit, struct bytes field, struct bytes value, int64_t expire_ms);
+
 /* Makes room in an empty hash for about `count` fields, which the caller will add. */
 void hash_reserve(struct edit *edit, uint64_t count);
 
