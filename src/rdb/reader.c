@@ -16,7 +16,8 @@ enum rdb_step rdb_reader_step(struct rdb_reader *reader, struct bytes *rest, str
     uint64_t text_size = reader->text_size;
     reader->rest = *rest;
     reader->is_packed = false;
-    enum rdb_step step = reader->codec->read_step(reader, edit);
+    const struct rdb_codec *codec = reader->codec;
+    enum rdb_step step = codec->read_step(reader, edit);
     *rest = reader->rest;
     if (step == RDB_STEP_FAILED)
         reader->text_size = text_size;

@@ -3,6 +3,7 @@
  * and the next word is read only for keys whose words are equal. */
 #include "sorter/key_sort.h"
 
+#include "base/bytes.h"
 #include "base/endian.h"
 
 enum {

@@ -1,7 +1,8 @@
 /* Sorts references to keys that lie in one block of memory. */
 #pragma once
 
-#include "base/bytes.h"
+#include <stddef.h>
+#include <stdint.h>
 
 struct sort_key {
     uint64_t word;   /* only key_sort uses it */

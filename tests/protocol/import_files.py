@@ -109,7 +109,8 @@ def imported_data_can_be_changed_and_survives_a_restart(_):
         with importing(saved(redis), shards=2) as (server, ours):
             same(ours("DBSIZE"), theirs("DBSIZE"))
             for client in (ours, theirs):
-                send_all(client, [("LINSERT", "list3000", "BEFORE", theirs("LINDEX", "list3000", 9), 1),
+                pivot = theirs("LINDEX", "list3000", 9)
+                send_all(client, [("LINSERT", "list3000", "BEFORE", pivot, 1),
                                   ("SADD", "new", *range(1000)), ("DEL", "hash3000"),
                                   ("DEL", "chunks"), ("APPEND", "sparse", "z"),
                                   ("XADD", "stream", "999-1", "a", 1),
@@ -128,9 +129,9 @@ def large_values_are_joined_from_their_pieces(_):
             send_all(theirs, [("RPUSH", "list", *names), ("SADD", "set", *names),
                               ("ZADD", "zset", *pairs), ("HSET", "hash", *pairs),
                               ("SET", "text", " ".join(names)), ("PEXPIREAT", "list", FAR_MS),
-                              *[("XADD", "stream", f"{n + 1}-1", "f", names[n]) for n in range(7000)],
-                              ("XGROUP", "CREATE", "stream", "g", 0),
-                              ("XREADGROUP", "GROUP", "g", "c", "COUNT", 300, "STREAMS", "stream", ">")])
+                              *[("XADD", "s", f"{n + 1}-1", "f", names[n]) for n in range(7000)],
+                              ("XGROUP", "CREATE", "s", "g", 0),
+                              "XREADGROUP GROUP g c COUNT 300 STREAMS s >".split()])
             if reference.has_field_expiry:
                 send_all(theirs, [("HPEXPIREAT", "hash", FAR_MS + 5, "FIELDS", 2, 7, 9000),
                                   ("HSET", "small", "a", 1, "b", 2),
@@ -138,14 +139,14 @@ def large_values_are_joined_from_their_pieces(_):
             with importing(saved(redis)) as (_, ours):
                 same_data(ours, theirs)
                 if reference.has_field_expiry:
-                    asks(ours, ("HPEXPIRETIME hash FIELDS 3 7 8 9000", [FAR_MS + 5, -1, FAR_MS + 5]),
-                         ("HPEXPIRETIME small FIELDS 2 a b", [-1, FAR_MS]))
+                    ask(ours, "HPEXPIRETIME hash FIELDS 3 7 8 9000", [FAR_MS + 5, -1, FAR_MS + 5])
+                    ask(ours, "HPEXPIRETIME small FIELDS 2 a b", [-1, FAR_MS])
 
 
 @test
 def what_newer_servers_add_is_imported_or_named(_):
     if newest().version < (8, 8):
-        print("# note: Redis 8.8 is not installed, so its streams, arrays and modules were not used")
+        print("# note: Redis 8.8 is not installed, so its new formats were not used")
         return
     with newest().server() as redis, redis.client() as theirs:
         send_all(theirs, [("XADD", "s", "5-1", "f", "v"), ("XCFGSET", "s", "IDMP-DURATION", 9000),
@@ -155,7 +156,8 @@ def what_newer_servers_add_is_imported_or_named(_):
         ids = [theirs("XADD", "s", "IDMP", producer, name, "*", "f", 1)
                for producer, name in ("pa", "qa", "pb")]
         send_all(theirs, [("ARMSET", "array", 0, "short", 5, "x" * 50, 300, 17, 1 << 40, 1.5),
-                          ("ARINSERT", "ring", "p", "q"), ("VADD", "vectors", "VALUES", 2, 1, 2, "e")])
+                          ("ARINSERT", "ring", "p", "q"),
+                          ("VADD", "vectors", "VALUES", 2, 1, 2, "e")])
         files = saved(redis)
         with new_server(files) as server:
             expect_refusal(server, "import-skip-unsupported")
@@ -192,8 +194,9 @@ def the_formats_of_old_versions_are_imported(_):
     for version in (3, 6, 7, 8, 9):
         items += added.get(version, [])
         files = {"dump.rdb": rdb_file(*items, version=version, checksum=True)}
-        with importing(files) as (_, ours), importing(files, target=debian_redis().program) as (_, r):
-            assert same_data(ours, r) >= 13
+        with importing(files) as (_, ours), \
+                importing(files, target=debian_redis().program) as (_, theirs):
+            assert same_data(ours, theirs) >= 13
 
 
 @test
@@ -274,7 +277,7 @@ def appendonly_chooses_between_the_files(_):
     with debian_redis().server(appendonly="yes", appenddirname="a", appendfilename="b c") as redis:
         with redis.client() as client:
             client.pipeline(("SET", "from", "aof"), ("BGREWRITEAOF",))
-        wait_for(lambda: "BGREWRITEAOF done" in redis.log() or "finished successfully" in redis.log())
+        wait_for(lambda: "rewrite finished successfully" in redis.log())
         files = {**files_of(redis, "a/*"), "x.rdb": rdb_file(key("from", rdb.string("rdb")))}
     names = {"appenddirname": "a", "appendfilename": "b c", "dbfilename": "x.rdb"}
     for directives, origin in (({}, b"aof"), ({"appendonly": "no"}, b"rdb")):

@@ -8,7 +8,6 @@
 
 #include <cmocka.h>
 
-#include "base/endian.h"
 #include "builder/builder.h"
 #include "codec/row_key.h"
 #include "keyspace/head_row.h"

@@ -16,12 +16,14 @@ REDIS = "redis-server"
 
 
 def collections(command, count, elements):
+    def words(key):
+        return (word for at in range(elements) for word in (at, f"{key * 7919 + at:016}"))
+
     def fill(one):
         load(one, 10, 16)
         for first in range(0, count, 1000):
-            send_all(one, [(command, f"c:{key}", *(word for number in range(elements)
-                                                   for word in (number, f"{key * 7919 + number:016}")))
-                           for key in range(first, min(first + 1000, count))], batch=10)
+            keys = range(first, min(first + 1000, count))
+            send_all(one, [(command, f"c:{key}", *words(key)) for key in keys], batch=10)
     return fill
 
 
@@ -72,9 +74,9 @@ def measure(what, fill):
 
 def load_files():
     say("\n### Loading an RDB file\n")
-    say(f"From the start to the first GET. Quoin has a maxmemory of {MAXMEMORY // MIB} MB, and Redis "
-        "has no limit. Quoin also writes all data to disk and syncs it. The file is in the page "
-        "cache.\n")
+    say(f"From the start to the first GET. Quoin has a maxmemory of {MAXMEMORY // MIB} MB, and "
+        "Redis has no limit. Quoin also writes all data to disk and syncs it. The file is in the "
+        "page cache.\n")
     say_headings("data", "file MB", "Redis s", "Quoin s", "to Redis", "Redis processor s",
                  "Quoin processor s", "to Redis", "Redis peak MB", "Quoin peak MB")
     for what, fill in DATA_SETS:

@@ -40,7 +40,8 @@ static bool build(struct machine *machine, bool is_interrupted)
 
 static const char *check_rows(struct machine *machine, bool was_completed)
 {
-    const struct store *store = machine->node->shards[0]->fsm.store;
+    const struct shard *shard = machine->node->shards[0];
+    const struct store *store = shard->fsm.store;
     char path[128];
     (void)snprintf(path, sizeof(path), "%s/shard-0000/%s", machine->dir, store_generation(store));
     size_t rows = kv_memory_rows(machine->kv, path);
