@@ -210,10 +210,26 @@ static bool read_rdb_part(struct loading *loading, uint64_t *rdb_size)
     return is_ok;
 }
 
+/* The records make this node replay the commands (sync/in/replay.h). Until then, the shards refuse
+ * clients and keep their expired keys. */
 static bool add_replay_records(struct loading *loading, uint64_t rdb_size)
 {
-    (void)rdb_size;
-    return fail(loading, "the AOF has commands. Let Redis execute BGREWRITEAOF or SAVE first");
+    struct builder *builder = loading->builder;
+    struct upstream_target target = {.epoch = 1,
+                                     .kind = UPSTREAM_FILES,
+                                     .node = builder_identity(builder)->node_id,
+                                     .offset = rdb_size,
+                                     .text = buf_bytes(&loading->options->files->paths)};
+    struct buf target_data = {0}, position_data = {0};
+    struct bytes name = BYTES_LITERAL("");
+    upstream_target_append(&target_data, &target);
+    upstream_position_append(&position_data, &(struct upstream_position){.mode = UPSTREAM_LOADING});
+    bool is_added = builder_add_record(builder, RECORD_UPSTREAM, name, buf_bytes(&target_data)) &&
+                    builder_add_record_to_all_shards(builder, RECORD_UPSTREAM_POSITION, name,
+                                                     buf_bytes(&position_data));
+    buf_free(&target_data);
+    buf_free(&position_data);
+    return is_added;
 }
 
 /* ---- the load ---- */
