@@ -34,7 +34,7 @@ struct attempt {
     /* The result. */
     char problem[UPSTREAM_PROBLEM_MAX + 1]; /* "": none */
     bool is_stopped;    /* Another attempt with the same settings would have the same problem. */
-    bool has_connected; /* The master has accepted PSYNC. */
+    bool has_connected; /* The link has been up, so the next attempt follows soon. */
     uint64_t skipped;   /* commands and values */
 };
 

@@ -193,7 +193,7 @@ static bool copy_data(struct follower *follower, const struct offer *offer, stru
 
 static void receive_commands(struct follower *follower, struct place place)
 {
-    follower->is_streaming = true;
+    follower->is_streaming = follower->attempt->has_connected = true;
     follower->acknowledged_us = 0; /* A diskless master waits for the first acknowledgement. */
     lanes_set_link(follower->lanes, UPSTREAM_UP, "");
     command_stream_init(&follower->stream, follower->attempt, follower->lanes, place);
@@ -211,7 +211,6 @@ void follow_master(struct attempt *attempt, struct lanes *lanes)
     conn_init_closed(&follower.master.conn);
     struct place place = lanes_resume(lanes);
     if (prepare_shards(&follower) && negotiate(&follower, place, &offer)) {
-        attempt->has_connected = true;
         log_write(attempt->log, LOG_LEVEL_NOTICE, "Import: %s with %s:%u at offset %llu",
                   offer.is_full ? "full sync" : "partial sync", attempt->settings.text.data,
                   attempt->settings.target.port,
