@@ -13,8 +13,10 @@
 #include "admin/storage/save_commands.h"
 #include "admin/storage/storage_metrics.h"
 #include "base/mem.h"
+#include "server/request/requests.h"
 #include "server/server.h"
 #include "sync/save/saves.h"
+#include "sync/out/replicas.h"
 
 struct admin *admin_new(struct command_table *table, struct metrics *metrics)
 {
@@ -30,6 +32,7 @@ struct admin *admin_new(struct command_table *table, struct metrics *metrics)
     command_table_add(table, save_commands, &admin->cluster);
     command_table_add(table, rewrite_commands, &admin->flusher);
     command_table_add(table, shutdown_commands, &admin->shutdown);
+    admin->redis_replicas = redis_replicas_new(table);
     return admin;
 }
 
@@ -38,6 +41,7 @@ void admin_free(struct admin *admin)
     if (admin == NULL)
         return;
     flusher_fini(&admin->flusher);
+    redis_replicas_free(admin->redis_replicas);
     mem_free(admin);
 }
 
@@ -54,6 +58,20 @@ static void add_metrics(struct admin *admin, struct server *server)
     fixed_add_metrics(admin->metrics);
 }
 
+static void open_redis_replicas(struct admin *admin, struct server *server, uint64_t seed)
+{
+    struct redis_replicas_options options = {
+        .sessions = server_requests(server)->sessions,
+        .archive = admin->cluster.archive,
+        .cuts = admin->cluster.cuts,
+        .watermarks = admin->cluster.watermarks,
+        .cluster_id = admin->cluster.identity->cluster_id,
+        .seed = ~seed,
+    };
+    redis_replicas_open(admin->redis_replicas, &options, admin->metrics);
+    admin->cluster.redis_replicas = admin->redis_replicas;
+}
+
 void admin_open(struct admin *admin, const struct cluster_state *cluster, struct server *server,
                 uint64_t seed)
 {
@@ -64,6 +82,7 @@ void admin_open(struct admin *admin, const struct cluster_state *cluster, struct
     admin->copy_waits.cluster = &admin->cluster;
     shutdown_init(&admin->shutdown, cluster->saves);
     add_metrics(admin, server);
+    open_redis_replicas(admin, server, seed);
 }
 
 bool admin_needs_flush(struct admin *admin, uint32_t shard)
@@ -76,11 +95,13 @@ void admin_update(struct admin *admin)
     saves_update(admin->cluster.saves);
     shutdown_update(&admin->shutdown);
     copy_waits_forget_sync(&admin->copy_waits);
+    redis_replicas_update(admin->redis_replicas,
+                          wal_sync_mode(admin->cluster.wal) == WAL_SYNC_ALWAYS);
 }
 
 bool admin_needs_turn(const struct admin *admin)
 {
-    return admin->copy_waits.has_requested_sync;
+    return admin->copy_waits.has_requested_sync || redis_replicas_need_turn(admin->redis_replicas);
 }
 
 struct shutdown_request admin_shutdown_request(const struct admin *admin)

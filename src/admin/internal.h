@@ -17,6 +17,7 @@ struct admin {
     struct flusher flusher;
     struct copy_waits copy_waits;
     struct shutdown shutdown;
+    struct redis_replicas *redis_replicas;
 };
 
 /* For commands whose context is the struct admin. */

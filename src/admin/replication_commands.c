@@ -1,17 +1,8 @@
-/* The commands with which Redis replicates. Nodes of Quoin replicate by Raft, so most of these
- * commands only explain what to use instead. */
 #include "admin/replication_commands.h"
 
 #include "admin/cluster/role.h"
 #include "admin/failover.h"
 #include "commands/command_rows.h"
-
-/* SYNC, PSYNC and REPLCONF begin a replication stream of Redis. */
-static void refuse_stream(struct call *c)
-{
-    call_error(c, "ERR Quoin does not send the replication stream of Redis; use RAFT ADD to add a "
-                  "replica");
-}
 
 static const struct argument target[] = {
     ARGUMENT("host", ARG_STRING),
@@ -24,12 +15,6 @@ static const struct argument failover_arguments[] = {
     {.name = "target", .type = ARG_BLOCK, .token = "TO", .flags = ARG_OPTIONAL, .parts = target},
     ARGUMENT_WORD("abort", "ABORT", ARG_OPTIONAL),
     ARGUMENT_AFTER("TIMEOUT", "milliseconds", ARG_INTEGER, ARG_OPTIONAL),
-    ARGUMENTS_END,
-};
-
-static const struct argument psync_arguments[] = {
-    ARGUMENT("replicationid", ARG_STRING),
-    ARGUMENT("offset", ARG_INTEGER),
     ARGUMENTS_END,
 };
 
@@ -57,40 +42,6 @@ const struct command replication_commands[] = {
         .runs = RUN_LOCAL,
         .function = failover_command,
         .arguments = failover_arguments,
-    },
-    {
-        .name = "sync",
-        .summary = "Always returns an error.",
-        .complexity = "O(1)",
-        .since = "1.0.0",
-        .group = GROUP_SERVER,
-        .arity = 1,
-        .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_NO_ASYNC_LOADING | CMD_NO_MULTI,
-        .runs = RUN_LOCAL,
-        .function = refuse_stream,
-    },
-    {
-        .name = "psync",
-        .summary = "Always returns an error.",
-        .complexity = "O(1)",
-        .since = "2.8.0",
-        .group = GROUP_SERVER,
-        .arity = -3,
-        .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_NO_ASYNC_LOADING | CMD_NO_MULTI,
-        .runs = RUN_LOCAL,
-        .function = refuse_stream,
-        .arguments = psync_arguments,
-    },
-    {
-        .name = "replconf",
-        .summary = "Always returns an error.",
-        .complexity = "O(1)",
-        .since = "3.0.0",
-        .group = GROUP_SERVER,
-        .arity = -1,
-        .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_ALLOW_BUSY,
-        .runs = RUN_LOCAL,
-        .function = refuse_stream,
     },
     {0},
 };

@@ -1,4 +1,4 @@
-/* ROLE, FAILOVER, and the other commands with which Redis replicates. */
+/* ROLE and FAILOVER. */
 #pragma once
 
 #include "commands/command.h"

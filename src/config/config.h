@@ -149,6 +149,8 @@ struct config {
     bool read_lease;
     int replica_read; /* enum config_replica_read */
     int64_t replica_staleness_max_ms;
+    int64_t repl_timeout_s;
+    int64_t repl_ping_period_s;
     int64_t min_replicas_to_write;
     int64_t min_replicas_max_lag_s;
     uint64_t log_tail;

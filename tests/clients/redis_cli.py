@@ -6,6 +6,7 @@ expected output.
 """
 
 import fcntl
+import glob
 import os
 import pty
 import re
@@ -167,12 +168,17 @@ def replies_are_formatted(server, r):
 
 
 @test(only="quoin")
-def options_that_need_the_replication_stream_of_redis_report_an_error(server, r):
-    path = os.path.join(server.directory, "dump.rdb")
-    for words in (["--rdb", path], ["--functions-rdb", path], ["--replica"]):
-        text = cli(server, *words, code=1)
-        same((words, "does not send the replication stream" in text), (words, True))
-    same(os.path.exists(path), False)
+def cluster_backup_fetches_all_data_from_each_master(_):
+    with balanced_cluster() as nodes:
+        cli(nodes[1], "-c", "SET", "the only key", "v")
+        words = ["--cluster", "backup", nodes.address(1), nodes[1].directory]
+        subprocess.run([find("redis-cli"), *words], capture_output=True, timeout=SECONDS,
+                       check=True)
+        paths = glob.glob(os.path.join(nodes[1].directory, "*.rdb"))
+        same(len(paths), 3)
+        for path in paths:
+            with open(path, "rb") as file:
+                assert b"the only key" in file.read()
 
 
 @test(only="quoin")

@@ -247,20 +247,21 @@ def config_set_refuses_bad_values_and_then_changes_nothing(r):
 
 @test
 def start_only_directives_are_refused(r):
-    before = r("CONFIG", "GET", "repl-timeout")
+    before = r("CONFIG", "GET", "repl-backlog-ttl")
     for name, value in {"io-threads": 4, "set-proc-title": "no", "appendfilename": "x",
                         "syslog-enabled": "yes", "rdbchecksum": "no", "tcp-backlog": 7}.items():
-        ask(r, ("CONFIG", "SET", "repl-timeout", 34, name, value),
+        ask(r, ("CONFIG", "SET", "repl-backlog-ttl", 34, name, value),
             E(FAILED.format(name, "can't set immutable config")))
-    same(r("CONFIG", "GET", "repl-timeout"), before)
+    same(r("CONFIG", "GET", "repl-backlog-ttl"), before)
 
 
 @test(only="quoin")
 def a_directive_without_effect_is_logged_once(_):
     with Server() as server, server.client() as r:
-        asks(r, ("CONFIG SET repl-timeout 33 hz 20", "OK"), ("CONFIG SET repl-timeout 34", "OK"),
-             ("CONFIG GET repl-timeout", [b"repl-timeout", b"34"]))
-        same(server.log().count("repl-timeout: no effect: Quoin replicates by Raft"), 1)
+        asks(r, ("CONFIG SET repl-backlog-ttl 33 hz 20", "OK"),
+             ("CONFIG SET repl-backlog-ttl 34", "OK"),
+             ("CONFIG GET repl-backlog-ttl", [b"repl-backlog-ttl", b"34"]))
+        same(server.log().count("repl-backlog-ttl: no effect: Quoin replicates by Raft"), 1)
 
 
 def answers(port, host="127.0.0.1"):
@@ -314,7 +315,7 @@ def config_rewrite_stores_the_changed_directives(_):
         with server.client() as client:
             asks(client, ("CONFIG GET maxclients", [b"maxclients", b"100"]),
                  ("CONFIG SET timeout 9 maxmemory 64mb", "OK"),
-                 ("CONFIG SET repl-timeout 33 slave-priority 7", "OK"),
+                 ("CONFIG SET repl-backlog-ttl 33 slave-priority 7", "OK"),
                  ("CONFIG REWRITE", "OK"))
         with open(path) as file:
             text = file.read()
@@ -323,7 +324,7 @@ def config_rewrite_stores_the_changed_directives(_):
         with server.client() as client:
             asks(client, ("CONFIG GET timeout", [b"timeout", b"9"]),
                  ("CONFIG GET maxmemory", [b"maxmemory", b"67108864"]),
-                 ("CONFIG GET repl-timeout", [b"repl-timeout", b"33"]),
+                 ("CONFIG GET repl-backlog-ttl", [b"repl-backlog-ttl", b"33"]),
                  ("CONFIG GET replica-priority", [b"replica-priority", b"7"]),
                  ("CONFIG GET maxclients", [b"maxclients", b"100"]))
 

@@ -86,8 +86,8 @@ def a_moved_log_file_is_created_anew(_):
         with Server("--logfile", path, "--loglevel", "verbose") as server, server.client() as r:
             os.rename(path, path + ".1")
             wait_for(lambda: os.path.exists(path))
-            ask(r, "CONFIG SET repl-timeout 33", "OK")  # logs a line
-            wait_for(lambda: "repl-timeout" in open(path).read())
+            ask(r, "CONFIG SET repl-backlog-ttl 33", "OK")  # logs a line
+            wait_for(lambda: "repl-backlog-ttl" in open(path).read())
 
 
 @test(only="quoin")

@@ -108,13 +108,6 @@ def a_master_alone_stays_a_master(r):
 
 
 @test(only="quoin")
-def a_replication_stream_is_refused(r):
-    asks(r, ("SYNC", E("ERR Quoin does not send the replication stream of Redis…")),
-         ("PSYNC ? -1", E("ERR Quoin does not send the replication stream of Redis…")),
-         ("REPLCONF listening-port 1", E("ERR Quoin does not send the replication stream…")))
-
-
-@test(only="quoin")
 def failover_makes_another_node_the_master(_):
     with Nodes(3, cluster_enabled="no") as nodes:
         first = nodes.leader()

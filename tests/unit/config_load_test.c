@@ -364,9 +364,9 @@ static void check_value(const struct fixture *f, const char *name, const char *e
 static void values_without_effect_are_kept(void **state)
 {
     struct fixture *f = *state;
-    load(f, "repl-timeout 33\nslave-priority 7\nmaxmemory-clients 5%\n"
+    load(f, "repl-backlog-ttl 33\nslave-priority 7\nmaxmemory-clients 5%\n"
             "repl-backlog-size 2mb\nproc-title-template '{title} {port}'\n");
-    check_value(f, "repl-timeout", "33");
+    check_value(f, "repl-backlog-ttl", "33");
     check_value(f, "replica-priority", "7");
     check_value(f, "maxmemory-clients", "5%");
     check_value(f, "repl-backlog-size", "2097152");

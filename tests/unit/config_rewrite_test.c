@@ -100,15 +100,15 @@ static void a_file_with_the_current_values_is_not_changed(void **state)
 static void values_without_effect_are_written_too(void **state)
 {
     struct fixture *f = *state;
-    const char *text = "repl-timeout 60\nsave 900 1\nsave 300 10\nslave-priority 100\n";
+    const char *text = "repl-backlog-ttl 3600\nsave 900 1\nsave 300 10\nslave-priority 100\n";
     load(f, text);
-    set(f, "repl-timeout", "33");
+    set(f, "repl-backlog-ttl", "33");
     set(f, "replica-priority", "7");
     set(f, "locale-collate", "a b");
     set(f, "maxmemory-clients", "5%");
     set(f, "latency-tracking-info-percentiles", "50 99");
     check_rewritten(f, text,
-                    "repl-timeout 33\nsave 900 1 300 10\nreplica-priority 7\n"
+                    "repl-backlog-ttl 33\nsave 900 1 300 10\nreplica-priority 7\n"
                     "# Written by CONFIG REWRITE\nlatency-tracking-info-percentiles 50 99\n"
                     "locale-collate \"a b\"\nmaxmemory-clients 5%\n");
 }

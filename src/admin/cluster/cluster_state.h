@@ -15,6 +15,7 @@ struct cuts;
 struct exec;
 struct home;
 struct saves;
+struct redis_replicas;
 struct watermarks;
 
 /* All pointers are borrowed. */
@@ -32,6 +33,7 @@ struct cluster_state {
     struct cuts *cuts;
     struct archive *archive;
     struct saves *saves;
+    const struct redis_replicas *redis_replicas; /* admin_open sets it */
     struct membership *membership;
     const struct health *health;
     const struct peers *peers; /* NULL: this node has no links */

@@ -110,6 +110,26 @@ static void describe_progress(const struct cluster_state *cluster, uint64_t peer
     out->state = is_installing ? "send_bulk" : is_behind ? "behind" : is_sick ? "sick" : NULL;
 }
 
+/* The offset of a replica of Redis counts bytes, and that of this node entries. Tools compare the
+ * two to see whether a replica has caught up, so the offset is shown as a distance from that of the
+ * node. */
+static void add_redis_replicas(const struct cluster_state *cluster, struct replication *out)
+{
+    struct redis_replica_status all[REDIS_REPLICAS_MAX];
+    uint32_t count = redis_replicas_describe(cluster->redis_replicas, all);
+    for (const struct redis_replica_status *at = all; at < all + count; at++) {
+        struct replication_peer *replica = &out->replicas[out->replica_count++];
+        *replica = (struct replication_peer){
+            .port = at->port,
+            .offset = at->behind < out->offset ? out->offset - at->behind : 0,
+            .last_message_s = at->silent_s,
+            .state = at->state,
+            .is_linked = true,
+        };
+        (void)snprintf(replica->host, sizeof(replica->host), "%.*s", MEMBERS_HOST_MAX, at->host);
+    }
+}
+
 /* Describes this node as a master. Only linked members are connected replicas, as in Redis. */
 static void describe_master(const struct cluster_state *cluster, struct replication *out)
 {
@@ -131,6 +151,8 @@ static void describe_master(const struct cluster_state *cluster, struct replicat
         describe_progress(cluster, members.at[i].node, replica);
         out->replica_count += replica->is_linked;
     }
+    out->member_count = out->replica_count;
+    add_redis_replicas(cluster, out);
 }
 
 /* Returns the leader of shard 0. During an election returns the last leader or any other member,

@@ -3,8 +3,9 @@
 
 #include "admin/cluster/cluster_state.h"
 #include "commands/call.h"
+#include "sync/out/replicas.h"
 
-/* Another node of the cluster. */
+/* Another node of the cluster, or a replica of Redis. */
 struct replication_peer {
     char host[MEMBERS_HOST_MAX + 1]; /* "": unknown */
     uint16_t port;
@@ -24,7 +25,8 @@ struct replication {
     bool has_upstream;              /* The master is the Redis server of REPLICAOF. */
     uint64_t read_offset;           /* of a replica: what it has received */
     uint32_t replica_count;         /* number of replicas; 0 if this node is a replica */
-    struct replication_peer replicas[MEMBERS_MAX];
+    uint32_t member_count;          /* the first replicas, which are members */
+    struct replication_peer replicas[MEMBERS_MAX + REDIS_REPLICAS_MAX];
 };
 
 void role_describe(const struct cluster_state *cluster, struct replication *out);

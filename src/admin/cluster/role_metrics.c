@@ -21,7 +21,7 @@ static const struct metric role_rows[] = {
     {"role", METRIC_TEXT, UNIT_NONE, AT(role),
      "Whether clients that write should use this node (master) or not (slave)."},
     {"connected_slaves", METRIC_GAUGE, UNIT_COUNT, AT(replica_count),
-     "Other members to which this master has a link."},
+     "Other members to which this master has a link, and its replicas of Redis."},
     {"min_slaves_good_slaves", METRIC_GAUGE, UNIT_COUNT,
      METRIC_ROUNDED_AT(struct role_values, good_replicas, 0),
      "Replicas that count for min-replicas-to-write."},
@@ -42,7 +42,7 @@ static double count_good_replicas(const struct cluster_state *cluster,
     if (cluster->config->min_replicas_to_write == 0 || lag_max_s == 0)
         return NAN;
     int responding = 0, good = exec_count_good_replicas(cluster->exec);
-    for (uint32_t i = 0; i < replication->replica_count; i++)
+    for (uint32_t i = 0; i < replication->member_count; i++)
         responding += replication->replicas[i].last_message_s <= lag_max_s;
     return good >= 0 ? good : responding;
 }
@@ -156,7 +156,7 @@ static const struct metric replica_rows[] = {
     {"ip", METRIC_TEXT, UNIT_NONE, AT(host), "The host of the replica."},
     {"port", METRIC_GAUGE, UNIT_NONE, AT(port), "The port of the replica."},
     {"state", METRIC_TEXT, UNIT_NONE, AT(state),
-     "The state of the replica: online, send_bulk, behind or sick."},
+     "The state of the replica: online, wait_bgsave, send_bulk, behind or sick."},
     {"offset", METRIC_GAUGE, UNIT_NONE, AT(offset),
      "Log entries that the replica has stored, summed over all shards."},
     {"lag", METRIC_GAUGE, UNIT_SECONDS, AT(lag_s),

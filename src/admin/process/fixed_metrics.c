@@ -11,7 +11,7 @@
 static const char NO_FORK[] = "Quoin does not fork.";
 static const char NO_RDB[] = "Quoin keeps its data in LevelDB, and not in an RDB file.";
 static const char NO_REWRITE[] = "Quoin shortens its log without rewriting it.";
-static const char NO_STREAM[] = "Quoin replicates by Raft instead of the stream of Redis.";
+static const char NO_STREAM[] = "Nodes replicate by Raft, and replicas of Redis read the archive.";
 static const char NO_FEATURE[] = "Quoin does not have this feature of Redis.";
 static const char IN_VM[] = "This memory is part of used_memory_lua.";
 static const char NOT_MEASURED[] = "Quoin does not measure this.";
@@ -62,8 +62,6 @@ static const struct metric persistence_rows[] = {
 static const struct metric stats_rows[] = {
     FIXED("instantaneous_input_repl_kbps", "0.00", NO_STREAM),
     FIXED("instantaneous_output_repl_kbps", "0.00", NO_STREAM),
-    FIXED("sync_partial_ok", "0", NO_STREAM),
-    FIXED("sync_partial_err", "0", NO_STREAM),
     FIXED("slave_expires_tracked_keys", "0", NO_STREAM),
     FIXED("unexpected_error_replies", "0", NO_STREAM),
     FIXED("latest_fork_usec", "0", NO_FORK),

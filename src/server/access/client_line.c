@@ -21,6 +21,7 @@ void client_append_flags(const struct session *session, struct buf *out)
         bool is_set;
     } flags[] = {
         {'O', !list_is_empty(&session->monitor_link)},
+        {'S', session_has_option(session, SESSION_REPLICA)},
         {'P', session_is_subscribed(session)},
         {'x', session->transaction != NULL},
         {'b', session_is_blocked(session)},

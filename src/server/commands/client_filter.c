@@ -244,7 +244,9 @@ static bool meets_condition(const struct client_filter *filter, const struct ses
     case FILTER_ID:
         return bsearch(&session->id, condition->ids.data, condition->ids.size / sizeof(uint64_t),
                        sizeof(uint64_t), compare_ids) != NULL;
-    case FILTER_TYPE: /* No client is a master or replica: other nodes connect to another port. */
+    case FILTER_TYPE: /* Other nodes are no clients: they connect to another port. */
+        if (session_has_option(session, SESSION_REPLICA))
+            return bytes_is_word(text, "replica") || bytes_is_word(text, "slave");
         return bytes_is_word(text, session_is_subscribed(session) ? "pubsub" : "normal");
     case FILTER_USER:
         return bytes_equal(buf_bytes(&session->login.user->name), text);

@@ -109,7 +109,8 @@ static bool is_write_blocked(const struct connection *connection)
 }
 
 /* The I/O thread does not report each reply that it has written. It does so only if the client
- * waits for this: to be closed, to execute further requests, or to pass more output on.
+ * waits for this: to be closed, to execute further requests, or to pass more output on. A
+ * replica gets more output only when there is room.
  *
  * The thread may write while the loop examines the size of the unwritten output. So this size must
  * not decide whether a report is needed: the client could wait for a report that nobody has
@@ -117,7 +118,8 @@ static bool is_write_blocked(const struct connection *connection)
 static void request_written_report(struct connection *connection, bool is_blocked)
 {
     bool waits = is_blocked || connection->session->is_closing || connection->is_stalled ||
-                 !list_is_empty(&connection->soft_link);
+                 !list_is_empty(&connection->soft_link) ||
+                 session_has_option(connection->session, SESSION_REPLICA);
     if (!waits || connection->awaits_written || !io_link_has_unreported_output(connection->link))
         return;
     connection->awaits_written = true;

@@ -42,8 +42,9 @@ static void free_idle_buffers(struct connections *connections)
             continue;
         }
         connection_free_idle_buffers(connection);
-        if (session_is_subscribed(connection->session))
-            list_remove(&connection->age_link); /* `timeout` does not apply to subscribers */
+        if (session_is_subscribed(connection->session) ||
+            session_has_option(connection->session, SESSION_REPLICA))
+            list_remove(&connection->age_link); /* `timeout` does not apply to these clients */
         else
             move_to_list(&connections->idle, connection);
     }

@@ -168,6 +168,8 @@ const struct config_output_limit *session_output_limit(const struct session *ses
         return session->front_end->functions->output_limit(session);
     enum config_client_class class =
         session_is_subscribed(session) ? CONFIG_CLIENT_PUBSUB : CONFIG_CLIENT_NORMAL;
+    if (session_has_option(session, SESSION_REPLICA))
+        class = CONFIG_CLIENT_REPLICA;
     return &session->sessions->config->client_output_buffer_limit[class];
 }
 

@@ -57,6 +57,7 @@ enum session_option {
     SESSION_NO_EVICT = 1 << 0,          /* CLIENT NO-EVICT ON */
     SESSION_READONLY = 1 << 1,          /* READONLY: accepts stale reads from replicas */
     SESSION_FOLLOWS_REDIRECTS = 1 << 2, /* CLIENT CAPA redirect: understands the error REDIRECT */
+    SESSION_REPLICA = 1 << 3, /* SYNC or PSYNC: receives the replication stream of Redis */
 };
 
 /* The texts of CLIENT SETNAME and CLIENT SETINFO. */
@@ -296,7 +297,7 @@ void session_begin_transaction(struct session *session);
 /* Discards the queue of MULTI and the watches. */
 void session_discard_transaction(struct session *session);
 
-/* Returns the output limits of the client's class: normal, or pubsub if it has subscriptions. */
+/* Returns the output limits of the client's class: normal, replica, or pubsub. */
 const struct config_output_limit *session_output_limit(const struct session *session);
 
 /* Returns the memory that the client takes, in bytes. */

@@ -11,6 +11,9 @@ from quoin import ROOT, Server
 
 EXCLUDED_COMMANDS = {
     "shutdown": "ends the node; stage.py stops nodes when it can start them again",
+    "sync": "ends the replies of the connection; faults/redis_follows.py has replicas",
+    "psync": "like sync",
+    "replconf": "REPLCONF ACK has no reply",
     "debug|segfault": "crashes on purpose",
     "debug|fault": "crashes or hangs on purpose",
     "replicaof": "replaces all data by those of a drawn address",
