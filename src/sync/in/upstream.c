@@ -14,7 +14,7 @@
 #include "sync/in/replay.h"
 #include "sync/in/replicaof.h"
 
-enum { TIMEOUT_US = 60 * 1000 * 1000, RETRY_US = 1000 * 1000, FIRST_RETRY_US = 50 * 1000 };
+enum { RETRY_US = 1000 * 1000, FIRST_RETRY_US = 50 * 1000 };
 
 struct upstream {
     struct cluster_state cluster;
@@ -99,7 +99,7 @@ static void copy_settings(struct attempt *attempt, const struct config *config,
 {
     struct attempt_settings *settings = &attempt->settings;
     *settings = (struct attempt_settings){.target = *target,
-                                          .timeout_us = TIMEOUT_US,
+                                          .timeout_us = (uint64_t)config->repl_timeout_s * 1000000,
                                           .skips_unsupported = config->import_skip_unsupported,
                                           .databases = (uint32_t)config->databases,
                                           .entry_size_max = config->entry_max,
