@@ -8,6 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+import following  # noqa: E402
 from all_types import Writing, fill, same_data  # noqa: E402
 from nodes import Nodes  # noqa: E402
 from quoin import main, same, test  # noqa: E402
@@ -63,6 +64,38 @@ def redis_follows_through_failovers_and_at_other_nodes_with_one_copy(_):
                 assert same_data(r, client) > 10
             same(count_copies(redis), 1)
             assert "CRITICAL" not in redis.log(), redis.log()
+
+
+@test
+def a_round_trip_from_redis_to_quoin_to_redis_ends_with_equal_data(_):
+    """The second Redis follows while the cluster still follows the first one, and afterwards."""
+    for target in TARGETS:
+        with following.master_of(target) as first, cluster(3) as nodes, target.server() as second:
+            with first.client() as client:
+                fill(client)
+            with following.Traffic(first, SEED) as traffic:
+                following.follow(nodes[1], first)
+                for number in range(ROUNDS):
+                    leader = nodes.leader(number % 3)
+                    follow(second, nodes.port(leader % 3 + 1))
+                    wait_for_link(second)
+                    kill_and_restart(nodes, leader, traffic)
+            with first.client() as start, second.client() as end:
+                catch_up(start, end)
+                assert same_data(start, end, following.replicated_contents) > 10
+
+            same(nodes.on_leader("REPLICAOF", "NO", "ONE"), b"OK")
+            with Writing(running_ports(nodes), SEED + 1) as writing:
+                for number in range(ROUNDS):
+                    leader = nodes.leader(number % 3)
+                    follow(second, nodes.port(leader % 3 + 1))
+                    kill_and_restart(nodes, leader, writing)
+            with nodes[leader].client() as r, second.client() as end:
+                catch_up(r, end)
+                same(end("REPLICAOF", "NO", "ONE"), b"OK")
+                assert same_data(r, end) > 10
+            same(count_copies(second), 1)
+            assert "CRITICAL" not in second.log(), second.log()
 
 
 main()
