@@ -291,8 +291,11 @@ static void allow_wipes(struct cluster *cluster)
 {
     cluster->options.wipe = 2000;
     cluster->options.step_us_max = 20000;
-    for (int i = 0; i < cluster->node_count; i++)
+    for (int i = 0; i < cluster->node_count; i++) {
         cluster->nodes[i].world.options.lose_rows = 0;
+        if (cluster->seed % 2 == 0) /* A new disk replays the log with the old member lists. */
+            cluster->nodes[i].world.config.log_tail = 16 << 20;
+    }
 }
 
 static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool is_storm,

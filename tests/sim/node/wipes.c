@@ -59,13 +59,31 @@ static void check_acknowledged(struct cluster *cluster, int at, uint32_t id)
     }
 }
 
+/* True if the Raft core has this node in a configuration whose log entry names another disk. The
+ * node would campaign with the vote of that disk if its log ended at such an entry. */
+static bool takes_other_disk_for_itself(const struct cluster_node *node, struct shard *shard,
+                                        const struct raft_membership *configuration)
+{
+    struct members members;
+    if (configuration->index <= raft_base_index(shard->raft) ||
+        configuration->index <= shard->log.base ||
+        raft_members_find(&configuration->members, shard->node_id) == NULL)
+        return false;
+    const struct entry *entry = entry_log_at(&shard->log, configuration->index);
+    if (entry->kind != ENTRY_MEMBERS)
+        return false; /* The configuration is from a snapshot, after which the log was kept. */
+    bool is_good = members_decode(bytes_of(entry->payload, entry->size), &members);
+    ASSERT(is_good);
+    return members_find(&members, shard->node_id)->store_id != node->store_id;
+}
+
 void cluster_check_inheritance(struct cluster *cluster, int at, uint32_t id)
 {
     const struct cluster_node *node = &cluster->nodes[at];
     struct shard *shard = node->world.node->shards[id];
-    const struct member *own = members_find(shard_members(shard), (uint64_t)at + 1);
-    if (own != NULL && own->store_id != node->store_id && raft_is_voter(shard->raft))
-        cluster_violation(cluster, "L4: shard %u: node %d has the vote of its earlier disk", id,
+    if (takes_other_disk_for_itself(node, shard, &shard->raft->membership) ||
+        takes_other_disk_for_itself(node, shard, &shard->raft->membership_before))
+        cluster_violation(cluster, "L4: shard %u: node %d takes its earlier disk for itself", id,
                           at + 1);
     if (shard_lead_term(shard) != 0)
         check_acknowledged(cluster, at, id);
