@@ -319,7 +319,7 @@ def memory_does_not_depend_on_the_size_of_the_file(_):
 @test
 def the_founder_imports_and_a_member_that_rejoins_does_not(_):
     def has_three_voters():
-        return [member["role"] for member in nodes.members().values()] == ["voter"] * 3
+        return [member["role"] for member in nodes.members().values()] == [b"voter"] * 3
 
     files = {"dump.rdb": rdb_file(*(key(number) for number in range(100)))}
     with Nodes(3, start=False, shards=2, **{"cluster-enabled": "no"}) as nodes:
