@@ -50,29 +50,6 @@ struct changes_wait {
     size_t count, work;
 };
 
-/* ---- permissions ---- */
-
-/* The stream of a user with key patterns could not be complete, because RENAME and FLUSHALL cross
- * the patterns. So such a user is refused, as for SORT with BY. */
-static bool may_read_all_keys(struct session *session)
-{
-    const struct user *user = session->login.user;
-    const struct acl_request request = {
-        .command = session->last_command, .argv = session->request->argv, .argc = 1};
-    if (user->is_unrestricted)
-        return true;
-    for (size_t i = 0; user->exists && i < user->permissions.selector_count; i++) {
-        const struct acl_selector *selector = &user->permissions.selectors[i];
-        int position;
-        if (acl_selector_permits_all_keys(selector, ACL_PERMISSION_READ) &&
-            acl_selector_check_request(selector, session->sessions->users.catalogue, &request,
-                                       &position) == ACL_PERMITTED)
-            return true;
-    }
-    denials_log(session, &request, ACL_DENIED_COMMAND, 0, "toplevel");
-    return false;
-}
-
 /* ---- reading ---- */
 
 static bool is_in_slots(const struct changes_wait *wait, const struct change *change)
@@ -192,7 +169,7 @@ static void end_wait(struct session *session, void *state)
     struct changes_wait *wait = state;
     if (wait->error == NULL && wait->stream == NULL && !find_present(wait, false))
         wait->error = NOT_STARTED;
-    if (!may_read_all_keys(session))
+    if (!denials_may_read_all_keys(session))
         wait->error = NO_PERMISSION;
     struct reply reply = session_begin_reply(session);
     if (wait->error != NULL)
@@ -294,7 +271,7 @@ static void changes(struct call *c)
         !parse_options(c, &parsed, &block_ms))
         return;
     const char *refusal =
-        may_read_all_keys(c->session) ? archive_refusal(cluster->archive) : NO_PERMISSION;
+        denials_may_read_all_keys(c->session) ? archive_refusal(cluster->archive) : NO_PERMISSION;
     if (refusal != NULL) {
         call_error(c, "%s", refusal);
         return;

@@ -1,6 +1,7 @@
 #include "server/access/denials.h"
 
 #include "acl/log.h"
+#include "exec/exec.h"
 #include "server/access/client_line.h"
 #include "server/session/session.h"
 
@@ -51,4 +52,25 @@ void denials_log(struct session *session, const struct acl_request *request, enu
     };
     add_to_acl_log(session, event);
     buf_free(&name);
+}
+
+bool denials_may_read_all_keys(struct session *session)
+{
+    const struct user *user = session->login.user;
+    const struct acl_request request = {.command = session->last_command,
+                                        .container = session->last_container,
+                                        .argv = session->request->argv,
+                                        .argc = session->last_container == NULL ? 1 : 2};
+    if (user->is_unrestricted)
+        return true;
+    for (size_t i = 0; user->exists && i < user->permissions.selector_count; i++) {
+        const struct acl_selector *selector = &user->permissions.selectors[i];
+        int position;
+        if (acl_selector_permits_all_keys(selector, ACL_PERMISSION_READ) &&
+            acl_selector_check_request(selector, session->sessions->users.catalogue, &request,
+                                       &position) == ACL_PERMITTED)
+            return true;
+    }
+    denials_log(session, &request, ACL_DENIED_COMMAND, 0, "toplevel");
+    return false;
 }

@@ -12,3 +12,8 @@ struct user *denials_check_password(struct session *session, struct bytes name,
  * users_append_denial_text appends the error text of Redis. */
 void denials_log(struct session *session, const struct acl_request *request, enum acl_denial denial,
                  int position, const char *context);
+
+/* Returns whether the user may run the current command and read all keys, and logs a denial. This
+ * is for commands that deliver the whole data set or its changes. Such a copy could not be complete
+ * for a user with key patterns, because RENAME and FLUSHALL cross the patterns. */
+bool denials_may_read_all_keys(struct session *session);
