@@ -41,6 +41,7 @@ struct cut {
      * has. A time that cut_begin reads could be that of a turn long ago. */
     uint64_t begun_us;
     bool has_time;
+    bool is_brief;
     uint64_t time_us, change_count;
     struct row_source **sources;
     struct job job;
@@ -89,6 +90,13 @@ struct cut *cut_begin(struct cuts *cuts)
         cuts->count++;
         cuts->needs_turn = true;
     }
+    return cut;
+}
+
+struct cut *cut_begin_brief(struct cuts *cuts)
+{
+    struct cut *cut = cut_begin(cuts);
+    cut->is_brief = true;
     return cut;
 }
 
@@ -231,7 +239,7 @@ static void create_views(struct cut *cut)
         }
         cut->sources[id] = store_view_source(own->view);
         /* The view keeps the active row buffer, which grows until it is flushed. */
-        own->flush_index = store_view_index(own->view);
+        own->flush_index = cut->is_brief ? 0 : store_view_index(own->view);
     }
     if (is_complete)
         cut->state = CUT_READY;
@@ -266,7 +274,7 @@ static void begin_waiting(struct cut *cut)
 {
     const struct cuts_options *options = &cut->cuts->options;
     cut->begun_us = options->now->boot_us;
-    for (uint32_t id = 0; id < options->shard_count; id++) {
+    for (uint32_t id = 0; id < options->shard_count && !cut->is_brief; id++) {
         if (shard_buffer(options->shards[id]).bytes > KEPT_SIZE / options->shard_count)
             cut->shards[id].flush_index = shard_applied_index(options->shards[id]);
     }

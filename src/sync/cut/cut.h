@@ -43,6 +43,10 @@ struct cut;
  * does not sleep through a change of the state. */
 struct cut *cut_begin(struct cuts *cuts);
 
+/* Like cut_begin, for an owner that needs only the time and the log indexes, and frees the cut as
+ * soon as it is ready. Such a cut causes no flush, so it may be taken every second. */
+struct cut *cut_begin_brief(struct cuts *cuts);
+
 /* REQUIRES: no job of the cut is in progress, and its cursors and walks are freed. `done` of the
  * last job may call this. NULL is legal. */
 void cut_free(struct cut *cut);
