@@ -118,18 +118,6 @@ static uint64_t epoch_of_node(const struct cluster_state *cluster, uint64_t id)
 
 /* ---- CLUSTER SLOTS and SHARDS ---- */
 
-/* Returns the port of the member that this client can use. For a client with TLS this is the TLS
- * port. If that port is unknown, returns the port in the log: nodes without a plain port store
- * their TLS port there. */
-static uint16_t port_for_client(const struct cluster_state *cluster, const struct call *c,
-                                const struct member *member)
-{
-    uint16_t port = 0;
-    if (c->session->peer.has_tls)
-        port = membership_tls_port(cluster->membership, member->node);
-    return port != 0 ? port : member->port;
-}
-
 /* Appends a node as CLUSTER SLOTS shows it: address, port, name and metadata. */
 static void reply_slots_node(const struct cluster_state *cluster, struct call *c,
                              const struct member *member)
@@ -138,7 +126,7 @@ static void reply_slots_node(const struct cluster_state *cluster, struct call *c
     cluster_write_member_name(member, id);
     reply_array(&c->reply, 4);
     reply_bulk_string(&c->reply, member->host);
-    reply_int(&c->reply, port_for_client(cluster, c, member));
+    reply_int(&c->reply, cluster_client_port(cluster, member, c->session->peer.has_tls));
     reply_bulk_string(&c->reply, id);
     reply_map(&c->reply, 0); /* no further metadata, such as a host name */
 }
@@ -316,8 +304,8 @@ static void append_node_line(const struct cluster_state *cluster, const struct c
     if (!is_us && contact_us != 0 && contact_us <= cluster->now->boot_us)
         pong_ms = (cluster->now->wall_us - (cluster->now->boot_us - contact_us)) / 1000;
     buf_printf(out, "%s %s:%u@%u %s%s%s %s 0 %llu %llu %s", id, member->host,
-               port_for_client(cluster, c, member), member->peer_port, is_us ? "myself," : "",
-               leads ? "master" : "slave", health, master_id, (ull)pong_ms,
+               cluster_client_port(cluster, member, c->session->peer.has_tls), member->peer_port,
+               is_us ? "myself," : "", leads ? "master" : "slave", health, master_id, (ull)pong_ms,
                (ull)epoch_of_node(cluster, member->node), is_there ? "connected" : "disconnected");
     append_slot_ranges(cluster, member->node, out);
 }

@@ -56,6 +56,13 @@ struct members cluster_current_members(const struct cluster_state *cluster)
     return members;
 }
 
+uint16_t cluster_client_port(const struct cluster_state *cluster, const struct member *member,
+                             bool has_tls)
+{
+    uint16_t port = has_tls ? membership_tls_port(cluster->membership, member->node) : 0;
+    return port != 0 ? port : member->port;
+}
+
 bool cluster_is_linked(const struct cluster_state *cluster, uint64_t id, uint64_t *contact_us)
 {
     struct peers_status status;

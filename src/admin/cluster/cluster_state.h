@@ -49,6 +49,11 @@ struct members cluster_current_members(const struct cluster_state *cluster);
 struct member cluster_with_current_address(const struct cluster_state *cluster,
                                            const struct member *member);
 
+/* Returns the port at which a client reaches the member: with has_tls its TLS port. If that port is
+ * unknown, returns the port in the log: nodes without a plain port store their TLS port there. */
+uint16_t cluster_client_port(const struct cluster_state *cluster, const struct member *member,
+                             bool has_tls);
+
 /* Returns whether the control channel to the node is connected; always true for this node.
  * *contact_us receives the time of the last message from the node, in microseconds since the
  * machine started; 0: there was no message. */
