@@ -27,6 +27,7 @@ struct admin *admin_new(struct command_table *table, struct metrics *metrics)
     command_table_add(table, replication_commands, &admin->cluster);
     command_table_add(table, cluster_commands, &admin->cluster);
     command_table_add(table, changes_commands, &admin->cluster);
+    command_table_add(table, backup_commands, &admin->backups);
     command_table_add(table, raft_commands, admin);
     command_table_add(table, wait_commands, &admin->copy_waits);
     command_table_add(table, save_commands, &admin->cluster);
@@ -42,6 +43,7 @@ void admin_free(struct admin *admin)
         return;
     flusher_fini(&admin->flusher);
     redis_replicas_free(admin->redis_replicas);
+    backups_fini(&admin->backups);
     mem_free(admin);
 }
 
@@ -83,6 +85,7 @@ void admin_open(struct admin *admin, const struct cluster_state *cluster, struct
     shutdown_init(&admin->shutdown, cluster->saves);
     add_metrics(admin, server);
     open_redis_replicas(admin, server, seed);
+    backups_init(&admin->backups, &admin->cluster, admin->metrics);
 }
 
 bool admin_needs_flush(struct admin *admin, uint32_t shard)
@@ -97,6 +100,7 @@ void admin_update(struct admin *admin)
     copy_waits_forget_sync(&admin->copy_waits);
     redis_replicas_update(admin->redis_replicas,
                           wal_sync_mode(admin->cluster.wal) == WAL_SYNC_ALWAYS);
+    backups_update(&admin->backups);
 }
 
 bool admin_needs_turn(const struct admin *admin)

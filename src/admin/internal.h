@@ -1,6 +1,7 @@
 /* Declarations that only the files of admin/ share. */
 #pragma once
 
+#include "admin/backup/backups.h"
 #include "admin/cluster/cluster_state.h"
 #include "admin/process/memory_report.h"
 #include "admin/process/process.h"
@@ -15,6 +16,7 @@ struct admin {
     struct process process;
     struct memory_report memory;
     struct flusher flusher;
+    struct backups backups;
     struct copy_waits copy_waits;
     struct shutdown shutdown;
     struct redis_replicas *redis_replicas;

@@ -339,6 +339,12 @@ static bool parse_key(struct bytes row_key, struct record_key *key)
     return true;
 }
 
+bool records_is_key_of_kind(struct bytes row_key, enum record_kind kind)
+{
+    struct record_key key;
+    return parse_key(row_key, &key) && key.bytes[1] == kind;
+}
+
 bool records_decode_row(const struct row *row, enum record_kind *kind, struct bytes *name,
                         struct bytes *data)
 {

@@ -18,6 +18,7 @@
 
 enum record_kind {
     RECORD_USER = 'u',    /* an ACL user */
+    RECORD_BACKUP = 'b',  /* the time of the last backup; the name is empty */
     RECORD_LIBRARY = 'f', /* a function library */
     RECORD_READER = 'a',  /* a kind of reader of the archive (archive/archive.h) */
     RECORD_SCRIPT = 's',  /* a script for EVALSHA (exec/records/stored_scripts.h) */
@@ -32,7 +33,7 @@ enum record_kind {
     RECORD_UPSTREAM = 'U',
     RECORD_UPSTREAM_POSITION = 'P',
 };
-enum { RECORD_KIND_COUNT = 10 };
+enum { RECORD_KIND_COUNT = 11 };
 
 enum { RECORD_NAME_MAX = 64 * 1024 };
 
@@ -133,6 +134,9 @@ const struct record *records_next_applied(const struct records *records, enum re
 
 /* Appends the range of row keys that contains all records: from (inclusive) and to (exclusive). */
 void records_append_key_range(struct buf *from, struct buf *to);
+
+/* Returns whether this is the row key of a record of the kind. */
+bool records_is_key_of_kind(struct bytes row_key, enum record_kind kind);
 
 /* Decodes a put of a record. Returns false if it is damaged, or belongs to no record. *name and
  * *data point into the row. */

@@ -18,6 +18,8 @@
 #include "store/kv/kv.h"
 #include "wal/wal.h"
 
+#define RECOVER_IDENTITY_FILE IDENTITY_FILE ".recovering"
+
 /* What the directory has of one shard. */
 struct recover_shard {
     struct wal_position last; /* the last entry that is kept */

@@ -4,8 +4,6 @@
 #include "repair/recover.h"
 #include "store/meta.h"
 
-#define RECOVER_IDENTITY_FILE IDENTITY_FILE ".recovering"
-
 /* Returns the directory of a shard. The caller frees it with mem_free. */
 char *recover_shard_dir(const char *dir, uint32_t shard);
 

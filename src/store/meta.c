@@ -48,6 +48,11 @@ struct store_meta meta_to_store_meta(const struct meta *meta)
                                .members = buf_bytes(&meta->members)};
 }
 
+uint32_t meta_format_version(void)
+{
+    return FORMAT_VERSION;
+}
+
 bool meta_is_reserved_key(struct bytes key)
 {
     ASSERT(key.size > 0);

@@ -25,6 +25,8 @@ void meta_copy(struct meta *to, const struct meta *from); /* REQUIRES: *to is va
 /* Returns the fields of `meta` as a struct store_meta, which borrows meta->members. */
 struct store_meta meta_to_store_meta(const struct meta *meta);
 
+uint32_t meta_format_version(void); /* of the rows that this program writes */
+
 /* True if only the store itself may write this key. REQUIRES: key is not empty. */
 bool meta_is_reserved_key(struct bytes key);
 

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "backup/commands.h"
 #include "base/assert.h"
 #include "codec/redis_version.h"
 #include "inspect/inspect.h"
@@ -9,9 +10,8 @@
 #include "status.h"
 
 static const struct tool_command *const commands[] = {
-    &status_command,
-    &recover_command,
-    &inspect_command,
+    &status_command,  &backup_command,  &verify_command,
+    &restore_command, &recover_command, &inspect_command,
 };
 
 static void print_help(FILE *to)

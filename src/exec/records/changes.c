@@ -160,6 +160,20 @@ static const char *write_upstream(struct record_entry *entry, struct bytes argum
     return NULL;
 }
 
+/* ---- the last backup ---- */
+
+/* Several backups may run at once, so the time only increases. */
+static const char *write_backup(struct record_entry *entry, struct bytes argument)
+{
+    struct bytes name = BYTES_LITERAL(""), old = {0};
+    if (argument.size != sizeof(uint64_t))
+        return MALFORMED;
+    (void)records_find(entry->records, RECORD_BACKUP, name, &old);
+    if (old.size != argument.size || get_le64(old.data) < get_le64(argument.data))
+        record_entry_put(entry, RECORD_BACKUP, name, argument);
+    return NULL;
+}
+
 /* ---- all changes ---- */
 
 const char *record_change_execute(struct record_entry *entry, struct stored_scripts *scripts,
@@ -175,6 +189,8 @@ const char *record_change_execute(struct record_entry *entry, struct stored_scri
         return NULL;
     case RECORD_CHANGE_UPSTREAM:
         return write_upstream(entry, argument);
+    case RECORD_CHANGE_BACKUP:
+        return write_backup(entry, argument);
     case RECORD_CHANGE_SETTINGS:
         return write_settings(entry, argument);
     case RECORD_CHANGE_PAUSE:

@@ -26,6 +26,7 @@ const char *record_change_name(enum record_change change)
         [RECORD_CHANGE_EVAL_SCRIPT] = "eval-script",
         [RECORD_CHANGE_LOAD_SCRIPT] = "load-script",
         [RECORD_CHANGE_FLUSH_SCRIPTS] = "flush-scripts",
+        [RECORD_CHANGE_BACKUP] = "backup",
         [RECORD_CHANGE_READER] = "reader",
         [RECORD_CHANGE_UPSTREAM] = "upstream",
         [RECORD_CHANGE_SETTINGS] = "settings",

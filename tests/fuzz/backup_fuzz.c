@@ -1,0 +1,146 @@
+/* Reads any bytes as a backup, as verify and restore do. No assertion may fail. Checksums would
+ * stop almost every input, so the input also changes a valid backup before its checksums are
+ * computed: the text of the manifest, the bytes of a file, or the sections in a file. */
+#include "backup/fold.h"
+#include "backup/reader.h"
+#include "backup/restore.h"
+#include "base/endian.h"
+#include "base/hash.h"
+#include "codec/row_key.h"
+#include "sim_disk.h"
+#include "store/kv/kv_temporary.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+#define DIR  "/b"
+#define PATH "/b/chain-00000001/00000001"
+
+enum target { TARGET_MANIFEST, TARGET_FILE, TARGET_SECTIONS, TARGET_ROWS, TARGET_COUNT };
+enum { TIME_US = 1000, SUM_SIZE = 8, CHANGES_MAX = 4 };
+
+/* Each three bytes of the input are an offset and a new byte. */
+static void change_bytes(uint8_t *data, size_t size, struct bytes input)
+{
+    for (size_t at = 0; at + 3 <= input.size && at < 3 * CHANGES_MAX; at += 3)
+        data[get_le16(input.data + at) % size] = input.data[at + 2];
+}
+
+/* A string with one E row, and rows whose values are the input. */
+static void append_rows(struct buf *rows, struct bytes input)
+{
+    struct buf key = {0};
+    row_key_append_key(&key, 1, 12182, 5, BYTES_LITERAL("foo"));
+    rows_append(rows, ROW_PUT, buf_bytes(&key),
+                BYTES_LITERAL("\1\2\7\0\0\0\0\0\0\0\x88\x13\0\0\0\0\0\0"));
+    buf_clear(&key);
+    row_key_append_element(&key, 7, BYTES_LITERAL("\0\0\0\1"));
+    rows_append(rows, ROW_PUT, buf_bytes(&key), input);
+    if (input.size > 0) {
+        buf_clear(&key);
+        row_key_append_key(&key, input.data[0] % 2, 0, 6, BYTES_LITERAL("bar"));
+        rows_append(rows, ROW_PUT, buf_bytes(&key), bytes_of(input.data + 1, input.size - 1));
+    }
+    if (input.size % 4 == 1)
+        rows_append(rows, ROW_PUT, BYTES_LITERAL("Mdatabases"), input);
+    if (input.size % 4 == 2)
+        rows_append(rows, ROW_PUT, BYTES_LITERAL("Mru0123456789abcdef"), input);
+    buf_free(&key);
+}
+
+/* Returns the checksum of the file. */
+static uint64_t write_file(struct disk *disk, enum target target, struct bytes input)
+{
+    struct buf rows = {0}, bytes = {0}, error = {0};
+    struct backup_file_facts facts = {0};
+    append_rows(&rows, target == TARGET_ROWS ? input : (struct bytes){0});
+    backup_section_append(&bytes, &(struct backup_section){1, TIME_US, buf_bytes(&rows)});
+    if (target == TARGET_SECTIONS)
+        change_bytes(bytes.data, bytes.size, input);
+    ASSERT(backup_file_write(disk, DIR, &(struct backup_file_id){7, 1, 1}, buf_bytes(&bytes),
+                             &facts, &error) == BACKUP_OK);
+    if (target == TARGET_FILE) {
+        ASSERT(disk_read_file(disk, PATH, &bytes) == DISK_OK);
+        bytes.size -= SUM_SIZE + (input.size % 8 == 7 ? input.data[0] % (bytes.size / 2) : 0);
+        change_bytes(bytes.data, bytes.size, input);
+        facts.sum = hash_bytes(buf_bytes(&bytes), 0);
+        put_le64(buf_extend(&bytes, SUM_SIZE), facts.sum);
+        ASSERT(disk_replace_file(disk, DIR, PATH, buf_bytes(&bytes)) == DISK_OK);
+    }
+    buf_free(&rows);
+    buf_free(&bytes);
+    return facts.sum;
+}
+
+static void write_manifest(struct disk *disk, uint64_t sum, struct bytes changes)
+{
+    struct buf text = {0};
+    buf_printf(&text,
+               "quoin-backup 1\ncluster 7\nrows 6\nshard 0 index 1 term 1 stamp 1\n"
+               "shard 1 index 1 term 1 stamp 1\n"
+               "chain 1 from %d until %d base-files 1 files 1 size 1 sum %llu\n",
+               TIME_US, TIME_US, (unsigned long long)sum);
+    change_bytes(text.data, text.size, changes);
+    buf_printf(&text, "sum %llu\n", (unsigned long long)hash_bytes(buf_bytes(&text), 0));
+    ASSERT(disk_replace_file(disk, DIR, DIR "/MANIFEST", buf_bytes(&text)) == DISK_OK);
+    buf_free(&text);
+}
+
+static void restore_fold(struct disk *disk, const struct backup_fold *fold, uint32_t shard_count)
+{
+    struct builder_options options = {.disk = disk,
+                                      .dir = DIR,
+                                      .shards = 3,
+                                      .seed = 1,
+                                      .memory_max = 1 << 20,
+                                      .kv = kv_temporary_new(),
+                                      .avoids_threads = true};
+    struct backup_restore restore = {.sources = backup_fold_sources(fold),
+                                     .shard_count = shard_count,
+                                     .time_us = TIME_US,
+                                     .builder = builder_new(&options)};
+    struct buf error = {0};
+    ASSERT(builder_error(restore.builder) == NULL);
+    bool is_copied = backup_restore_copy(&restore, &error);
+    ASSERT(is_copied == (error.size == 0));
+    builder_free(restore.builder);
+    kv_temporary_free(options.kv);
+    buf_free(&error);
+}
+
+static void read_chain(struct disk *disk, const struct backup_manifest *manifest, struct buf *error)
+{
+    struct backup_reader reader;
+    struct backup_section section;
+    struct sorter_options options = {.disk = disk, .dir = DIR, .memory_max = 1 << 20};
+    struct backup_fold *fold = backup_fold_new(&options, (uint32_t)manifest->shard_count);
+    backup_reader_init(&reader, disk, DIR, manifest, &manifest->chains[0]);
+    while (backup_reader_has_file(&reader) && backup_reader_read_file(&reader, error) == BACKUP_OK)
+        while (backup_reader_next_section(&reader, &section))
+            ASSERT(backup_fold_add(fold, &section));
+    ASSERT(backup_fold_finish(fold));
+    restore_fold(disk, fold, (uint32_t)manifest->shard_count);
+    backup_reader_fini(&reader);
+    backup_fold_free(fold);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    if (size == 0)
+        return 0;
+    enum target target = (enum target)(data[0] % TARGET_COUNT);
+    struct bytes input = bytes_of(data + 1, size - 1);
+    struct disk *disk = sim_disk_new();
+    struct backup_manifest manifest;
+    struct buf error = {0};
+    ASSERT(disk_make_dir(disk, DIR) == DISK_OK);
+    ASSERT(disk_make_dir(disk, DIR "/chain-00000001") == DISK_OK);
+    write_manifest(disk, write_file(disk, target, input),
+                   target == TARGET_MANIFEST ? input : (struct bytes){0});
+    if (backup_manifest_read(disk, DIR, &manifest, &error) == BACKUP_OK && manifest.chain_count > 0)
+        read_chain(disk, &manifest, &error);
+    ASSERT(target != TARGET_ROWS || error.size == 0);
+    backup_manifest_fini(&manifest);
+    buf_free(&error);
+    sim_disk_free(disk);
+    return 0;
+}

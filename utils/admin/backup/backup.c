@@ -1,0 +1,201 @@
+/* quoin-admin backup: the options, the directory, and the loop of --follow. */
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "../json.h"
+#include "base/mem.h"
+#include "commands.h"
+#include "copy.h"
+#include "os/lock.h"
+#include "prune.h"
+#include "times.h"
+
+#define SECOND_US UINT64_C(1000000)
+
+/* The manifest is durable before a file is deleted, so a crash leaves only unused files. */
+static bool drop_old_chains(struct copy *copy, struct buf *error)
+{
+    struct backup_manifest *manifest = &copy->manifest;
+    uint64_t until_us = manifest->chains[manifest->chain_count - 1].until_us;
+    if (copy->keep_us == 0 || copy->keep_us > until_us ||
+        backup_manifest_drop_chains_before(manifest, until_us - copy->keep_us) == 0)
+        return true;
+    struct disk *disk = copy->writer.disk;
+    return backup_manifest_write(disk, copy->writer.dir, manifest, error) == BACKUP_OK &&
+           prune_files(disk, copy->writer.dir, manifest, error);
+}
+
+static enum copy_result run_round(struct copy *copy, struct buf *error)
+{
+    enum copy_result result = copy_round(copy, error);
+    return result == COPY_DONE && !drop_old_chains(copy, error) ? COPY_UNABLE : result;
+}
+
+/* The files are valid at every moment, so nothing has to be finished. */
+static void exit_at_signal(int number)
+{
+    (void)number;
+    _exit(TOOL_OK);
+}
+
+/* Returns only after an error that another attempt cannot mend. */
+static enum copy_result follow(struct copy *copy, uint64_t interval_us, struct buf *error)
+{
+    struct timespec pause = {.tv_sec = (time_t)(interval_us / SECOND_US),
+                             .tv_nsec = (long)(interval_us % SECOND_US * 1000)};
+    enum copy_result result = COPY_DONE;
+    (void)signal(SIGINT, exit_at_signal);
+    (void)signal(SIGTERM, exit_at_signal);
+    while (result == COPY_DONE || result == COPY_AWAY) {
+        if (result == COPY_DONE && !copy->source.cut.has_archive) {
+            buf_printf(error, "%s: --follow needs the archive, but archive-keep is 0",
+                       client_address(copy->source.client));
+            return COPY_UNABLE;
+        }
+        (void)nanosleep(&pause, NULL);
+        bool was_away = result == COPY_AWAY;
+        result = run_round(copy, error);
+        if (result == COPY_AWAY && !was_away)
+            tool_note(copy->tool, "no node is available; trying again: %.*s", (int)error->size,
+                      (const char *)error->data);
+        if (result == COPY_DONE && was_away)
+            tool_note(copy->tool, "continued at %s", client_address(copy->source.client));
+    }
+    return result;
+}
+
+static void print_result(const struct copy *copy)
+{
+    const struct backup_chain *chain = &copy->manifest.chains[copy->manifest.chain_count - 1];
+    char until[TOOL_TIME_SIZE];
+    (void)tool_format_time(chain->until_us, until);
+    if (!copy->tool->is_json) {
+        printf("%s backup up to %s: %" PRIu64 " new files, %" PRIu64 " bytes\n",
+               copy->base_count > 0 ? "full" : "incremental", until, copy->file_count,
+               copy->written_size);
+        return;
+    }
+    struct json json = {.to = stdout};
+    json_begin(&json, NULL, '{');
+    json_hex(&json, "cluster", copy->manifest.cluster_id);
+    json_boolean(&json, "is_full", copy->base_count > 0);
+    json_string(&json, "until", until);
+    json_number(&json, "until_us", chain->until_us);
+    json_number(&json, "new_files", copy->file_count);
+    json_number(&json, "new_bytes", copy->written_size);
+    json_end(&json, '}');
+}
+
+/* Reads the manifest, and deletes what an interrupted backup has left. */
+static enum tool_exit prepare_directory(struct copy *copy, struct buf *error)
+{
+    struct disk *disk = copy->writer.disk;
+    const char *dir = copy->writer.dir;
+    struct backup_manifest *manifest = &copy->manifest;
+    enum backup_err err = backup_manifest_read(disk, dir, manifest, error);
+    if (err == BACKUP_ABSENT && !prune_finds_chains(disk, dir))
+        return TOOL_OK;
+    if (err != BACKUP_OK) {
+        buf_append_string(error, "; nothing was changed");
+        return exit_code_of(err);
+    }
+    /* A process that was killed may have replaced the manifest without making that durable. */
+    if (disk->ops->sync_dir(disk, dir) != DISK_OK) {
+        buf_printf(error, "%s: %s", dir, strerror(errno));
+        return TOOL_UNABLE;
+    }
+    if (manifest->chain_count > 0 &&
+        !prune_finds_all_files(disk, dir, &manifest->chains[manifest->chain_count - 1])) {
+        tool_note(copy->tool, "%s: files of the last backup are missing; taking a new base", dir);
+        copy->needs_base = true;
+    }
+    return prune_files(disk, dir, manifest, error) ? TOOL_OK : TOOL_UNABLE;
+}
+
+static enum tool_exit back_up(struct copy *copy, uint64_t interval_us, struct buf *error)
+{
+    enum tool_exit code = prepare_directory(copy, error);
+    if (code != TOOL_OK)
+        return code;
+    enum copy_result result = run_round(copy, error);
+    if (result == COPY_DONE) {
+        print_result(copy);
+        (void)fflush(stdout);
+        if (tool_option(copy->tool, "--follow") != NULL)
+            result = follow(copy, interval_us, error);
+    }
+    return result == COPY_DONE ? TOOL_OK : result == COPY_PROBLEM ? TOOL_PROBLEM : TOOL_UNABLE;
+}
+
+static bool read_duration(struct tool *tool, const char *name, uint64_t *out_us, struct buf *error)
+{
+    const char *text = tool_option(tool, name);
+    if (text == NULL || parse_duration(text, out_us))
+        return true;
+    buf_printf(error, "%s: '%s' is not a duration such as 500ms, 30s, 15m, 12h or 7d", name, text);
+    return false;
+}
+
+static bool lock_directory(const char *dir, struct lock **lock, struct buf *error)
+{
+    if (disk_make_dir(disk_real(), dir) == DISK_OK)
+        return lock_acquire(dir, lock, error) == LOCK_OK;
+    buf_printf(error, "%s: %s", dir, strerror(errno));
+    return false;
+}
+
+static enum tool_exit run(struct tool *tool)
+{
+    struct copy *copy = mem_zero(sizeof(*copy));
+    struct buf error = {0};
+    struct lock *lock = NULL;
+    uint64_t interval_us = SECOND_US;
+    enum tool_exit code = TOOL_UNABLE;
+    copy->tool = tool;
+    copy->needs_base = tool_option(tool, "--full") != NULL;
+    backup_writer_init(&copy->writer, disk_real(), tool->operand, &copy->manifest);
+    if (read_duration(tool, "--keep", &copy->keep_us, &error) &&
+        read_duration(tool, "--interval", &interval_us, &error) &&
+        (copy->source.client = client_new(tool, &error)) != NULL &&
+        lock_directory(tool->operand, &lock, &error))
+        code = back_up(copy, interval_us, &error);
+    if (code != TOOL_OK)
+        (void)tool_fail_with(tool, code, &error);
+    buf_free(&error);
+    lock_release(lock);
+    client_free(copy->source.client);
+    source_fini(&copy->source);
+    backup_writer_fini(&copy->writer);
+    backup_manifest_fini(&copy->manifest);
+    mem_free(copy);
+    return code;
+}
+
+static const struct tool_option options[] = {
+    {.name = "--follow", .help = "continue to copy new changes, until SIGINT or SIGTERM"},
+    {.name = "--interval", .value = "DURATION", .help = "the pause of --follow (default: 1s)"},
+    {.name = "--full", .help = "copy all data again, as a new base"},
+    {.name = "--keep",
+     .value = "DURATION",
+     .help = "delete what only older restores need, as in 7d"},
+    {0},
+};
+
+const struct tool_command backup_command = {
+    .name = "backup",
+    .summary = "copy a running cluster to a directory",
+    .description =
+        "The first call copies all data as they are at one moment: a base. A later call\n"
+        "with the same DEST copies only the changes since then. It takes a new base if\n"
+        "no node has all these changes. Any node of the cluster can be used.\n"
+        "With --keep, a base of that age is followed by a new one, and older backups\n"
+        "are deleted as soon as no restore within that period needs them.\n",
+    .operand = "DEST",
+    .options = options,
+    .connects = true,
+    .run = run,
+};

@@ -1,0 +1,248 @@
+/* A round takes one cut, and uses it for the log and for the base. So a new chain begins exactly
+ * where the previous one ends. */
+#include "copy.h"
+
+#include <inttypes.h>
+
+/* --follow writes up to one file per interval. A new base limits the size of a directory. */
+enum { LOG_FILES_MAX = 100 * 1000 };
+
+static enum copy_result result_of_source(enum source_err err)
+{
+    static const enum copy_result results[] = {[SOURCE_OK] = COPY_DONE,
+                                               [SOURCE_AWAY] = COPY_AWAY,
+                                               [SOURCE_GAP] = COPY_GAP,
+                                               [SOURCE_REFUSED] = COPY_UNABLE};
+    return results[err];
+}
+
+static enum copy_result result_of_files(enum backup_err err)
+{
+    return err == BACKUP_OK ? COPY_DONE : err == BACKUP_DISK ? COPY_UNABLE : COPY_PROBLEM;
+}
+
+static const struct backup_chain *newest_chain(const struct copy *copy)
+{
+    return &copy->manifest.chains[copy->manifest.chain_count - 1];
+}
+
+/* The first manifest has no chain. It shows that the files of the first base are ours to replace.
+ */
+static enum copy_result adopt_cluster(struct copy *copy, struct buf *error)
+{
+    const struct source_cut *cut = &copy->source.cut;
+    struct backup_manifest *manifest = &copy->manifest;
+    if (manifest->chain_count > 0 &&
+        (manifest->cluster_id != cut->cluster_id || manifest->shard_count != cut->shard_count)) {
+        buf_printf(error,
+                   "%s has the backup of cluster %016" PRIx64 ", but %s belongs to cluster "
+                   "%016" PRIx64 "; use another directory",
+                   copy->writer.dir, manifest->cluster_id, client_address(copy->source.client),
+                   cut->cluster_id);
+        return COPY_PROBLEM;
+    }
+    if (cut->row_version > manifest->row_version)
+        manifest->row_version = cut->row_version;
+    if (manifest->chain_count > 0)
+        return COPY_DONE;
+    manifest->cluster_id = cut->cluster_id;
+    manifest->shard_count = cut->shard_count;
+    return result_of_files(
+        backup_manifest_write(copy->writer.disk, copy->writer.dir, manifest, error));
+}
+
+static enum copy_result read_stream(struct copy *copy, const char *what,
+                                    enum copy_result (*use)(struct copy *,
+                                                            const struct backup_frame *,
+                                                            struct bytes, struct buf *),
+                                    struct buf *error)
+{
+    enum copy_result result = COPY_DONE;
+    copy->received_size = 0;
+    while (result == COPY_DONE) {
+        struct backup_frame frame;
+        struct bytes rows;
+        bool has_ended;
+        enum source_err err = source_next_frame(&copy->source, &frame, &rows, &has_ended, error);
+        if (err != SOURCE_OK || has_ended)
+            return result_of_source(err);
+        result = use(copy, &frame, rows, error);
+        copy->received_size += rows.size;
+        tool_progress(copy->tool, what, copy->received_size, 0);
+    }
+    return result;
+}
+
+static enum copy_result commit(struct copy *copy, struct buf *error)
+{
+    struct backup_chain before = {0};
+    if (!copy->writer.is_new_chain)
+        before = *newest_chain(copy);
+    uint64_t time_us = copy->source.cut.time_us;
+    enum backup_err err =
+        backup_writer_commit(&copy->writer, time_us > before.until_us ? time_us : before.until_us,
+                             copy->positions, error);
+    if (err == BACKUP_OK) {
+        copy->file_count += newest_chain(copy)->file_count - before.file_count;
+        copy->written_size += newest_chain(copy)->size - before.size;
+    }
+    return result_of_files(err);
+}
+
+/* ---- the log ---- */
+
+static enum copy_result note_position(struct copy *copy, const struct backup_frame *frame,
+                                      struct bytes rows, struct buf *error)
+{
+    (void)rows;
+    (void)error;
+    copy->positions[frame->shard] =
+        (struct backup_position){frame->index, frame->term, frame->stamp_us};
+    return COPY_DONE;
+}
+
+static enum copy_result report_other_history(const struct copy *copy, uint32_t shard,
+                                             struct buf *error)
+{
+    buf_printf(error, "%s: the log of shard %" PRIu32 " does not continue the backup",
+               client_address(copy->source.client), shard);
+    return COPY_GAP;
+}
+
+/* The stream of a shard begins with the last entry that the backup has. If that entry differs, the
+ * cluster has lost entries, or was started from an old copy of its directories. Its later entries
+ * then belong to another history, and the two together would be a state that has never existed. */
+static enum copy_result add_entry(struct copy *copy, const struct backup_frame *frame,
+                                  struct bytes rows, struct buf *error)
+{
+    const struct backup_position *known = &copy->manifest.positions[frame->shard];
+    struct backup_position last = copy->positions[frame->shard];
+    (void)note_position(copy, frame, rows, error);
+    if (last.index == 0)
+        return frame->index == known->index && frame->term == known->term &&
+                       frame->stamp_us == known->stamp_us
+                   ? COPY_DONE
+                   : report_other_history(copy, frame->shard, error);
+    if (frame->index != last.index + 1)
+        return report_other_history(copy, frame->shard, error);
+    struct backup_section section = {frame->shard, frame->stamp_us, rows};
+    return result_of_files(backup_writer_add(&copy->writer, &section, error));
+}
+
+static enum copy_result copy_log(struct copy *copy, struct buf *error)
+{
+    memset(copy->positions, 0, sizeof(copy->positions));
+    backup_writer_continue_chain(&copy->writer);
+    enum copy_result result =
+        result_of_source(source_open_log(&copy->source, copy->manifest.positions, error));
+    if (result == COPY_DONE)
+        result = read_stream(copy, "copying the log", add_entry, error);
+    for (uint32_t shard = 0; result == COPY_DONE && shard < copy->manifest.shard_count; shard++)
+        if (copy->positions[shard].index != copy->source.cut.indexes[shard])
+            result = report_other_history(copy, shard, error);
+    return result == COPY_DONE ? commit(copy, error) : result;
+}
+
+/* ---- the base ---- */
+
+/* Reads only the last entry of each shard in the cut. Without an archive, the terms remain unknown,
+ * and the next backup takes a base again. */
+static enum copy_result learn_positions(struct copy *copy, struct buf *error)
+{
+    for (uint32_t shard = 0; shard < copy->manifest.shard_count; shard++)
+        copy->positions[shard] = (struct backup_position){.index = copy->source.cut.indexes[shard]};
+    enum copy_result result =
+        result_of_source(source_open_log(&copy->source, copy->positions, error));
+    if (result == COPY_DONE)
+        result = read_stream(copy, "copying the log", note_position, error);
+    if (result != COPY_GAP)
+        return result;
+    buf_clear(error);
+    return COPY_DONE;
+}
+
+static enum copy_result add_rows(struct copy *copy, const struct backup_frame *frame,
+                                 struct bytes rows, struct buf *error)
+{
+    struct backup_section section = {frame->shard, copy->source.cut.time_us, rows};
+    return result_of_files(backup_writer_add(&copy->writer, &section, error));
+}
+
+static enum copy_result copy_base(struct copy *copy, struct buf *error)
+{
+    enum copy_result result =
+        result_of_files(backup_writer_begin_chain(&copy->writer, copy->source.cut.time_us, error));
+    if (result == COPY_DONE)
+        result = result_of_source(source_open_base(&copy->source, error));
+    if (result == COPY_DONE)
+        result = read_stream(copy, "copying the base", add_rows, error);
+    if (result == COPY_DONE)
+        result = commit(copy, error);
+    if (result == COPY_DONE) {
+        copy->needs_base = false;
+        copy->base_count++;
+    }
+    return result;
+}
+
+static bool is_base_due(const struct copy *copy)
+{
+    const struct backup_chain *chain = newest_chain(copy);
+    return copy->needs_base || chain->file_count - chain->base_file_count >= LOG_FILES_MAX ||
+           (copy->keep_us > 0 && chain->until_us - chain->from_us >= copy->keep_us);
+}
+
+/* ---- the round ---- */
+
+static enum copy_result copy_from_node(struct copy *copy, bool continues, struct buf *error)
+{
+    buf_clear(error);
+    bool takes_base = !continues || is_base_due(copy);
+    enum copy_result result = result_of_source(source_begin(&copy->source, takes_base, error));
+    if (result == COPY_DONE)
+        result = adopt_cluster(copy, error);
+    if (result == COPY_DONE)
+        result = continues ? copy_log(copy, error) : learn_positions(copy, error);
+    if (result == COPY_DONE && takes_base)
+        result = copy_base(copy, error);
+    if (result == COPY_DONE)
+        source_end(&copy->source);
+    return result;
+}
+
+/* Returns COPY_GAP if a node had a gap, and all others had one too or were not available. */
+static enum copy_result copy_from_any_node(struct copy *copy, bool continues, struct buf *error)
+{
+    struct buf gap = {0};
+    enum copy_result result = COPY_AWAY;
+    for (size_t i = 0; i < source_node_count(&copy->source); i++) {
+        result = copy_from_node(copy, continues, error);
+        if (result != COPY_AWAY && result != COPY_GAP)
+            break;
+        if (result == COPY_GAP && gap.size == 0)
+            buf_append(&gap, buf_bytes(error));
+        source_use_next_node(&copy->source);
+    }
+    if (gap.size > 0 && (result == COPY_AWAY || result == COPY_GAP)) {
+        buf_clear(error);
+        buf_append(error, buf_bytes(&gap));
+        result = COPY_GAP;
+    }
+    buf_free(&gap);
+    return result;
+}
+
+enum copy_result copy_round(struct copy *copy, struct buf *error)
+{
+    if (copy->manifest.chain_count > 0) {
+        enum copy_result result = copy_from_any_node(copy, true, error);
+        if (result == COPY_DONE && is_base_due(copy))
+            result = copy_from_any_node(copy, true, error);
+        if (result != COPY_GAP)
+            return result;
+        tool_note(copy->tool, "%.*s; taking a new base", (int)error->size,
+                  (const char *)error->data);
+    }
+    enum copy_result result = copy_from_any_node(copy, false, error);
+    return result == COPY_GAP ? COPY_UNABLE : result;
+}

@@ -1,0 +1,106 @@
+#include "prune.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "backup/file.h"
+
+enum { DIGIT_COUNT = 8 };
+
+#define FOR_EACH_NAME(name, names)                                                                 \
+    for (const char *name = (const char *)(names).data;                                            \
+         (names).size > 0 && name < (const char *)(names).data + (names).size;                     \
+         name += strlen(name) + 1)
+
+/* Returns the number in a name of the form PREFIX NUMBER SUFFIX, or 0. */
+static uint64_t number_in(const char *name, const char *prefix, const char *suffix)
+{
+    if (!bytes_start_with(bytes_of_string(name), bytes_of_string(prefix)))
+        return 0;
+    const char *digits = name + strlen(prefix);
+    if (strspn(digits, "0123456789") != DIGIT_COUNT || strcmp(digits + DIGIT_COUNT, suffix) != 0)
+        return 0;
+    return strtoull(digits, NULL, 10);
+}
+
+bool prune_finds_chains(struct disk *disk, const char *dir)
+{
+    struct buf names = {0};
+    bool finds = disk->ops->list_dir(disk, dir, &names) != DISK_OK;
+    FOR_EACH_NAME(name, names)
+    {
+        finds |= number_in(name, "chain-", "") != 0;
+    }
+    buf_free(&names);
+    return finds;
+}
+
+bool prune_finds_all_files(struct disk *disk, const char *dir, const struct backup_chain *chain)
+{
+    struct buf names = {0}, path = {0};
+    uint64_t count = 0;
+    enum disk_err err =
+        disk->ops->list_dir(disk, backup_chain_path(&path, dir, chain->number), &names);
+    FOR_EACH_NAME(name, names)
+    {
+        uint64_t number = number_in(name, "", "");
+        count += number != 0 && number <= chain->file_count;
+    }
+    buf_free(&path);
+    buf_free(&names);
+    return err == DISK_OK && count == chain->file_count;
+}
+
+static bool delete_files_after(struct disk *disk, const char *chain_dir, uint64_t kept_count,
+                               struct buf *error)
+{
+    struct buf names = {0}, path = {0};
+    bool is_done = true;
+    (void)disk->ops->list_dir(disk, chain_dir, &names); /* verify reports an unreadable chain */
+    FOR_EACH_NAME(name, names)
+    {
+        if (!is_done || (number_in(name, "", "") <= kept_count && number_in(name, "", ".tmp") == 0))
+            continue;
+        buf_clear(&path);
+        buf_printf(&path, "%s/%s%c", chain_dir, name, 0);
+        is_done = disk->ops->remove(disk, (const char *)path.data) == DISK_OK;
+        if (!is_done)
+            buf_printf(error, "%s: %s", (const char *)path.data, strerror(errno));
+    }
+    buf_free(&path);
+    buf_free(&names);
+    return is_done;
+}
+
+static const struct backup_chain *find_chain(const struct backup_manifest *manifest,
+                                             uint64_t number)
+{
+    for (size_t i = 0; i < manifest->chain_count; i++)
+        if (manifest->chains[i].number == number)
+            return &manifest->chains[i];
+    return NULL;
+}
+
+bool prune_files(struct disk *disk, const char *dir, const struct backup_manifest *manifest,
+                 struct buf *error)
+{
+    struct buf names = {0}, path_text = {0};
+    bool is_done = disk->ops->list_dir(disk, dir, &names) == DISK_OK;
+    if (!is_done)
+        buf_printf(error, "%s: %s", dir, strerror(errno));
+    FOR_EACH_NAME(name, names)
+    {
+        uint64_t number = number_in(name, "chain-", "");
+        if (number == 0 || !is_done)
+            continue;
+        const struct backup_chain *chain = find_chain(manifest, number);
+        const char *path = backup_chain_path(&path_text, dir, number);
+        is_done = delete_files_after(disk, path, chain == NULL ? 0 : chain->file_count, error);
+        if (chain == NULL)
+            (void)rmdir(path); /* fails if the user has put files there */
+    }
+    buf_free(&path_text);
+    buf_free(&names);
+    return is_done;
+}

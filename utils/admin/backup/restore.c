@@ -1,0 +1,328 @@
+/* quoin-admin restore: folds a chain up to a time, and builds a data directory from the result. The
+ * old data of the directory are not touched until the backup has been read without an error. */
+#include "backup/restore.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "../inspect/read_only_disk.h"
+#include "../json.h"
+#include "backup/fold.h"
+#include "backup/reader.h"
+#include "base/mem.h"
+#include "commands.h"
+#include "os/clock.h"
+#include "os/lock.h"
+#include "os/random.h"
+#include "repair/files.h"
+#include "repair/quarantine.h"
+#include "repair/recover.h"
+#include "store/meta.h"
+#include "times.h"
+
+struct restoration {
+    struct tool *tool;
+    const char *dir;
+    struct backup_manifest manifest;
+    uint64_t time_us, shard_count, node;
+    struct lock *lock;
+    bool has_old_data;
+    struct backup_fold *fold;
+    struct builder *builder;
+    struct buf error;
+};
+
+/* ---- the options and the directory ---- */
+
+static enum tool_exit read_manifest(struct restoration *work)
+{
+    const char *dest = work->tool->operand;
+    struct backup_manifest *manifest = &work->manifest;
+    enum backup_err err = backup_manifest_read(read_only_disk(), dest, manifest, &work->error);
+    if (err != BACKUP_OK)
+        return exit_code_of(err);
+    if (manifest->chain_count == 0) {
+        buf_printf(&work->error, "%s: the first backup has not been completed", dest);
+        return TOOL_PROBLEM;
+    }
+    if (manifest->row_version > meta_format_version()) {
+        buf_printf(&work->error, "%s: the data need a newer version of this program", dest);
+        return TOOL_UNABLE;
+    }
+    return TOOL_OK;
+}
+
+static enum tool_exit choose_time(struct restoration *work)
+{
+    const struct backup_manifest *manifest = &work->manifest;
+    const char *text = tool_option(work->tool, "--time");
+    char time[TOOL_TIME_SIZE], first[TOOL_TIME_SIZE], last[TOOL_TIME_SIZE];
+    uint64_t last_us = manifest->chains[manifest->chain_count - 1].until_us;
+    work->time_us = last_us;
+    if (text != NULL && !parse_time(text, &work->time_us)) {
+        buf_printf(&work->error,
+                   "--time: '%s' is neither like 2025-11-12T10:20:30.5Z, nor seconds since 1970",
+                   text);
+        return TOOL_UNABLE;
+    }
+    if (backup_manifest_find_chain(manifest, work->time_us, NULL) != NULL)
+        return TOOL_OK;
+    buf_printf(&work->error,
+               "the backup does not cover %s; it begins at %s and ends at %s, and "
+               "quoin-admin verify lists the periods in between",
+               tool_format_time(work->time_us, time),
+               tool_format_time(manifest->chains[0].from_us, first),
+               tool_format_time(last_us, last));
+    return TOOL_PROBLEM;
+}
+
+static enum tool_exit report_disk_error(struct restoration *work, const char *path)
+{
+    buf_printf(&work->error, "%s: %s", path, strerror(errno));
+    return TOOL_UNABLE;
+}
+
+static enum disk_err find_old_data(struct restoration *work)
+{
+    static const char *const data[] = {IDENTITY_FILE, RECOVER_IDENTITY_FILE, "wal",
+                                       QUARANTINE_DIR ".tmp"};
+    struct buf names = {0};
+    enum disk_err err = disk_real()->ops->list_dir(disk_real(), work->dir, &names);
+    for (const char *name = NULL; (name = repair_next_name(&names, name)) != NULL;)
+        for (size_t i = 0; i < COUNT_OF(data); i++)
+            work->has_old_data |=
+                strcmp(name, data[i]) == 0 || strncmp(name, "shard-", strlen("shard-")) == 0;
+    buf_free(&names);
+    return err;
+}
+
+static enum tool_exit open_directory(struct restoration *work)
+{
+    bool was_incomplete;
+    if (disk_make_dir(disk_real(), work->dir) != DISK_OK)
+        return report_disk_error(work, work->dir);
+    if (lock_acquire(work->dir, &work->lock, &work->error) != LOCK_OK ||
+        !builder_discard_incomplete(disk_real(), work->dir, &was_incomplete, &work->error))
+        return TOOL_UNABLE;
+    if (find_old_data(work) != DISK_OK)
+        return report_disk_error(work, work->dir);
+    if (!work->has_old_data || tool_option(work->tool, "--force") != NULL)
+        return TOOL_OK;
+    buf_printf(&work->error, "%s has data; with --force, they are moved to a subdirectory",
+               work->dir);
+    return TOOL_NEEDS_FORCE;
+}
+
+/* Gives DIR/damaged another name, if it exists. */
+static bool rename_quarantine(struct restoration *work)
+{
+    char name[64];
+    if (!repair_has_name(disk_real(), work->dir, QUARANTINE_DIR))
+        return true;
+    (void)snprintf(name, sizeof(name), "replaced-%" PRIu64, clock_wall_us());
+    if (!repair_rename(disk_real(), work->dir, QUARANTINE_DIR, work->dir, name, &work->error))
+        return false;
+    tool_note(work->tool, "old data are now in %s/%s", work->dir, name);
+    return repair_sync_dir(disk_real(), work->dir, &work->error);
+}
+
+/* The old data may have writes that the backup lacks, so they are kept. The quarantine ensures that
+ * no server starts with a part of them after an interruption. */
+static enum tool_exit move_old_data(struct restoration *work)
+{
+    struct disk *disk = disk_real();
+    const char *dir = work->dir;
+    if (!work->has_old_data)
+        return TOOL_OK;
+    char *moved = repair_path(dir, QUARANTINE_DIR);
+    bool is_moved = rename_quarantine(work) && quarantine_begin(disk, dir, &work->error) &&
+                    quarantine_finish(disk, dir, &work->error) &&
+                    (!repair_has_name(disk, dir, RECOVER_IDENTITY_FILE) ||
+                     repair_rename(disk, dir, RECOVER_IDENTITY_FILE, moved, RECOVER_IDENTITY_FILE,
+                                   &work->error)) &&
+                    rename_quarantine(work);
+    mem_free(moved);
+    return is_moved ? TOOL_OK : TOOL_UNABLE;
+}
+
+/* ---- the fold ---- */
+
+static bool add_sections(struct restoration *work, struct backup_reader *reader)
+{
+    struct backup_section section;
+    while (backup_reader_next_section(reader, &section))
+        if (section.stamp_us <= work->time_us && !backup_fold_add(work->fold, &section))
+            return false;
+    return true;
+}
+
+/* Reads only the files that the time needs, so damage in later files does not matter. */
+static enum tool_exit fold_chain(struct restoration *work, const struct backup_chain *chain)
+{
+    struct backup_reader reader;
+    struct sorter_options options = {.disk = disk_real(), .dir = work->dir};
+    enum backup_err err = BACKUP_OK;
+    bool is_folded = true;
+    char until[TOOL_TIME_SIZE];
+    backup_fold_free(work->fold);
+    work->fold = backup_fold_new(&options, (uint32_t)work->manifest.shard_count);
+    backup_reader_init(&reader, read_only_disk(), work->tool->operand, &work->manifest, chain);
+    while (err == BACKUP_OK && is_folded && backup_reader_has_file(&reader) &&
+           reader.until_us < work->time_us) {
+        err = backup_reader_read_file(&reader, &work->error);
+        is_folded = add_sections(work, &reader);
+        tool_progress(work->tool, "reading the backup", reader.size, chain->size);
+    }
+    backup_reader_fini(&reader);
+    if (err != BACKUP_OK && reader.until_us != 0)
+        buf_printf(&work->error, "; the files before it allow --time %s",
+                   tool_format_time(reader.until_us, until));
+    if (err != BACKUP_OK || (is_folded && backup_fold_finish(work->fold)))
+        return exit_code_of(err);
+    buf_append_string(&work->error, backup_fold_error(work->fold));
+    return TOOL_UNABLE;
+}
+
+/* The end of a chain is usually the beginning of the next one, so two chains may cover the time. */
+static enum tool_exit fold(struct restoration *work)
+{
+    const struct backup_chain *chain = NULL;
+    enum tool_exit code = TOOL_PROBLEM;
+    while (code == TOOL_PROBLEM &&
+           (chain = backup_manifest_find_chain(&work->manifest, work->time_us, chain)) != NULL) {
+        if (work->error.size > 0)
+            tool_note(work->tool, "%.*s; using an older base", (int)work->error.size,
+                      (const char *)work->error.data);
+        buf_clear(&work->error);
+        code = fold_chain(work, chain);
+    }
+    return code;
+}
+
+static enum tool_exit check_import(struct restoration *work)
+{
+    char time[TOOL_TIME_SIZE];
+    if (!backup_restore_finds_incomplete_import(backup_fold_sources(work->fold),
+                                                (uint32_t)work->manifest.shard_count))
+        return TOOL_OK;
+    buf_printf(&work->error, "at %s, an import from Redis was incomplete; choose another --time",
+               tool_format_time(work->time_us, time));
+    return TOOL_PROBLEM;
+}
+
+/* ---- the build ---- */
+
+static void report_copying(void *context, uint64_t done_size)
+{
+    tool_progress(context, "sorting the keys", done_size, 0);
+}
+
+static bool report_writing(void *context, uint64_t done_size, uint64_t total_size)
+{
+    tool_progress(context, "writing the shards", done_size, total_size);
+    return true;
+}
+
+static enum tool_exit build(struct restoration *work)
+{
+    struct builder_options options = {.disk = disk_real(),
+                                      .dir = work->dir,
+                                      .shards = (uint32_t)work->shard_count,
+                                      .self = {.node = work->node},
+                                      .stamp_us = work->time_us,
+                                      .report_progress = report_writing,
+                                      .context = work->tool};
+    random_fill(&options.seed, sizeof(options.seed));
+    work->builder = builder_new(&options);
+    struct backup_restore copy = {.sources = backup_fold_sources(work->fold),
+                                  .shard_count = (uint32_t)work->manifest.shard_count,
+                                  .time_us = work->time_us,
+                                  .builder = work->builder,
+                                  .report_progress = report_copying,
+                                  .context = work->tool};
+    if (!backup_restore_copy(&copy, &work->error))
+        return builder_error(work->builder) == NULL && backup_fold_error(work->fold) == NULL
+                   ? TOOL_PROBLEM
+                   : TOOL_UNABLE;
+    backup_fold_free(work->fold); /* frees its disk space for the shards */
+    work->fold = NULL;
+    if (builder_finish(work->builder))
+        return TOOL_OK;
+    buf_append_string(&work->error, builder_error(work->builder));
+    return TOOL_UNABLE;
+}
+
+static void print_result(const struct restoration *work)
+{
+    char time[TOOL_TIME_SIZE];
+    uint64_t key_count = builder_key_count(work->builder);
+    (void)tool_format_time(work->time_us, time);
+    if (!work->tool->is_json) {
+        printf("restored the state at %s: %" PRIu64 " keys\n"
+               "%s is node %" PRIu64 " of a new cluster; start it with shards %" PRIu64 "\n",
+               time, key_count, work->dir, work->node, work->shard_count);
+        return;
+    }
+    struct json json = {.to = stdout};
+    json_begin(&json, NULL, '{');
+    json_string(&json, "time", time);
+    json_number(&json, "keys", key_count);
+    json_hex(&json, "cluster", builder_identity(work->builder)->cluster_id);
+    json_number(&json, "node", work->node);
+    json_number(&json, "shards", work->shard_count);
+    json_end(&json, '}');
+}
+
+static enum tool_exit restore(struct restoration *work)
+{
+    static enum tool_exit (*const steps[])(struct restoration *) = {
+        choose_time, open_directory, fold, check_import, move_old_data, build};
+    enum tool_exit code = read_manifest(work);
+    if (work->shard_count == 0)
+        work->shard_count = work->manifest.shard_count;
+    for (size_t i = 0; code == TOOL_OK && i < COUNT_OF(steps); i++)
+        code = steps[i](work);
+    return code;
+}
+
+static enum tool_exit run(struct tool *tool)
+{
+    struct restoration work = {.tool = tool, .dir = tool_option(tool, "--dir"), .node = 1};
+    if (!tool_number_option(tool, "--shards", 1, BACKUP_SHARDS_MAX, &work.shard_count) ||
+        !tool_number_option(tool, "--node", 1, INT32_MAX, &work.node))
+        return TOOL_UNABLE;
+    enum tool_exit code = restore(&work);
+    if (code == TOOL_OK)
+        print_result(&work);
+    else
+        (void)tool_fail_with(tool, code, &work.error);
+    builder_free(work.builder);
+    backup_fold_free(work.fold);
+    lock_release(work.lock);
+    backup_manifest_fini(&work.manifest);
+    return code;
+}
+
+static const struct tool_option options[] = {
+    {.name = "--dir", .value = "DIR", .help = "the new data directory", .is_required = true},
+    {.name = "--time",
+     .value = "TIME",
+     .help = "2025-11-12T10:20:30Z, or Unix seconds (default: the end)"},
+    {.name = "--shards", .value = "N", .help = "the number of shards (default: as in the backup)"},
+    {.name = "--node", .value = "N", .help = "the number of the node (default: 1)"},
+    {.name = "--force", .help = "move existing data in DIR to a subdirectory"},
+    {0},
+};
+
+const struct tool_command restore_command = {
+    .name = "restore",
+    .summary = "make a data directory from a backup",
+    .description =
+        "The result is a single node of a new cluster, with the keys, users, functions,\n"
+        "scripts, settings and tokens of that time. For a cluster, start it together\n"
+        "with empty nodes that have the same list in the directive 'cluster'.\n",
+    .operand = "DEST",
+    .options = options,
+    .run = run,
+};
