@@ -13,7 +13,7 @@ $(call objects,$(BENCH_SRC)): | $(BUILD)/packages-bench
 
 .PHONY: bench deps-bench format
 bench: deps-bench ## throughput, latency and memory, compared with Redis, Valkey and etcd
-	@$(MAKE) -s $(SERVER) $(BENCH)
+	@$(MAKE) -s $(SERVER) $(ADMIN) $(BENCH)
 	@MAKEFLAGS= utils/bench
 
 deps-bench: ## install the packages that `make bench` needs; it does without those that are not available

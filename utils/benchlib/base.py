@@ -17,7 +17,7 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PARTS = ["throughput", "fsync", "new", "volatile", "mixed", "types", "memory", "elements",
          "restart", "import", "beyond", "cold", "hits", "amplification", "queue", "pubsub",
-         "cluster", "forward", "iothreads"]
+         "cluster", "forward", "iothreads", "backup"]
 LONG_PARTS = ["hour"]  # measured only if --only names them
 
 
@@ -29,7 +29,7 @@ def read_options():
     parser.add_argument("--rounds", type=int, help="samples for a median")
     parser.add_argument("--row", default="", help="only rows with this text in their name")
     parser.add_argument("--seconds", type=float,
-                        help="of load: for each row and server of queue, for all of hour")
+                        help="of load: for each sample of queue and backup, for all of hour")
     parser.add_argument("--json", metavar="FILE", help="keep all samples there")
     return parser.parse_args()
 
