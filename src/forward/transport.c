@@ -356,13 +356,13 @@ static enum transport_result receive_from_stream(struct transport *transport,
                                                  struct forward_message *out)
 {
     struct buf *complete = &transport->complete;
-    struct bytes rest = bytes_of(complete->data + transport->complete_read,
-                                 complete->size - transport->complete_read);
-    if (rest.size == 0) {
+    if (transport->complete_read == complete->size) {
         buf_free(complete);
         transport->complete_read = 0;
         return TRANSPORT_END;
     }
+    struct bytes rest = bytes_of(complete->data + transport->complete_read,
+                                 complete->size - transport->complete_read);
     bool is_valid = forward_message_decode(&rest, out) && out->kind != FORWARD_PART &&
                     out->kind != FORWARD_TIME;
     transport->complete_read = is_valid ? complete->size - rest.size : complete->size;

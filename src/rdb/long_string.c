@@ -53,7 +53,7 @@ enum rdb_step rdb_long_string_step(struct rdb_long_string *string, struct bytes 
     left->stored_size -= used;
     if (string->text.size < end)
         return RDB_STEP_MORE;
-    *piece = bytes_of(string->text.data + string->returned_size, size);
+    *piece = bytes_of(size == 0 ? NULL : string->text.data + string->returned_size, size);
     string->returned_size = end;
     left->size -= size;
     return is_last ? RDB_STEP_DONE : RDB_STEP_DIVISIBLE;
