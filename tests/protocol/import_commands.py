@@ -71,7 +71,8 @@ def a_key_that_has_expired_is_there_for_the_later_commands(_):
 @test(only="quoin")
 def an_incomplete_end_is_left_out(_):
     for end in (encoded("INCR n")[:-3], encoded("MULTI", "INCR n")):
-        with new_server(two_parts(encoded("SELECT 1", "INCR n"), encoded("INCR n") + end)) as server:
+        files = two_parts(encoded("SELECT 1", "INCR n"), encoded("INCR n") + end)
+        with new_server(files) as server:
             asks(server.start().client(), ("GET n", b"1"), ("SELECT 1", "OK"), ("GET n", b"1"))
             assert "ends inside a command or transaction, which is left out" in server.log()
 

@@ -21,6 +21,32 @@ LOADING = E("LOADING Redis is loading the dataset in memory")
 ID = "1" * 40
 OFFER = f"+FULLRESYNC {ID} 100\r\n".encode()
 
+# Commands that a master sends in another form. Each version refuses some of them.
+REWRITTEN = """\
+HSETEX h EX 1000 FIELDS 2 a 1 b 2|HSETEX h FXX KEEPTTL FIELDS 1 a 3
+HSETEX h2 FNX PX 100000 FIELDS 1 a 3|HGETEX h EX 5000 FIELDS 1 a|HGETEX h PERSIST FIELDS 1 b
+HINCRBYFLOAT h a 0.5|HEXPIRE h 9000 GT FIELDS 1 a|HGETDEL h FIELDS 1 b|HPEXPIRE h2 1 FIELDS 1 a
+SET s 1|SET s 2 IFEQ 1|SET s 3 GET EX 1000|SET s 4 XX KEEPTTL|GETEX s PERSIST|GETEX s EX 1000
+INCRBYFLOAT s 1.5|DELEX s IFEQ 5.5|SET s 1|DELIFEQ s 1|MSETEX 2 {a}m 1 {b}m 2 NX EX 1000
+MSETEX 2 {a}m 3 {b}m 4 XX KEEPTTL|INCREX i BYINT 2 EX 1000|GETSET g 1|SETNX g2 1
+BITFIELD bf SET u8 0 3 INCRBY u4 9 1|BITOP DIFF {a}bo {b}m {a}m|PFADD {a}p 1|PFADD {b}p 2
+PFMERGE {c}p {a}p {b}p|PFCOUNT {a}p|PFCOUNT {a}p {b}p|PFDEBUG TODENSE {a}p
+XADD x * a 1|XADD x IDMP p m1 * a 2|XADD x IDMP p m1 * a 2|XADD x IDMPAUTO p * a 3
+XCFGSET x IDMP-DURATION 50|XADD x MAXLEN ~ 100 LIMIT 5 * a 4|XADD x ACKED MINID 0 * a 5
+XGROUP CREATE x g 0|XREADGROUP GROUP g c COUNT 4 STREAMS x >
+XREADGROUP GROUP g c NOACK COUNT 1 STREAMS x >|XREADGROUP GROUP g d CLAIM 0 COUNT 1 STREAMS x >
+XAUTOCLAIM x g e 0 0 COUNT 1|XADD y 1-1 a 1|XADD y 2-1 a 1|XADD y 3-1 a 1|XGROUP CREATE y g 0
+XREADGROUP GROUP g c STREAMS y >|XNACK y g FAIL IDS 1 3-1|XACKDEL y g DELREF IDS 1 1-1
+XDELEX y KEEPREF IDS 1 2-1|XAUTOCLAIM y g e 0 0|XGROUP SETID y g $|XSETID y 9-9
+XTRIM x MAXLEN ~ 0
+RPUSH {a}l 1 2 3 4 5 6|BLPOP {a}l 0|BLMOVE {a}l {b}l LEFT LEFT 0|BRPOPLPUSH {a}l {b}l 0
+LMPOP 1 {a}l LEFT COUNT 2|ZADD {a}z 1 a 2 b 3 c 4 d|BZPOPMIN {a}z 0|ZMPOP 1 {a}z MAX
+ZDIFFSTORE {b}z 2 {a}z {c}z|ZINTERSTORE {c}z 2 {a}z {b}z WEIGHTS 2 3|GEOADD {a}geo 1 1 a
+GEORADIUS {a}geo 1 1 5 km STORE {b}geo
+GEOSEARCHSTORE {c}geo {a}geo FROMLONLAT 1 1 BYRADIUS 5 km STOREDIST|SADD {a}s 1 2 3 4|SPOP {a}s 2
+SINTERSTORE {b}s {a}s {a}s|UNLINK {a}s {c}z|SPUBLISH c m|MOVE g 1|EXPIRE g2 1000 NX
+FUNCTION FLUSH|SCRIPT FLUSH"""
+
 
 def rdb_file(*items):
     """Version 6, as of Redis 2.8, without a checksum."""
@@ -74,6 +100,7 @@ def each_reference_is_copied_and_followed(_):
                                            "redis.register_function('old', function() end)"))
             follow(server, master)
             m.pipeline(*CrossWrites(number).some(1500), ("SWAPDB", 0, 1), ("SWAPDB", 0, 1))
+            m.pipeline(*(text.split() for text in REWRITTEN.replace("\n", "|").split("|")))
             if reference.has_field_expiry:
                 m.pipeline(("HSET", "fields", "a", 1, "b", 2),
                            ("HEXPIRE", "fields", 9999, "FIELDS", 1, "a"))
@@ -141,6 +168,15 @@ def nothing_is_evicted_while_the_master_needs_it(_):
         ask(r, "DEBUG RELOAD", "OK")
         play(server, master, *(f"APPEND {n} y" for n in range(3000)))
         same(set(r.pipeline(*(("STRLEN", n) for n in range(3000)))), {1001})
+
+
+@test(only="quoin")
+def the_master_decides_whether_a_stream_message_is_a_duplicate(_):
+    with FakeMaster(full_sync()) as master, quoin() as server, server.client() as r:
+        follow(server, master)
+        play(server, master, "XADD x IDMP p known 1-1 f 1", "XADD x IDMP p known 2-1 f 2",
+             "XADD x IDMP p unknown * f 3", "XADD x MAXLEN = 5 LIMIT 1 3-1 f 4")
+        same([entry[0] for entry in r("XRANGE", "x", "-", "+")], [b"1-1", b"2-1", b"3-1"])
 
 
 @test(only="quoin")

@@ -75,7 +75,7 @@ static bool parse_xadd(struct call *c, int *at, struct stream_options *options,
         call_error(c, "ERR The ID specified in XADD must be greater than 0-0");
         return false;
     }
-    if (!wanted->is_auto && options->producer.size > 0) {
+    if (!wanted->is_auto && options->producer.size > 0 && !stream_is_from_upstream(c)) {
         call_error(c, "ERR IDMP/IDMPAUTO can be used only with auto-generated IDs");
         return false;
     }
@@ -99,16 +99,20 @@ static uint64_t estimate_trimmed(const struct value *stream, const struct stream
 }
 
 /* If the producer has already sent this message, replies the id of the existing entry and returns
- * true. */
-static bool reply_if_duplicate(struct call *c, struct edit *edit,
-                               const struct stream_options *options)
+ * true. Sets *is_known if the history has the message. A master has decided with its own history
+ * and clock: it leaves the id * only in a duplicate. */
+static bool reply_if_duplicate(struct call *c, struct edit *edit, const struct new_id *wanted,
+                               const struct stream_options *options, bool *is_known)
 {
-    struct stream_id id;
-    if (options->producer.size == 0 ||
-        !stream_message_find(edit, options->producer, options->message, c->now_ms, &id))
+    struct stream_id id = {0};
+    if (options->producer.size == 0)
         return false;
-    stream_message_count_duplicate(edit);
-    call_edit_end(c, c->argv[1], edit, true);
+    *is_known = stream_message_find(edit, options->producer, options->message, c->now_ms, &id);
+    if (!(stream_is_from_upstream(c) ? wanted->is_auto : *is_known))
+        return false;
+    if (*is_known)
+        stream_message_count_duplicate(edit);
+    call_edit_end(c, c->argv[1], edit, *is_known);
     stream_reply_id(c, id);
     return true;
 }
@@ -118,8 +122,9 @@ static void add_entry(struct call *c, const struct new_id *wanted,
 {
     struct edit edit;
     struct stream_id id;
+    bool is_known = false;
     if (!call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit) ||
-        reply_if_duplicate(c, &edit, options))
+        reply_if_duplicate(c, &edit, wanted, options, &is_known))
         return;
     struct stream_id last = stream_last_id(edit.value);
     bool is_exhausted = last.ms == UINT64_MAX && last.seq == UINT64_MAX;
@@ -133,7 +138,7 @@ static void add_entry(struct call *c, const struct new_id *wanted,
         return;
     }
     stream_append(&edit, id, c->argv + first, (uint32_t)(c->argc - first) / 2);
-    if (options->producer.size > 0)
+    if (options->producer.size > 0 && !is_known)
         stream_message_add(&edit, options->producer, options->message, id, c->now_ms);
     uint64_t trimmed = trim_stream(&edit, options);
     call_edit_end(c, c->argv[1], &edit, true);
