@@ -11,7 +11,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from all_types import FAR_MS, Writes, Writing, fill, same_data  # noqa: E402
 from certificates import Certificates  # noqa: E402
 from nodes import fields  # noqa: E402
-from quoin import E, Server, asks, free_port, main, same, test, wait_for  # noqa: E402
+from quoin import (E, Server, asks, builds_cluster, free_port, main, same, test,  # noqa: E402
+                   wait_for)
 from references import debian_redis, references  # noqa: E402
 from replica import Replica, catch_up, download, follow, wait_for_link  # noqa: E402
 from resp import ConnectionClosed  # noqa: E402
@@ -287,6 +288,7 @@ def without_an_archive_only_a_file_is_sent_and_without_rows_nothing(_):
     with Server(archive_keep=0) as server, server.client() as r:
         assert b"archive-keep" in r("PSYNC", "?", -1)
         assert download(server.port).startswith(b"REDIS")
+    builds_cluster()  # A node without rows cannot be a follower.
     with Server(memory_only="yes") as server, Replica(server.port, "rdb-only", 1) as replica:
         replica.client.send("SYNC")
         assert b"memory-only" in replica.line()
