@@ -3,7 +3,8 @@
  * the design, and FORMAT.md the files. reader.h reads one shard, and stream.h all shards by time.
  *
  * A *position* is a log time in microseconds. It divides the entries of all shards into those with
- * a stamp up to the position and the later ones, in the same way on every node.
+ * a stamp up to the position and the later ones, in the same way on every node. Clients see it
+ * together with the id of the cluster (codec/position.h).
  *
  * All functions run on the event loop thread. Only archive_open and archive_close block. */
 #pragma once

@@ -14,6 +14,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from admin import admin  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from power_cut import MIB, PowerDisk  # noqa: E402
 from preload import PRELOAD, rule  # noqa: E402
@@ -25,6 +26,10 @@ IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
 FAULTS = 150 if IS_SOAK else 3
 CUTS = 60 if IS_SOAK else 2
 PADDING = "x" * 50_000
+
+
+def time_of(position):
+    return int(position.split(b"-")[0])
 
 
 class Consumer:
@@ -46,8 +51,8 @@ class Consumer:
             assert reply.startswith((b"GAP", b"CLUSTERDOWN")), reply
             self.gaps += reply.startswith(b"GAP")
             return
-        times = [self.position] + [time for time, _, _ in reply[1]] + [reply[0]]
-        assert times == sorted(times) and self.position not in times[1:-1], times
+        times = [time_of(self.position), *(time for time, _, _ in reply[1]), time_of(reply[0])]
+        assert times == sorted(times) and times[0] not in times[1:-1], times
         self.position = reply[0]
         for _, _, (name, key, *elements) in reply[1]:
             if name == b"RPUSH":
@@ -163,8 +168,9 @@ def a_saved_file_and_the_changes_after_its_position_give_the_data(_):
         pusher.finish()
         path = os.path.join(server.data, "dump.rdb")
         report = subprocess.run([debian_redis().tool("check-rdb"), path], check=True,
-                                capture_output=True, text=True).stdout
-        consumer = Consumer([server.port], int(re.search(r"quoin-position = '(\d+)'", report)[1]))
+                                capture_output=True).stdout
+        position = re.search(rb"quoin-position = '(\d+-[0-9a-f]{16})'", report)[1]
+        consumer = Consumer([server.port], position)
         with debian_redis().server(start=False) as redis:
             os.makedirs(redis.data, exist_ok=True)
             shutil.copy(path, redis.data)
@@ -173,6 +179,24 @@ def a_saved_file_and_the_changes_after_its_position_give_the_data(_):
                 consumer.lists = {key: copy("LRANGE", key, 0, -1) for key in copy("KEYS", "*")}
         consumer.pushes = sum(consumer.lists.values(), [])
         consumer.expect_lists_of(client, Pusher.KEYS)
+
+
+@test
+def positions_of_another_cluster_and_from_before_a_recovery_are_refused(_):
+    refused = E("LOST This position is from another cluster, or from before a restore or …")
+    with Server() as server, Server(start=False) as survivor:
+        start = start_position(server)
+        server.stop()
+        shutil.copytree(server.data, survivor.data)
+        server.start()
+        with server.client() as client:
+            ask(client, "SET lost 1", "OK")
+            position, [_] = client("CHANGES", start)
+        admin("recover", "--dir", survivor.data, "--force", code=0)
+        with survivor.start().client() as client:
+            ask(client, ("CHANGES", position), refused)
+        with server.client() as client:
+            ask(client, ("CHANGES", start_position(survivor)), refused)
 
 
 @test
@@ -236,7 +260,8 @@ def the_oldest_files_are_dropped_at_the_largest_size_and_for_a_full_disk(_):
         wait_for_compaction(server)
         wait_for(lambda: int(persistence(server, "archive_size")) <= 10 * MIB, what="the limit")
         ask(client, ("CHANGES", start), E("GAP This node does not have …"))
-        assert start < int(persistence(server, "archive_oldest_position")) <= recent
+        oldest = int(persistence(server, "archive_oldest_position"))
+        assert time_of(start) < oldest <= time_of(recent)
         assert client("CHANGES", recent, "BLOCK", 0)[1]
 
         found = os.statvfs(disk.root)

@@ -15,6 +15,10 @@ def now(client):
     return position
 
 
+def time_of(position):
+    return int(position.split(b"-")[0])
+
+
 def commands(changes):
     return [(database, b" ".join(words).decode()) for _, database, words in changes]
 
@@ -36,7 +40,7 @@ def changes_after_a_position_are_returned_once_in_both_protocols(r, r3):
     asks(r, ("SET a 1", "OK"), ("SELECT 3", "OK"), ("RPUSH l x y", 2), ("DEL missing", 0))
     position, changes = r("CHANGES", start)
     same(commands(changes), [(0, "SET a 1"), (3, "RPUSH l x y")])
-    assert start < changes[0][0] < changes[1][0] <= position
+    assert time_of(start) < changes[0][0] < changes[1][0] <= time_of(position)
     same(r("CHANGES", position)[1], [])
     same(read(r3, start), changes)
     same(read(r, changes[0][0]), changes[1:])
@@ -48,7 +52,7 @@ def count_never_divides_a_transaction(r):
     r.pipeline(("MULTI",), *[("SADD", "{t}%d" % number, "m") for number in range(5)], ("EXEC",))
     ask(r, "SET {t}later 1", "OK")
     position, changes = r("CHANGES", start, "COUNT", 2)
-    same([time for time, _, _ in changes], [position] * 5)
+    same([time for time, _, _ in changes], [time_of(position)] * 5)
     same(commands(r("CHANGES", position, "COUNT", 2)[1]), [(0, "SET {t}later 1")])
 
 
@@ -119,6 +123,11 @@ def a_user_needs_the_command_and_all_keys_also_while_it_waits(r, server):
 def wrong_requests_are_refused(r):
     asks(r, ("CHANGES x", E("ERR the position must be NOW or a result of CHANGES")),
          ("CHANGES -1", E("ERR the position must …")),
+         ("CHANGES 1-12", E("ERR the position must …")),
+         ("CHANGES 1-000000000000000g", E("ERR the position must …")),
+         ("CHANGES 1-0000000000000000", E("ERR the position must …")),
+         ("CHANGES -0000000000000001", E("ERR the position must …")),
+         ("CHANGES 9223372036854775808", E("ERR the position must …")),
          ("CHANGES 9223372036854775807", E("ERR the position is in the future")),
          ("CHANGES NOW COUNT 0", E("ERR COUNT must be a positive integer")),
          ("CHANGES NOW BLOCK -1", E("ERR timeout is negative")),

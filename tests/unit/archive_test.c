@@ -136,9 +136,9 @@ static int close_fixture(void **state)
 
 static unsigned long long position_of(const char *reply)
 {
-    if (strncmp(reply, "*2\r\n:", 5) != 0)
+    if (strncmp(reply, "*2\r\n$33\r\n", 9) != 0)
         fail_msg("CHANGES has replied %s", reply);
-    return strtoull(reply + 5, NULL, 10);
+    return strtoull(reply + 9, NULL, 10);
 }
 
 /* Sets keys to the values #first, #first + 1 and so on. The keys alternate between the shards. */

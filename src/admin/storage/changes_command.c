@@ -7,6 +7,7 @@
 #include "archive/stream.h"
 #include "base/mem.h"
 #include "codec/changes.h"
+#include "codec/position.h"
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "keyspace/slot.h"
@@ -28,13 +29,17 @@ enum {
 };
 
 #define NO_PERMISSION "NOPERM CHANGES needs the permission to read all keys"
-#define NOT_STARTED   "CLUSTERDOWN The stream has not started in time; a shard may have no leader"
-#define BAD_CHANGE    "ERR the log has a change that this version cannot read"
+#define NOT_STARTED                                                                                \
+    "CLUSTERDOWN The stream has not started in time; a shard may lack a leader or disk space"
+#define BAD_CHANGE "ERR the log has a change that this version cannot read"
 #define GAP                                                                                        \
     "GAP This node does not have all changes after this position. Another node may have them; "    \
     "otherwise begin again with a copy of the data"
 #define LOST                                                                                       \
     "LOST The stream was off at some time after this position, so no node has all changes. Begin " \
+    "again with a copy of the data"
+#define FOREIGN                                                                                    \
+    "LOST This position is from another cluster, or from before a restore or recovery. Begin "     \
     "again with a copy of the data"
 
 struct changes_wait {
@@ -157,8 +162,12 @@ static void write_reply(struct reply *reply, struct changes_wait *wait)
         archive_stream_park(wait->stream);
         wait->stream = NULL;
     }
+    struct buf position = {0};
+    stream_position_append(&position, (struct stream_position){
+                                          wait->position_us, wait->cluster->identity->cluster_id});
     reply_array(reply, 2);
-    reply_int(reply, (int64_t)wait->position_us);
+    reply_bulk(reply, buf_bytes(&position));
+    buf_free(&position);
     reply_array(reply, wait->count);
     reply_move_from(reply, &wait->changes);
 }
@@ -234,16 +243,18 @@ static bool parse_options(struct call *c, struct changes_wait *wait, int64_t *bl
 }
 
 /* A position may be ahead of this node. One that is far ahead of its clock is a mistake. */
-static bool parse_position(struct call *c, const struct cluster_state *cluster, int64_t *position)
+static const char *parse_position(struct bytes text, const struct cluster_state *cluster,
+                                  uint64_t *time_us)
 {
-    if (!call_parse_int_range(c, 1, 0, INT64_MAX, position,
-                              "ERR the position must be NOW or a result of CHANGES"))
-        return false;
-    if ((uint64_t)*position <= cluster->now->wall_us + FUTURE_MAX_US ||
-        (uint64_t)*position <= watermarks_highest_us(cluster->watermarks) + FUTURE_MAX_US)
-        return true;
-    call_error(c, "ERR the position is in the future");
-    return false;
+    struct stream_position position;
+    if (!stream_position_parse(text, &position))
+        return "ERR the position must be NOW or a result of CHANGES";
+    if (position.cluster_id != 0 && position.cluster_id != cluster->identity->cluster_id)
+        return FOREIGN;
+    *time_us = position.time_us;
+    bool is_near = *time_us <= cluster->now->wall_us + FUTURE_MAX_US ||
+                   *time_us <= watermarks_highest_us(cluster->watermarks) + FUTURE_MAX_US;
+    return is_near ? NULL : "ERR the position is in the future";
 }
 
 static uint64_t find_deadline_us(const struct changes_wait *wait, int64_t block_ms)
@@ -266,12 +277,14 @@ static void changes(struct call *c)
     struct changes_wait parsed = {
         .cluster = cluster, .count_max = COUNT_DEFAULT, .last_slot = SLOT_COUNT - 1};
     bool is_now = call_is_word(c, 1, "now");
-    int64_t position = 0, block_ms = 0;
-    if ((!is_now && !parse_position(c, cluster, &position)) ||
-        !parse_options(c, &parsed, &block_ms))
+    uint64_t after_us = 0;
+    int64_t block_ms = 0;
+    if (!parse_options(c, &parsed, &block_ms))
         return;
     const char *refusal =
         denials_may_read_all_keys(c->session) ? archive_refusal(cluster->archive) : NO_PERMISSION;
+    if (refusal == NULL && !is_now)
+        refusal = parse_position(c->argv[1], cluster, &after_us);
     if (refusal != NULL) {
         call_error(c, "%s", refusal);
         return;
@@ -280,12 +293,12 @@ static void changes(struct call *c)
     *wait = parsed;
     wait->blocks &= !is_now;
     wait->progress = archive_progress(cluster->archive) - 1;
-    wait->stream = is_now ? NULL : archive_stream_new(cluster->archive, (uint64_t)position);
+    wait->stream = is_now ? NULL : archive_stream_new(cluster->archive, after_us);
     session_wait(c->session, &changes_kind, wait, find_deadline_us(wait, block_ms));
 }
 
 static const struct argument start_choices[] = {
-    ARGUMENT("position", ARG_INTEGER),
+    ARGUMENT("position", ARG_STRING),
     {.name = "now", .type = ARG_PURE_TOKEN, .token = "NOW"},
     ARGUMENTS_END,
 };

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "base/words.h"
+#include "codec/position.h"
 #include "rdb/rdb.h"
 #include "script/library.h"
 #include "sync/dump/dump_value.h"
@@ -239,6 +240,15 @@ static void put_aux_number(const char *name, uint64_t number, struct buf *out)
     put_aux(name, bytes_of(digits, number_format_i64(digits, (int64_t)number)), out);
 }
 
+static void put_position(const struct dump_options *options, struct buf *out)
+{
+    struct buf text = {0};
+    stream_position_append(&text,
+                           (struct stream_position){options->position_us, options->cluster_id});
+    put_aux("quoin-position", buf_bytes(&text), out);
+    buf_free(&text);
+}
+
 static bool write_head(struct dump *dump, struct buf *out)
 {
     struct rdb_style style = {dump->options.compresses, RDB_FIELD_TTL_UNUSED};
@@ -253,7 +263,7 @@ static bool write_head(struct dump *dump, struct buf *out)
         buf_printf(out, "REDIS%04d", dump->version);
     if (dump->options.origin != NULL)
         put_aux("quoin-origin", bytes_of_string(dump->options.origin), out);
-    put_aux_number("quoin-position", dump->options.position_us, out);
+    put_position(&dump->options, out);
     put_aux_number("ctime", dump->options.created_us / 1000000, out);
     dump->phase = WRITE_LIBRARIES;
     return true;

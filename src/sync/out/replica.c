@@ -273,6 +273,7 @@ static void begin_full_sync(struct replica *replica, bool is_stream_on)
         return;
     /* Expired keys are included: an entry after the cut may be from before their expiry. */
     struct dump_options options = {
+        .cluster_id = all->options.cluster_id,
         .created_us = sessions_of(replica)->now.wall_us,
         .compresses = sessions_of(replica)->config->rdbcompression,
         .omits_keys = handshake->wants_only_functions,

@@ -175,6 +175,7 @@ static void begin_writing(struct saves *saves)
     /* Expired keys stay in the file, so that it is exactly the state at its position. */
     struct dump_options options = {
         .position_us = cut_time_us(save->cut),
+        .cluster_id = saves->options.cluster_id,
         .created_us = saves->options.now->wall_us,
         .origin = saves->origin,
         .compresses = saves->options.config->rdbcompression,
