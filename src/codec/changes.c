@@ -163,16 +163,46 @@ static void append_bulk_string(struct buf *out, struct bytes bytes)
     memcpy(buf_extend(out, 2), "\r\n", 2);
 }
 
+static void append_bulk_number(struct buf *out, uint64_t number)
+{
+    char text[NUMBER_INTEGER_SIZE_MAX];
+    append_bulk_string(out, bytes_of(text, number_format_u64(text, number)));
+}
+
+static void append_flush_script(struct bytes name, uint16_t first_slot, uint16_t last_slot,
+                                struct buf *out)
+{
+    append_line(out, '*', 6);
+    append_bulk_string(out, BYTES_LITERAL("EVAL"));
+    append_bulk_string(out, bytes_of_string(FLUSH_SLOTS_SCRIPT));
+    append_bulk_string(out, BYTES_LITERAL("0"));
+    append_bulk_string(out, name);
+    append_bulk_number(out, first_slot);
+    append_bulk_number(out, last_slot);
+}
+
 void change_append_resp(const struct change *change, struct buf *out)
 {
-    bool is_script = change->kind == CHANGE_FLUSH_SLOTS;
-    append_line(out, '*', (uint64_t)change->argument_count + (is_script ? 3 : 0));
-    if (is_script) {
-        append_bulk_string(out, BYTES_LITERAL("EVAL"));
-        append_bulk_string(out, bytes_of_string(FLUSH_SLOTS_SCRIPT));
-        append_bulk_string(out, BYTES_LITERAL("0"));
+    if (change->kind == CHANGE_FLUSH_SLOTS) {
+        append_flush_script(change->name, change->first_slot, change->last_slot, out);
+        return;
     }
+    append_line(out, '*', change->argument_count);
     struct bytes rest = change->arguments, argument;
     while (change_next_argument(&rest, &argument))
         append_bulk_string(out, argument);
+}
+
+bool change_limit_flush(struct change *change, uint16_t first_slot, uint16_t last_slot)
+{
+    if (change->kind == CHANGE_DATABASES &&
+        bytes_start_with(change->name, BYTES_LITERAL("FLUSH"))) {
+        change->kind = CHANGE_FLUSH_SLOTS;
+        change->last_slot = ROW_KEY_SLOTS - 1;
+    }
+    if (change->kind != CHANGE_FLUSH_SLOTS)
+        return true;
+    change->first_slot = first_slot > change->first_slot ? first_slot : change->first_slot;
+    change->last_slot = last_slot < change->last_slot ? last_slot : change->last_slot;
+    return change->first_slot <= change->last_slot;
 }

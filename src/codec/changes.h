@@ -72,3 +72,7 @@ bool change_next_argument(struct bytes *rest, struct bytes *argument);
  * CHANGE_FLUSH_SLOTS becomes `EVAL script 0 name first last`. The script scans the selected
  * database (name FLUSHDB) or all of them (FLUSHALL), and deletes the keys of the slots. */
 void change_append_resp(const struct change *change, struct buf *out);
+
+/* If the change is a flush, it becomes a CHANGE_FLUSH_SLOTS of only those of its slots that are in
+ * this range; its arguments do not change. Returns false if no slot is left. */
+MUST_USE bool change_limit_flush(struct change *change, uint16_t first_slot, uint16_t last_slot);

@@ -7,6 +7,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
+from references import debian_redis  # noqa: E402
 
 
 def now(client):
@@ -100,6 +101,17 @@ def slots_divide_the_changes_of_several_shards(_):
         low, high = read(r, start, "SLOTS", 0, 8191), read(r, start, "SLOTS", 8192, 16383)
         assert len(low) > 2 and len(high) > 2
         same(sorted(low + high), sorted(everything))
+
+
+@test
+def the_flush_of_a_slow_consumer_keeps_the_keys_of_a_fast_one(r):
+    start = now(r)
+    asks(r, ("MSET {a}old 1", "OK"), ("MSET {b}old 1", "OK"), ("FLUSHALL", "OK"),
+         ("SET a 1", "OK"), ("SET b 1", "OK"))  # The slots are 15495 and 3300.
+    with debian_redis().server() as redis, redis.client() as target:
+        for slots in ((0, 4000), (4001, 16383)):
+            target.pipeline(*[words for _, _, words in read(r, start, "SLOTS", *slots)])
+        same(sorted(target("KEYS", "*")), [b"a", b"b"])
 
 
 @test

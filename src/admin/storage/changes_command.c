@@ -57,12 +57,14 @@ struct changes_wait {
 
 /* ---- reading ---- */
 
-static bool is_in_slots(const struct changes_wait *wait, const struct change *change)
+/* Returns whether the change concerns the slots of the consumer. A flush of further slots would
+ * delete the keys that a faster consumer has written since. */
+static bool limit_to_slots(const struct changes_wait *wait, struct change *change)
 {
     if (wait->first_slot == 0 && wait->last_slot == SLOT_COUNT - 1)
         return true;
-    if (change->kind == CHANGE_FLUSH_SLOTS)
-        return change->first_slot <= wait->last_slot && change->last_slot >= wait->first_slot;
+    if (!change_limit_flush(change, (uint16_t)wait->first_slot, (uint16_t)wait->last_slot))
+        return false;
     for (int i = 0; i < change->key_count; i++) {
         uint16_t slot = slot_of_key(change->keys[i]);
         if (slot >= wait->first_slot && slot <= wait->last_slot)
@@ -82,7 +84,7 @@ static void add_changes(struct changes_wait *wait, uint64_t time_us, const struc
         return; /* The stream has checked that such an entry is empty. */
     wait->work += rest.size;
     while ((err = changes_next(&rest, &change)) == CHANGES_OK) {
-        if (!is_in_slots(wait, &change))
+        if (!limit_to_slots(wait, &change))
             continue;
         reply_array(&reply, 3);
         reply_int(&reply, (int64_t)time_us);
