@@ -79,10 +79,12 @@ bool archive_entry_has_changes(const struct entry *entry);
 /* ---- reader.c ---- */
 struct archive_reader;
 bool archive_reader_is_in_files(const struct archive_reader *reader);
+size_t archive_reader_loaded_size(const struct archive_reader *reader); /* bytes, at most */
 void archive_free_orphaned_readers(struct archive *archive);
 
 /* ---- stream.c ---- */
-/* Frees the streams that were parked before this time, in microseconds since boot. */
+/* Frees the streams that were parked before this time, in microseconds since boot, and the older
+ * ones of those that exceed the limits. O(parked streams * shards). */
 void archive_free_parked_streams(struct archive *archive, uint64_t before_us);
 
 /* ---- writer.c ---- */

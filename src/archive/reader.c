@@ -21,7 +21,8 @@ struct archive_reader {
     bool is_loading, is_orphan;
     bool is_exhausted; /* the file `id` has no further record */
     bool has_gap;
-    size_t taken; /* the caller has moved past so many of the loaded entries */
+    size_t loaded_size; /* bytes of the payloads of the last load, until all are taken */
+    size_t taken;       /* the caller has moved past so many of the loaded entries */
     struct job job;
     struct archive_file_id id; /* the file that was read last; first_index 0: none */
     struct archive_place place;
@@ -94,6 +95,11 @@ bool archive_reader_is_in_files(const struct archive_reader *reader)
                                  reader->range.first_index <= shard_log_start(reader->as->shard)));
 }
 
+size_t archive_reader_loaded_size(const struct archive_reader *reader)
+{
+    return reader->loaded_size;
+}
+
 /* ---- files ---- */
 
 static void run_load(struct job *job)
@@ -137,6 +143,8 @@ static void end_load(struct job *job)
     reader->archive->progress++;
     if (reader->result == ARCHIVE_READ_DAMAGED || reader->result == ARCHIVE_READ_FAILED)
         report_bad_file(reader);
+    for (size_t i = 0; i < archive_entry_count(&reader->entries); i++)
+        reader->loaded_size += archive_entry_at(&reader->entries, i)->size;
     reader->is_exhausted = reader->result != ARCHIVE_READ_OK;
     if (reader->place.index > reader->range.first_index)
         reader->range.first_index = reader->place.index;
@@ -163,9 +171,8 @@ static enum archive_status begin_load(struct archive_reader *reader)
         reader->range.last_index = file[1].id.first_index - 1;
     reader->job = (struct job){.run = run_load, .done = end_load};
     reader->is_loading = worker_submit(reader->archive->options.readers, &reader->job);
-    if (!reader->is_loading)
-        reader->archive
-            ->progress++; /* The queue is full. The caller tries again in the next turn. */
+    /* If the queue is full, the caller tries again in the next turn. */
+    reader->archive->progress += !reader->is_loading;
     return ARCHIVE_LOADING;
 }
 
@@ -266,6 +273,6 @@ void archive_reader_advance(struct archive_reader *reader)
     entry_release(entry);
     if (!has_loaded_entry(reader)) {
         buf_clear(&reader->entries);
-        reader->taken = 0;
+        reader->taken = reader->loaded_size = 0;
     }
 }

@@ -7,7 +7,9 @@
 #include "base/mem.h"
 #include "sync/cut/watermarks.h"
 
-enum { PARKED_MAX = 32 };
+/* The newest parked stream is kept at any size. Otherwise each request would read a very large next
+ * entry again, until its time has come. */
+enum { PARKED_MAX = 32, PARKED_SIZE_MAX = 32 << 20 };
 
 struct archive_stream {
     struct archive *archive;
@@ -71,16 +73,30 @@ void archive_stream_free(struct archive_stream *stream)
     mem_free(stream);
 }
 
+static size_t count_loaded_bytes(const struct archive_stream *stream)
+{
+    size_t size = 0;
+    for (uint32_t id = 0; id < stream->archive->options.shard_count; id++)
+        size += archive_reader_loaded_size(stream->sources[id].reader);
+    return size;
+}
+
 void archive_free_parked_streams(struct archive *archive, uint64_t before_us)
 {
-    while (!list_is_empty(&archive->parked)) {
-        struct archive_stream *oldest =
-            CONTAINER_OF(archive->parked.next, struct archive_stream, link);
-        if (oldest->parked_us >= before_us && archive->parked_count <= PARKED_MAX)
-            return;
-        list_remove(&oldest->link);
+    size_t count = 0, size = 0;
+    for (struct list *link = archive->parked.prev; link != &archive->parked;) {
+        struct archive_stream *stream = CONTAINER_OF(link, struct archive_stream, link);
+        size_t own_size = count_loaded_bytes(stream);
+        link = link->prev;
+        if (stream->parked_us >= before_us && count < PARKED_MAX &&
+            (count == 0 || size + own_size <= PARKED_SIZE_MAX)) {
+            count++;
+            size += own_size;
+            continue;
+        }
+        list_remove(&stream->link);
         archive->parked_count--;
-        archive_stream_free(oldest);
+        archive_stream_free(stream);
     }
 }
 

@@ -413,6 +413,19 @@ static void a_reader_may_be_freed_while_its_file_is_read(void **state)
     assert_true(list_is_empty(&f->node->archive->orphans));
 }
 
+static void parked_streams_keep_a_bounded_size_of_large_entries(void **state)
+{
+    struct fixture *f = *state;
+    unsigned long long position = position_of(ask(f, "changes now"));
+    write_values(f, 0, 1);
+    assert_string_equal(ask(f, "eval \"redis.call('set', KEYS[1], string.rep('x', 5e6))\" 1 {b}k"),
+                        "$-1\r\n");
+    pass(f, SECOND_US);
+    for (int i = 0; i < 6; i++)
+        assert_non_null(strstr(ask(f, "changes %llu count 1", position), "#0"));
+    assert_int_equal(f->node->archive->parked_count, 3); /* Each has loaded 10 MB. */
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_fixture, close_fixture)
 
 int main(void)
@@ -432,6 +445,7 @@ int main(void)
         TEST(entries_with_changes_are_archived_before_the_record_of_their_reader),
         TEST(files_of_another_cluster_are_deleted_and_others_are_kept),
         TEST(a_reader_may_be_freed_while_its_file_is_read),
+        TEST(parked_streams_keep_a_bounded_size_of_large_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
