@@ -76,6 +76,13 @@ void archive_close(struct archive *archive); /* REQUIRES: the workers have ended
  * directive archive-keep. O(shards + new entries). */
 void archive_observe(struct archive *archive, uint64_t keep_us);
 
+/* Returns how many bytes the archive keeps free on the disk, by deleting its oldest files. This is
+ * more than `disk-reserve`, so that the files are deleted before writes are refused. */
+static inline uint64_t archive_free_size_min(uint64_t disk_reserve)
+{
+    return disk_reserve + disk_reserve / 4;
+}
+
 struct archive_space {
     uint64_t size_max; /* the directive archive-max-size */
     /* Bytes that the disk lacks, as of a measurement in the last 100 ms; 0: it has enough. */

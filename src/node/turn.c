@@ -221,7 +221,7 @@ static void check_disk_space(struct node *node)
 /* The archive frees disk space before writes are refused. */
 static void continue_archive(struct node *node)
 {
-    uint64_t needed = node->limits.health.disk_reserve + node->limits.health.disk_reserve / 4;
+    uint64_t needed = archive_free_size_min(node->limits.health.disk_reserve);
     struct archive_space space = {.size_max = node->config->archive_max_size,
                                   .shortage = health_disk_shortage(node->health, needed)};
     archive_observe(node->archive, node_archive_keep_us(node));

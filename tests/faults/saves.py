@@ -163,9 +163,10 @@ def a_full_disk_fails_the_save_and_keeps_the_server_running(_):
 @test
 def a_save_leaves_the_disk_reserve_to_the_writes(_):
     with Server() as server, server.client() as client:
-        reserve = shutil.disk_usage(server.data).free * 15 // 16
-        ask(client, ("CONFIG", "SET", "disk-reserve", reserve), "OK")
-        assert b"the disk is too full" in client("SAVE")
+        for sixteenths in (15, 13.5):  # With the second reserve, the archive would delete files.
+            reserve = int(shutil.disk_usage(server.data).free * sixteenths / 16)
+            ask(client, ("CONFIG", "SET", "disk-reserve", reserve), "OK")
+            assert b"the disk is too full" in client("SAVE")
         ask(client, "SET a 1", "OK")
 
 

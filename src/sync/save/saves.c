@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "archive/archive.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include "exec/exec.h"
@@ -12,7 +13,8 @@ enum {
     SECOND_US = 1000 * 1000,
     SLICES_OF_JOB = 4,
     RETRY_US = 5 * SECOND_US, /* the directive `save` repeats a failed save after this time */
-    /* A save ends this far above the disk reserve and its hysteresis (health/space.c). */
+    /* A save fails this far above the free space at which the archive deletes its files. So a
+     * file that does not fit takes no space from writes, and no changes from their readers. */
     FREE_MARGIN = 2 * SAVE_FILE_SYNC_SIZE,
 };
 
@@ -53,7 +55,7 @@ static struct save_file_options make_file_options(const struct saves *saves)
         .dir = own->config->dir,
         .name = own->config->dbfilename,
         .origin = saves->origin,
-        .free_min = *own->disk_reserve + *own->disk_reserve / 8 + FREE_MARGIN,
+        .free_min = archive_free_size_min(*own->disk_reserve) + FREE_MARGIN,
     };
 }
 
