@@ -14,6 +14,7 @@
 #include "archive/internal.h"
 #include "archive/mutants.h"
 #include "base/steps.h"
+#include "sync/cut/watermarks.h"
 
 enum {
     JOB_SIZE = 4 << 20, /* a job is due with so many bytes, and takes no further entry then */
@@ -159,13 +160,17 @@ static void drop_oldest_file(struct archive *archive, struct archive_shard *as)
         as->created_us = 0;
 }
 
+/* After a start, the wall clock is not yet compared with other clocks, and may be far ahead. So a
+ * file expires only when the time of the log agrees (L10). */
 static bool is_oldest_file_expired(const struct archive *archive, const struct archive_shard *as)
 {
     if (!as->is_on)
         return as->files.count > 0;
-    uint64_t now_us = archive->options.now->wall_us;
-    return as->files.count > 1 && now_us > archive->keep_us &&
-           oldest_file_end_us(as) < now_us - archive->keep_us;
+    if (as->files.count <= 1)
+        return false;
+    uint64_t expiry_us = oldest_file_end_us(as) + archive->keep_us;
+    return expiry_us < archive->options.now->wall_us &&
+           expiry_us < watermarks_highest_us(archive->options.watermarks);
 }
 
 /* Chooses the files that have expired. Returns the size of the others. */

@@ -263,6 +263,22 @@ static void old_files_are_deleted_while_a_reader_continues(void **state)
     expect_error(f, first, "-GAP ");
 }
 
+static void a_start_with_a_clock_that_is_ahead_deletes_no_file(void **state)
+{
+    struct fixture *f = *state;
+    for (int i = 0; i < 4; i++) {
+        (void)position_of(ask(f, "changes now"));
+        write_values(f, i * 2, 2);
+        pass(f, 150 * SECOND_US);
+    }
+    uint64_t first_index = f->node->archive->shards[1].files.at[0].id.first_index;
+    stop(f);
+    f->now.wall_us += 600 * (uint64_t)SECOND_US;
+    start(f);
+    pass(f, SECOND_US);
+    assert_int_equal(f->node->archive->shards[1].files.at[0].id.first_index, first_index);
+}
+
 static void a_lower_archive_keep_applies_without_a_further_use(void **state)
 {
     struct fixture *f = *state;
@@ -436,6 +452,7 @@ int main(void)
         TEST(an_idle_shard_delays_no_change_and_idle_shards_come_to_rest),
         TEST(the_archive_ends_after_the_last_use_and_later_writes_are_not_skipped),
         TEST(old_files_are_deleted_while_a_reader_continues),
+        TEST(a_start_with_a_clock_that_is_ahead_deletes_no_file),
         TEST(a_lower_archive_keep_applies_without_a_further_use),
         TEST(the_log_waits_for_a_slow_archive),
         TEST(a_stalled_disk_leaves_a_gap_and_does_not_stop_the_log),
