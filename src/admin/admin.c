@@ -12,6 +12,7 @@
 #include "admin/storage/changes_command.h"
 #include "admin/storage/save_commands.h"
 #include "admin/storage/storage_metrics.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "server/request/requests.h"
 #include "server/server.h"
@@ -68,7 +69,7 @@ static void open_redis_replicas(struct admin *admin, struct server *server, uint
         .cuts = admin->cluster.cuts,
         .watermarks = admin->cluster.watermarks,
         .cluster_id = admin->cluster.identity->cluster_id,
-        .seed = ~seed,
+        .seed = hash_bytes(BYTES_LITERAL("replicas of Redis"), seed),
     };
     redis_replicas_open(admin->redis_replicas, &options, admin->metrics);
     admin->cluster.redis_replicas = admin->redis_replicas;

@@ -92,7 +92,7 @@ def an_id_ends_with_the_process_if_a_power_cut_could_have_removed_entries(_):
     with Server() as server:
         with online(server) as first, server.client() as r:
             r("CONFIG", "SET", "appendfsync", "everysec")
-            first.client.read_until_closed()
+            wait_for(lambda: "with a new replication id" in server.log(), what="the renewal")
         with Replica(server.port, *MODERN) as second:
             same(second.psync(first.id, 0), b"+CONTINUE")
         server.restart()

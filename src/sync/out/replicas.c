@@ -56,7 +56,7 @@ void redis_replicas_open(struct redis_replicas *all, const struct redis_replicas
     };
     all->options = *options;
     all->prng = prng_init(options->seed);
-    all->process_history = prng_next(&all->prng);
+    all->process_history = options->cluster_id ^ (prng_next(&all->prng) | 1); /* never equal */
     metrics_add_all(metrics, tables, COUNT_OF(tables), all);
 }
 
