@@ -63,8 +63,9 @@ static void add_metrics(struct admin *admin, struct server *server)
 
 static void open_redis_replicas(struct admin *admin, struct server *server, uint64_t seed)
 {
+    const struct requests *requests = server_requests(server);
     struct redis_replicas_options options = {
-        .sessions = server_requests(server)->sessions,
+        .sessions = requests->sessions,
         .archive = admin->cluster.archive,
         .cuts = admin->cluster.cuts,
         .watermarks = admin->cluster.watermarks,
