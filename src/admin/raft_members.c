@@ -58,15 +58,19 @@ static void reply_member(const struct cluster_state *cluster, struct call *c,
 }
 
 /* True if the node is a voter of every shard. RAFT MEMBERS shows a node as a voter only then,
- * because operators remove an old member as soon as the new one is a voter. A member list that does
- * not include the local node is out of date and is ignored. */
-static bool is_voter_of_all_shards(const struct cluster_state *cluster, uint64_t id)
+ * because operators stop another member as soon as the new one is a voter. A voter with the same
+ * number and another store id is its predecessor (L4). A member list that does not include the
+ * local node is out of date, so it is ignored for the other nodes. */
+static bool is_voter_of_all_shards(const struct cluster_state *cluster, const struct member *wanted)
 {
+    bool is_us = wanted->node == cluster->identity->node_id;
+    uint64_t store_id = is_us ? cluster->identity->store_id : wanted->store_id;
     for (uint32_t shard = 0; shard < cluster->shard_count; shard++) {
-        struct members members = *shard_members(cluster->shards[shard]);
-        const struct member *member = members_find(&members, id);
-        bool is_voter = member != NULL && member->is_voter;
-        if (!is_voter && members_find(&members, cluster->identity->node_id) != NULL)
+        const struct members *members = shard_members(cluster->shards[shard]);
+        const struct member *member = members_find(members, wanted->node);
+        bool is_voter = member != NULL && member->is_voter &&
+                        (member->store_id == store_id || member->store_id == 0 || store_id == 0);
+        if (!is_voter && (is_us || members_find(members, cluster->identity->node_id) != NULL))
             return false;
     }
     return true;
@@ -78,7 +82,7 @@ static const char *role_name_of(const struct cluster_state *cluster, const struc
 {
     if (membership_is_leaving(cluster->membership, member->node))
         return "leaving";
-    return member->is_voter && is_voter_of_all_shards(cluster, member->node) ? "voter" : "learner";
+    return member->is_voter && is_voter_of_all_shards(cluster, member) ? "voter" : "learner";
 }
 
 /* Returns the members that were removed from shard 0 but not yet from all other shards. */

@@ -166,6 +166,20 @@ def two_wiped_nodes_of_five_rejoin_under_writes_though_one_is_the_founder(_):
 
 
 @test
+def a_rejoining_node_is_ready_only_when_it_votes_in_all_shards(_):
+    with Nodes(3, shards=2, **PLAIN) as nodes:
+        number = min({1, 2, 3} - {nodes.leader(0), nodes.leader(1)})
+        wipe(nodes, number)
+        wait_for(lambda: admin("status", "--ready", "-u", url(nodes[number])).returncode == 0,
+                 seconds=40, what="readiness")
+        for other in nodes.formed:
+            nodes[other].kill()
+        log = "".join(nodes[other].log() for other in nodes.formed)
+        for shard in (0, 1):
+            assert f"Shard {shard}: promoting node {number}" in log, log
+
+
+@test
 def a_wiped_majority_founds_nothing_and_elects_nobody(_):
     with Nodes(3, **PLAIN) as nodes:
         fill(nodes[1])

@@ -16,7 +16,7 @@ enum { SILENT_MS = 2000 }; /* a member without a message for this long is a prob
 struct status {
     struct bytes info;                  /* the text of INFO */
     const struct client_reply *members; /* the reply to RAFT MEMBERS */
-    bool is_for_readiness; /* only the problems that keep this node from serving count */
+    bool is_for_readiness; /* only the problems that keep this node from voting or serving count */
     struct buf problems;   /* lines, each with a terminator */
 };
 
@@ -82,17 +82,26 @@ static bool is_reachable(const struct client_reply *member)
     return client_field(member, "linked")->integer == 1 && silent_ms >= 0 && silent_ms < SILENT_MS;
 }
 
+/* A node that is not a voter is not ready either. Otherwise a tool that replaces the nodes one by
+ * one would continue with the next node, and the cluster would lose its majority. */
 static void find_problems_of_members(struct status *status)
 {
+    bool is_member = false;
     for (size_t i = 0; i < status->members->count; i++) {
         const struct client_reply *member = &status->members->elements[i];
         int64_t node = client_field(member, "node")->integer;
         struct bytes role = client_field(member, "role")->text;
+        bool is_queried = (uint64_t)node == number_of(info_value(status, "node"));
+        is_member |= is_queried;
+        if (status->is_for_readiness && !is_queried)
+            continue;
         if (!is_reachable(member))
             add_problem(status, "node %" PRId64 " is not reachable", node);
         else if (!bytes_is_word(role, "voter"))
             add_problem(status, "node %" PRId64 " is not a voter: %.*s", node, TEXT(role));
     }
+    if (!is_member)
+        add_problem(status, "this node is not in its member list: it is joining, or was removed");
 }
 
 static void find_problems(struct status *status)
@@ -104,8 +113,7 @@ static void find_problems(struct status *status)
         add_problem(status, "this node is sick: %.*s", TEXT(sickness));
     if (number_of(info_value(status, "writes_refused")) != 0)
         add_problem(status, "writes are refused, because a disk is full");
-    if (!status->is_for_readiness)
-        find_problems_of_members(status);
+    find_problems_of_members(status);
     for (uint64_t shard = 0; shard < count_shards(status); shard++) {
         if (number_of(shard_value(status, shard, "leader")) == 0)
             add_problem(status, "shard %" PRIu64 " has no leader", shard);
@@ -219,7 +227,8 @@ static enum tool_exit run_status(struct tool *tool)
 }
 
 static const struct tool_option status_options[] = {
-    {"--ready", NULL, "ignore sickness and missing members, as long as this node can serve", false},
+    {"--ready", NULL, "ignore sickness and other members, if this node is a voter and can serve",
+     false},
     {0},
 };
 
