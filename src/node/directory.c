@@ -47,6 +47,17 @@ static uint64_t random_id(struct prng *prng)
     return number != 0 ? number : 1;
 }
 
+/* Returns the number of the entry of the directive `cluster` that has the address of this node, or
+ * 0 if there is no such entry. */
+static uint64_t find_listed_number(const struct config *config)
+{
+    struct members listed;
+    struct buf ignored = {0};
+    bool is_list = cluster_list_parse(config->cluster, &listed, &ignored);
+    buf_free(&ignored);
+    return is_list ? address_find_own_number(config, &listed) : 0;
+}
+
 /* Checks that the configuration has the same node number and number of shards as the identity. Both
  * are fixed at the first start, because row keys and other nodes depend on them. */
 static bool identity_matches_config(const struct directory *directory, struct buf *error)
@@ -57,6 +68,17 @@ static bool identity_matches_config(const struct directory *directory, struct bu
         buf_printf(error, "%s has the data of node %llu, but the configuration says node %lld",
                    config->dir, (unsigned long long)directory->identity.node_id,
                    (long long)config->node);
+        return false;
+    }
+    /* Machines that were first started without a list are all node 1, of different clusters. With
+     * the same list, they would look like one cluster, and each would accept writes. */
+    uint64_t listed = config->node == 0 ? find_listed_number(config) : 0;
+    if (listed != 0 && listed != directory->identity.node_id) {
+        buf_printf(error,
+                   "%s has the data of node %llu, but the directive cluster lists this address as "
+                   "node %llu: correct the list, or start with an empty directory",
+                   config->dir, (unsigned long long)directory->identity.node_id,
+                   (unsigned long long)listed);
         return false;
     }
     if (directory->identity.cluster_id == 0 ||

@@ -317,6 +317,17 @@ def a_node_finds_its_number_in_the_list(_):
 
 
 @test
+def a_single_node_does_not_start_at_the_address_of_another_listed_node(_):
+    port, peer_port, other = free_ports(3)
+    with Server(port=port) as server:
+        same(server.stop(), 0)
+        server.directives.update({
+            "cluster-secret": SECRET,
+            "cluster": f"1=127.0.0.1:{other}@{other},2=127.0.0.1:{port}@{peer_port}"})
+        is_refused(server, "lists this address as node 2")
+
+
+@test
 def ignored_and_unreachable_addresses_are_reported(_):
     with Nodes(2, count=3, **PLAIN) as nodes:
         nodes[1].directives.update({"cluster": nodes.listed([1, 3]),
