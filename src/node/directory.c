@@ -191,7 +191,9 @@ static bool check_is_empty(struct directory *directory, struct buf *error)
 static bool open_identity(struct directory *directory, uint64_t seed, struct buf *error)
 {
     struct identity former;
-    directory->has_quarantine = quarantine_find(directory->disk, directory->config->dir, &former);
+    if (!quarantine_find(directory->disk, directory->config->dir, &directory->has_quarantine,
+                         &former, error))
+        return false;
     switch (identity_read(directory->disk, directory->config->dir, &directory->identity, error)) {
     case IDENTITY_OK:
         return identity_matches_config(directory, error) && sync_identity(directory, error);
@@ -225,10 +227,8 @@ static bool discard_incomplete_build(struct directory *directory, struct buf *er
 static bool finish_repairs(struct directory *directory, struct buf *error)
 {
     const char *dir = directory->config->dir;
-    if (!recover_is_unfinished(directory->disk, dir))
-        return quarantine_finish(directory->disk, dir, error);
-    buf_printf(error, "%s: quoin-admin recover was interrupted; run it again", dir);
-    return false;
+    return recover_check_is_finished(directory->disk, dir, error) &&
+           quarantine_finish(directory->disk, dir, error);
 }
 
 /* True if other nodes may have the data. The log cannot be used to find this out. */

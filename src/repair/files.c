@@ -18,16 +18,17 @@ const char *repair_next_name(const struct buf *names, const char *previous)
     return at < names->size ? first + at : NULL;
 }
 
-bool repair_has_name(struct disk *disk, const char *dir, const char *name)
+bool repair_find_name(struct disk *disk, const char *dir, const char *name, bool *exists,
+                      struct buf *error)
 {
     struct buf names = {0};
-    (void)disk->ops->list_dir(disk, dir, &names);
+    bool is_ok = repair_check(disk->ops->list_dir(disk, dir, &names), dir, error);
     const char *at = repair_next_name(&names, NULL);
     while (at != NULL && strcmp(at, name) != 0)
         at = repair_next_name(&names, at);
-    bool has = at != NULL;
+    *exists = at != NULL;
     buf_free(&names);
-    return has;
+    return is_ok;
 }
 
 bool repair_check(enum disk_err err, const char *path, struct buf *error)

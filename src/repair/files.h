@@ -7,8 +7,9 @@
 /* Returns "DIR/NAME". The caller frees it with mem_free. */
 char *repair_path(const char *dir, const char *name);
 
-/* Returns false if the name does not exist, or if the directory cannot be read. */
-bool repair_has_name(struct disk *disk, const char *dir, const char *name);
+/* Sets *exists. Fails if the directory cannot be read. */
+MUST_USE bool repair_find_name(struct disk *disk, const char *dir, const char *name, bool *exists,
+                               struct buf *error);
 
 /* Returns whether err is DISK_OK. */
 MUST_USE bool repair_check(enum disk_err err, const char *path, struct buf *error);

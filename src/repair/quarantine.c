@@ -8,7 +8,10 @@
 
 bool quarantine_begin(struct disk *disk, const char *dir, struct buf *error)
 {
-    if (repair_has_name(disk, dir, QUARANTINE_DIR)) {
+    bool exists;
+    if (!repair_find_name(disk, dir, QUARANTINE_DIR, &exists, error))
+        return false;
+    if (exists) {
         buf_printf(error,
                    "%s/" QUARANTINE_DIR " has the files of an earlier damage: check the disk, and "
                    "delete this directory, so that the node can rejoin",
@@ -40,9 +43,13 @@ static bool move_files(struct disk *disk, const char *dir, const char *to, struc
 
 bool quarantine_finish(struct disk *disk, const char *dir, struct buf *error)
 {
+    bool is_begun, exists;
+    if (!repair_find_name(disk, dir, UNFINISHED_DIR, &is_begun, error) ||
+        !repair_find_name(disk, dir, QUARANTINE_DIR, &exists, error))
+        return false;
     /* The last rename must be durable before there is a new identity, also after a kill. */
-    if (!repair_has_name(disk, dir, UNFINISHED_DIR))
-        return !repair_has_name(disk, dir, QUARANTINE_DIR) || repair_sync_dir(disk, dir, error);
+    if (!is_begun)
+        return !exists || repair_sync_dir(disk, dir, error);
     char *to = repair_path(dir, UNFINISHED_DIR);
     /* The first sync is needed if a killed process has made the directory only in the page
      * cache. */
@@ -54,14 +61,29 @@ bool quarantine_finish(struct disk *disk, const char *dir, struct buf *error)
     return is_ok;
 }
 
-bool quarantine_find(struct disk *disk, const char *dir, struct identity *former)
+bool quarantine_check_is_finished(struct disk *disk, const char *dir, struct buf *error)
 {
+    bool is_begun;
+    if (!repair_find_name(disk, dir, UNFINISHED_DIR, &is_begun, error))
+        return false;
+    if (is_begun)
+        buf_printf(error,
+                   "%s: the files are being moved to " QUARANTINE_DIR ". Start the server once to "
+                   "complete this, and then use %s/" QUARANTINE_DIR,
+                   dir, dir);
+    return !is_begun;
+}
+
+bool quarantine_find(struct disk *disk, const char *dir, bool *exists, struct identity *former,
+                     struct buf *error)
+{
+    if (!repair_find_name(disk, dir, QUARANTINE_DIR, exists, error))
+        return false;
     char *path = repair_path(dir, QUARANTINE_DIR);
     struct buf ignored = {0};
-    bool exists = repair_has_name(disk, dir, QUARANTINE_DIR);
-    if (!exists || identity_read(disk, path, former, &ignored) != IDENTITY_OK)
+    if (!*exists || identity_read(disk, path, former, &ignored) != IDENTITY_OK)
         *former = (struct identity){0};
     buf_free(&ignored);
     mem_free(path);
-    return exists;
+    return true;
 }

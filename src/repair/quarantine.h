@@ -22,6 +22,10 @@ MUST_USE bool quarantine_begin(struct disk *disk, const char *dir, struct buf *e
 /* Moves the files if quarantine_begin was called, by this or an earlier process. */
 MUST_USE bool quarantine_finish(struct disk *disk, const char *dir, struct buf *error);
 
-/* Returns whether DIR/damaged exists. *former is the identity there, or all zero if that cannot be
- * read. */
-bool quarantine_find(struct disk *disk, const char *dir, struct identity *former);
+/* Fails if quarantine_finish would move files. */
+MUST_USE bool quarantine_check_is_finished(struct disk *disk, const char *dir, struct buf *error);
+
+/* Sets *exists to whether DIR/damaged exists. *former is the identity there, or all zero if that
+ * cannot be read. Fails if DIR cannot be read. */
+MUST_USE bool quarantine_find(struct disk *disk, const char *dir, bool *exists,
+                              struct identity *former, struct buf *error);

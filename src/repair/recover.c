@@ -177,7 +177,12 @@ bool recover_run(const struct recover_options *options, const struct recover_pla
     return is_ok;
 }
 
-bool recover_is_unfinished(struct disk *disk, const char *dir)
+bool recover_check_is_finished(struct disk *disk, const char *dir, struct buf *error)
 {
-    return repair_has_name(disk, dir, RECOVER_IDENTITY_FILE);
+    bool is_begun;
+    if (!repair_find_name(disk, dir, RECOVER_IDENTITY_FILE, &is_begun, error))
+        return false;
+    if (is_begun)
+        buf_printf(error, "%s: quoin-admin recover was interrupted; run it again", dir);
+    return !is_begun;
 }

@@ -61,5 +61,5 @@ void recover_plan_free(struct recover_plan *plan);
 MUST_USE bool recover_run(const struct recover_options *options, const struct recover_plan *plan,
                           struct buf *error);
 
-/* Returns whether a run has begun and is not complete. No server may use the directory then. */
-bool recover_is_unfinished(struct disk *disk, const char *dir);
+/* Fails if a run has begun and is not complete. No server may use the directory then. */
+MUST_USE bool recover_check_is_finished(struct disk *disk, const char *dir, struct buf *error);

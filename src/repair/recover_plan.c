@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "repair/files.h"
+#include "repair/quarantine.h"
 #include "repair/recover_internal.h"
 #include "store/generation.h"
 #include "wal/format.h"
@@ -263,7 +264,9 @@ bool recover_make_plan(const struct recover_options *options, struct recover_pla
                        struct buf *error)
 {
     *plan = (struct recover_plan){0};
-    if (!read_identities(options, plan, error))
+    /* The next start would set the recovered files aside, and some may have been moved already. */
+    if (!quarantine_check_is_finished(options->disk, options->dir, error) ||
+        !read_identities(options, plan, error))
         return false;
     plan->shards = mem_zero(plan->old.shards * sizeof(*plan->shards));
     bool *is_installed = mem_zero(plan->old.shards * sizeof(bool));

@@ -148,6 +148,17 @@ def a_directory_without_the_rows_is_not_recovered(_):
         assert "quoin.id" in admin("recover", "--dir", server.directory, code=2).stderr
 
 
+@test
+def a_directory_whose_files_are_being_set_aside_is_not_recovered(_):
+    with Server() as server:
+        fill(server)
+        same(server.stop(), 0)
+        os.mkdir(os.path.join(server.data, "damaged.tmp"))
+        before = digest(server.data)
+        assert "being moved" in admin("recover", "--dir", server.data, "--force", code=1).stderr
+        same(digest(server.data), before)
+
+
 # --- Rejoining ---
 
 @soak_test

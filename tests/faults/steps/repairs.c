@@ -77,7 +77,8 @@ static void check_start(struct box *box, struct machine *machine)
 {
     struct held_plans held;
     struct buf error = {0};
-    bool is_unfinished = recover_is_unfinished(machine->disk, machine->dir);
+    bool is_unfinished = !recover_check_is_finished(machine->disk, machine->dir, &error);
+    buf_clear(&error);
     repairs_hold_plans(machine, &held);
     bool is_open = machine_open(machine, &error);
     if (is_open == is_unfinished || (is_open && machine->node->directory.has_quarantine))
@@ -136,9 +137,13 @@ static void check_new_member(struct box *box, struct machine *machine, const str
     if (next->store_id == old->store_id || next->cluster_id != old->cluster_id ||
         shard_members(machine->node->shards[0])->count != 0 || status.last != 0)
         box_violate(box, "L4: the node is not a new member of its cluster");
-    if (!quarantine_find(machine->disk, machine->dir, &former) ||
-        former.store_id != old->store_id || !repair_has_name(machine->disk, rows, "CURRENT"))
+    struct buf error = {0};
+    bool exists;
+    if (!quarantine_find(machine->disk, machine->dir, &exists, &former, &error) ||
+        former.store_id != old->store_id ||
+        !repair_find_name(machine->disk, rows, "CURRENT", &exists, &error) || !exists)
         box_violate(box, "the old files are not kept");
+    buf_free(&error);
     mem_free(rows);
 }
 

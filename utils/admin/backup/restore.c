@@ -118,7 +118,10 @@ static enum tool_exit open_directory(struct restoration *work)
 static bool rename_quarantine(struct restoration *work)
 {
     char name[64];
-    if (!repair_has_name(disk_real(), work->dir, QUARANTINE_DIR))
+    bool exists;
+    if (!repair_find_name(disk_real(), work->dir, QUARANTINE_DIR, &exists, &work->error))
+        return false;
+    if (!exists)
         return true;
     (void)snprintf(name, sizeof(name), "replaced-%" PRIu64, clock_wall_us());
     if (!repair_rename(disk_real(), work->dir, QUARANTINE_DIR, work->dir, name, &work->error))
@@ -136,12 +139,14 @@ static enum tool_exit move_old_data(struct restoration *work)
     if (!work->has_old_data)
         return TOOL_OK;
     char *moved = repair_path(dir, QUARANTINE_DIR);
-    bool is_moved = rename_quarantine(work) && quarantine_begin(disk, dir, &work->error) &&
-                    quarantine_finish(disk, dir, &work->error) &&
-                    (!repair_has_name(disk, dir, RECOVER_IDENTITY_FILE) ||
-                     repair_rename(disk, dir, RECOVER_IDENTITY_FILE, moved, RECOVER_IDENTITY_FILE,
-                                   &work->error)) &&
-                    rename_quarantine(work);
+    bool is_recovering;
+    bool is_moved =
+        repair_find_name(disk, dir, RECOVER_IDENTITY_FILE, &is_recovering, &work->error) &&
+        rename_quarantine(work) && quarantine_begin(disk, dir, &work->error) &&
+        quarantine_finish(disk, dir, &work->error) &&
+        (!is_recovering || repair_rename(disk, dir, RECOVER_IDENTITY_FILE, moved,
+                                         RECOVER_IDENTITY_FILE, &work->error)) &&
+        rename_quarantine(work);
     mem_free(moved);
     return is_moved ? TOOL_OK : TOOL_UNABLE;
 }
