@@ -62,6 +62,9 @@ struct membership {
 
 void membership_drop_add_request(struct membership *membership, size_t position);
 void membership_drop_remove_request(struct membership *membership, size_t position);
+
+/* ---- state.c ---- */
+
 /* Members of shard 0. */
 const struct members *membership_first_shard_members(const struct membership *membership);
 
@@ -74,15 +77,15 @@ bool membership_has_current_members(const struct membership *membership, uint32_
 bool membership_has_quorum_without(const struct membership *membership, uint32_t shard,
                                    uint64_t voter);
 
-/* ---- upkeep.c ---- */
+/* True if the node is a voter of any shard except shard 0, or if this is unknown. */
+bool membership_may_vote_in_other_shard(const struct membership *membership, uint64_t node);
+
+/* ---- proposals.c ---- */
 
 /* Proposes a change of members. Returns false if this is not possible now; the caller tries again
  * in a later step. REQUIRES: this node leads the shard. */
 bool membership_propose_change(struct membership *membership, uint32_t shard,
                                enum raft_change_kind kind, const struct member *member);
-
-/* True if the node is a voter of any shard except shard 0, or if this is unknown. */
-bool membership_may_vote_in_other_shard(const struct membership *membership, uint64_t node);
 
 /* ---- rejoin.c ---- */
 
