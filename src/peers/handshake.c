@@ -23,6 +23,7 @@
 #include "os/random.h"
 
 enum { TLS_FIRST_BYTE = 0x16 }; /* first byte of the TLS record with the ClientHello */
+enum { RUNNING_TICKS = 10 };    /* a process that is silent for longer may have been restarted */
 
 static void fail_with_verdict(struct link *link, enum link_reason reason,
                               enum hello_verdict verdict)
@@ -202,6 +203,16 @@ static struct hello decode_greeting(const struct link *link, bool of_dialler)
     return hello;
 }
 
+/* Returns whether another process of the peer has a link and responds. Two processes with copies of
+ * one directory would take the links from each other. They would count as one voter, of which one
+ * acknowledges an entry, and the other votes without it (L4). */
+static bool runs_twice(const struct peers *peers, struct peer *peer, const struct hello *hello)
+{
+    const struct link *control = peer_active_link(peer, PEERS_CONTROL);
+    return control != NULL && control->incarnation != hello->incarnation &&
+           peers->now.boot_us < peer->contact_us + RUNNING_TICKS * peers->options.tick_us;
+}
+
 enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hello *hello,
                                            const struct peers_view *view)
 {
@@ -214,6 +225,8 @@ enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hel
     bool is_new_member = peers_store_view(peers, hello->from_node, hello->from_store, view);
     if (is_unknown)
         return is_new_member ? HELLO_RETRY : verdict;
+    if (runs_twice(peers, peer, hello))
+        return HELLO_RUNS_TWICE;
     if (peers_is_dialler(peers, peer)) {
         peers_dial_now(peers, peer);
         return HELLO_DIAL_REQUEST;
@@ -307,6 +320,8 @@ static void on_verdict(struct peers *peers, struct link *link, struct bytes payl
         return;
     }
     verdict = hello_check_member(&hello, &peers->self, &peer->member);
+    if (verdict == HELLO_WELCOME && runs_twice(peers, peer, &hello))
+        verdict = HELLO_RUNS_TWICE;
     if (verdict == HELLO_WELCOME)
         peers_activate_link(peers, peer, link);
     else

@@ -66,6 +66,7 @@ const char *hello_verdict_text(enum hello_verdict verdict)
         [HELLO_STALE] = "a newer link exists",
         [HELLO_SECRET_DIFFERS] = "different cluster-secret",
         [HELLO_RETRY] = "new member: dial again",
+        [HELLO_RUNS_TWICE] = "another process runs with a copy of the same data directory",
     };
     return verdict < HELLO_VERDICTS ? texts[verdict] : "unknown reason";
 }

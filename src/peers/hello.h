@@ -48,6 +48,7 @@ enum hello_verdict {
     /* The dialler must dial again. Before the proof, the acceptor did not know the membership or
      * the current store id of the dialler. */
     HELLO_RETRY = 11,
+    HELLO_RUNS_TWICE = 12, /* another process with the same store id has a link, and responds */
     HELLO_VERDICTS,
 };
 

@@ -143,6 +143,11 @@ struct peer_claims {
     uint32_t dial_choice; /* which of the known addresses is dialled, modulo their number */
 };
 
+/* The identity of the peer in the last peers_wire_handshake. */
+struct peer_wire {
+    uint64_t store_id, incarnation;
+};
+
 struct peer {
     struct peers_member member; /* the record in use: `reported` if there is one, else `listed` */
     bool is_listed;
@@ -153,7 +158,7 @@ struct peer {
     struct peer_claims claims;
     struct channel channels[PEERS_CHANNELS];
     struct peer_watch watch;
-    uint64_t wire_store_id; /* set by peers_wire_handshake */
+    struct peer_wire wire;
 
     struct sockaddr_storage address;
     bool is_named;        /* the host is a name that the resolver thread looks up */

@@ -1,6 +1,12 @@
 /* Links without sockets, whose bytes a simulator or a test moves. */
 #include "peers/internal.h"
 
+static void store_identity(struct peer *peer, const struct peers *other)
+{
+    peer->wire.store_id = other->self.store_id;
+    peer->wire.incarnation = other->options.incarnation;
+}
+
 bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
 {
     struct peer *peer = peers_find(dialler, acceptor->self.node);
@@ -24,13 +30,14 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
                               .cluster_id = acceptor->self.cluster_id,
                               .from_node = acceptor->self.node,
                               .from_store = acceptor->self.store_id,
-                              .to_node = dialler->self.node};
+                              .to_node = dialler->self.node,
+                              .incarnation = acceptor->options.incarnation};
     claims_record(dialler, &challenge, &acceptor->options.address, false);
     handshake_store_view(dialler, &challenge, verdict, &acceptor->view);
     bool is_welcome = verdict == HELLO_WELCOME;
     if (is_welcome) {
-        peer->wire_store_id = acceptor->self.store_id;
-        peers_find(acceptor, dialler->self.node)->wire_store_id = dialler->self.store_id;
+        store_identity(peer, acceptor);
+        store_identity(peers_find(acceptor, dialler->self.node), dialler);
     }
     return is_welcome;
 }
@@ -45,7 +52,8 @@ void peers_wire_open_link(struct peers *peers, uint64_t node, enum peers_channel
     link->node = node;
     link->channel = channel;
     link->cluster_id = peers->self.cluster_id;
-    link->store_id = peer->wire_store_id != 0 ? peer->wire_store_id : peer->member.store_id;
+    link->store_id = peer->wire.store_id != 0 ? peer->wire.store_id : peer->member.store_id;
+    link->incarnation = peer->wire.incarnation;
     peers->links_made = serial - 1;
     peers_activate_link(peers, peer, link);
 }

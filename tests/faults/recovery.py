@@ -266,6 +266,21 @@ def a_running_member_is_not_displaced_and_its_old_disk_returns_as_a_learner(_):
         check(old, "new")
 
 
+@test
+def a_copy_of_a_directory_gets_no_link_while_the_original_runs(_):
+    with Nodes(2, count=3, **PLAIN) as nodes:
+        listed = f"1={nodes.address(3)}@{nodes.peer_port(3)},{nodes.listed([2])}"
+        with Server(port=nodes.port(3), node=1, cluster=listed, cluster_secret=SECRET,
+                    start=False) as copy:
+            nodes[1].kill()
+            shutil.copytree(nodes[1].data, copy.data, dirs_exist_ok=True)
+            nodes.start(1)
+            fill(nodes[1])
+            copy.start(wait=False)
+            wait_for(lambda: "copy of the same data directory" in copy.log(), what="the refusal")
+            check(nodes[1])
+
+
 # --- Addresses and secrets ---
 
 def addresses(nodes, through):
