@@ -269,8 +269,8 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
         return;
     wait->logged_us = boot_us;
     log_write(options->log, LOG_LEVEL_NOTICE,
-              "Waiting for a cluster. A former member rejoins as soon as a majority of the others "
-              "runs; if that majority is lost, see conf/guide/recovery.md");
+              "Waiting for a cluster. A former member rejoins as soon as a majority runs "
+              "without it; if that majority is lost, see conf/guide/recovery.md");
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct member *member = &wait->listed.at[i];
         struct peers_status status;
