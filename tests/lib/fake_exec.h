@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "commands/call_run.h"
 #include "exec/exec.h"
+#include "exec/executor.h"
 #include "exec/records/stored_scripts.h"
 #include "script/engine.h"
 
@@ -470,6 +471,20 @@ uint32_t exec_shard_count(const struct exec *exec)
 {
     (void)exec;
     return FAKE_SHARDS;
+}
+
+/* SHUTDOWN links the code of saves, which uses the next two functions. */
+const char *exec_get_loading_error(const struct exec *exec)
+{
+    (void)exec;
+    return NULL;
+}
+
+bool exec_propose_time(struct exec *exec, uint32_t shard)
+{
+    (void)exec;
+    (void)shard;
+    return false;
 }
 
 bool exec_leads_shard(const struct exec *exec, uint32_t shard)
