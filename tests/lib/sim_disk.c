@@ -542,6 +542,21 @@ static enum disk_err sim_make_dir(struct disk *disk, const char *path)
     return DISK_OK;
 }
 
+/* A directory is empty when it is removed. So if its removal is durable, the earlier changes below
+ * it are durable, too. Otherwise their files would appear in a later directory with this name. */
+static void sync_changes_below(struct sim_disk *sim, const struct change *removal)
+{
+    size_t size = strlen(removal->path);
+    for (struct list *node = sim->changes.next; node != &removal->node;) {
+        struct change *change = CONTAINER_OF(node, struct change, node);
+        node = node->next;
+        if (strncmp(change->path, removal->path, size) != 0 || change->path[size] != '/')
+            continue;
+        (void)change_apply(change, &sim->durable_names);
+        change_drop(change);
+    }
+}
+
 static enum disk_err sim_sync_dir(struct disk *disk, const char *path)
 {
     struct sim_disk *sim = sim_of(disk);
@@ -554,6 +569,8 @@ static enum disk_err sim_sync_dir(struct disk *disk, const char *path)
         struct change *change = CONTAINER_OF(node, struct change, node);
         if (!path_is_in(change->path, path))
             continue;
+        if (change->kind == CHANGE_REMOVE)
+            sync_changes_below(sim, change);
         (void)change_apply(change, &sim->durable_names);
         change_drop(change);
     }
