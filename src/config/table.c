@@ -134,7 +134,7 @@ enum scope {
 
 #define NO_RDB       "no effect: every write is in the log, and an RDB file is only a copy"
 #define NO_AOF       "no effect: the Raft log replaces the append-only file"
-#define AOF_CHOICE   "only chooses the files to import. To store no data on disk, use memory-only yes"
+#define AOF_CHOICE   "only chooses the files to import. To store nothing, use memory-only yes"
 #define RAFT         "no effect: Quoin replicates by Raft"
 #define OWN_MEMORY   "no effect: Quoin manages memory in its own way"
 #define NOT_EVICTED  "no effect: only the limits of each client's buffers apply"

@@ -13,6 +13,7 @@
 #include "base/words.h"
 #include "codec/row_key.h"
 #include "rdb/codec.h"
+#include "rdb/crc64.h"
 #include "rdb/foreign.h"
 #include "rdb/long_string.h"
 #include "types/all/types.h"

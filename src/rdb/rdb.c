@@ -2,6 +2,7 @@
 
 #include "base/endian.h"
 #include "base/number.h"
+#include "rdb/crc64.h"
 
 enum {
     SIZE_6 = 0x00,

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
-#include "rdb/crc64.h"
 
 enum rdb_type {
     RDB_STRING = 0,

@@ -349,7 +349,7 @@ static void directives_of_redis_are_accepted_with_a_note(void **state)
         "quoin.conf:1: rdb-del-sync-files: no effect: every write is in the log, and an RDB file "
         "is only a copy\n"
         "quoin.conf:3: appendonly: only chooses the files to import. To store "
-        "no data on disk, use memory-only yes\n"
+        "nothing, use memory-only yes\n"
         "quoin.conf:5: activedefrag: no effect: Quoin manages memory in its own way\n");
 }
 

@@ -10,6 +10,7 @@
 #include "base/prng.h"
 #include "codec/row_key.h"
 #include "codec/rows.h"
+#include "rdb/crc64.h"
 #include "rdb/compress.h"
 #include "rdb/rdb.h"
 #include "rows_in_memory.h"

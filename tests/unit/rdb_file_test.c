@@ -8,6 +8,7 @@
 
 #include "base/endian.h"
 #include "codec/row_key.h"
+#include "rdb/crc64.h"
 #include "rdb/compress.h"
 #include "rdb_body.h"
 #include "rdb_samples.h"

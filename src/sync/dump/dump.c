@@ -11,6 +11,7 @@
 #include "base/number.h"
 #include "base/words.h"
 #include "codec/position.h"
+#include "rdb/crc64.h"
 #include "rdb/rdb.h"
 #include "script/library.h"
 #include "sync/dump/dump_value.h"
