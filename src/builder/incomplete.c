@@ -49,6 +49,9 @@ static enum disk_err remove_tree(struct disk *disk, const char *dir, const char 
     enum disk_err err = DISK_OK;
     for (const char *name = NULL; is_dir && err == DISK_OK && (name = next_name(&names, name));)
         err = remove_tree(disk, path, name, depth + 1);
+    /* So no crash can bring old files back into a later directory of the same name. */
+    if (is_dir && err == DISK_OK)
+        err = DURABLE_STEP(build_dir_synced, disk->ops->sync_dir(disk, path));
     if (err == DISK_OK)
         err = DURABLE_STEP(build_file_removed, disk->ops->remove(disk, path));
     buf_free(&buf);

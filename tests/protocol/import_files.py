@@ -318,18 +318,16 @@ def memory_does_not_depend_on_the_size_of_the_file(_):
 
 @test
 def the_founder_imports_and_a_member_that_rejoins_does_not(_):
-    def has_three_voters():
-        return [member["role"] for member in nodes.members().values()] == [b"voter"] * 3
-
     files = {"dump.rdb": rdb_file(*(key(number) for number in range(100)))}
     with Nodes(3, start=False, shards=2, **{"cluster-enabled": "no"}) as nodes:
         put_files(nodes[1], files)
         put_files(nodes[2], {"dump.rdb": rdb_file(key("foreign"))})
         nodes.start(1, 2, 3)
         assert "only if this node founds a new cluster" in nodes[2].log()
-        wait_for(has_three_voters, 30)
+        # Only the founder knows the members of all shards from the beginning.
+        wait_for(lambda: [one["role"] for one in nodes.members(1).values()] == [b"voter"] * 3, 30)
         nodes[1].kill()
-        same((nodes.on_leader("DEL", 7), nodes.on_leader("DBSIZE")), (1, 99))
+        wait_for(lambda: nodes[2].client()("DEL", 7) in (0, 1), 30)
         shutil.rmtree(nodes[1].data)
         put_files(nodes[1], files)
         nodes.start(1)
