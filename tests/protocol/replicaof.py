@@ -271,6 +271,34 @@ def the_data_are_kept_if_the_master_cannot_be_reached(_):
 
 
 @test(only="quoin")
+def a_cluster_never_copies_from_itself(_):
+    builds_cluster()
+    with Server(appendfsync="always") as server, master_of(debian_redis()) as redis, \
+            server.client() as r:
+        ask(r, "SET a 1", "OK")
+        follow(redis, server)
+        own_id = replication(redis)["master_replid"].encode()
+        with FakeMaster(full_sync().replace(ID.encode(), own_id)) as relay:
+            for host, port, words in (("0.0.0.0", server.port, "this node follows a master"),
+                                      ("127.0.0.1", redis.port, "refused PSYNC: -NOMASTERLINK Can"),
+                                      ("127.0.0.1", relay.port, "a replica of this cluster")):
+                ask(r, ("REPLICAOF", host, port), "OK")
+                wait_for_problem(server, words)
+        asks(r, ("REPLICAOF NO ONE", "OK"), ("INCR a", 2))
+        wait_for(lambda: redis.client()("GET", "a") == b"2")
+        assert "Import: full sync" not in server.log()
+
+
+@test(only="quoin")
+def a_master_that_repeats_the_password_does_not_publish_it(_):
+    with master_of(debian_redis(), rename_command=("AUTH", "LOGIN")) as master, \
+            quoin(masterauth="secret") as server:
+        ask(server.client(), ("REPLICAOF", "127.0.0.1", master.port), "OK")
+        wait_for_problem(server, "the master has refused masterauth: -ERR unknown command")
+        assert "secret" not in replication(server)["import_last_error"] + server.log()
+
+
+@test(only="quoin")
 def replicaof_is_refused_if_it_cannot_work(_):
     with quoin() as server, server.client() as r:
         asks(r, ("REPLICAOF localhost 0", E("ERR Invalid master port")),

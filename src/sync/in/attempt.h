@@ -17,6 +17,7 @@ struct attempt_settings {
     struct buf dir; /* of the files, with a 0 byte */
     struct buf user, password;
     struct tls *tls; /* NULL: the connection is not encrypted */
+    uint64_t cluster_id;
     uint64_t timeout_us;
     bool skips_unsupported;
     uint32_t databases;

@@ -9,6 +9,7 @@
 #include "os/clock.h"
 #include "sync/in/command_stream.h"
 #include "sync/in/master_file.h"
+#include "sync/out/feed.h"
 
 enum { ACK_US = 1000 * 1000 };
 
@@ -97,6 +98,16 @@ static bool parse_offer(const struct follower *follower, struct bytes line, stru
            number_parse_u64(bytes_of(line.data + 1, line.size - 1), &offer->offset);
 }
 
+/* A replica of Redis passes on the id of its master. It may accept PSYNC before it notices that its
+ * node has closed the link (sync/out/replica.c). */
+static bool check_origin(struct follower *follower, const struct offer *offer)
+{
+    struct feed_point anchor;
+    return !feed_parse_id(follower->attempt->settings.cluster_id, bytes_of_string(offer->history),
+                          &anchor) ||
+           attempt_fail(follower->attempt, "the master is a replica of this cluster");
+}
+
 /* Opens a new connection, and requests the commands after the offset. */
 static bool request_sync(struct follower *follower, uint64_t offset, struct offer *offer)
 {
@@ -115,7 +126,7 @@ static bool request_sync(struct follower *follower, uint64_t offset, struct offe
         (parse_offer(follower, bytes_of(line.data, line.size - 1), offer) ||
          attempt_fail(follower->attempt, "the master has refused PSYNC: %s", line.data));
     buf_free(&line);
-    return is_accepted;
+    return is_accepted && check_origin(follower, offer);
 }
 
 static uint64_t find_highest_offset(const struct lanes *lanes)

@@ -145,9 +145,13 @@ static bool log_in(struct master *master, struct buf *line)
     if (settings->user.size > 0)
         reply_bulk(&out, buf_bytes(&settings->user));
     reply_bulk(&out, buf_bytes(&settings->password));
-    return master_read_line(master, line) &&
-           (line->data[0] == '+' ||
-            attempt_fail(master->attempt, "the master has refused masterauth: %s", line->data));
+    if (!master_read_line(master, line))
+        return false;
+    /* A server without AUTH repeats the arguments in quotes, and any user may read the problem. */
+    const char *text = (const char *)line->data;
+    return text[0] == '+' ||
+           attempt_fail(master->attempt, "the master has refused masterauth: %.*s",
+                        (int)strcspn(text, "'`\""), text);
 }
 
 /* Old masters refuse these options, which does no harm. Valkey 9 needs the version before it sends

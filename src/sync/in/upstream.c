@@ -139,6 +139,7 @@ static void begin_attempt(struct upstream *upstream, const struct upstream_targe
                          .log = upstream->cluster.log};
     upstream->job = (struct job){.run = run_attempt, .done = end_attempt};
     copy_settings(&upstream->attempt, upstream->cluster.config, target);
+    upstream->attempt.settings.cluster_id = upstream->cluster.identity->cluster_id;
     upstream->is_running = worker_submit(upstream->worker, &upstream->job);
     ASSERT(upstream->is_running);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "exec/state/following.h"
 #include "sync/out/internal.h"
 
 enum {
@@ -14,6 +15,8 @@ enum {
     PENDING_KEPT_MAX = 4 * DUMP_SLICE_SIZE,
     WAIT_MAX_US = CUT_WAIT_MAX_US, /* for the leaders, before the first reply */
 };
+
+#define MASTER_IS_DOWN "this node follows a master, and the link to it is not up"
 
 /* An id is renewed when its anchor is so far behind. Twice the size is searched at most. */
 #define ANCHOR_AGE_MAX_US   (UINT64_C(3600) * SECOND_US)
@@ -481,6 +484,19 @@ static void continue_state(struct replica *replica)
     UNREACHABLE();
 }
 
+/* The master of the cluster may be this replica, or the cluster itself at another address. Then
+ * each change would return for ever, beginning with the FLUSHALL of the full sync. Also, a replica
+ * must not show the partial data of a full sync. A copy that has begun is from an earlier time. */
+static bool must_wait_for_master(const struct replica *replica)
+{
+    if (replica->handshake.wants_only_file || replica->state == REPLICA_COPYING ||
+        replica->state == REPLICA_LOADING)
+        return false;
+    struct upstream_position position;
+    exec_get_upstream_position(sessions_of(replica)->exec, 0, &position);
+    return position.mode != UPSTREAM_OFF && position.link != UPSTREAM_UP;
+}
+
 /* A new state is continued at once, because no event may follow that would cause another turn. */
 void replica_update(struct replica *replica)
 {
@@ -490,8 +506,13 @@ void replica_update(struct replica *replica)
     if (replica->state == REPLICA_HANDSHAKE || replica->state == REPLICA_ENDED)
         return;
     const char *fault = find_fault(replica);
+    bool must_wait = must_wait_for_master(replica);
     if (fault != NULL)
         disconnect(replica, LOG_LEVEL_WARNING, fault);
+    else if (must_wait && replica->state == REPLICA_ONLINE)
+        disconnect(replica, LOG_LEVEL_NOTICE, MASTER_IS_DOWN);
+    else if (must_wait)
+        refuse(replica, MASTER_IS_DOWN);
     for (enum replica_state before = REPLICA_ENDED;
          replica->state != before && replica->state != REPLICA_ENDED;) {
         before = replica->state;
