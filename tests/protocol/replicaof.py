@@ -207,6 +207,16 @@ def scripts_of_an_old_master_run_whatever_the_default_user_may_do(_):
 
 
 @test(only="quoin")
+def a_script_that_needs_two_shards_stops_the_import(_):
+    with FakeMaster(full_sync()) as master, quoin(shards=2) as server, server.client() as r:
+        follow(server, master)
+        master.send(encoded("INCR b", "EVAL redis.call('incr','b');redis.call('incr','a') 0"))
+        wait_for_problem(server, "in database 0 has failed: CROSSSLOT")
+        asks(r, ("GET a", None), ("GET b", b"1"))
+        same(len(master.psyncs), 1)
+
+
+@test(only="quoin")
 def an_unknown_or_failing_command_stops_the_import_unless_it_may_be_skipped(_):
     for command, words in (("JSON.SET doc $ 1", "does not have the command JSON.SET doc"),
                            ("SET doc 1 NEWOPTION", "SET doc in database 0 has failed: ERR syntax")):

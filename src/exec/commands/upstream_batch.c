@@ -72,19 +72,34 @@ static int shown_size(struct bytes text)
     return text.size < SHOWN_MAX ? (int)text.size : SHOWN_MAX;
 }
 
-/* Undoes the batch, or only logs the error. A failed read of the disk is reported as it is, so that
- * the sender tries again. */
-static void handle_error(struct application *application, const struct upstream_item *item,
-                         bool may_skip)
+/* Returns the text that names the item before its error. A failed read of the disk has none, so
+ * that the sender tries again. The caller frees the text. */
+static struct buf describe_failure(const struct upstream_item *item, struct bytes error)
 {
-    struct exec *exec = application->run->exec;
-    struct bytes error = bytes_of(application->reply.data + 1, application->reply.size - 3);
     struct bytes name = item->argv[0], key = item->argc > 1 ? item->argv[1] : BYTES_LITERAL("");
     struct buf text = {0};
     if (!bytes_start_with(error, BYTES_LITERAL("IOERR")))
         buf_printf(
             &text, UPSTREAM_FAILURE "%.*s %.*s in database %u has failed: ", shown_size(name),
             (const char *)name.data, shown_size(key), (const char *)key.data, item->database);
+    return text;
+}
+
+/* A script makes the run fail by itself, for example if it is killed or needs another shard. */
+static void handle_failed_script(struct run *run, const struct upstream_item *item)
+{
+    struct buf text = describe_failure(item, buf_bytes(&run->undo.error));
+    exec_prefix_run_error(run, buf_bytes(&text));
+    buf_free(&text);
+}
+
+/* Undoes the batch, or only logs the error. */
+static void handle_error(struct application *application, const struct upstream_item *item,
+                         bool may_skip)
+{
+    struct exec *exec = application->run->exec;
+    struct bytes error = bytes_of(application->reply.data + 1, application->reply.size - 3);
+    struct buf text = describe_failure(item, error);
     buf_append(&text, error);
     if (may_skip && application->batch.skips_errors)
         log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING, "Skipped: %.*s",
@@ -126,7 +141,9 @@ static void apply_item(struct application *application, const struct upstream_it
     /* An old master also sends a script that has failed after a write. */
     bool is_expected = is_complete && command != NULL && (command->runs & RUN_SCRIPT) != 0 &&
                        c->changes != changes;
-    if (may_continue(application) && reply.size > 3 && reply.data[0] == '-' && !is_expected)
+    if (exec_run_has_failed(application->run))
+        handle_failed_script(application->run, item);
+    else if (may_continue(application) && reply.size > 3 && reply.data[0] == '-' && !is_expected)
         handle_error(application, item, is_complete);
 }
 

@@ -34,6 +34,16 @@ void exec_fail_run(struct run *run, struct bytes error)
         buf_append(&run->undo.error, error);
 }
 
+void exec_prefix_run_error(struct run *run, struct bytes prefix)
+{
+    ASSERT(exec_run_has_failed(run));
+    struct buf error = {0};
+    buf_append(&error, prefix);
+    buf_append(&error, buf_bytes(&run->undo.error));
+    buf_free(&run->undo.error);
+    run->undo.error = error;
+}
+
 void exec_fail_run_with_reply(struct run *run, size_t reply_begin)
 {
     const struct buf *out = run->call.reply.out;

@@ -23,6 +23,8 @@ void exec_set_savepoint(struct run *run);
 void exec_fail_run(struct run *run, struct bytes error);
 /* The same with the error reply that begins at this position of the reply buffer. */
 void exec_fail_run_with_reply(struct run *run, size_t reply_begin);
+/* Inserts a text before the error of a run that has failed. */
+void exec_prefix_run_error(struct run *run, struct bytes prefix);
 
 /* To be called on the fiber of the run after its last command. If the run has failed, undoes it,
  * which may suspend it, and replaces the reply from `reply_begin` on. Otherwise notifies the
