@@ -214,6 +214,10 @@ def a_script_that_needs_two_shards_stops_the_import(_):
         wait_for_problem(server, "in database 0 has failed: CROSSSLOT")
         asks(r, ("GET a", None), ("GET b", b"1"))
         same(len(master.psyncs), 1)
+        ask(r, "REPLICAOF NO ONE", "OK")
+        follow(server, master)
+        wait_for(lambda: len(master.psyncs) == 2)
+        same(master.psyncs[1], [b"?", b"-1"])
 
 
 @test(only="quoin")
