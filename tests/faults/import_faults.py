@@ -117,7 +117,7 @@ def sentinel_promotes_a_redis_replica_which_continues_the_history(_):
             catch_up(new, old)
             old.kill()
             wait_for(lambda: s("SENTINEL", "FAILOVER", "main") == b"OK")
-            wait_for(lambda: replication(new)["role"] == "master")
+            wait_for(lambda: replication(new).get("role") == "master")  # Sentinel kills clients.
             same(replication(server)["role"], "slave")
         with Traffic(new, SEED + 1) as traffic:
             follow(server, new)
