@@ -11,6 +11,7 @@
 #include "os/filesystem.h"
 #include "repair/recover.h"
 #include "repair/quarantine.h"
+#include "repair/restoring.h"
 #include "shard/shard.h"
 #include "store/kv/kv_leveldb.h"
 #include "store/kv/kv_temporary.h"
@@ -227,7 +228,8 @@ static bool discard_incomplete_build(struct directory *directory, struct buf *er
 static bool finish_repairs(struct directory *directory, struct buf *error)
 {
     const char *dir = directory->config->dir;
-    return recover_check_is_finished(directory->disk, dir, error) &&
+    return restoring_check_is_finished(directory->disk, dir, error) &&
+           recover_check_is_finished(directory->disk, dir, error) &&
            quarantine_finish(directory->disk, dir, error);
 }
 

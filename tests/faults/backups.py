@@ -23,7 +23,7 @@ from following import FakeMaster, wait_for_link  # noqa: E402
 from nodes import Nodes  # noqa: E402
 from preload import PRELOAD  # noqa: E402
 from quoin import (E, Server, ask, asks, die_with_parent, free_port, main, parse_info,  # noqa: E402
-                   same, test, wait_for)
+                   program, same, test, wait_for)
 from resp import Error  # noqa: E402
 
 IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
@@ -163,6 +163,12 @@ def killed_at(step, *words):
                               "ASAN_OPTIONS": "verify_asan_link_order=0"})
     assert done.returncode in (0, -signal.SIGKILL), done
     return done.returncode != 0
+
+
+def refuses_to_start(directory):
+    done = subprocess.run([program("quoin"), "--dir", directory, "--bind", "127.0.0.1", "--port",
+                           str(free_port())], capture_output=True, text=True, timeout=60)
+    assert done.returncode == 1 and "restore has failed" in done.stdout + done.stderr, done
 
 
 def info(server, name):
@@ -466,11 +472,14 @@ def a_restore_that_is_killed_at_any_step_is_never_taken_for_complete(_):
             with Server(start=False) as target:
                 if not killed_at(step, "restore", dest, "--dir", target.data):
                     break
-                if os.path.exists(f"{target.data}/quoin.id") and \
-                        not os.path.exists(f"{target.data}/BUILDING"):
+                names = set(os.listdir(target.data) if os.path.exists(target.data) else [])
+                if "quoin.id" in names and "RESTORING" not in names:
                     is_same_content(content(target.start()), expected)
                     continue
-                admin("restore", dest, "--dir", target.data, code=0)
+                if names - {"LOCK", "RESTORING.tmp"}:
+                    refuses_to_start(target.data)
+                is_built = "quoin.id" in names and "BUILDING" not in names
+                admin("restore", dest, "--dir", target.data, *["--force"] * is_built, code=0)
                 admin("inspect", target.data, code=0)
         assert step > 10, step
 
@@ -486,6 +495,8 @@ def a_killed_restore_with_force_loses_no_old_data(_):
             with Server(start=False) as target, Server(start=False) as previous:
                 shutil.copytree(server.data, target.data, ignore=shutil.ignore_patterns("ballast"))
                 killed_at(step, "restore", dest, "--dir", target.data, "--force")
+                if not os.path.exists(f"{target.data}/quoin.id"):
+                    refuses_to_start(target.data)
                 admin("restore", dest, "--dir", target.data, "--force", code=0)
                 old = min(glob.glob(f"{target.data}/replaced-*") or [f"{target.data}/damaged"])
                 os.rename(old, previous.data)
@@ -521,12 +532,13 @@ def verify_and_restore_name_a_wrong_bit_or_a_missing_file(_):
                 (problem,) = admin_json("verify", dest, code=1)["problems"]
                 assert problem.startswith(path), problem
                 assert path in admin("restore", dest, "--dir", dest + ".new", code=1).stderr
-                same(os.listdir(dest + ".new") if os.path.exists(dest + ".new") else ["LOCK"],
-                     ["LOCK"])
+                if os.path.exists(dest + ".new"):
+                    same(sorted(os.listdir(dest + ".new")), ["LOCK", "RESTORING"])
                 if path == paths[0]:
                     admin("backup", "-u", url(server), dest, code=1)
                 with open(path, "wb") as file:
                     file.write(original)
+        refuses_to_start(dest + ".new")
         os.remove(paths[-1])
         same(admin_json("verify", dest, code=1)["restorable"][0]["until"], states[1][0])
         restores_to(dest, states[1][1], "--time", states[1][0])

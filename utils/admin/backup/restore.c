@@ -18,6 +18,7 @@
 #include "repair/files.h"
 #include "repair/quarantine.h"
 #include "repair/recover.h"
+#include "repair/restoring.h"
 #include "store/meta.h"
 #include "times.h"
 
@@ -97,6 +98,27 @@ static enum disk_err find_old_data(struct restoration *work)
     return err;
 }
 
+static enum tool_exit mark_unfinished(struct restoration *work)
+{
+    char *path = repair_path(work->dir, RESTORING_FILE);
+    struct bytes text = BYTES_LITERAL("quoin-admin restore has not finished. Run it again.\n");
+    enum disk_err err = disk_replace_file(disk_real(), work->dir, path, text);
+    bool is_ok = repair_check(err, path, &work->error);
+    mem_free(path);
+    return is_ok ? TOOL_OK : TOOL_UNABLE;
+}
+
+static enum tool_exit mark_finished(struct restoration *work)
+{
+    struct disk *disk = disk_real();
+    char *path = repair_path(work->dir, RESTORING_FILE);
+    bool is_ok = repair_check(disk->ops->remove(disk, path), path, &work->error) &&
+                 repair_sync_dir(disk, work->dir, &work->error);
+    mem_free(path);
+    return is_ok ? TOOL_OK : TOOL_UNABLE;
+}
+
+/* Old data remain usable until the backup was read, so their directory is marked later. */
 static enum tool_exit open_directory(struct restoration *work)
 {
     bool was_incomplete;
@@ -107,7 +129,9 @@ static enum tool_exit open_directory(struct restoration *work)
         return TOOL_UNABLE;
     if (find_old_data(work) != DISK_OK)
         return report_disk_error(work, work->dir);
-    if (!work->has_old_data || tool_option(work->tool, "--force") != NULL)
+    if (!work->has_old_data)
+        return mark_unfinished(work);
+    if (tool_option(work->tool, "--force") != NULL)
         return TOOL_OK;
     buf_printf(&work->error, "%s has data; with --force, they are moved to a subdirectory",
                work->dir);
@@ -138,6 +162,8 @@ static enum tool_exit move_old_data(struct restoration *work)
     const char *dir = work->dir;
     if (!work->has_old_data)
         return TOOL_OK;
+    if (mark_unfinished(work) != TOOL_OK)
+        return TOOL_UNABLE;
     char *moved = repair_path(dir, QUARANTINE_DIR);
     bool is_recovering;
     bool is_moved =
@@ -282,7 +308,7 @@ static void print_result(const struct restoration *work)
 static enum tool_exit restore(struct restoration *work)
 {
     static enum tool_exit (*const steps[])(struct restoration *) = {
-        choose_time, open_directory, fold, check_import, move_old_data, build};
+        choose_time, open_directory, fold, check_import, move_old_data, build, mark_finished};
     enum tool_exit code = read_manifest(work);
     if (work->shard_count == 0)
         work->shard_count = work->manifest.shard_count;
