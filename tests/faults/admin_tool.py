@@ -105,6 +105,8 @@ def status_shows_the_members_and_ends_with_1_if_one_is_missing():
         same([shard["shard"] for shard in status["shards"]], [0, 1])
         nodes[3].kill()
         wait_for(lambda: "node 3 is not reachable" in admin_json(*words, code=None)["problems"])
+        wait_for(lambda: "link to node 3 has failed: cannot connect" in admin(*words).stdout)
+        wait_for(lambda: admin(*words, "--ready").stdout.endswith("\nready\n"))
         nodes[2].kill()
         wait_for(lambda: "no majority" in admin(*words, code=1).stdout)
 

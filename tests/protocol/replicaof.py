@@ -7,6 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from admin import admin, url  # noqa: E402
 from all_types import FAR_MS, fill  # noqa: E402
 from certificates import Certificates  # noqa: E402
 from following import (CrossWrites, FakeMaster, catch_up, check_copy, encoded, follow,  # noqa: E402
@@ -253,6 +254,7 @@ def an_incomplete_import_never_looks_complete(_):
         with server.client() as r:
             ask(r, ("REPLICAOF", "127.0.0.1", master.port), "OK")
             wait_for(lambda: server.info()["loading"] == "1")
+            assert "LOADING" in admin("status", "-u", url(server), "--ready", code=1).stdout
             asks(r, ("GET a", LOADING), ("DBSIZE", LOADING), ("PING", LOADING), ("SAVE", LOADING),
                  ("FLUSHALL", LOADING), ("REPLICAOF NO ONE", E("LOADING The import was ended…")),
                  ("SHUTDOWN SAVE", E("ERR Errors trying to SHUTDOWN…")))
@@ -280,6 +282,7 @@ def the_data_are_kept_if_the_master_cannot_be_reached(_):
         asks(r, ("SET a 1", "OK"), (("REPLICAOF", "127.0.0.1", free_port()), "OK"),
              ("SET a 2", READ_ONLY))
         wait_for_problem(server, "cannot connect: Connection refused")
+        assert "interrupted: cannot connect" in admin("status", "-u", url(server), code=1).stdout
         asks(r, ("GET a", b"1"), ("REPLICAOF NO ONE", "OK"), ("INCR a", 2))
         assert "import_last_error" not in replication(server)
 

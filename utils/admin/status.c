@@ -82,6 +82,16 @@ static bool is_reachable(const struct client_reply *member)
     return client_field(member, "linked")->integer == 1 && silent_ms >= 0 && silent_ms < SILENT_MS;
 }
 
+static void add_unreachable_node(struct status *status, int64_t node)
+{
+    char line[32];
+    (void)snprintf(line, sizeof(line), "link%" PRId64, node);
+    struct bytes reason = find_value(info_value(status, line), ',', "error", '=');
+    add_problem(status, "node %" PRId64 " is not reachable", node);
+    if (reason.size > 0)
+        add_problem(status, "the link to node %" PRId64 " has failed: %.*s", node, TEXT(reason));
+}
+
 /* A node that is not a voter is not ready either. Otherwise a tool that replaces the nodes one by
  * one would continue with the next node, and the cluster would lose its majority. */
 static void find_problems_of_members(struct status *status)
@@ -96,12 +106,21 @@ static void find_problems_of_members(struct status *status)
         if (status->is_for_readiness && !is_queried)
             continue;
         if (!is_reachable(member))
-            add_problem(status, "node %" PRId64 " is not reachable", node);
+            add_unreachable_node(status, node);
         else if (!bytes_is_word(role, "voter"))
             add_problem(status, "node %" PRId64 " is not a voter: %.*s", node, TEXT(role));
     }
     if (!is_member)
         add_problem(status, "this node is not in its member list: it is joining, or was removed");
+}
+
+static void find_problems_of_import(struct status *status)
+{
+    struct bytes reason = info_value(status, "import_last_error");
+    if (number_of(info_value(status, "loading")) != 0)
+        add_problem(status, "clients get LOADING, because an import from Redis is incomplete");
+    if (!status->is_for_readiness && reason.size > 0)
+        add_problem(status, "the import from Redis is interrupted: %.*s", TEXT(reason));
 }
 
 static void find_problems(struct status *status)
@@ -113,6 +132,7 @@ static void find_problems(struct status *status)
         add_problem(status, "this node is sick: %.*s", TEXT(sickness));
     if (number_of(info_value(status, "writes_refused")) != 0)
         add_problem(status, "writes are refused, because a disk is full");
+    find_problems_of_import(status);
     find_problems_of_members(status);
     for (uint64_t shard = 0; shard < count_shards(status); shard++) {
         if (number_of(shard_value(status, shard, "leader")) == 0)
@@ -146,7 +166,8 @@ static void print_text(const struct status *status)
     }
     for (const char *at = next_problem(status, NULL); at != NULL; at = next_problem(status, at))
         (void)printf("problem: %s\n", at);
-    (void)printf("%s\n", status->problems.size == 0 ? "healthy" : "not healthy");
+    (void)printf("%s%s\n", status->problems.size == 0 ? "" : "not ",
+                 status->is_for_readiness ? "ready" : "healthy");
 }
 
 static void put_member(struct json *json, const struct client_reply *member)
@@ -199,7 +220,7 @@ static bool query(struct client *client, struct buf *info, const struct client_r
 {
     const struct client_reply *reply;
     if (client_connect(client, NULL, error) != CLIENT_OK ||
-        client_call_text(client, &reply, error, "INFO raft persistence") != CLIENT_OK)
+        client_call_text(client, &reply, error, "INFO raft persistence replication") != CLIENT_OK)
         return false;
     buf_append(info, reply->text);
     return client_call_text(client, members, error, "RAFT MEMBERS") == CLIENT_OK;
@@ -235,9 +256,11 @@ static const struct tool_option status_options[] = {
 const struct tool_command status_command = {
     .name = "status",
     .summary = "show the members and the problems of a running cluster",
-    .description = "Shows the cluster as one node sees it. The exit code is 0 if this node is not\n"
-                   "sick, all members are reachable voters, and each shard has a leader.\n"
-                   "The user needs the commands INFO and RAFT MEMBERS.\n",
+    .description =
+        "Shows the cluster as one node sees it. The exit code is 0 if this node is not\n"
+        "sick, all members are reachable voters, each shard has a leader, and no import\n"
+        "from Redis is incomplete or interrupted.\n"
+        "The user needs the commands INFO and RAFT MEMBERS.\n",
     .options = status_options,
     .connects = true,
     .run = run_status,
