@@ -67,6 +67,8 @@ def a_user_logs_in_and_needs_permissions():
             ask(client, "ACL SETUSER app on >word +get", "OK")
             ask(client, "CONFIG SET requirepass main", "OK")
         assert "NOAUTH" in admin("status", "-u", url(server), code=2).stderr
+        assert "REDISCLI_AUTH" in admin("status", "-u", url(server), code=2).stderr
+        assert "REDISCLI_AUTH" in admin("status", "--help", code=0).stdout
         assert "WRONGPASS" in admin("status", "-u", url(server, "ops:no@"), code=2).stderr
         assert "NOPERM" in admin("status", "-u", url(server, "app:word@"), code=2).stderr
         for login in ("main@", ":main@", "ops:p%40ss:%25@"):
@@ -89,6 +91,8 @@ def tls_verifies_the_authority_and_the_name():
             admin(*status, *own, *trust, "--sni", "server", code=0)
             admin(*status, *own, "--insecure", code=0)
             admin(*status, *trust, "--sni", "server", code=2)
+            wait_for(lambda: "see --cert" in admin(*status, *trust, "--sni", "server").stderr)
+            wait_for(lambda: "rediss" in admin("status", "-u", f"redis://127.0.0.1:{port}").stderr)
             assert "mismatch" in admin(*status, *own, *trust, code=2).stderr
             assert "was refused" in admin(*status, *own, "--cacert", files["other.crt"], "--sni",
                                           "server", code=2).stderr

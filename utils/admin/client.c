@@ -176,6 +176,8 @@ enum client_err client_call(struct client *client, const struct bytes *words, si
     }
     if (client->reply.type == CLIENT_ERROR) {
         buf_append(error, client->reply.text);
+        if (bytes_start_with(client->reply.text, BYTES_LITERAL("NOAUTH ")))
+            buf_append_string(error, " Put the password into REDISCLI_AUTH, or into -u");
         return CLIENT_REFUSED;
     }
     error->size = error_size;

@@ -54,6 +54,10 @@ static void print_help(const struct tool_command *command)
         for (const struct tool_option *at = option_list(command, list); at->name != NULL; at++)
             print_option(at);
     }
+    if (command->connects)
+        (void)printf(
+            "\nIf the URL has no password, the variable REDISCLI_AUTH is used. To name only\n"
+            "the user, write redis://USER:@HOST. rediss:// selects TLS.\n");
 }
 
 /* ---- arguments ---- */

@@ -20,16 +20,21 @@ static void append_system_error(struct buf *error)
 /* Appends why the last call of the system or of OpenSSL has failed. Always returns false. */
 static bool fail(const struct wire *wire, struct buf *error)
 {
+    bool is_reset = errno == ECONNRESET;
     unsigned long code = ERR_peek_error();
     long verified = wire->ssl != NULL ? SSL_get_verify_result(wire->ssl) : X509_V_OK;
     const char *reason = code == 0 ? NULL : ERR_reason_error_string(code);
     if (verified != X509_V_OK && SSL_get_verify_mode(wire->ssl) != SSL_VERIFY_NONE)
         buf_printf(error, "the certificate of the server was refused: %s; see --cacert and --sni",
                    X509_verify_cert_error_string(verified));
+    else if (ERR_GET_REASON(code) == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED)
+        buf_append_string(error, "the server requires a certificate; see --cert and --key");
     else if (reason != NULL)
         buf_printf(error, "TLS: %s", reason);
     else
         append_system_error(error);
+    if (wire->ssl == NULL && is_reset)
+        buf_append_string(error, "; if this port has TLS, use rediss://");
     ERR_clear_error();
     return false;
 }
