@@ -87,7 +87,7 @@ bool node_import_if_alone(struct node *node, struct buf *error)
     if (directory_has_log(&node->directory))
         log_write(node->log, LOG_LEVEL_NOTICE,
                   "Import: the RDB file or AOF in %s is not loaded, because this node has been "
-                  "started before",
+                  "started before. An import needs a directory without data of Quoin",
                   dir);
     else if (node->config->memory_only)
         log_write(node->log, LOG_LEVEL_WARNING,

@@ -354,6 +354,16 @@ def a_single_node_does_not_start_at_the_address_of_another_listed_node(_):
 
 
 @test
+def a_member_that_is_started_as_a_single_node_names_the_remedy(_):
+    with Nodes(2, **PLAIN) as nodes:
+        same(nodes.on_leader("SET", "k", "v"), b"OK")
+        nodes.stop()
+        nodes[1].directives.update({"cluster": "", "cluster-secret": ""})
+        nodes[1].start(wait=False)
+        wait_for(lambda: "quoin-admin recover" in nodes[1].log(), what="the warning")
+
+
+@test
 def ignored_and_unreachable_addresses_are_reported(_):
     with Nodes(2, count=3, **PLAIN) as nodes:
         nodes[1].directives.update({"cluster": nodes.listed([1, 3]),

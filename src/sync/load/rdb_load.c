@@ -260,8 +260,7 @@ static void log_result(struct loading *loading, bool has_commands)
               builder_key_count(loading->builder), loading->library_count,
               (double)(loading->now_us - loading->began_us) / 1e6, loading->expired_count,
               loading->skipped_count,
-              has_commands ? "The commands of the AOF follow"
-                           : "The files of Redis are not needed any more");
+              has_commands ? "The commands of the AOF follow" : "The import is complete");
 }
 
 static bool build(struct loading *loading)
