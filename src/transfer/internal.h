@@ -81,6 +81,7 @@ struct receiving {
     struct store_import import;
     size_t credit_due; /* received bytes for which the sender has not got new credit yet */
     uint64_t begun_us, moved_us;
+    uint64_t logged_size; /* import.bytes_taken at the last log line about the progress */
 };
 
 struct transfer {

@@ -175,6 +175,20 @@ static void publish_snapshot(struct transfer *transfer, uint32_t id, struct rece
     receiving->state = RECEIVING_FINISHING;
 }
 
+/* Logs the written size each time it has doubled, and at least once for each GiB. */
+static void log_progress(const struct transfer *transfer, uint32_t id, struct receiving *receiving)
+{
+    enum { STEP_MIN = 4 << 20, STEP_MAX = 1 << 30 };
+    uint64_t size = receiving->import.bytes_taken, added = size - receiving->logged_size;
+    if (added < STEP_MIN || (added < receiving->logged_size && added < STEP_MAX))
+        return;
+    receiving->logged_size = size;
+    log_write(transfer->options.log, LOG_LEVEL_NOTICE,
+              "Shard %u: has received %llu MiB of the snapshot in %.1f s", id,
+              (unsigned long long)(size >> 20),
+              (double)(transfer->now_us - receiving->begun_us) / 1e6);
+}
+
 /* Takes the next step after a write job has ended: writes the rows that have arrived in the
  * meantime, publishes the snapshot, or aborts the transfer. */
 static void process_received_rows(struct transfer *transfer, uint32_t id,
@@ -185,6 +199,7 @@ static void process_received_rows(struct transfer *transfer, uint32_t id,
     uint64_t row_max = transfer->limits.row_max + ROWS_KEY_MAX + ROWS_HEADER_SIZE;
     grant_credit(transfer, receiving, receiving->writing.size);
     buf_clear(&receiving->writing);
+    log_progress(transfer, id, receiving);
     if (receiving->is_stopped)
         abort_receiving(transfer, id, receiving, "the link was closed, or the sender stopped");
     else if (still_us > SNAPSHOT_STILL_US && !receiving->is_complete)

@@ -364,6 +364,16 @@ def a_member_that_is_started_as_a_single_node_names_the_remedy(_):
 
 
 @test
+def a_node_logs_the_progress_of_a_snapshot(_):
+    with Nodes(1, count=2, log_tail=0, **PLAIN) as nodes:
+        for number in range(6):
+            same(nodes.on_leader("SET", number, "x" * (1 << 20)), b"OK")
+        nodes[1].restart()
+        nodes.add(2, [1])
+        assert "MiB of the snapshot" in nodes[2].log(), nodes[2].log()
+
+
+@test
 def ignored_and_unreachable_addresses_are_reported(_):
     with Nodes(2, count=3, **PLAIN) as nodes:
         nodes[1].directives.update({"cluster": nodes.listed([1, 3]),
