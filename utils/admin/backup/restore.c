@@ -351,8 +351,9 @@ const struct tool_command restore_command = {
     .summary = "make a data directory from a backup",
     .description =
         "The result is a single node of a new cluster, with the keys, users, functions,\n"
-        "scripts, settings and tokens of that time. For a cluster, start it together\n"
-        "with empty nodes that have the same list in the directive 'cluster'.\n",
+        "scripts, settings and tokens of that time. For a cluster, restore only one\n"
+        "node, and start it together with empty nodes that have the same list in the\n"
+        "directive 'cluster'.\n",
     .operand = "DEST",
     .options = options,
     .run = run,
