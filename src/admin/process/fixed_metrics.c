@@ -9,7 +9,7 @@
 /* clang-format on */
 
 static const char NO_FORK[] = "Quoin does not fork.";
-static const char NO_RDB[] = "Quoin keeps its data in LevelDB, and not in an RDB file.";
+static const char NO_ASYNC_LOAD[] = "Quoin does not serve old data while it loads an RDB file.";
 static const char NO_REWRITE[] = "Quoin shortens its log without rewriting it.";
 static const char NO_STREAM[] = "Nodes replicate by Raft, and replicas of Redis read the archive.";
 static const char NO_FEATURE[] = "Quoin does not have this feature of Redis.";
@@ -44,10 +44,10 @@ static const struct metric persistence_rows[] = {
     FIXED("aof_last_cow_size", "0", NO_FORK),
     FIXED("module_fork_in_progress", "0", NO_FORK),
     FIXED("module_fork_last_cow_size", "0", NO_FORK),
-    FIXED("async_loading", "0", NO_RDB),
+    FIXED("async_loading", "0", NO_ASYNC_LOAD),
     FIXED("current_save_keys_total", "0", NOT_MEASURED),
-    FIXED("rdb_last_load_keys_expired", "0", NO_RDB),
-    FIXED("rdb_last_load_keys_loaded", "0", NO_RDB),
+    FIXED("rdb_last_load_keys_expired", "0", NOT_MEASURED),
+    FIXED("rdb_last_load_keys_loaded", "0", NOT_MEASURED),
     FIXED("aof_rewrite_scheduled", "0", NO_REWRITE),
     FIXED("aof_last_rewrite_time_sec", "-1", NO_REWRITE),
     FIXED("aof_current_rewrite_time_sec", "-1", NO_REWRITE),
