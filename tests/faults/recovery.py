@@ -149,7 +149,7 @@ def a_directory_without_the_rows_is_not_recovered(_):
 
 
 @test
-def a_directory_whose_files_are_being_set_aside_is_not_recovered(_):
+def a_directory_whose_files_are_being_quarantined_is_not_recovered(_):
     with Server() as server:
         fill(server)
         same(server.stop(), 0)
