@@ -131,12 +131,11 @@ void rejoin_compare_with_list(struct membership *membership)
     const struct membership_options *options = &membership->options;
     const struct members *members = membership_first_shard_members(membership);
     if (options->peers == NULL && members->count > 1)
-        log_write(
-            options->log, LOG_LEVEL_WARNING,
-            "Membership: the data directory belongs to a cluster of %u nodes, but there is no "
-            "cluster-secret, so clients get CLUSTERDOWN. Set it, or make a single node by "
-            "quoin-admin recover (conf/guide/recovery.md)",
-            members->count);
+        log_write(options->log, LOG_LEVEL_WARNING,
+                  "Membership: the data directory belongs to a cluster of %u nodes, but without a "
+                  "cluster-secret this node cannot reach the others. Set it, or make a single node "
+                  "by quoin-admin recover (conf/guide/recovery.md)",
+                  members->count);
     if (options->peers == NULL || members->count == 0)
         return;
     membership->is_growing = is_alone(membership) &&

@@ -227,7 +227,7 @@ static const char *find_abort_reason(const struct transfer *transfer, const stru
                    ? "the receiver accepted no data for 30 s"
                    : NULL;
     if (now_us - sending->moved_us > ACK_MAX_US)
-        return "the receiver did not acknowledge it within 20 s";
+        return "the receiver did not acknowledge it within 20 s, but may still be installing it";
     bool is_down = sending->link_down_us != 0;
     return is_down && now_us - sending->link_down_us > ACK_DOWN_MAX_US
                ? "the receiver did not acknowledge it after the link was closed"

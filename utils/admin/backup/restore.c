@@ -63,7 +63,8 @@ static enum tool_exit choose_time(struct restoration *work)
     work->time_us = last_us;
     if (text != NULL && !parse_time(text, &work->time_us)) {
         buf_printf(&work->error,
-                   "--time: '%s' is neither like 2025-11-12T10:20:30.5Z, nor seconds since 1970",
+                   "--time: '%s' is neither a time with a zone, like 2025-11-12T10:20:30.5Z or "
+                   "2025-11-12T11:20:30+01:00, nor seconds since 1970",
                    text);
         return TOOL_UNABLE;
     }
