@@ -4,6 +4,7 @@
 import contextlib
 import os
 import random
+import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
@@ -98,6 +99,29 @@ def an_id_ends_with_the_process_if_a_power_cut_could_have_removed_entries(_):
         server.restart()
         with Replica(server.port, *MODERN) as third:
             same(third.psync(second.id, 0), b"+FULLRESYNC")
+
+
+@test(only="quoin")
+def an_id_from_entries_that_an_older_copy_of_the_directory_lacks_gets_a_new_copy(_):
+    builds_cluster()  # Other members would still have the entries.
+    with Server() as server:
+        online(server).client.close()  # The change stream is on in the copy, too.
+        server.stop()
+        shutil.copytree(server.data, server.data + ".old", ignore=shutil.ignore_patterns("ballast"))
+        server.start()
+        with server.client() as r:
+            r("SET", "lost", 1)
+            with online(server) as first:
+                r("SET", "end", 1)
+                first.commands_until(b"SET", b"end", b"1")
+        server.stop()
+        shutil.rmtree(server.data)
+        os.rename(server.data + ".old", server.data)
+        server.start()
+        for offset in (0, first.offset):  # before and after the first new write
+            with Replica(server.port, *MODERN) as second, server.client() as r:
+                same(second.psync(first.id, offset), b"+FULLRESYNC")
+                r("SET", "new", "x" * first.offset)
 
 
 @test(only="quoin")

@@ -62,6 +62,14 @@ void feed_open(struct feed *feed, struct archive *archive, struct feed_point fro
         .offset = from.offset, .point = from, .stream = archive_stream_new(archive, from.time_us)};
 }
 
+void feed_open_unverified(struct feed *feed, struct archive *archive, struct feed_point from)
+{
+    ASSERT(from.time_us > 0);
+    feed_open(feed, archive, (struct feed_point){from.time_us - 1, from.offset});
+    feed->point = from;
+    feed->is_unverified = true;
+}
+
 void feed_close(struct feed *feed)
 {
     archive_stream_free(feed->stream);
@@ -86,10 +94,21 @@ static int count_changes(const struct archive_step *step)
     return count;
 }
 
+static enum archive_status read_step(struct feed *feed, struct archive_step *step)
+{
+    enum archive_status status = archive_stream_next(feed->stream, step);
+    if (status != ARCHIVE_OK || !feed->is_unverified)
+        return status;
+    if (step->time_us != feed->point.time_us)
+        return ARCHIVE_GAP;
+    feed->is_unverified = false;
+    return archive_stream_next(feed->stream, step);
+}
+
 static enum archive_status begin_step(struct feed *feed, struct buf *out)
 {
     struct archive_step step;
-    enum archive_status status = archive_stream_next(feed->stream, &step);
+    enum archive_status status = read_step(feed, &step);
     if (status != ARCHIVE_OK)
         return status;
     int count = count_changes(&step);

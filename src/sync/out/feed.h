@@ -35,11 +35,12 @@ void feed_format_id(uint64_t history, struct feed_point anchor, char out[static 
 /* Returns false if the text is no id of this history and version. */
 MUST_USE bool feed_parse_id(uint64_t history, struct bytes text, struct feed_point *anchor);
 
-/* Other files may read the first three fields. All zero: the feed is closed. */
+/* Other files may read the first four fields. All zero: the feed is closed. */
 struct feed {
     uint64_t offset;         /* after the bytes that were produced */
     struct feed_point point; /* after the last complete step */
     bool has_field_ttl;      /* A command for the TTL of a hash field was produced. */
+    bool is_unverified;      /* The step before the first point was not found yet. */
 
     struct archive_stream *stream;
     struct archive_step step; /* count 0: no step has begun */
@@ -50,6 +51,10 @@ struct feed {
 };
 
 void feed_open(struct feed *feed, struct archive *archive, struct feed_point from);
+/* For a point from a client, which may come from entries that this log never had: the data
+ * directories can have been replaced by an older copy. Unless a step has exactly the time of the
+ * point, feed_read gives ARCHIVE_GAP. REQUIRES: from.time_us > 0. */
+void feed_open_unverified(struct feed *feed, struct archive *archive, struct feed_point from);
 void feed_close(struct feed *feed); /* legal for a closed feed */
 
 /* Appends the next step, or about 64 KiB of it; a command is never divided. Damaged changes

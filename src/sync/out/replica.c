@@ -184,7 +184,7 @@ void replica_begin_psync(struct replica *replica, struct bytes id, int64_t offse
     replica->history = feed_parse_id(options->cluster_id, id, &replica->anchor)
                            ? options->cluster_id
                            : replica->all->process_history;
-    if (!feed_parse_id(replica->history, id, &replica->anchor) ||
+    if (!feed_parse_id(replica->history, id, &replica->anchor) || replica->anchor.time_us == 0 ||
         offset <= (int64_t)replica->anchor.offset) {
         give_up_search(replica, "its replication id and offset are unknown");
         return;
@@ -195,7 +195,7 @@ void replica_begin_psync(struct replica *replica, struct bytes id, int64_t offse
         give_up_search(replica, "its offset is too far from the start of its replication id");
         return;
     }
-    feed_open(&replica->feed, options->archive, replica->confirmed);
+    feed_open_unverified(&replica->feed, options->archive, replica->confirmed);
     enter(replica, REPLICA_SEARCHING);
 }
 
@@ -247,7 +247,8 @@ static void search(struct replica *replica)
         buf_clear(&replica->pending);
         status = feed_read(feed, &replica->pending);
         if (feed->offset > replica->acknowledged ||
-            (feed->offset == replica->acknowledged && status == ARCHIVE_END)) {
+            (feed->offset == replica->acknowledged && status == ARCHIVE_END &&
+             !feed->is_unverified)) {
             accept_offset(replica);
             return;
         }
