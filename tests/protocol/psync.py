@@ -2,8 +2,10 @@
 """SYNC, PSYNC and REPLCONF on one node. faults/redis_follows.py has clusters and failovers."""
 
 import contextlib
+import hashlib
 import os
 import random
+import re
 import shutil
 import sys
 
@@ -16,7 +18,7 @@ from quoin import (E, Server, asks, builds_cluster, free_port, main, same, test,
                    wait_for)
 from references import debian_redis, references  # noqa: E402
 from replica import Replica, catch_up, download, follow, wait_for_link  # noqa: E402
-from resp import ConnectionClosed  # noqa: E402
+from resp import ConnectionClosed, encode  # noqa: E402
 
 MB = 1 << 20
 MODERN = ("capa", "eof", "capa", "psync2")
@@ -294,6 +296,57 @@ def a_ttl_of_a_field_reaches_new_replicas_and_is_logged_for_old_ones(_):
                 catch_up(r, client)
                 request = ("HPEXPIRETIME", "h", "FIELDS", 2, "before", "after")
                 same(client(*request), r(*request))
+
+
+@test(only="quoin")
+def a_ttl_of_a_field_does_not_make_an_old_replica_discard_other_changes(_):
+    with contextlib.ExitStack() as stack:
+        server = stack.enter_context(Server())
+        r = stack.enter_context(server.client())
+        followers = [(reference.server(), reference.has_field_expiry)
+                     for reference in references() if reference.has_functions]
+        followers.append((Server(shards=2), True))
+        for follower, _ in followers:
+            follow(stack.enter_context(follower), server.port)
+        for follower, _ in followers:
+            wait_for_link(follower)
+        r.pipeline(("MULTI",), ("HSET", "h", "a", 1, "b", 2),
+                   ("HPEXPIREAT", "h", FAR_MS, "FIELDS", 2, "a", "b"), ("INCR", "n"), ("EXEC",),
+                   ("MULTI",), ("HPERSIST", "h", "FIELDS", 1, "b"), ("INCR", "n"), ("EXEC",))
+        for follower, has_field_expiry in followers:
+            with follower.client() as client:
+                catch_up(r, client)
+                same((client("GET", "n"), client("HLEN", "h")), (b"2", 2))
+                if has_field_expiry:
+                    same(client("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b"), [FAR_MS, -1])
+
+
+# Never change a line: raise FEED_VERSION and add one. Otherwise a replica that continues at a node
+# of another release begins in the middle of a command.
+FEED_DIGESTS = {2: "3664bee5733f47cf"}
+
+
+@test(only="quoin")
+def the_bytes_of_the_stream_change_only_with_feed_version(_):
+    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                           "../../src/sync/out/feed.h")) as header:
+        version = int(re.search(r"FEED_VERSION = (\d+)", header.read())[1])
+    with Server(shards=2, repl_ping_replica_period=1) as server, server.client() as r, \
+            online(server) as replica:
+        same(replica.command(), [b"PING"])
+        r("SET", "{a}", b"\0\r\n" * 100)
+        r.pipeline(("MULTI",), ("SELECT", 2), ("HSET", "{a}", "f", 1),
+                   ("HPEXPIREAT", "{a}", FAR_MS, "FIELDS", 1, "f"), ("SELECT", 12),
+                   ("SET", "{a}", 1), ("SELECT", 0), ("EXEC",))
+        r("SET", "{a}", "end")
+        commands = replica.commands_until(b"SET", b"{a}", b"end")
+        r("FLUSHALL")
+        r("SET", "{a}", "end")
+        # The two shards flush in any order, and in one step or two.
+        commands += sorted(words for words in replica.commands_until(b"SET", b"{a}", b"end")
+                           if words[0] == b"EVAL")
+    digest = hashlib.sha256(b"".join(encode(*words) for words in commands)).hexdigest()[:16]
+    same(digest, FEED_DIGESTS.get(version))
 
 
 @test(only="quoin")

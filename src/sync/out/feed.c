@@ -137,15 +137,49 @@ static void end_step(struct feed *feed, struct buf *out)
     feed->step.count = 0;
 }
 
+static void append_bulk_string(struct buf *out, struct bytes text)
+{
+    buf_printf(out, "$%zu\r\n", text.size);
+    buf_append(out, text);
+    buf_append(out, BYTES_LITERAL("\r\n"));
+}
+
+/* A replica discards a transaction that has an unknown command, and a step has the writes of many
+ * clients. In a script, only the unknown command fails. */
+static void append_as_script(const struct change *change, struct buf *out)
+{
+    ASSERT(change->kind == CHANGE_KEY);
+    buf_printf(out, "*%llu\r\n", change->argument_count + 3ULL);
+    append_bulk_string(out, BYTES_LITERAL("EVAL"));
+    append_bulk_string(out, BYTES_LITERAL("redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))"));
+    append_bulk_string(out, BYTES_LITERAL("1"));
+    append_bulk_string(out, change->keys[0]);
+    struct bytes rest = change->arguments, argument;
+    for (uint32_t i = 0; change_next_argument(&rest, &argument); i++) {
+        if (i != 1)
+            append_bulk_string(out, argument);
+    }
+}
+
+static void append_change(struct feed *feed, const struct change *change, struct buf *out)
+{
+    bool sets_ttl = bytes_equal(change->name, BYTES_LITERAL("HPEXPIREAT"));
+    bool removes_ttl = bytes_equal(change->name, BYTES_LITERAL("HPERSIST"));
+    select_database(feed, change->database, out);
+    if (feed->is_transaction && change->kind == CHANGE_KEY && (sets_ttl || removes_ttl))
+        append_as_script(change, out);
+    else
+        change_append_resp(change, out);
+    feed->has_field_ttl |= sets_ttl;
+}
+
 /* Appends the next change, moves to the next item, or ends the step. */
 static bool continue_step(struct feed *feed, struct buf *out)
 {
     struct change change;
     enum changes_err err = changes_next(&feed->changes, &change);
     if (err == CHANGES_OK) {
-        select_database(feed, change.database, out);
-        change_append_resp(&change, out);
-        feed->has_field_ttl |= bytes_equal(change.name, BYTES_LITERAL("HPEXPIREAT"));
+        append_change(feed, &change, out);
     } else if (feed->next_item < feed->step.count) {
         feed->changes = changes_of(&feed->step.items[feed->next_item++]);
     } else {
