@@ -18,7 +18,7 @@ from quoin import (E, Server, asks, builds_cluster, free_port, main, same, test,
                    wait_for)
 from references import debian_redis, references  # noqa: E402
 from replica import Replica, catch_up, download, follow, wait_for_link  # noqa: E402
-from resp import ConnectionClosed, encode  # noqa: E402
+from resp import ConnectionClosed, Error, encode  # noqa: E402
 
 MB = 1 << 20
 MODERN = ("capa", "eof", "capa", "psync2")
@@ -197,6 +197,9 @@ def a_replica_behind_the_archive_gets_a_new_copy(_):
             server.client() as r, online(server, receive_buffer=4096) as slow:
         for number in range(100):
             r("SET", "k", random.Random(number).randbytes(MB // 8))
+            if number == 64:  # beyond all buffers between the archive and the replica
+                position = r("CHANGES", "NOW")[0]
+        wait_for(lambda: isinstance(r("CHANGES", position), Error), what="the deletion")
         with contextlib.suppress(ConnectionError, ConnectionClosed):
             for number in range(100):  # Nothing is skipped before the end.
                 assert next(words for words in iter(slow.command, None) if words != [b"PING"]) == \
