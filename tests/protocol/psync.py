@@ -287,6 +287,8 @@ def a_ttl_of_a_field_reaches_new_replicas_and_is_logged_for_old_ones(_):
     with contextlib.ExitStack() as stack:
         server = stack.enter_context(Server())
         r = stack.enter_context(server.client())
+        for _ in range(10):  # They use up the limit for the log lines of replicas.
+            download(server.port)
         stack.enter_context(online(server))
         r("HSET", "h", "before", 1, "after", 2)
         r("HPEXPIREAT", "h", FAR_MS, "FIELDS", 1, "before")

@@ -403,6 +403,20 @@ static enum archive_status read_changes(struct replica *replica)
     return status;
 }
 
+/* The line has a format of its own, so that the routine events of replicas cannot use up its
+ * limit: it is the only sign that the data differ. */
+static void log_field_ttl(struct replica *replica)
+{
+    char address[NET_ADDRESS_TEXT_SIZE];
+    session_format_peer_address(replica->session, address);
+    log_write_limited(sessions_of(replica)->log, now_us(replica),
+                      replica->handshake.valkey_version < 9 ? LOG_LEVEL_WARNING : LOG_LEVEL_VERBOSE,
+                      "Replica %s: a hash field has got a TTL, which needs Redis 7.4 or Valkey 9. "
+                      "An older replica cannot execute this change, and its data then differs",
+                      address);
+    replica->has_logged_field_ttl = true;
+}
+
 static void stream(struct replica *replica)
 {
     if (needs_new_id(replica)) {
@@ -414,13 +428,8 @@ static void stream(struct replica *replica)
     replica->is_at_end = status == ARCHIVE_END && !archive_stream_is_delayed(replica->feed.stream);
     if (!replica->uses_psync && output_room(replica->session) > 0)
         replica->progress_us = now_us(replica);
-    if (replica->feed.has_field_ttl && !replica->has_logged_field_ttl) {
-        replica->has_logged_field_ttl = true;
-        log_event(replica,
-                  replica->handshake.valkey_version < 9 ? LOG_LEVEL_WARNING : LOG_LEVEL_VERBOSE,
-                  "a hash field has got a TTL, which needs Redis 7.4 or Valkey 9. ",
-                  "An older replica cannot execute this change, and its data then differs");
-    }
+    if (replica->feed.has_field_ttl && !replica->has_logged_field_ttl)
+        log_field_ttl(replica);
     if (status == ARCHIVE_GAP || status == ARCHIVE_STREAM_WAS_OFF)
         disconnect(replica, LOG_LEVEL_WARNING,
                    "the archive of this node lacks its next changes (archive-max-size)");
