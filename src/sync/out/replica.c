@@ -4,7 +4,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "exec/state/following.h"
+#include "codec/upstream.h"
+#include "exec/exec.h"
 #include "sync/out/internal.h"
 
 enum {
