@@ -555,7 +555,7 @@ EXEMPT = {
         latency|help latency|histogram latency|history latency|latest latency|reset
         memory|help module|help module|list object|help raft|help script|help slowlog|get
         slowlog|help slowlog|len slowlog|reset xgroup|help
-        xinfo|help""",
+        xinfo|help backup|help""",
     "for operators: as many as there are nodes, shards or slots": """
         cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports
         cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover
@@ -565,7 +565,9 @@ EXEMPT = {
         cluster|setslot cluster|shards cluster|slaves
         cluster|slot-stats cluster|slots raft|add raft|info
         raft|members raft|promote raft|remove raft|snapshot raft|transfer shutdown bgrewriteaof
-        bgsave failover lastsave psync replconf replicaof save slaveof sync""",
+        bgsave failover lastsave psync replconf replicaof save slaveof sync backup|begin backup|end""",
+    "a reply of limited size, or one log entry; helper threads read the files": """
+        backup|base backup|log backup|read changes""",
     "for operators: as many as there are clients or pages of memory": """
         memory|doctor memory|malloc-stats memory|purge memory|stats""",
     "as SCAN, but only with cluster-enabled": "clusterscan",

@@ -25,7 +25,7 @@ struct box {
     struct log log;
     struct server *server;
     struct metrics *metrics;
-    struct shutdown_request shutdown;
+    struct shutdown shutdown; /* without saves, so SHUTDOWN SAVE must not be sent */
     struct turn_time now;
     int config_changes; /* calls of server_owner.apply_config */
     struct buf taken;   /* the last result of box_take, with a terminator */

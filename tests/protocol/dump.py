@@ -230,9 +230,9 @@ def streams_of_all_versions_are_read(_):
 
 @test
 def payloads_of_newer_releases_are_read_up_to_the_newest_known(r):
-    for version in (11, 12, 13, 14, 15, 80):
+    for version in (11, 12, 13, 14, 15, 80, 81):
         ask(r, ["RESTORE", "s", 0, rdb.payload(0, rdb.string("v"), version), "REPLACE"], "OK")
-    for version in (16, 79, 81, 65535):
+    for version in (16, 79, 82, 65535):
         ask(r, ["RESTORE", "s", 0, rdb.payload(0, rdb.string("v"), version), "REPLACE"], WRONG)
     ask(r, "GET s", b"v")
 

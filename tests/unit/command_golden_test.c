@@ -39,19 +39,16 @@ static const struct difference {
     const char *column; /* "row": the command does not exist in Redis */
     const char *reason;
 } differences[] = {
-    {"client|explain", "row", "of Quoin alone"},
-    {"once", "row", "of Quoin alone"},
-    {"changes", "row", "of Quoin alone"},
-    {"raft", "row", "of Quoin alone"},
-    {"raft|add", "row", "of Quoin alone"},
-    {"raft|help", "row", "of Quoin alone"},
-    {"raft|info", "row", "of Quoin alone"},
-    {"raft|members", "row", "of Quoin alone"},
-    {"raft|promote", "row", "of Quoin alone"},
-    {"raft|remove", "row", "of Quoin alone"},
-    {"raft|snapshot", "row", "of Quoin alone"},
-    {"raft|transfer", "row", "of Quoin alone"},
-    {NULL, NULL, NULL},
+    {"client|explain", "row", "of Quoin alone"}, {"once", "row", "of Quoin alone"},
+    {"changes", "row", "of Quoin alone"},        {"backup", "row", "of Quoin alone"},
+    {"backup|base", "row", "of Quoin alone"},    {"backup|begin", "row", "of Quoin alone"},
+    {"backup|end", "row", "of Quoin alone"},     {"backup|help", "row", "of Quoin alone"},
+    {"backup|log", "row", "of Quoin alone"},     {"backup|read", "row", "of Quoin alone"},
+    {"raft", "row", "of Quoin alone"},           {"raft|add", "row", "of Quoin alone"},
+    {"raft|help", "row", "of Quoin alone"},      {"raft|info", "row", "of Quoin alone"},
+    {"raft|members", "row", "of Quoin alone"},   {"raft|promote", "row", "of Quoin alone"},
+    {"raft|remove", "row", "of Quoin alone"},    {"raft|snapshot", "row", "of Quoin alone"},
+    {"raft|transfer", "row", "of Quoin alone"},  {NULL, NULL, NULL},
 };
 
 enum { FIELD_COUNT = 7, FIELD_SIZE_MAX = 128, GOLDEN_ROWS_MAX = 512, ROW_TEXT_MAX = 1024 };

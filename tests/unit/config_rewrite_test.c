@@ -93,8 +93,8 @@ static void a_file_with_the_current_values_is_not_changed(void **state)
     load(f, text);
     check_rewritten(f, text, text);
     check_rewritten(f, "",
-                    "# Written by CONFIG REWRITE\nrequirepass \"a b\"\nmaxmemory 1gb\n"
-                    "busy-reply-threshold 7\nsave 60 1\n");
+                    "# Written by CONFIG REWRITE\nrequirepass \"a b\"\nsave 60 1\nmaxmemory 1gb\n"
+                    "busy-reply-threshold 7\n");
 }
 
 static void values_without_effect_are_written_too(void **state)

@@ -152,7 +152,7 @@ static void set_changes_several_at_once(void **state)
     check_set(f,
               WORDS("timeout", "7", "MAXMEMORY", "1gb", "requirepass", "a b\"c", "save", "60 1"));
     check_get(f, WORDS("timeout", "maxmemory", "requirepass", "save"),
-              "timeout=7;requirepass=a b\"c;maxmemory=1073741824;save=60 1;");
+              "timeout=7;requirepass=a b\"c;save=60 1;maxmemory=1073741824;");
     check_set(f, WORDS("hash-max-ziplist-entries", "3"));
     check_get(f, WORDS("hash-max-listpack-entries"), "hash-max-listpack-entries=3;");
 }

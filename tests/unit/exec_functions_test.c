@@ -14,7 +14,7 @@ static void put_library(struct call *c)
     buf_append(&code, c->argv[2]);
     if (!exec_check_library(run_of(c)->exec, buf_bytes(&code), &data, &error))
         call_error(c, "ERR %.*s", (int)error.size, (const char *)error.data);
-    else if (call_put_record(c, RECORD_LIBRARY, c->argv[1], buf_bytes(&data)))
+    else if (call_put_library(c, c->argv[1], buf_bytes(&data), buf_bytes(&code)))
         reply_ok(&c->reply);
     buf_free(&code);
     buf_free(&data);
@@ -31,8 +31,9 @@ static void put_damaged_library(struct call *c)
     put_u32(&data, 0);
     put_u8(&data, 0);
     put_u32(&data, 0);
-    buf_append_string(&data, "#!lua name=x\nreturn (");
-    if (call_put_record(c, RECORD_LIBRARY, c->argv[1], buf_bytes(&data)))
+    struct bytes code = BYTES_LITERAL("#!lua name=x\nreturn (");
+    buf_append(&data, code);
+    if (call_put_library(c, c->argv[1], buf_bytes(&data), code))
         reply_ok(&c->reply);
     buf_free(&data);
 }

@@ -147,14 +147,14 @@ static void shutdown_is_recorded_for_the_node(void **state)
 {
     struct fixture *f = *state;
     struct session *other = server_client_new(f->box.server);
-    assert_false(f->box.shutdown.is_requested);
+    assert_false(f->box.shutdown.request.is_requested);
     EXPECT(f, "shutdown nosave force\r\nping\r\n", "");
-    assert_true(f->box.shutdown.is_requested);
-    assert_false(f->box.shutdown.is_now);
+    assert_true(f->box.shutdown.request.is_requested);
+    assert_false(f->box.shutdown.request.is_now);
     BOX_EXPECT(&f->box, other, "shutdown now\r\n", "");
-    assert_true(f->box.shutdown.is_now);
+    assert_true(f->box.shutdown.request.is_now);
     abort_shutdown(f);
-    assert_false(f->box.shutdown.is_requested);
+    assert_false(f->box.shutdown.request.is_requested);
     box_turn(&f->box);
     assert_string_equal(box_take(&f->box, f->client),
                         "-ERR Errors trying to SHUTDOWN. Check logs.\r\n+PONG\r\n");
@@ -170,12 +170,12 @@ static void shutdown_can_be_aborted_by_another_client(void **state)
     BOX_EXPECT(&f->box, other, "shutdown abort\r\n", "-ERR No shutdown in progress.\r\n");
     BOX_EXPECT(&f->box, other, "shutdown save nosave\r\n", "-ERR syntax error\r\n");
     BOX_EXPECT(&f->box, other, "shutdown abort now\r\n", "-ERR syntax error\r\n");
-    assert_false(f->box.shutdown.is_requested);
+    assert_false(f->box.shutdown.request.is_requested);
     EXPECT(f, "shutdown\r\n", "");
     BOX_EXPECT(&f->box, other, "shutdown abort\r\n", "+OK\r\n");
     assert_string_equal(box_take(&f->box, f->client),
                         "-ERR Errors trying to SHUTDOWN. Check logs.\r\n");
-    assert_false(f->box.shutdown.is_requested);
+    assert_false(f->box.shutdown.request.is_requested);
     server_client_free(other);
 }
 
