@@ -81,51 +81,57 @@ static uint32_t int_width(int64_t value)
     return value >= INT32_MIN && value <= INT32_MAX ? 4 : 8;
 }
 
-static struct head encode_int_head(int64_t value)
+/* A head is filled in place. Returning it would read single bytes as one word just after they were
+ * written, which stalls the processor. */
+static void encode_int_head(int64_t value, struct head *head)
 {
-    if (value >= 0 && value < INT_12_FROM)
-        return (struct head){.bytes = {(uint8_t)value}, .size = 1};
-    if (value >= INT_12_FROM && value <= INT_12_TO) {
-        uint32_t rest = (uint32_t)(value - INT_12_FROM);
-        return (struct head){.bytes = {(uint8_t)(HEAD_INT_12 | rest >> 8), (uint8_t)rest},
-                             .size = 2};
+    if (value >= 0 && value < INT_12_FROM) {
+        head->bytes[0] = (uint8_t)value;
+        head->size = 1;
+    } else if (value >= INT_12_FROM && value <= INT_12_TO) {
+        put_be16(head->bytes, (uint16_t)(HEAD_INT_12 << 8 | (value - INT_12_FROM)));
+        head->size = 2;
+    } else {
+        uint32_t width = int_width(value);
+        head->bytes[0] = (uint8_t)(HEAD_INT_WIDE | width);
+        put_le64(head->bytes + 1, (uint64_t)value);
+        head->size = 1 + width;
     }
-    uint32_t width = int_width(value);
-    struct head head = {.bytes = {(uint8_t)(HEAD_INT_WIDE | width)}, .size = 1 + width};
-    for (uint32_t i = 0; i < width; i++)
-        head.bytes[1 + i] = (uint8_t)((uint64_t)value >> (8 * i));
-    return head;
 }
 
-static struct head encode_string_head(uint32_t size)
+static void encode_string_head(uint32_t size, struct head *head)
 {
-    if (size <= STRING_6_MAX)
-        return (struct head){.bytes = {(uint8_t)(HEAD_STRING | size)}, .size = 1};
-    if (size <= STRING_12_MAX)
-        return (struct head){.bytes = {(uint8_t)(HEAD_STRING_12 | size >> 8), (uint8_t)size},
-                             .size = 2};
-    struct head head = {.bytes = {HEAD_STRING_32}, .size = 5};
-    put_le32(head.bytes + 1, size);
-    return head;
+    if (size <= STRING_6_MAX) {
+        head->bytes[0] = (uint8_t)(HEAD_STRING | size);
+        head->size = 1;
+    } else if (size <= STRING_12_MAX) {
+        put_be16(head->bytes, (uint16_t)(HEAD_STRING_12 << 8 | size));
+        head->size = 2;
+    } else {
+        head->bytes[0] = HEAD_STRING_32;
+        put_le32(head->bytes + 1, size);
+        head->size = 5;
+    }
 }
 
-/* Encodes the head of an entry that contains `text`. Sets *data to the bytes that follow the head:
- * the text itself, or nothing if the entry is stored as an integer. */
-static struct head encode_head(struct bytes text, struct bytes *data)
+/* Encodes the head of an entry that contains `text`. Returns the bytes that follow the head: the
+ * text itself, or nothing if the entry is stored as an integer. */
+static struct bytes encode_head(struct bytes text, struct head *head)
 {
     int64_t value;
     ASSERT(text.size <= PACK_ENTRY_MAX);
-    *data = bytes_of(NULL, 0);
-    if (text.size <= PACK_INT_TEXT_MAX && number_parse_i64(text, &value))
-        return encode_int_head(value);
-    *data = text;
-    return encode_string_head((uint32_t)text.size);
+    if (text.size <= PACK_INT_TEXT_MAX && number_parse_i64(text, &value)) {
+        encode_int_head(value, head);
+        return bytes_of(NULL, 0);
+    }
+    encode_string_head((uint32_t)text.size, head);
+    return text;
 }
 
 size_t pack_entry_size(struct bytes text)
 {
-    struct bytes data;
-    struct head head = encode_head(text, &data);
+    struct head head;
+    struct bytes data = encode_head(text, &head);
     uint32_t body_size = head.size + (uint32_t)data.size;
     return body_size + size_of_back_field(body_size);
 }
@@ -141,8 +147,9 @@ static int64_t read_integer(const uint8_t *at, uint32_t width)
     return (int64_t)(value << shift) >> shift;
 }
 
-static bool decode_string(const uint8_t *at, size_t left, uint32_t head_size, uint32_t size,
-                          struct entry *entry)
+static inline __attribute__((always_inline)) bool decode_string(const uint8_t *at, size_t left,
+                                                                uint32_t head_size, uint32_t size,
+                                                                struct entry *entry)
 {
     if (left < head_size || size > PACK_ENTRY_MAX || size > left - head_size)
         return false;
@@ -150,7 +157,8 @@ static bool decode_string(const uint8_t *at, size_t left, uint32_t head_size, ui
     return true;
 }
 
-static bool decode_body(const uint8_t *at, size_t left, struct entry *entry)
+static inline __attribute__((always_inline)) bool decode_body(const uint8_t *at, size_t left,
+                                                              struct entry *entry)
 {
     if (left < 1)
         return false;
@@ -179,9 +187,11 @@ static bool decode_body(const uint8_t *at, size_t left, struct entry *entry)
     return true;
 }
 
-static struct entry entry_at(const struct pack *pack, pack_position at)
+/* Inlining keeps the entry in registers, and omits the fields that the caller does not use. */
+static inline __attribute__((always_inline)) struct entry entry_at(const struct pack *pack,
+                                                                   pack_position at)
 {
-    struct entry entry;
+    struct entry entry = {0};
     ASSERT(at < pack->size);
     bool is_valid = decode_body(pack->data + at, pack->size - at, &entry);
     ASSERT(is_valid);
@@ -319,16 +329,16 @@ bool pack_entry_equals(const struct pack *pack, pack_position at, struct bytes t
 pack_position pack_find(const struct pack *pack, pack_position from, struct bytes text,
                         uint32_t skip)
 {
-    struct bytes data;
     if (text.size > PACK_ENTRY_MAX)
         return PACK_END; /* no entry can be so long, but clients may search for any text */
-    struct head head = encode_head(text, &data);
+    struct head head;
+    struct bytes data = encode_head(text, &head);
     uint32_t body_size = head.size + (uint32_t)data.size, skipped = skip;
     pack_position at = from == PACK_END ? pack->size : from;
     while (at < pack->size) {
         struct entry entry = entry_at(pack, at);
         const uint8_t *body = pack->data + at;
-        if (skipped == skip && entry.body_size == body_size &&
+        if (skipped == skip && entry.body_size == body_size && body[0] == head.bytes[0] &&
             memcmp(body, head.bytes, head.size) == 0 &&
             (data.size == 0 || memcmp(body + head.size, data.data, data.size) == 0))
             return at;
@@ -349,7 +359,8 @@ static struct pack *resize_range(struct pack *pack, uint32_t at, uint32_t old, u
     size_t room = mem_size(pack), needed = sizeof(*pack) + size;
     if (needed > room)
         pack = mem_realloc(pack, needed);
-    memmove(pack->data + at + fresh, pack->data + at + old, pack->size - at - old);
+    if (at + old < pack->size)
+        memmove(pack->data + at + fresh, pack->data + at + old, pack->size - at - old);
     pack->size = size;
     if (needed < room / 2 && room > 64)
         pack = mem_realloc(pack, needed);
@@ -358,23 +369,25 @@ static struct pack *resize_range(struct pack *pack, uint32_t at, uint32_t old, u
 
 /* Writes an entry at offset `at`, in place of `old` bytes. If `old` is 0, inserts the entry there.
  * `data` follows the head. */
-static struct pack *write_encoded(struct pack *pack, uint32_t at, uint32_t old, struct head head,
-                                  struct bytes data)
+static struct pack *write_encoded(struct pack *pack, uint32_t at, uint32_t old,
+                                  const struct head *head, struct bytes data)
 {
-    uint32_t body_size = head.size + (uint32_t)data.size;
+    uint32_t body_size = head->size + (uint32_t)data.size;
     pack = resize_range(pack, at, old, body_size + size_of_back_field(body_size));
-    memcpy(pack->data + at, head.bytes, head.size);
+    pack->data[at] = head->bytes[0];
+    if (head->size > 1)
+        memcpy(pack->data + at + 1, head->bytes + 1, head->size - 1);
     if (data.size > 0)
-        memcpy(pack->data + at + head.size, data.data, data.size);
+        memcpy(pack->data + at + head->size, data.data, data.size);
     write_back_field(pack->data + at + body_size, body_size);
     return pack;
 }
 
 static struct pack *write_entry(struct pack *pack, uint32_t at, uint32_t old, struct bytes text)
 {
-    struct bytes data;
-    struct head head = encode_head(text, &data);
-    return write_encoded(pack, at, old, head, data);
+    struct head head;
+    struct bytes data = encode_head(text, &head);
+    return write_encoded(pack, at, old, &head, data);
 }
 
 struct pack *pack_insert(struct pack *pack, pack_position at, struct bytes text)
@@ -392,7 +405,9 @@ struct pack *pack_append(struct pack *pack, struct bytes text)
 
 struct pack *pack_append_integer(struct pack *pack, int64_t value)
 {
-    pack = write_encoded(pack, pack->size, 0, encode_int_head(value), bytes_of(NULL, 0));
+    struct head head;
+    encode_int_head(value, &head);
+    pack = write_encoded(pack, pack->size, 0, &head, bytes_of(NULL, 0));
     pack->count++;
     return pack;
 }
@@ -474,9 +489,11 @@ struct bytes pack_bytes(const struct pack *pack)
 /* Returns true if the entry has the shortest encoding of its text, which is the only valid one. */
 static bool is_canonical(const uint8_t *at, const struct entry *entry)
 {
-    struct bytes data;
-    struct head head =
-        entry->is_int ? encode_int_head(entry->number) : encode_head(entry->text, &data);
+    struct head head;
+    if (entry->is_int)
+        encode_int_head(entry->number, &head);
+    else
+        (void)encode_head(entry->text, &head);
     return memcmp(at, head.bytes, head.size) == 0;
 }
 
