@@ -7,7 +7,6 @@
  *
  * `after` is the difference between the field's expiry and `earliest`, plus 1. For a field without
  * an expiry, `after` is 0, and `time` is 0, or -1 in the format of Valkey. */
-#include "base/hash.h"
 #include "base/number.h"
 #include "rdb/codec.h"
 #include "types/hash/hash.h"
@@ -37,17 +36,12 @@ static bool read_packed_expiry(struct rdb_reader *reader, int64_t *expire_ms)
            *expire_ms >= 0;
 }
 
-/* Returns false if the field exists. Searching each field would make a small hash quadratic. */
+/* Returns false if the field exists. */
 static bool add_field(struct rdb_reader *reader, struct edit *edit, int64_t expire_ms)
 {
     struct bytes field = buf_bytes(&reader->name), value = buf_bytes(&reader->value);
-    if (edit->value->count == 0)
-        memset(reader->name_filter, 0, sizeof(reader->name_filter));
-    uint64_t bit = hash_bytes(field, 0) % (8 * sizeof(reader->name_filter));
-    uint8_t *byte = &reader->name_filter[bit / 8], mask = (uint8_t)(1U << bit % 8);
-    if ((*byte & mask) != 0)
+    if (rdb_may_repeat_name(reader, edit, field))
         return hash_put(edit, field, value, expire_ms);
-    *byte |= mask;
     hash_add_new(edit, field, value, expire_ms);
     return true;
 }

@@ -159,12 +159,8 @@ static bool read_head_and_data(struct bytes *rest, struct buf *text)
 
 bool listpack_next(struct bytes *rest, struct buf *text)
 {
-    struct bytes at = *rest, back;
-    if (at.size == 0 || !read_head_and_data(&at, text))
-        return false;
-    size_t used = rest->size - at.size;
-    if (!rdb_read_bytes(&at, back_field_size(used), &back))
-        return false;
-    *rest = at;
-    return true;
+    struct bytes back;
+    size_t size = rest->size;
+    return read_head_and_data(rest, text) &&
+           rdb_read_bytes(rest, back_field_size(size - rest->size), &back);
 }

@@ -70,26 +70,6 @@ bool rdb_read_footer(struct bytes *payload, uint16_t *version)
     return true;
 }
 
-bool rdb_read_bytes(struct bytes *rest, size_t size, struct bytes *value)
-{
-    if (rest->size < size) {
-        rest->size = 0;
-        return false;
-    }
-    *value = bytes_of(rest->data, size);
-    *rest = bytes_of(rest->data + size, rest->size - size);
-    return true;
-}
-
-bool rdb_read_u8(struct bytes *rest, uint8_t *value)
-{
-    struct bytes byte;
-    if (!rdb_read_bytes(rest, 1, &byte))
-        return false;
-    *value = byte.data[0];
-    return true;
-}
-
 bool rdb_read_le64(struct bytes *rest, uint64_t *value)
 {
     struct bytes bytes;
@@ -139,9 +119,8 @@ bool rdb_read_text(struct bytes *rest, size_t size, struct buf *text)
 
 void rdb_set_text_to_int(struct buf *text, int64_t value)
 {
-    char digits[NUMBER_INTEGER_SIZE_MAX];
     buf_clear(text);
-    buf_append(text, bytes_of(digits, number_format_i64(digits, value)));
+    text->size = number_format_i64((char *)buf_reserve(text, NUMBER_INTEGER_SIZE_MAX), value);
 }
 
 bool rdb_read_int_as_text(struct bytes *rest, uint32_t width, struct buf *text)

@@ -59,8 +59,27 @@ void rdb_put_footer(struct buf *out, uint16_t version); /* the checksum covers t
 /* Removes the footer from a complete payload. Returns false if the checksum is wrong or the version
  * is unknown. */
 MUST_USE bool rdb_read_footer(struct bytes *payload, uint16_t *version);
-MUST_USE bool rdb_read_u8(struct bytes *rest, uint8_t *value);
-MUST_USE bool rdb_read_bytes(struct bytes *rest, size_t size, struct bytes *value);
+
+MUST_USE static inline bool rdb_read_bytes(struct bytes *rest, size_t size, struct bytes *value)
+{
+    if (rest->size < size) {
+        rest->size = 0;
+        return false;
+    }
+    *value = bytes_of(rest->data, size);
+    *rest = bytes_of(rest->data + size, rest->size - size);
+    return true;
+}
+
+MUST_USE static inline bool rdb_read_u8(struct bytes *rest, uint8_t *value)
+{
+    struct bytes byte;
+    if (!rdb_read_bytes(rest, 1, &byte))
+        return false;
+    *value = byte.data[0];
+    return true;
+}
+
 MUST_USE bool rdb_read_size(struct bytes *rest, uint64_t *size);
 MUST_USE bool rdb_read_le64(struct bytes *rest, uint64_t *value);
 

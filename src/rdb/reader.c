@@ -1,5 +1,6 @@
 #include "rdb/reader.h"
 
+#include "base/hash.h"
 #include "rdb/codec.h"
 
 void rdb_reader_end_value(struct rdb_reader *reader)
@@ -47,6 +48,17 @@ bool rdb_read_part_into(struct rdb_reader *reader, struct buf *part)
 bool rdb_read_part(struct rdb_reader *reader)
 {
     return rdb_read_part_into(reader, &reader->part);
+}
+
+bool rdb_may_repeat_name(struct rdb_reader *reader, const struct edit *edit, struct bytes name)
+{
+    if (edit->value->count == 0)
+        memset(reader->name_filter, 0, sizeof(reader->name_filter));
+    uint64_t bit = hash_bytes(name, 0) % (8 * sizeof(reader->name_filter));
+    uint8_t *byte = &reader->name_filter[bit / 8], mask = (uint8_t)(1U << bit % 8);
+    bool was_set = (*byte & mask) != 0;
+    *byte |= mask;
+    return was_set;
 }
 
 enum rdb_step rdb_step_items(struct rdb_reader *reader, struct edit *edit, rdb_item_fn *read_item,

@@ -36,7 +36,7 @@ struct rdb_reader {
     bool has_begun;
     uint64_t left;            /* number of items or nodes that are left */
     uint64_t earliest_ms;     /* of a hash with expiring fields */
-    uint8_t name_filter[512]; /* one bit, chosen by a hash, for each field of the piece */
+    uint8_t name_filter[512]; /* one bit, chosen by a hash, for each name of the piece */
     void *state;              /* what the codec needs besides; its function free_state frees it */
 
     /* These fields are valid during one step. */
@@ -62,6 +62,10 @@ void rdb_reader_free(struct rdb_reader *reader);
  * damaged or has ended, or if the piece exceeds RDB_TEXT_MAX. */
 MUST_USE bool rdb_read_part(struct rdb_reader *reader);
 MUST_USE bool rdb_read_part_into(struct rdb_reader *reader, struct buf *part);
+
+/* Returns false if the name is certainly new in the value. Searching for each name would make a
+ * pack quadratic. REQUIRES: it was called for all names that the value has. */
+bool rdb_may_repeat_name(struct rdb_reader *reader, const struct edit *edit, struct bytes name);
 
 /* Reads all parts of one item, such as a field and its value, and then adds the item to the value.
  */

@@ -6,7 +6,13 @@
 
 static bool read_member(struct rdb_reader *reader, struct edit *edit)
 {
-    return rdb_read_part(reader) && set_add(edit, buf_bytes(&reader->part));
+    if (!rdb_read_part(reader))
+        return false;
+    struct bytes member = buf_bytes(&reader->part);
+    if (rdb_may_repeat_name(reader, edit, member))
+        return set_add(edit, member);
+    set_add_new(edit, member);
+    return true;
 }
 
 /* Reads a set of integers: a string that contains encoding:le32 count:le32 and the integers. */

@@ -9,14 +9,25 @@ static bool read_score(struct rdb_reader *reader, double *score)
         return rdb_read_double(&reader->rest, score);
     if (reader->format == RDB_ZSET)
         return rdb_read_old_double(&reader->rest, score);
-    return rdb_read_part(reader) && number_parse_double(buf_bytes(&reader->part), score);
+    int64_t integer;
+    if (!rdb_read_part(reader))
+        return false;
+    if (!number_parse_i64(buf_bytes(&reader->part), &integer))
+        return number_parse_double(buf_bytes(&reader->part), score);
+    *score = (double)integer;
+    return true;
 }
 
 static bool read_member(struct rdb_reader *reader, struct edit *edit)
 {
     double score;
-    return rdb_read_part_into(reader, &reader->name) && read_score(reader, &score) &&
-           zset_put(edit, buf_bytes(&reader->name), score);
+    if (!rdb_read_part_into(reader, &reader->name) || !read_score(reader, &score))
+        return false;
+    struct bytes member = buf_bytes(&reader->name);
+    if (rdb_may_repeat_name(reader, edit, member))
+        return zset_put(edit, member, score);
+    zset_add_new(edit, member, score);
+    return true;
 }
 
 static enum rdb_step read_step(struct rdb_reader *reader, struct edit *edit)

@@ -230,6 +230,8 @@ def a_damaged_file_stops_the_start_and_leaves_nothing(_):
     cases = [(good[:-9], "truncated"), (b"", "truncated"), (b"hello, world", "not an RDB file"),
              (good.replace(b"x", b"z"), "the checksum is wrong"),
              (good.replace(b"x", b"y"), 'the key "b" in database 0'),
+             *((rdb_file(key("c", rdb.string(rdb.listpack("x", 1, "y", 2, "x", 3)), kind)),
+                'the key "c" in database 0') for kind in (16, 17)),
              (rdb_file(key("a"), key("a")), 'the same key twice: "a"'),
              (rdb_file(key("s", rdb.plain(*members, members[0]), 2)), "the same element twice")]
     with new_server({}) as server:

@@ -293,6 +293,17 @@ bool set_add(struct edit *edit, struct bytes member)
     return true;
 }
 
+void set_add_new(struct edit *edit, struct bytes member)
+{
+    ASSERT(edit->value->form != VALUE_FORM_HEAD && edit->rows == NULL && edit->changes == NULL);
+    struct set *set = as_set(edit->value);
+    if (set->value.form == FORM_INTS)
+        (void)add_member(set, member, edit->env);
+    else
+        add_new_member(set, member, edit->env);
+    set->value.count++;
+}
+
 void set_reserve(struct edit *edit, uint64_t count)
 {
     struct set *set = as_set(edit->value);

@@ -22,6 +22,10 @@ bool set_has(const struct value *value, struct bytes member);
 bool set_add(struct edit *edit, struct bytes member);    /* false if it already was a member */
 bool set_remove(struct edit *edit, struct bytes member); /* false if it was not a member */
 
+/* Like set_add, without the search for the member. REQUIRES: the member is new, and the edit has no
+ * rows and no changes. */
+void set_add_new(struct edit *edit, struct bytes member);
+
 /* Makes room in an empty set for about `count` members, which the caller will add. */
 void set_reserve(struct edit *edit, uint64_t count);
 

@@ -447,6 +447,34 @@ bool zset_put(struct edit *edit, struct bytes member, double score)
     return is_new;
 }
 
+static bool is_after_last_packed(const struct zset *zset, struct bytes member, double score)
+{
+    struct zset_item last;
+    if (zset->value.count == 0)
+        return true;
+    read_packed_member(zset, pack_prev(zset->pack, pack_last(zset->pack)), &last);
+    return is_before_bound(
+        &last, &(struct zset_bound){.score = score, .which = ZSET_AT_MEMBER, .member = member});
+}
+
+void zset_add_new(struct edit *edit, struct bytes member, double score)
+{
+    struct zset *zset = as_zset(edit->value);
+    char scratch[ZSET_SCRATCH];
+    ASSERT(score == score && edit->rows == NULL && edit->changes == NULL);
+    if (zset->value.form == FORM_PACK && !fits_pack(zset->value.count + 1ULL, member, edit->env))
+        convert_to_table(zset, edit->env);
+    if (zset->value.form != FORM_PACK) {
+        insert_element(zset->table, member, score);
+    } else if (is_after_last_packed(zset, member, score)) {
+        zset->pack = pack_append(zset->pack, member);
+        zset->pack = pack_append(zset->pack, encode_packed_score(scratch, score));
+    } else {
+        insert_packed_member(zset, member, score);
+    }
+    zset->value.count++;
+}
+
 static void record_removal(struct edit *edit, struct bytes member)
 {
     if (edit->changes != NULL)

@@ -28,6 +28,10 @@ bool zset_score(const struct value *value, struct bytes member, double *score);
 bool zset_put(struct edit *edit, struct bytes member, double score);
 bool zset_remove(struct edit *edit, struct bytes member); /* false if it was not a member */
 
+/* Like zset_put, without the search for the member, and O(1) if it becomes the last one of a pack.
+ * REQUIRES: the member is new, and the edit has no rows and no changes. */
+void zset_add_new(struct edit *edit, struct bytes member, double score);
+
 /* Makes room in an empty sorted set for about `count` members, which the caller will add. */
 void zset_reserve(struct edit *edit, uint64_t count);
 
