@@ -50,6 +50,8 @@ void builder_free(struct builder *builder)
     if (builder == NULL)
         return;
     sorter_free(builder->sorter);
+    sorter_free(builder->tokens.sorter);
+    buf_free(&builder->tokens.name);
     /* If this fails, BUILDING remains, and the next start continues. */
     bool was_incomplete;
     if (builder->has_begun && !builder->is_complete &&
@@ -151,7 +153,7 @@ bool builder_finish(struct builder *builder)
     ASSERT(!builder->is_complete);
     struct buf members = {0};
     members_append(&members, &builder->identity.members);
-    builder->is_complete = builder_error(builder) == NULL &&
+    builder->is_complete = builder_error(builder) == NULL && builder_choose_tokens(builder) &&
                            builder_write_shards(builder, buf_bytes(&members)) &&
                            write_log(builder, buf_bytes(&members)) && write_identity(builder) &&
                            builder_mark_complete(builder);

@@ -9,13 +9,12 @@
 #include "keyspace/slot.h"
 #include "placement/router.h"
 
-static bool begin_in_shards(struct builder *builder, struct bytes key, uint32_t first_shard,
-                            uint32_t last_shard, bool has_elements)
+static bool begin_in_shard(struct builder *builder, struct bytes key, uint32_t shard, uint16_t slot,
+                           bool has_elements)
 {
-    builder->current =
-        (struct builder_key){.first_shard = first_shard,
-                             .last_shard = last_shard,
-                             .object_id = has_elements ? ++builder->object_count : 0};
+    builder->tokens.takes_elements = false;
+    builder->current = (struct builder_key){
+        .shard = shard, .slot = slot, .object_id = has_elements ? ++builder->object_count : 0};
     return key.size <= ROW_KEY_NAME_MAX ||
            builder_fail(builder, "a key has %zu bytes, which is too long", key.size);
 }
@@ -24,21 +23,18 @@ bool builder_begin_key(struct builder *builder, struct bytes key, bool has_eleme
 {
     uint16_t slot = slot_of_key(key);
     uint32_t shard = router_shard_of_slot(builder->options.shards, slot);
-    bool is_ok = begin_in_shards(builder, key, shard, shard, has_elements);
-    builder->current.slot = slot;
-    return is_ok;
+    return begin_in_shard(builder, key, shard, slot, has_elements);
 }
 
-/* Adds the K row and the T row of a key or token to one shard. */
-static bool put_key_rows(struct builder *builder, uint32_t shard, uint32_t ksid, struct bytes key,
+/* Adds the K row and the T row of the current key or token. */
+static bool put_key_rows(struct builder *builder, uint32_t ksid, struct bytes key,
                          struct bytes head, int64_t due_ms)
 {
-    bool is_token = ksid == HOT_TOKENS_ID;
-    uint16_t slot =
-        is_token ? router_first_slot(builder->options.shards, shard) : builder->current.slot;
+    uint32_t shard = builder->current.shard;
+    uint16_t slot = builder->current.slot;
     uint64_t hash = key_order(builder->identity.seed, slot, key) & ROW_KEY_HASH_MAX;
     row_key_append_key(builder_begin_row(builder, shard), ksid, slot, hash, key);
-    bool is_ok = builder_put_row(builder, is_token ? ROW_PUT : ROW_PUT_NEW, head);
+    bool is_ok = builder_put_row(builder, ROW_PUT_NEW, head);
     if (!is_ok || due_ms == 0)
         return is_ok;
     row_key_append_expiry(builder_begin_row(builder, shard), (uint64_t)due_ms, ksid, slot, key);
@@ -50,8 +46,7 @@ bool builder_put_head(struct builder *builder, int database, struct bytes key, s
 {
     ASSERT(database >= 0 && database < HOT_DATABASES);
     builder->key_count++;
-    return put_key_rows(builder, builder->current.first_shard, builder_ksid(database), key, head,
-                        due_ms);
+    return put_key_rows(builder, builder_ksid(database), key, head, due_ms);
 }
 
 static bool decode_head(struct builder *builder, struct bytes value, struct head *head)
@@ -86,34 +81,24 @@ bool builder_add_element(struct builder *builder, struct bytes element, struct b
     const struct builder_key *current = &builder->current;
     if (builder_error(builder) != NULL)
         return false;
+    if (builder->tokens.takes_elements)
+        return builder_add_token_element(builder, element, value);
     ASSERT(current->object_id != 0);
     if (element.size > ROW_KEY_NAME_MAX)
         return builder_fail(builder, "the row of an element is damaged");
-    bool is_ok = true;
-    for (uint32_t shard = current->first_shard; is_ok && shard <= current->last_shard; shard++) {
-        row_key_append_element(builder_begin_row(builder, shard), current->object_id, element);
-        is_ok = builder_put_row(builder, ROW_PUT_NEW, value);
-    }
-    return is_ok;
+    row_key_append_element(builder_begin_row(builder, current->shard), current->object_id, element);
+    return builder_put_row(builder, ROW_PUT_NEW, value);
 }
 
-/* If a token replaces an equal one of another old shard, the E rows of that one are never deleted.
- * Only replies of several kilobytes have such rows. */
-bool builder_add_token(struct builder *builder, uint32_t shard, uint32_t shard_count,
-                       struct bytes token, struct bytes value)
+bool builder_put_token(struct builder *builder, uint32_t shard, struct bytes token,
+                       struct bytes value)
 {
-    uint32_t shards = builder->options.shards;
-    uint32_t end_slot =
-        shard + 1 == shard_count ? SLOT_COUNT : router_first_slot(shard_count, shard + 1);
-    uint32_t first = router_shard_of_slot(shards, router_first_slot(shard_count, shard));
-    uint32_t last = router_shard_of_slot(shards, (uint16_t)(end_slot - 1));
     struct head head;
-    bool is_ok = decode_head(builder, value, &head) &&
-                 begin_in_shards(builder, token, first, last, head.object_id != 0);
-    for (uint32_t to = first; is_ok && to <= last; to++)
-        is_ok = put_key_rows(builder, to, HOT_TOKENS_ID, token,
-                             replace_object_id(builder, value, &head), head.expire_ms);
-    return is_ok;
+    uint16_t slot = router_first_slot(builder->options.shards, shard);
+    return decode_head(builder, value, &head) &&
+           begin_in_shard(builder, token, shard, slot, head.object_id != 0) &&
+           put_key_rows(builder, HOT_TOKENS_ID, token, replace_object_id(builder, value, &head),
+                        head.expire_ms);
 }
 
 static bool add_record(struct builder *builder, uint32_t shard_count, uint8_t kind,

@@ -94,7 +94,7 @@ static bool add_elements(struct builder *builder, const struct value *value)
     struct bytes rows = buf_bytes(&builder->rows);
     bool is_ok = true;
     for (struct row row; is_ok && rows_next(&rows, &row) == ROWS_OK;) {
-        buf_append(builder_begin_row(builder, builder->current.first_shard), row.key);
+        buf_append(builder_begin_row(builder, builder->current.shard), row.key);
         is_ok = builder_put_row(builder, ROW_PUT_NEW, row.value);
     }
     return is_ok;

@@ -95,7 +95,6 @@ static bool publish_rows(struct writing *writing)
 
 /* ---- rows ---- */
 
-/* The keys are counted here, because the sorter has only now removed repeated tokens. */
 static void count_key(struct writing *writing, struct bytes row_key, struct bytes value)
 {
     struct head head;
