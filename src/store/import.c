@@ -123,6 +123,16 @@ static void write_batch(struct store_import *import)
     target->batch_size = 0;
 }
 
+/* The first batch of a database also gets a V row (kv/kv_values.h), which sorts after all received
+ * rows. A table with this row and the first received rows would overlap all later tables, and
+ * LevelDB would rewrite them. So the first batch is empty, and gets a table of its own. */
+static void write_first_table(struct store_import *import)
+{
+    write_batch(import);
+    if (import->err == STORE_OK)
+        import->target->kv->ops->write_memtable(import->target->kv);
+}
+
 static void write_chunk(struct store_import *import)
 {
     ASSERT(import->state == STORE_IMPORT_OPEN);
@@ -214,6 +224,8 @@ static void run_import_job(struct job *job)
     switch (import->target->step) {
     case STEP_BEGIN:
         create_generation(import);
+        if (import->err == STORE_OK)
+            write_first_table(import);
         break;
     case STEP_WRITE:
         write_chunk(import);
