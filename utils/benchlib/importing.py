@@ -30,6 +30,7 @@ def collections(command, count, elements):
 DATA_SETS = [("strings of 100 bytes", lambda one: load(one, SIZE // 190, 100)),
              ("strings of 1 KB", lambda one: load(one, SIZE // 1100, 1000)),
              ("hashes of 10 fields", collections("HSET", SIZE // 230, 10)),
+             ("hashes of 100 fields", collections("HSET", SIZE // 2300, 100)),
              ("sorted sets of 10,000 members", collections("ZADD", SIZE // 1_100_000, 10000))]
 
 
