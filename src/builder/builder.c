@@ -2,10 +2,6 @@
  * the log, quoin.id, and the deletion of BUILDING. */
 #include "builder/builder.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
-#include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"
 #include "base/steps.h"
@@ -65,25 +61,6 @@ void builder_free(struct builder *builder)
     mem_free(builder);
 }
 
-const char *builder_error(const struct builder *builder)
-{
-    if (builder->error.size > 0)
-        return (const char *)builder->error.data;
-    return sorter_error(builder->sorter);
-}
-
-bool builder_fail(struct builder *builder, const char *format, ...)
-{
-    char text[1024];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    if (builder->error.size == 0)
-        buf_append(&builder->error, bytes_of(text, strlen(text) + 1));
-    return false;
-}
-
 const struct identity *builder_identity(const struct builder *builder)
 {
     return &builder->identity;
@@ -92,21 +69,6 @@ const struct identity *builder_identity(const struct builder *builder)
 uint64_t builder_key_count(const struct builder *builder)
 {
     return builder->key_count;
-}
-
-struct buf *builder_begin_row(struct builder *builder, uint32_t shard)
-{
-    ASSERT(shard < builder->options.shards);
-    buf_clear(&builder->row_key);
-    put_be16(buf_extend(&builder->row_key, BUILDER_SHARD_SIZE), (uint16_t)shard);
-    return &builder->row_key;
-}
-
-bool builder_put_row(struct builder *builder, enum row_op op, struct bytes value)
-{
-    builder->rows_size += builder->row_key.size + value.size;
-    return builder->error.size == 0 &&
-           sorter_add(builder->sorter, op, buf_bytes(&builder->row_key), value);
 }
 
 /* ---- the end ---- */
