@@ -265,6 +265,7 @@ static void record_turn_duration(struct node *node, uint64_t begin_us)
     /* The first turn does not include the time that opening took. */
     uint64_t taken_us = node->timings.cpu_us == 0 ? 0 : cpu_us - node->timings.cpu_us;
     server_record_turn(node->server, node_read_duration_clock_us(node) - begin_us, taken_us);
+    cuts_record_turn(node->cuts, taken_us);
     node->timings.cpu_us = cpu_us;
 }
 

@@ -19,11 +19,21 @@
 #include "base/mutants.h"
 #include "exec/exec.h"
 #include "exec/executor.h"
+#include "os/pace.h"
 #include "store/view.h"
 
 /* A view keeps the row buffers in memory for as long as it is read. So if they have more than
  * KEPT_SIZE bytes, the cut first waits for a flush, but not for longer than FLUSH_WAIT_US. */
 enum { KEPT_SIZE = 4 << 20, FLUSH_WAIT_US = 3 * 1000 * 1000 };
+
+/* The loop is busy if it has used a third of a processor in the last period. A loop that competes
+ * for its processor gets little more, and an export alone needs less. */
+enum { LOAD_PERIOD_US = 50 * 1000, BUSY_DIVISOR = 3 };
+
+struct loop_load {
+    uint64_t begin_us, cpu_us; /* of the present period */
+    bool is_busy;
+};
 
 struct cut_shard {
     uint64_t flush_index;      /* the cut requests flushes up to this log index */
@@ -46,6 +56,7 @@ struct cut {
     struct row_source **sources;
     struct job job;
     struct job *owner_job; /* the job that `job` runs; NULL: none is in progress */
+    bool is_paced;         /* the job rests after its work (os/pace.h) */
     char error[512];
     struct cut_shard shards[];
 };
@@ -54,6 +65,7 @@ struct cuts {
     struct cuts_options options;
     struct list all;
     size_t count;
+    struct loop_load load;
     bool needs_turn;
     bool is_stopped;
 };
@@ -311,9 +323,12 @@ static void check_views(struct cut *cut)
 static void run_job(struct job *job)
 {
     struct cut *cut = CONTAINER_OF(job, struct cut, job);
+    struct pace begin = cut->is_paced ? pace_now() : (struct pace){0};
     cut->owner_job->run(cut->owner_job);
     for (uint32_t id = 0; id < cut_shard_count(cut); id++)
         store_view_pause(cut->shards[id].view);
+    if (cut->is_paced)
+        pace_rest(begin);
 }
 
 static void end_job(struct job *job)
@@ -336,6 +351,7 @@ bool cut_submit(struct cut *cut, struct job *job)
     for (uint32_t id = 0; id < cut_shard_count(cut); id++)
         store_view_begin_job(cut->shards[id].view);
     cut->owner_job = job;
+    cut->is_paced = cut->cuts->load.is_busy;
     cut->job = (struct job){.run = run_job, .done = end_job};
     bool is_submitted = worker_submit(cut->cuts->options.worker, &cut->job);
     ASSERT(is_submitted); /* The queue is much longer than CUTS_MAX. */
@@ -370,6 +386,16 @@ void cuts_update(struct cuts *cuts)
         else if (cut->owner_job == NULL)
             check_views(cut);
     }
+}
+
+void cuts_record_turn(struct cuts *cuts, uint64_t cpu_us)
+{
+    struct loop_load *load = &cuts->load;
+    uint64_t now_us = cuts->options.now->boot_us;
+    load->cpu_us += cpu_us;
+    if (now_us - load->begin_us >= LOAD_PERIOD_US)
+        *load = (struct loop_load){
+            .begin_us = now_us, .is_busy = load->cpu_us * BUSY_DIVISOR >= now_us - load->begin_us};
 }
 
 uint64_t cuts_change_count(const struct cuts *cuts)

@@ -101,6 +101,10 @@ void cuts_free(struct cuts *cuts); /* REQUIRES: all cuts are freed. NULL is lega
  * flush begins: LevelDB must not receive entries after T before the cut has its snapshot. */
 void cuts_update(struct cuts *cuts);
 
+/* Reports the processor time of a turn. While the loop is busy and processors are scarce, the jobs
+ * of cuts rest after their work, so that clients keep their throughput (os/pace.h). */
+void cuts_record_turn(struct cuts *cuts, uint64_t cpu_us);
+
 /* Returns whether the shard should be flushed now, so that a cut keeps few rows in memory. */
 bool cuts_need_flush(const struct cuts *cuts, uint32_t shard);
 
