@@ -25,7 +25,8 @@ SETTINGS.coverage     := OPT=-O0 CFLAGS="$(CFLAGS) --coverage"
 
 VARIANTS := $(patsubst FLAGS.%,%,$(filter FLAGS.%,$(.VARIABLES)))
 $(foreach variant,$(VARIANTS),$(call compile,$(BUILD)/$(variant),$(FLAGS.$(variant))))
-whole = BUILD=$(BUILD)/$1 $(SETTINGS.$1) QUOIN_SERVER=$(BUILD)/$1/quoin-server QUOIN_TOOLS=$(BUILD)/$1/tools
+whole = BUILD=$(BUILD)/$1 $(SETTINGS.$1) QUOIN_SERVER=$(BUILD)/$1/quoin-server \
+        QUOIN_ADMIN=$(BUILD)/$1/quoin-admin QUOIN_TOOLS=$(BUILD)/$1/tools
 
 # --- Programs ----------------------------------------------------------------------------------
 
@@ -178,11 +179,11 @@ tla: deps-test ## the models in tla/, and traces of the C against them
 	@$(MAKE) -s $(BUILD)/faults/durable_trace $(FORWARD_TRACE)
 	@$(RUN) $(TLA_RUN) $(OR_NAME)
 
-protocol: $(SERVER) $(COUNTING) ## the protocol and every command against a running server
+protocol: $(SERVER) $(ADMIN) $(COUNTING) ## the protocol and every command against a running server
 	@$(RUN) $(PROTOCOL_RUN) $(MEMORY_ONLY_RUN) $(OR_NAME)
 
 clients: deps-clients ## redis-cli, client libraries, job queues and web sessions against a running server
-	@$(MAKE) -s $(SERVER)
+	@$(MAKE) -s all
 	@$(RUN) $(CLIENTS_RUN) $(OR_NAME)
 
 follower: deps-clients ## all protocol and client tests through a follower of three nodes; SHARE=n: one part
@@ -223,7 +224,7 @@ soak: deps-clients ## the fault tests at full size, more seeds, a long compariso
 asan: ## unit, fuzz, simulator and protocol tests, and the test in which features meet, with sanitizers
 	@$(MAKE) $(call whole,asan) sanitized
 
-sanitized: $(BUILD)/quoin-server $(COUNTING) $(UNIT) $(FUZZ) $(SIM) $(TOOLS)
+sanitized: $(BUILD)/quoin-server $(BUILD)/quoin-admin $(COUNTING) $(UNIT) $(FUZZ) $(SIM) $(TOOLS)
 	@$(RUN) $(UNIT) $(FUZZ) $(foreach program,$(SIM),"$(program) --seeds 1:30") $(PROTOCOL_RUN) \
 	    tests/faults/features_meet.py $(OR_NAME)
 
