@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/glob.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "commands/acl_category.h"
 
@@ -46,13 +47,13 @@ void acl_selector_init(struct acl_selector *selector, const struct acl_catalogue
     *selector = (struct acl_selector){.commands = mem_zero(command_set_size(catalogue))};
 }
 
-static void remove_all_patterns(struct acl_pattern **patterns, size_t *count)
+static void remove_all_patterns(struct acl_patterns *patterns)
 {
-    for (size_t i = 0; i < *count; i++)
-        buf_free(&(*patterns)[i].text);
-    mem_free(*patterns);
-    *patterns = NULL;
-    *count = 0;
+    for (size_t i = 0; i < patterns->count; i++)
+        buf_free(&patterns->at[i].text);
+    mem_free(patterns->at);
+    mem_free(patterns->places);
+    *patterns = (struct acl_patterns){0};
 }
 
 static void clear_allowed_first_arguments(struct acl_selector *selector)
@@ -66,8 +67,8 @@ static void clear_allowed_first_arguments(struct acl_selector *selector)
 
 void acl_selector_fini(struct acl_selector *selector)
 {
-    remove_all_patterns(&selector->keys, &selector->key_count);
-    remove_all_patterns(&selector->channels, &selector->channel_count);
+    remove_all_patterns(&selector->keys);
+    remove_all_patterns(&selector->channels);
     clear_allowed_first_arguments(selector);
     buf_free(&selector->rules);
     mem_free(selector->commands);
@@ -255,19 +256,37 @@ static bool has_blank(struct bytes text)
     return false;
 }
 
-static void add_pattern(struct acl_pattern **patterns, size_t *count, struct bytes text,
-                        uint8_t permissions)
+/* Returns the place of the pattern with this text, or the free place for it. */
+static size_t *find_place(const struct acl_patterns *patterns, struct bytes text)
 {
-    for (size_t i = 0; i < *count; i++) {
-        if (!bytes_equal(buf_bytes(&(*patterns)[i].text), text))
-            continue;
-        (*patterns)[i].permissions |= permissions;
-        return;
+    for (uint64_t hash = hash_bytes(text, 0);; hash++) {
+        size_t *place = &patterns->places[hash & (2 * patterns->capacity - 1)];
+        if (*place == 0 || bytes_equal(buf_bytes(&patterns->at[*place - 1].text), text))
+            return place;
     }
-    *patterns = mem_realloc(*patterns, (*count + 1) * sizeof(**patterns));
-    struct acl_pattern *added = &(*patterns)[(*count)++];
-    *added = (struct acl_pattern){.permissions = permissions};
-    buf_append(&added->text, text);
+}
+
+static void grow_patterns(struct acl_patterns *patterns)
+{
+    patterns->capacity = patterns->capacity == 0 ? 1 : 2 * patterns->capacity;
+    patterns->at = mem_realloc(patterns->at, patterns->capacity * sizeof(*patterns->at));
+    mem_free(patterns->places);
+    patterns->places = mem_zero(2 * patterns->capacity * sizeof(*patterns->places));
+    for (size_t i = 0; i < patterns->count; i++)
+        *find_place(patterns, buf_bytes(&patterns->at[i].text)) = i + 1;
+}
+
+static void add_pattern(struct acl_patterns *patterns, struct bytes text, uint8_t permissions)
+{
+    if (patterns->count == patterns->capacity)
+        grow_patterns(patterns);
+    size_t *place = find_place(patterns, text);
+    if (*place == 0) {
+        patterns->at[patterns->count] = (struct acl_pattern){0};
+        buf_append(&patterns->at[patterns->count].text, text);
+        *place = ++patterns->count;
+    }
+    patterns->at[*place - 1].permissions |= permissions;
 }
 
 /* Parses a rule such as "%RW~pattern". "~pattern" permits reading and writing. Returns false if the
@@ -302,7 +321,7 @@ static enum acl_err apply_key_rule(struct acl_selector *selector, struct bytes r
         return ACL_KEYS_ARE_ALL;
     if (!parse_key_rule(rule, &permissions, &pattern) || has_blank(pattern))
         return ACL_BAD_SYNTAX;
-    add_pattern(&selector->keys, &selector->key_count, pattern, permissions);
+    add_pattern(&selector->keys, pattern, permissions);
     return ACL_OK;
 }
 
@@ -313,7 +332,7 @@ static enum acl_err apply_channel_rule(struct acl_selector *selector, struct byt
         return ACL_CHANNELS_ARE_ALL;
     if (has_blank(pattern))
         return ACL_BAD_SYNTAX;
-    add_pattern(&selector->channels, &selector->channel_count, pattern, 0);
+    add_pattern(&selector->channels, pattern, 0);
     return ACL_OK;
 }
 
@@ -324,13 +343,13 @@ enum acl_err acl_selector_apply_rule(struct acl_selector *selector,
         return ACL_OK;
     bool is_reset = bytes_is_word(rule, "resetkeys");
     if (is_reset || bytes_is_word(rule, "allkeys") || bytes_equal(rule, BYTES_LITERAL("~*"))) {
-        remove_all_patterns(&selector->keys, &selector->key_count);
+        remove_all_patterns(&selector->keys);
         selector->has_all_keys = !is_reset;
         return ACL_OK;
     }
     is_reset = bytes_is_word(rule, "resetchannels");
     if (is_reset || bytes_is_word(rule, "allchannels") || bytes_equal(rule, BYTES_LITERAL("&*"))) {
-        remove_all_patterns(&selector->channels, &selector->channel_count);
+        remove_all_patterns(&selector->channels);
         selector->has_all_channels = !is_reset;
         return ACL_OK;
     }
@@ -366,10 +385,10 @@ static void append_key_patterns(const struct acl_selector *selector, bool is_exa
     const char *const signs[] = {"", "%R~", "%W~", is_exact ? "%RW~" : "~"};
     if (selector->has_all_keys)
         buf_append_string(out, "~*");
-    for (size_t i = 0; i < selector->key_count; i++) {
+    for (size_t i = 0; i < selector->keys.count; i++) {
         buf_append_string(out, i > 0 ? " " : "");
-        buf_append_string(out, signs[selector->keys[i].permissions]);
-        buf_append(out, buf_bytes(&selector->keys[i].text));
+        buf_append_string(out, signs[selector->keys.at[i].permissions]);
+        buf_append(out, buf_bytes(&selector->keys.at[i].text));
     }
 }
 
@@ -382,21 +401,21 @@ void acl_selector_append_channels(const struct acl_selector *selector, struct bu
 {
     if (selector->has_all_channels)
         buf_append_string(out, "&*");
-    for (size_t i = 0; i < selector->channel_count; i++) {
+    for (size_t i = 0; i < selector->channels.count; i++) {
         buf_append_string(out, i > 0 ? " &" : "&");
-        buf_append(out, buf_bytes(&selector->channels[i].text));
+        buf_append(out, buf_bytes(&selector->channels.at[i].text));
     }
 }
 
 void acl_selector_append_rules(const struct acl_selector *selector, bool is_exact, struct buf *out)
 {
     append_key_patterns(selector, is_exact, out);
-    if (selector->has_all_keys || selector->key_count > 0)
+    if (selector->has_all_keys || selector->keys.count > 0)
         buf_append_u8(out, ' ');
     if (!selector->has_all_channels)
         buf_append_string(out, "resetchannels ");
     acl_selector_append_channels(selector, out);
-    if (selector->has_all_channels || selector->channel_count > 0)
+    if (selector->has_all_channels || selector->channels.count > 0)
         buf_append_u8(out, ' ');
     acl_selector_append_commands(selector, out);
 }
@@ -431,8 +450,8 @@ static uint8_t needed_key_permissions(uint32_t key_flags)
 
 static bool permits_key(const struct acl_selector *selector, struct bytes key, uint8_t needed)
 {
-    for (size_t i = 0; i < selector->key_count; i++) {
-        const struct acl_pattern *pattern = &selector->keys[i];
+    for (size_t i = 0; i < selector->keys.count; i++) {
+        const struct acl_pattern *pattern = &selector->keys.at[i];
         if ((pattern->permissions & needed) == needed &&
             glob_match(buf_bytes(&pattern->text), key, false))
             return true;
@@ -469,8 +488,8 @@ bool acl_selector_permits_channel(const struct acl_selector *selector, struct by
 {
     if (selector->has_all_channels)
         return true;
-    for (size_t i = 0; i < selector->channel_count; i++) {
-        struct bytes text = buf_bytes(&selector->channels[i].text);
+    for (size_t i = 0; i < selector->channels.count; i++) {
+        struct bytes text = buf_bytes(&selector->channels.at[i].text);
         if (is_pattern ? bytes_equal(text, name) : glob_match(text, name, false))
             return true;
     }
@@ -509,8 +528,8 @@ enum acl_denial acl_selector_check_request(const struct acl_selector *selector,
 
 bool acl_selector_permits_all_keys(const struct acl_selector *selector, uint8_t permissions)
 {
-    for (size_t i = 0; i < selector->key_count; i++) {
-        const struct acl_pattern *pattern = &selector->keys[i];
+    for (size_t i = 0; i < selector->keys.count; i++) {
+        const struct acl_pattern *pattern = &selector->keys.at[i];
         if ((pattern->permissions & permissions) == permissions &&
             bytes_equal(buf_bytes(&pattern->text), BYTES_LITERAL("*")))
             return true;

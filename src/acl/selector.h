@@ -42,6 +42,15 @@ struct acl_pattern {
     uint8_t permissions;
 };
 
+/* Patterns with different texts, in the order of their rules. A zeroed struct is empty. */
+struct acl_patterns {
+    struct acl_pattern *at;
+    size_t count, capacity; /* The capacity is 0 or a power of two. */
+    /* Finds a repeated text in O(1): a table with linear probing and 2 * capacity places. Each has
+     * a position in `at` plus 1, or 0. */
+    size_t *places;
+};
+
 /* The rule "+select|0" permits a command with this first argument. */
 struct acl_first_argument {
     uint32_t command;
@@ -53,10 +62,7 @@ struct acl_selector {
     uint64_t *commands; /* A bit set of command numbers. Not used while has_all_commands is true. */
     struct acl_first_argument *first_arguments;
     size_t first_argument_count;
-    struct acl_pattern *keys;
-    size_t key_count;
-    struct acl_pattern *channels;
-    size_t channel_count;
+    struct acl_patterns keys, channels;
     /* The first command rule in the description: "+@all" (true) or "-@all" (false). */
     bool begins_with_all;
     struct buf rules; /* the other command rules in the description, such as " +get -@write" */

@@ -485,8 +485,9 @@ CHANNELS = [
     ("client|tracking", strings,
      lambda n: [["CLIENT", "TRACKING", "ON", "NOLOOP"], ["MGET", *names("k", n)],
                 *each(n, "SET k{} v"), ["CLIENT", "TRACKING", "OFF"]]),
+    # A user of its own for each n: otherwise the cost would include that of the previous rules.
     ("acl|setuser", nothing,
-     lambda n: [["ACL", "SETUSER", "u", "reset", *names("~k", n), *names("&c", n)]]),
+     lambda n: [["ACL", "SETUSER", f"u-{n}", "reset", *names("~k", n), *names("&c", n)]]),
     ("acl|deluser", nothing, lambda n: [["ACL", "DELUSER", *names("u", n)]]),
 ]
 
