@@ -84,14 +84,15 @@ static bool read_manifest(struct disk *disk, const char *path, const char *dir, 
 
 /* ---- choosing ---- */
 
-/* A file that cannot be opened counts, so that the import fails instead of being left out. */
+/* A file that cannot be opened counts, so that the import fails instead of being left out. But
+ * no file has a name that is too long for the file system. */
 static bool exists(struct disk *disk, const struct buf *path)
 {
     struct disk_file *file;
     enum disk_err err = disk->ops->open_cached(disk, (const char *)path->data, &file);
     if (err == DISK_OK)
         file->ops->close(file);
-    return err != DISK_ABSENT;
+    return err == DISK_OK || (err != DISK_ABSENT && errno != ENAMETOOLONG);
 }
 
 static bool prefers_aof(const struct config *config)
