@@ -1,7 +1,6 @@
 /* The interface with which each data type writes its values. Only writer.c calls it. */
 #pragma once
 
-#include "rdb/rdb.h"
 #include "rdb/writer.h"
 
 /* A value is written by `begin`, then by put_elements or by put_row for each E row, then by `end`.

@@ -1,6 +1,7 @@
 /* Writes lists, sets, sorted sets and hashes: their count, and then each element. */
 #include "base/endian.h"
 #include "rdb/encoder.h"
+#include "rdb/rdb.h"
 #include "types/hash/hash.h"
 #include "types/list/list.h"
 #include "types/set/set.h"

@@ -1,6 +1,7 @@
 /* Writes streams in the format RDB_STREAM_2, which stream.c describes. */
 #include "base/endian.h"
 #include "rdb/encoder.h"
+#include "rdb/rdb.h"
 #include "types/stream/stream.h"
 
 enum {

@@ -2,6 +2,7 @@
 
 #include "rdb/compress.h"
 #include "rdb/encoder.h"
+#include "rdb/rdb.h"
 #include "rdb/value.h"
 #include "types/all/types.h"
 

@@ -26,7 +26,8 @@ def fill(client, has_streams=True, has_functions=True):
                 ("SET", "text", "to be or not " * 100), ("SET", "noise", rng.randbytes(2000)),
                 ("SET", "chunks", rng.randbytes(4096 * 100)), ("SETRANGE", "sparse", 700000, "x"),
                 ("SETRANGE", "sparse", 5000, "y"), ("SETBIT", "zeros", 100000, 0),
-                ("PFADD", "hll", *range(5000)), ("ZADD", "edges", "-inf", "a", "inf", "b", 0.1, "c"),
+                ("PFADD", "hll", *range(5000)),
+                ("ZADD", "edges", "-inf", "a", "inf", "b", 0.1, "c"),
                 ("HSET", "long names", "n" * 2000, 1, "a", "v" * 300000),
                 ("SADD", "integers", *range(-5, 300)), ("SADD", "long members", "m" * 2000, "a")]
     for count in (3, 100, 3000):
@@ -89,7 +90,8 @@ class Writes:
                        ("SETRANGE", key, number * 300, value), ("SETBIT", key, number * 999, 1),
                        ("INCRBYFLOAT", key + "f", 0.25), ("SETEX", key, 100000, value),
                        ("PFADD", key + "h", number), ("GETDEL", key)),
-            "list": (("RPUSH", key, value, name, number), ("LPUSH", key, name, value), ("LPOP", key),
+            "list": (("RPUSH", key, value, name, number), ("LPUSH", key, name, value),
+                     ("LPOP", key),
                      ("LMOVE", key, other, "LEFT", "RIGHT"), ("LSET", key, 1, value),
                      ("LINSERT", key, "BEFORE", "v", name), ("LREM", key, -1, "v"),
                      ("LTRIM", key, 1, 30)),
@@ -101,9 +103,11 @@ class Writes:
                      ("ZUNIONSTORE", other, 1, key), ("GEOADD", key, number, 10, name)),
             "hash": (("HSET", key, name, value), ("HSET", key, value, name), ("HDEL", key, name),
                      ("HINCRBY", key, "n", number), ("HINCRBYFLOAT", key, "f", 0.5)),
-            "stream": (("XADD", key, "*", name, value), ("XADD", key, "MAXLEN", 9, "*", "f", number),
+            "stream": (("XADD", key, "*", name, value),
+                       ("XADD", key, "MAXLEN", 9, "*", "f", number),
                        ("XGROUP", "CREATE", key, "g", 0, "MKSTREAM"),
-                       ("XREADGROUP", "GROUP", "g", f"c{number % 3}", "COUNT", 2, "STREAMS", key, ">"),
+                       ("XREADGROUP", "GROUP", "g", f"c{number % 3}", "COUNT", 2,
+                        "STREAMS", key, ">"),
                        ("XAUTOCLAIM", key, "g", "c0", 0, 0, "COUNT", 2),
                        ("XGROUP", "DELCONSUMER", key, "g", "c1")),
         }[kind])
@@ -194,5 +198,6 @@ def same_data(left, right, read=contents):
     ours, theirs = read(left), read(right)
     different = [key for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key)]
     assert not different, f"{len(different)} keys differ:" + "".join(
-        f"\n{key}\n  {shorten(ours.get(key))}\n  {shorten(theirs.get(key))}" for key in different[:3])
+        f"\n{key}\n  {shorten(ours.get(key))}\n  {shorten(theirs.get(key))}"
+        for key in different[:3])
     return len(ours)

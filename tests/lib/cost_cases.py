@@ -566,7 +566,8 @@ EXEMPT = {
         cluster|setslot cluster|shards cluster|slaves
         cluster|slot-stats cluster|slots raft|add raft|info
         raft|members raft|promote raft|remove raft|snapshot raft|transfer shutdown bgrewriteaof
-        bgsave failover lastsave psync replconf replicaof save slaveof sync backup|begin backup|end""",
+        bgsave failover lastsave psync replconf replicaof save slaveof sync
+        backup|begin backup|end""",
     "a reply of limited size, or one log entry; helper threads read the files": """
         backup|base backup|log backup|read changes""",
     "for operators: as many as there are clients or pages of memory": """
