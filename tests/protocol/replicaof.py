@@ -102,6 +102,7 @@ def each_reference_is_copied_and_followed(_):
             follow(server, master)
             m.pipeline(*CrossWrites(number).some(1500), ("SWAPDB", 0, 1), ("SWAPDB", 0, 1))
             m.pipeline(*(text.split() for text in REWRITTEN.replace("\n", "|").split("|")))
+            wait_for(lambda: m("KEYS", "h2") == [])  # until the master deletes the expired field
             if reference.has_field_expiry:
                 m.pipeline(("HSET", "fields", "a", 1, "b", 2),
                            ("HEXPIRE", "fields", 9999, "FIELDS", 1, "a"))
