@@ -493,6 +493,18 @@ static bool is_installing(const struct cluster *cluster, const struct cluster_no
     return false;
 }
 
+/* One job makes all steps of the publication, so a crash between two turns never falls between
+ * these steps. In half of the cases, the power is therefore cut at one of the next disk operations.
+ */
+static void interrupt_install(struct cluster *cluster, int at)
+{
+    enum { OPERATIONS_OF_PUBLICATION = 12 };
+    if (cluster->steps % 2 == 0)
+        cluster_crash(cluster, at, true);
+    else
+        world_cut_power_within(&cluster->nodes[at].world, OPERATIONS_OF_PUBLICATION);
+}
+
 static void step_node(struct cluster *cluster, int at)
 {
     struct cluster_node *node = &cluster->nodes[at];
@@ -501,9 +513,10 @@ static void step_node(struct cluster *cluster, int at)
             start(cluster, at);
         return;
     }
-    if (draws(cluster, cluster->options.crash) ||
-        (is_installing(cluster, node) && draws(cluster, cluster->options.crash_installing))) {
+    if (draws(cluster, cluster->options.crash)) {
         cluster_crash(cluster, at, true);
+    } else if (is_installing(cluster, node) && draws(cluster, cluster->options.crash_installing)) {
+        interrupt_install(cluster, at);
     } else if (draws(cluster, cluster->options.kill)) {
         cluster_crash(cluster, at, false);
     } else if (draws(cluster, cluster->options.leave_long)) {

@@ -524,18 +524,22 @@ bool world_is_dying(const struct world *world)
     return world->dies_at_us != 0 && sim_disk_steps(world->disk) >= world->power_steps;
 }
 
-/* Plans a power cut after some more disk operations, so that it can happen in the middle of a batch
- * or an install. */
-static void cut_power(struct world *world)
+void world_cut_power_within(struct world *world, uint64_t operations)
 {
-    if (world->dies_at_us != 0 || world->options.power_cut == 0 ||
-        !draws(world, world->options.power_cut))
+    if (world->dies_at_us != 0)
         return;
-    world->power_steps = sim_disk_steps(world->disk) + prng_below(&world->prng, 60);
+    world->power_steps = sim_disk_steps(world->disk) + prng_below(&world->prng, operations);
     sim_disk_cut_power_after(world->disk, world->power_steps);
     world->dies_at_us = world->now.boot_us + 1;
     world->has_wal_fault = true;
     world_trace(world, "fault: the power will go");
+}
+
+static void cut_power(struct world *world)
+{
+    if (world->dies_at_us == 0 && world->options.power_cut > 0 &&
+        draws(world, world->options.power_cut))
+        world_cut_power_within(world, 60);
 }
 
 static uint64_t draw_step(struct world *world)

@@ -105,6 +105,9 @@ bool world_lose_rows(struct world *world, uint32_t shard);
 MUST_USE bool world_turn(struct world *world);
 /* Like world_turn, after step_us on the clock of this node; 0: a random time. */
 MUST_USE bool world_turn_after(struct world *world, uint64_t step_us);
+/* Plans a power cut after fewer than so many further operations of the disk, so that it can happen
+ * in the middle of a batch or an install. Does nothing if a cut is planned already. */
+void world_cut_power_within(struct world *world, uint64_t operations);
 bool world_is_dying(const struct world *world); /* the power is cut: call world_crash */
 
 /* Checks the laws that hold for every sequence of requests. */
