@@ -4,10 +4,12 @@
 import contextlib
 import os
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import IS_SANITIZED, E, Server, ask, asks, main, same, test  # noqa: E402
+from quoin import (IS_SANITIZED, OPTIONS, E, Server, ask, asks, main, same, test,  # noqa: E402
+                   wait_for)
 
 OOM = E("OOM command not allowed when used memory > 'maxmemory'.")
 NOTE = (" Please note that when switching between policies at runtime LRU and LFU data will take "
@@ -15,6 +17,7 @@ NOTE = (" Please note that when switching between policies at runtime LRU and LF
 NO_LFU = E("ERR An LFU maxmemory policy is not selected, access frequency not tracked." + NOTE)
 LFU = E("ERR An LFU maxmemory policy is selected, idle time not tracked." + NOTE)
 VALUE = "v" * 1000
+IDLE_UNIT = 1 if OPTIONS.target == "redis" else 2 ** 16 / 10 ** 6  # seconds of the clock of uses
 
 
 def fill(r, count, prefix="k", *options):
@@ -64,7 +67,10 @@ def the_size_is_right_after_cold_keys_were_evicted(_):
                 r.pipeline(*[one for number in range(begin, begin + 100)
                              for one in mixed_values(f"{prefix}{number}", number)])
             assert figure(server.leader, "evicted_keys") > 2000
-            assert 4 << 20 < figure(server.leader, "data_size") <= 6 << 20
+            # The writes of the last log entry may exceed the limit until the next eviction.
+            assert figure(server.leader, "data_size") < (7 << 20) + 6000
+            wait_for(lambda: figure(server.leader, "data_size") <= 6 << 20, what="the limit")
+            assert figure(server.leader, "data_size") > 4 << 20
             same(r("CONFIG", "SET", "maxmemory-policy", "noeviction"), b"OK")
             for begin in range(0, 12000, 1000):
                 r("DEL", *[f"{prefix}{number}" for number in range(begin, begin + 1000)])
@@ -132,8 +138,10 @@ def the_flags_of_a_script_decide_whether_it_may_write_at_the_limit(r):
 
 @test
 def frequency_and_idle_time_depend_on_the_policy(r):
-    asks(r, ("SET k v", "OK"), ("OBJECT FREQ k", NO_LFU), ("OBJECT IDLETIME k", 0),
-         ("OBJECT FREQ none", None), ("OBJECT IDLETIME none", None))
+    begin = time.monotonic()
+    asks(r, ("SET k v", "OK"), ("OBJECT FREQ k", NO_LFU), ("OBJECT FREQ none", None),
+         ("OBJECT IDLETIME none", None))
+    assert 0 <= r("OBJECT", "IDLETIME", "k") <= time.monotonic() - begin + IDLE_UNIT
     for policy in ["allkeys-lfu", "volatile-lfu"]:
         with policy_of(r, policy):
             asks(r, ("DEL k", 1), ("SET k v", "OK"), ("OBJECT FREQ k", 5),
@@ -147,8 +155,9 @@ def frequency_and_idle_time_depend_on_the_policy(r):
 def restore_sets_the_frequency_or_the_idle_time(r):
     ask(r, "SET k v", "OK")
     dump = r("DUMP", "k")
+    begin = time.monotonic()
     same(r("RESTORE", "idle", 0, dump, "IDLETIME", 500), b"OK")
-    assert 500 <= r("OBJECT", "IDLETIME", "idle") <= 501
+    assert 500 <= r("OBJECT", "IDLETIME", "idle") <= 501 + time.monotonic() - begin
     with policy_of(r, "allkeys-lfu"):
         same(r("RESTORE", "often", 0, dump, "FREQ", 200), b"OK")
         same(r("RESTORE", "new", 0, dump), b"OK")
@@ -167,4 +176,4 @@ def an_eviction_is_an_event(_):
 
 
 if __name__ == "__main__":
-    main()
+    main(lfu_decay_time=0)  # Otherwise each full minute of the clock lowers the frequencies.

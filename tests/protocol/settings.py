@@ -74,7 +74,7 @@ def the_next_command_uses_the_setting_whichever_node_executes_it(_):
 
 @test(only="quoin")
 def a_setting_survives_a_new_leader_and_restarts_and_is_logged(_):
-    with Nodes(3) as nodes:
+    with Nodes(3, lfu_decay_time=0) as nodes:
         old = nodes.leader()
         with nodes[followers(nodes)[0]].client() as client:
             ask(client, f"CONFIG SET {POLICY} allkeys-lfu", "OK")
