@@ -2,7 +2,6 @@
 """A consumer of CHANGES gets each change once and in order, or a clear error, whatever fails."""
 
 import contextlib
-import glob
 import os
 import random
 import re
@@ -16,6 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from admin import admin  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from data_files import total_size  # noqa: E402
 from power_cut import MIB, PowerDisk  # noqa: E402
 from preload import PRELOAD, rule  # noqa: E402
 from quoin import E, Server, ask, main, same, test, wait_for  # noqa: E402
@@ -246,9 +246,6 @@ def power_cuts_take_nothing_from_the_archive(_):
 
 @test
 def the_oldest_files_are_dropped_at_the_largest_size_and_for_a_full_disk(_):
-    def size_of_files():
-        return sum(map(os.path.getsize, glob.glob(f"{server.data}/archive/*")))
-
     with PowerDisk(128 * MIB) as disk, \
             Server(directory=disk.root, flush_age_ms=20, flush_bytes="1mb", wal_segment_size="4mb",
                    disk_reserve="32mb", archive_max_size="10mb") as server, \
@@ -268,7 +265,7 @@ def the_oldest_files_are_dropped_at_the_largest_size_and_for_a_full_disk(_):
         with open(os.path.join(disk.root, "other"), "wb") as other:
             os.posix_fallocate(other.fileno(), 0, found.f_bavail * found.f_frsize - 34 * MIB)
         wait_for(lambda: int(persistence(server, "archive_size")) < 6 * MIB, what="free space")
-        wait_for(lambda: size_of_files() < 6 * MIB, what="the deletion")
+        wait_for(lambda: total_size(f"{server.data}/archive/*") < 6 * MIB, what="the deletion")
         ask(client, "LLEN list", 140)
         ask(client, "RPUSH list x", 141)
         assert client("CHANGES", recent, "BLOCK", 0)[1]

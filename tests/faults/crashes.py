@@ -10,6 +10,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from data_files import thread_files  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 
 IS_SANITIZED = bool(os.environ.get("QUOIN_SANITIZED"))
@@ -94,9 +95,8 @@ def no_thread_of_the_server_blocks_the_signals_of_crashes(_):
 
         def blocking_threads():
             found = []
-            for task in os.listdir(f"/proc/{server.pid}/task"):
-                with open(f"/proc/{server.pid}/task/{task}/status") as file:
-                    status = dict(line.split(":\t", 1) for line in file if ":\t" in line)
+            for text in thread_files(server, "status"):
+                status = dict(line.split(":\t", 1) for line in text.splitlines() if ":\t" in line)
                 if int(status["SigBlk"], 16) >> (signal.SIGBUS - 1) & 1:
                     found.append(status["Name"].strip())
             return [name for name in found if name.startswith("quoin-")]

@@ -6,13 +6,13 @@ TURN_STEPS (work.py). The results are compared with those of a restarted server.
 runs the commands with a million elements.
 """
 
-import glob
 import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from cluster import Cluster  # noqa: E402
+from data_files import thread_files  # noqa: E402
 from quoin import Server, ask, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 from work import TURN_STEPS, longest_turn  # noqa: E402
@@ -249,11 +249,7 @@ def no_turn_of_a_cluster_is_long(_):
 
 def has_busy_helper_thread(server):
     """True if a thread that executes long commands is running, or waits for a processor."""
-    for path in glob.glob(f"/proc/{server.pid}/task/*/stat"):
-        with open(path, encoding="ascii") as file:
-            if "(quoin-read) R" in file.read():
-                return True
-    return False
+    return any("(quoin-read) R" in text for text in thread_files(server, "stat"))
 
 
 def answers_during_a_long_command(cluster, repeats):

@@ -6,7 +6,6 @@ process finds it in LevelDB and goes on from there, but the disk may never get i
 """
 
 import contextlib
-import glob
 import os
 import random
 import sys
@@ -14,6 +13,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from data_files import total_size  # noqa: E402
 from power_cut import PowerDisk  # noqa: E402
 from quoin import ROOT, Server, ask, main, same, test, wait_for  # noqa: E402
 from writers import Writers, everything  # noqa: E402
@@ -40,7 +40,7 @@ def leveldb_that_does_not_sync(disk):
 
 def log_bytes(server):
     """Of LevelDB's logs."""
-    return sum(os.path.getsize(path) for path in glob.glob(f"{server.data}/shard-*/gen-*/*.log"))
+    return total_size(f"{server.data}/shard-*/gen-*/*.log")
 
 
 def write(server, first, last):

@@ -13,7 +13,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from cluster import Cluster  # noqa: E402
-from data_files import files, flip, is_refused, value_files  # noqa: E402
+from data_files import examine_files, files, flip, is_refused  # noqa: E402
 from links import APPEND, BULK, CONTROL, FORWARD  # noqa: E402
 from preload import preloaded, rule  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
@@ -471,8 +471,9 @@ def a_value_file_that_is_cut_short_is_damage_and_the_log_names_it(_):
     with Server() as server:
         write_all(server, "k", 1, size=600)
         server.restart()
-        path = max(value_files(server), key=os.path.getsize)
-        os.truncate(path, os.path.getsize(path) // 2)
+        sizes = examine_files(os.path.getsize, f"{server.data}/shard-*/gen-*/values-*")
+        path = max(sizes, key=sizes.get)
+        os.truncate(path, sizes[path] // 2)
         replies = read_all(server, "k")
         assert any(isinstance(reply, Error) for reply in replies)
         assert all(reply == value_of(number, 1, 600) or reply.startswith(b"IOERR")

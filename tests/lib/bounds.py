@@ -14,6 +14,7 @@ import re
 import subprocess
 
 from admin import ADMIN
+from data_files import examine_files
 from quoin import parse_info, same, wait_for
 
 SEGMENT = 1 << 20
@@ -86,13 +87,7 @@ class Bounds:
 
     def descriptors(self, info):
         """Each file once, none that was deleted; sockets: what listens, clients, links."""
-        folder = f"/proc/{self.server.pid}/fd"
-        targets = []
-        for number in os.listdir(folder):
-            try:
-                targets.append(os.readlink(f"{folder}/{number}"))
-            except FileNotFoundError:
-                continue  # closed meanwhile
+        targets = examine_files(os.readlink, f"/proc/{self.server.pid}/fd/*").values()
         files = [target for target in targets if target.startswith(self.server.data)]
         wrong = [f"{target} open" for target in files if target.endswith(" (deleted)")]
         wrong += [f"{target} open twice" for target in set(files) if files.count(target) > 1]

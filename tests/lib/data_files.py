@@ -1,6 +1,9 @@
 """Files of a data directory: finding them, damaging them, and a start that refuses them."""
 
+import contextlib
+import glob
 import os
+import pathlib
 import struct
 
 from quoin import StartFailed
@@ -8,7 +11,28 @@ from quoin import StartFailed
 BATCH_HEADER = 56  # of src/wal/FORMAT.md
 
 
+def examine_files(function, pattern):
+    """{path: function(path)} for the files that match a pattern. A running server deletes files and
+    ends threads at any time, so a file that is deleted after it was listed is left out."""
+    found = {}
+    for path in glob.glob(pattern):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            found[path] = function(path)
+    return found
+
+
+def total_size(pattern):
+    return sum(examine_files(os.path.getsize, pattern).values())
+
+
+def thread_files(server, name):
+    """The text of /proc/PID/task/ID/`name` for each thread."""
+    return examine_files(lambda path: pathlib.Path(path).read_text(),
+                         f"/proc/{server.pid}/task/*/{name}").values()
+
+
 def files(server, ending):
+    """If the server runs, a file may be deleted before its path is used: see examine_files."""
     return sorted(os.path.join(folder, name)
                   for folder, _, names in os.walk(server.data) for name in names
                   if name.endswith(ending))

@@ -2,6 +2,7 @@
  * LevelDB in turn. The next start must find either all old or all new rows, never a mixture, and
  * never nothing. */
 #include "install_box.h"
+#include "stopped_copy.h"
 
 #include <string.h>
 
@@ -251,15 +252,8 @@ static void install_into_lost_rows_may_be_cut_short_at_any_step(void **state)
 /* Copies the receiver's directory while this process does not write. */
 static void copy_receiver(const struct install_box *box, struct install_side *copy)
 {
-    static const char SCRIPT[] = "kill -STOP $PPID; "
-                                 "until grep -q '^State:.T' /proc/$PPID/status; do :; done; "
-                                 "rm -rf %s; cp -r %s %s; copied=$?; kill -CONT $PPID; "
-                                 "exit $copied";
-    char line[600];
     (void)snprintf(copy->dir, sizeof(copy->dir), "%s/copy", box->root);
-    int size = snprintf(line, sizeof(line), SCRIPT, copy->dir, box->to.dir, copy->dir);
-    assert_in_range(size, 1, sizeof(line) - 1);
-    assert_int_equal(system(line), 0);
+    assert_true(copy_while_stopped(box->to.dir, copy->dir));
 }
 
 static void install_may_be_killed_after_any_job_with_leveldb(void **state)

@@ -16,6 +16,7 @@
 #include "codec/rows.h"
 #include "kv_memory.h"
 #include "sim_disk.h"
+#include "stopped_copy.h"
 #include "store/kv/kv_leveldb.h"
 #include "store/kv/kv_values.h"
 #include "store/store.h"
@@ -390,18 +391,6 @@ static void run_shell(const char *command, const char *a, const char *b)
     assert_int_equal(system(line), 0);
 }
 
-/* Copies the directory while this process and LevelDB's own thread do not write. */
-static void copy_standing_still(const char *from, const char *to)
-{
-    static const char SCRIPT[] = "kill -STOP $PPID; "
-                                 "until grep -q '^State:.T' /proc/$PPID/status; do :; done; "
-                                 "cp -r %s %s; copied=$?; kill -CONT $PPID; exit $copied";
-    char line[600];
-    int size = snprintf(line, sizeof(line), SCRIPT, from, to);
-    assert_in_range(size, 1, sizeof(line) - 1);
-    assert_int_equal(system(line), 0);
-}
-
 /* Simulates kill -9: bytes that were written to files remain, and the memory of the process is
  * lost. */
 static void crash_real(struct world *world)
@@ -409,7 +398,7 @@ static void crash_real(struct world *world)
     char copy[sizeof(world->dir)];
     int size = snprintf(copy, sizeof(copy), "%s/%d", world->root, ++world->generation);
     assert_in_range(size, 1, sizeof(copy) - 1);
-    copy_standing_still(world->dir, copy);
+    assert_true(copy_while_stopped(world->dir, copy));
     drop_jobs(world);
     store_free(world->store);
     run_shell("rm -r", world->dir, "");
