@@ -120,6 +120,11 @@ struct config {
     /* Not a directive: the largest maxclients that the limit of open files allows; 0: unknown. */
     int64_t maxclients_max;
 
+    /* HTTP */
+    int64_t http_port; /* 0: none */
+    bool http_tls;
+    struct config_list http_hosts;
+
     /* TLS, for clients and for links between nodes */
     int64_t tls_port;    /* 0: none */
     char *tls_cert_file; /* "": none, as for all strings of this group */

@@ -244,6 +244,12 @@ static const struct config_directive table[] = {
     INT("acllog-max-len", NODE, acllog_max_len, 0, INT64_MAX, "128", "entries kept for ACL LOG"),
     INT("maxclients", NODE, maxclients, 1, UINT_MAX, "10000", "limit of connected clients"),
 
+    INT("http-port", FIXED, http_port, 0, 65535, "0",
+        "TCP port for the web page, /metrics, /health and /ready; 0: none"),
+    BOOL("http-tls", FIXED, http_tls, "no", "http-port uses TLS, with the settings of tls-port"),
+    LIST("http-hosts", NODE, http_hosts, "",
+         "host names under which browsers may use http-port, besides localhost and addresses"),
+
     INT("tls-port", NODE, tls_port, 0, 65535, "0", "TCP port for clients with TLS; 0: none"),
     STRING("tls-cert-file", NODE, tls_cert_file, "", "certificate of this server, PEM"),
     STRING("tls-key-file", NODE, tls_key_file, "", "private key of this server, PEM"),
