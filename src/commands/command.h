@@ -96,6 +96,8 @@ enum command_trait {
     TRAIT_SETS_CACHING = 1 << 17,     /* applies to the next request (CLIENT CACHING) */
 
     TRAIT_USES_APPLIED = 1 << 18, /* RUN_LOCAL, and uses what this node has applied (INFO, SAVE) */
+    /* RUN_LOCAL, only shows the state of this node, and never waits. OBSERVE NODE may run it. */
+    TRAIT_REPORTS = 1 << 19,
 };
 
 /* Which arguments may be passwords or user names. SLOWLOG, MONITOR and the log hide them. */

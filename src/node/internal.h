@@ -14,6 +14,7 @@
 #include "node/startup.h"
 #include "node/stopping.h"
 #include "node/workers.h"
+#include "observe/observe.h"
 #include "peers/peers.h"
 #include "sync/in/upstream.h"
 #include "sync/cut/cut.h"
@@ -85,6 +86,7 @@ struct node {
     struct command_table *table;
     struct server *server;
     struct admin *admin;
+    struct observe *observe;
     struct upstream *upstream;
     struct metrics *metrics;
 

@@ -381,6 +381,7 @@ static bool create_command_table(struct node *node, struct buf *error)
     node->server = server_new(node->table);
     node->metrics = metrics_new();
     node->admin = admin_new(node->table, node->metrics);
+    node->observe = observe_new(node->table);
     node->upstream = upstream_new(node->table);
     return rename_commands(node, error);
 }
@@ -545,6 +546,10 @@ static bool open_admin(struct node *node, struct buf *error)
         .home = node->home,
     };
     admin_open(node->admin, &cluster, node->server, node->options.seed);
+    observe_open(node->observe, &(struct observe_options){.cluster = &cluster,
+                                                          .server = node->server,
+                                                          .metrics = node->metrics,
+                                                          .rpc = peers_rpc(node->peers)});
     struct upstream_options upstream = {
         .cluster = cluster, .server = node->server, .wake_fd = node->wake.fd};
     return upstream_open(node->upstream, &upstream, error);
@@ -701,6 +706,7 @@ void node_close(struct node *node)
     health_free(node->health);
     peers_close(node->peers);
     read_index_free(node->read_index);
+    observe_free(node->observe);
     admin_free(node->admin);
     saves_free(node->saves);
     archive_close(node->archive); /* after its readers */

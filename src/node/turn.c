@@ -313,6 +313,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     cuts_update(node->cuts);
     flush_shards(node);
     admin_update(node->admin);
+    observe_update(node->observe);
     server_handle_applied_entries(node->server);
     upstream_handle_applied_entries(node->upstream);
     node_send_forwarded(node);

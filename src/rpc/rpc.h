@@ -25,6 +25,7 @@ enum rpc_kind {
     RPC_READ_INDEX = 7, /* node/read_index.c */
     RPC_KILL = 12,      /* server/request/script_kill.h */
     RPC_WATERMARK = 13, /* sync/cut/watermarks.h */
+    RPC_OBSERVE = 14,   /* observe/queries.h */
 };
 
 /* Identifies a request. Its answer has the same id. */

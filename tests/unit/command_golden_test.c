@@ -18,6 +18,7 @@
 #include "commands/command.h"
 #include "commands/command_reply.h"
 #include "exec/exec.h"
+#include "observe/observe.h"
 #include "server/server.h"
 
 static const char golden_path[] = "tests/lib/commands_golden.tsv";
@@ -30,6 +31,7 @@ static struct command_table *all_commands(void)
     exec_register_commands(table);
     server_free(server_new(table));
     admin_free(admin_new(table, NULL)); /* No command is executed. */
+    observe_free(observe_new(table));
     return table;
 }
 
@@ -48,7 +50,8 @@ static const struct difference {
     {"raft|help", "row", "of Quoin alone"},      {"raft|info", "row", "of Quoin alone"},
     {"raft|members", "row", "of Quoin alone"},   {"raft|promote", "row", "of Quoin alone"},
     {"raft|remove", "row", "of Quoin alone"},    {"raft|snapshot", "row", "of Quoin alone"},
-    {"raft|transfer", "row", "of Quoin alone"},  {NULL, NULL, NULL},
+    {"raft|transfer", "row", "of Quoin alone"},  {"observe", "row", "of Quoin alone"},
+    {"observe|help", "row", "of Quoin alone"},   {NULL, NULL, NULL},
 };
 
 enum { FIELD_COUNT = 7, FIELD_SIZE_MAX = 128, GOLDEN_ROWS_MAX = 512, ROW_TEXT_MAX = 1024 };

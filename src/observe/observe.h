@@ -1,0 +1,29 @@
+/* What a node knows and remembers for operators, behind the command OBSERVE (FORMAT.md). This
+ * header is for the node, which owns the component. Only the loop thread calls it. */
+#pragma once
+
+#include "commands/command.h"
+
+struct cluster_state;
+struct metrics;
+struct observe;
+struct rpc;
+struct server;
+
+/* Creates the component, and adds its command to the table. The table must be complete before the
+ * other components exist, so observe_open passes them later. */
+struct observe *observe_new(struct command_table *table);
+void observe_free(struct observe *observe); /* after server_free and the links; NULL is legal */
+
+/* All pointers are borrowed, and *cluster is copied. */
+struct observe_options {
+    const struct cluster_state *cluster;
+    struct server *server;
+    const struct metrics *metrics;
+    struct rpc *rpc; /* NULL: there are no other nodes */
+};
+
+void observe_open(struct observe *observe, const struct observe_options *options); /* once */
+
+/* Call this in each turn, after the commands were executed. */
+void observe_update(struct observe *observe);
