@@ -163,6 +163,7 @@ struct config {
     int64_t cluster_port; /* 0: port + 10000 */
     char *cluster_secret; /* "": the port for other nodes is not opened */
     char *cluster_secret_other;
+    int cluster_version_max; /* base/version.h; 0: no limit */
     /* The longest time for which pulses report a busy event loop as alive. */
     int64_t busy_max_ms;
     /* The longest time for which a forwarded request waits for a leader. */

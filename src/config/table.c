@@ -6,6 +6,7 @@
 #include <syslog.h>
 
 #include "base/log.h"
+#include "base/version.h"
 #include "config/list_formats.h"
 
 static const struct config_choice appendfsync_choices[] = {
@@ -76,6 +77,13 @@ static const struct config_choice certificate_choices[] = {
     {"no", CONFIG_AUTH_CLIENTS_NO},
     {"yes", CONFIG_AUTH_CLIENTS_YES},
     {"optional", CONFIG_AUTH_CLIENTS_OPTIONAL},
+    {NULL, 0},
+};
+
+static const struct config_choice version_choices[] = {
+    {"newest", 0},
+    {"0.1", VERSION_0_1},
+    {"0.2", VERSION_0_2},
     {NULL, 0},
 };
 
@@ -316,6 +324,8 @@ static const struct config_directive table[] = {
            "secret shared by the nodes of a cluster; empty: do not listen for nodes"),
     STRING("cluster-secret-other", FIXED, cluster_secret_other, "",
            "another secret that is accepted while cluster-secret is being replaced"),
+    CHOICE("cluster-version-max", CLUSTER, cluster_version_max, version_choices, "newest",
+           "the version of the cluster does not rise above this one, so nodes can go back"),
     INT("busy-max", FIXED, busy_max_ms, 0, 3600000, "60000",
         "ms that one command may block a leader before the others elect a new one"),
     INT("forward-timeout", NODE, forward_timeout_ms, 100, 3600000, "5000",

@@ -57,6 +57,7 @@ static struct hello new_greeting(const struct peers *peers, const struct link *l
         .dial = link->dial,
     };
     random_fill(hello.nonce, sizeof(hello.nonce));
+    hello_set_versions(&hello, peers->self.versions);
     return hello;
 }
 
@@ -83,6 +84,7 @@ static void store_identity(struct link *link, const struct hello *hello)
     link->cluster_id = hello->cluster_id;
     link->store_id = hello->from_store;
     link->incarnation = hello->incarnation;
+    link->versions = hello_versions(hello);
 }
 
 /* Returns whether the channel already has a newer link, which the same process dialled later. A

@@ -3,9 +3,11 @@
  * that only nodes with the secret learn which nodes are members. */
 #include "peers/hello.h"
 
+#include "base/endian.h"
 #include "codec/fields.h"
 
-#define HELLO_MAGIC "QUOINPER"
+#define HELLO_MAGIC    "QUOINPER"
+#define VERSIONS_MAGIC "VERSIONS"
 
 enum { MAGIC_SIZE = 8 };
 
@@ -51,6 +53,21 @@ bool hello_decode(struct bytes in, struct hello *out)
            out->from_store != 0 && out->incarnation != 0 && out->dial != 0;
 }
 
+void hello_set_versions(struct hello *hello, struct version_range versions)
+{
+    memcpy(hello->nonce, VERSIONS_MAGIC, MAGIC_SIZE);
+    put_le16(hello->nonce + MAGIC_SIZE, versions.required);
+    put_le16(hello->nonce + MAGIC_SIZE + sizeof(uint16_t), versions.newest);
+}
+
+struct version_range hello_versions(const struct hello *hello)
+{
+    if (memcmp(hello->nonce, VERSIONS_MAGIC, MAGIC_SIZE) != 0)
+        return (struct version_range){VERSION_0_1, VERSION_0_1};
+    return (struct version_range){get_le16(hello->nonce + MAGIC_SIZE),
+                                  get_le16(hello->nonce + MAGIC_SIZE + sizeof(uint16_t))};
+}
+
 const char *hello_verdict_text(enum hello_verdict verdict)
 {
     static const char *const texts[HELLO_VERDICTS] = {
@@ -74,7 +91,8 @@ const char *hello_verdict_text(enum hello_verdict verdict)
 
 enum hello_verdict hello_check(const struct hello *hello, const struct hello_self *self)
 {
-    if (hello->protocol != HELLO_PROTOCOL)
+    if (hello->protocol != HELLO_PROTOCOL ||
+        version_agree(hello_versions(hello), self->versions) == 0)
         return HELLO_PROTOCOL_DIFFERS;
     bool is_formed = hello->cluster_id != 0 && self->cluster_id != 0;
     if (is_formed && hello->cluster_id != self->cluster_id)

@@ -8,7 +8,8 @@
 #include "codec/hmac.h"
 
 enum {
-    /* Version of the content of frames. FRAME_VERSION is the version of the frame header. */
+    /* Version of the handshake. It does not change: 0.1.0 accepts no other number. What follows
+     * the handshake has the version on which both nodes agree (hello_versions). */
     HELLO_PROTOCOL = 6,
     HELLO_NONCE_SIZE = 32,
     HELLO_SIZE = 104,
@@ -31,6 +32,12 @@ struct hello {
 
 void hello_append(struct buf *out, const struct hello *hello);
 MUST_USE bool hello_decode(struct bytes in, struct hello *out);
+
+/* hello_set_versions writes the versions of the sender over the beginning of the random nonce,
+ * which is the only field that 0.1.0 does not check. TLS 1.3 marks its random field in the same way
+ * (RFC 8446, 4.1.3). A greeting without versions comes from 0.1.0. */
+void hello_set_versions(struct hello *hello, struct version_range versions);
+struct version_range hello_versions(const struct hello *hello);
 
 /* The result of a handshake. The numbers are part of the format (REFUSE, VERDICT). */
 enum hello_verdict {
@@ -60,9 +67,10 @@ struct hello_self {
     uint64_t node;
     uint64_t store_id;
     bool refuses_formation; /* see peers_options */
+    struct version_range versions;
 };
 
-/* Checks a greeting before the proof is received: protocol, cluster and to_node. */
+/* Checks a greeting before the proof is received: versions, cluster and to_node. */
 MUST_USE enum hello_verdict hello_check(const struct hello *hello, const struct hello_self *self);
 
 /* Checks a greeting after the proof was verified. Repeats the checks of hello_check, and also

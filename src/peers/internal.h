@@ -146,6 +146,7 @@ struct peer_claims {
 /* The identity of the peer in the last peers_wire_handshake. */
 struct peer_wire {
     uint64_t store_id, incarnation;
+    struct version_range versions;
 };
 
 struct peer {

@@ -101,6 +101,7 @@ struct link {
     uint64_t incarnation, dial;    /* the dialler's process and dial number, from the HELLO */
     uint64_t serial;               /* number of the link on this node; set when it is up */
     uint64_t cluster_id, store_id; /* the ids of the other node, from its greeting */
+    struct version_range versions; /* of the other node, from its greeting */
     uint64_t deadline_us;          /* when the handshake times out; 0: not set yet */
     uint64_t up_us;
     struct buf greetings; /* HELLO and CHALLENGE as they were sent, for the proofs */

@@ -5,6 +5,7 @@ static void store_identity(struct peer *peer, const struct peers *other)
 {
     peer->wire.store_id = other->self.store_id;
     peer->wire.incarnation = other->options.incarnation;
+    peer->wire.versions = other->self.versions;
 }
 
 bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
@@ -22,6 +23,7 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
         .incarnation = dialler->options.incarnation,
         .dial = UINT64_MAX, /* never stale, because the caller decides when there is a link */
     };
+    hello_set_versions(&hello, dialler->self.versions);
     if (hello_check(&hello, &acceptor->self) != HELLO_WELCOME)
         return false;
     claims_record(acceptor, &hello, &dialler->options.address, true);
@@ -32,6 +34,7 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
                               .from_store = acceptor->self.store_id,
                               .to_node = dialler->self.node,
                               .incarnation = acceptor->options.incarnation};
+    hello_set_versions(&challenge, acceptor->self.versions);
     claims_record(dialler, &challenge, &acceptor->options.address, false);
     handshake_store_view(dialler, &challenge, verdict, &acceptor->view);
     bool is_welcome = verdict == HELLO_WELCOME;
@@ -54,6 +57,7 @@ void peers_wire_open_link(struct peers *peers, uint64_t node, enum peers_channel
     link->cluster_id = peers->self.cluster_id;
     link->store_id = peer->wire.store_id != 0 ? peer->wire.store_id : peer->member.store_id;
     link->incarnation = peer->wire.incarnation;
+    link->versions = peer->wire.store_id != 0 ? peer->wire.versions : peers->self.versions;
     peers->links_made = serial - 1;
     peers_activate_link(peers, peer, link);
 }
