@@ -7,6 +7,7 @@
 enum { REASON_SIZE = 512 };
 
 static _Thread_local char reason[REASON_SIZE];
+static _Atomic bool has_report;
 
 void assert_fail(const char *file, int line, const char *function, const char *what)
 {
@@ -19,9 +20,15 @@ void abort_with_reason(const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(reason, sizeof(reason), format, args);
     va_end(args);
-    (void)fprintf(stderr, "%s\n", reason);
+    if (!has_report)
+        (void)fprintf(stderr, "%s\n", reason);
     (void)fflush(stderr);
     abort();
+}
+
+void abort_set_reported(bool is_reported)
+{
+    has_report = is_reported;
 }
 
 const char *abort_reason(void)

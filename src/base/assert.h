@@ -3,6 +3,7 @@
  * those are checked and refused. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Writes "file:line: function: what" to standard error and aborts. Does not return. */
@@ -28,3 +29,6 @@ _Noreturn void abort_with_reason(const char *format, ...) PRINTF_LIKE(1, 2);
 
 /* Returns that line if this thread is aborting, for the report of the crash; otherwise "". */
 const char *abort_reason(void);
+
+/* true: abort_with_reason does not print the line, because the report of the crash contains it. */
+void abort_set_reported(bool is_reported);

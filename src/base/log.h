@@ -3,6 +3,8 @@
  *   4711:M 12 Nov 2025 10:20:30.123 * Ready to accept connections
  *   pid:M time(local) level message           level: . debug  - verbose  * notice  # warning
  *
+ * The formats logfmt and JSON have the fields of Valkey: pid, role, timestamp, level and message.
+ *
  * Each line is one write(2) to a descriptor opened for append, so lines of several threads do not
  * mix, and no line is lost when the process dies. Any thread may call log_write; only the loop
  * calls the other functions. A line that cannot be written is dropped: logging never fails. */
@@ -22,7 +24,12 @@ enum log_level {
     LOG_LEVEL_NOTHING, /* as the level of a log: no line is written */
 };
 
-enum { LOG_LINE_MAX = 1024 }; /* size of a line with its newline; longer messages are cut */
+enum log_format { LOG_FORMAT_LEGACY = 0, LOG_FORMAT_LOGFMT, LOG_FORMAT_JSON };
+enum log_timestamp { LOG_TIMESTAMP_LEGACY = 0, LOG_TIMESTAMP_ISO8601, LOG_TIMESTAMP_MILLISECONDS };
+
+/* The size of a line with its newline; longer messages are cut. In logfmt and JSON, the escapes of
+ * the message and the end of the line are added to this size. */
+enum { LOG_LINE_MAX = 1024 };
 
 enum {
     LOG_BURST = 10,           /* log_write_limited writes so many lines of one format at once */
@@ -38,10 +45,11 @@ struct log_bucket {
 };
 
 struct log {
-    _Atomic int level; /* enum log_level; lower levels are not written */
-    int fd;            /* the log file, or 2 (standard error) */
-    char *path;        /* path of the log file; NULL: standard error */
-    bool has_syslog;   /* lines are also sent to the system log */
+    _Atomic int level;             /* enum log_level; lower levels are not written */
+    _Atomic int format, timestamp; /* enum log_format, enum log_timestamp */
+    int fd;                        /* the log file, or 2 (standard error) */
+    char *path;                    /* path of the log file; NULL: standard error */
+    bool has_syslog;               /* lines are also sent to the system log */
     struct log_bucket limits[LOG_LIMITED_FORMATS];
 };
 
@@ -55,6 +63,7 @@ void log_fini(struct log *log);
 void log_open_syslog(struct log *log, const char *ident, int facility);
 
 void log_set_level(struct log *log, enum log_level level);
+void log_set_format(struct log *log, enum log_format format, enum log_timestamp timestamp);
 
 /* Reopens the log file if it was moved or deleted, as logrotate does, while other threads may
  * write. If the file cannot be opened, the old one stays in use until the next call. Costs two
@@ -62,7 +71,7 @@ void log_set_level(struct log *log, enum log_level level);
 void log_reopen_if_moved(struct log *log);
 
 /* Writes one line. The message has no newline. Control characters, which may come from a client,
- * are replaced by '?'. */
+ * are replaced by '?'. In logfmt and JSON, so are bytes that are not valid UTF-8. */
 void log_write(struct log *log, enum log_level level, const char *format, ...) PRINTF_LIKE(3, 4);
 
 /* Like log_write, for an event that may repeat without end, such as a failure that is retried or

@@ -179,8 +179,10 @@ struct config {
     char *dir;
     bool daemonize;
     char *pidfile;
-    char *logfile; /* "": standard error */
-    int loglevel;  /* enum log_level */
+    char *logfile;            /* "": standard error */
+    int loglevel;             /* enum log_level */
+    int log_format;           /* enum log_format */
+    int log_timestamp_format; /* enum log_timestamp */
     bool hide_user_data_from_log;
     bool syslog_enabled;
     char *syslog_ident;

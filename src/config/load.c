@@ -240,14 +240,36 @@ static enum config_err apply_line(const struct source *source, struct bytes text
     return err;
 }
 
+/* An error is reported in the format of the log. So the directives for this format take effect even
+ * if they follow the error. */
+static void apply_if_log_format(struct config *config, struct bytes name, struct bytes value)
+{
+    struct config_fault fault;
+    if (!bytes_is_word(name, "log-format") && !bytes_is_word(name, "log-timestamp-format"))
+        return;
+    bool is_set = config_value_parse(config_find_directive(name), config, &value, 1, &fault);
+    (void)is_set; /* Only the first error is reported. */
+}
+
+static void apply_line_after_error(struct config *config, struct bytes text)
+{
+    struct config_line line = {0};
+    if (config_line_split(&line, text) == CONFIG_LINE_OK && line.count == 2)
+        apply_if_log_format(config, line.words[0], line.words[1]);
+    config_line_free(&line);
+}
+
 static enum config_err load_lines(struct source *source, struct bytes text)
 {
     enum config_err err = CONFIG_OK;
-    while (text.size > 0 && err == CONFIG_OK) {
+    while (text.size > 0) {
         const uint8_t *end = memchr(text.data, '\n', text.size);
         size_t size = end != NULL ? (size_t)(end - text.data) : text.size;
         source->line++;
-        err = apply_line(source, bytes_of(text.data, size));
+        if (err == CONFIG_OK)
+            err = apply_line(source, bytes_of(text.data, size));
+        else
+            apply_line_after_error(source->config, bytes_of(text.data, size));
         size += end != NULL;
         text = bytes_of(text.data + size, text.size - size);
     }
@@ -398,6 +420,11 @@ enum config_err config_load_args(struct config *config, int argc, char *const ar
     }
     if (err == CONFIG_OK)
         err = apply_options(&source, argc, argv, at);
+    for (; err != CONFIG_OK && at + 1 < argc; at++) {
+        if (is_option(argv[at]))
+            apply_if_log_format(config, bytes_of_string(argv[at] + 2),
+                                bytes_of_string(argv[at + 1]));
+    }
     set_derived_values(config);
     return err;
 }

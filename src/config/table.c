@@ -16,6 +16,15 @@ static const struct config_choice appendfsync_choices[] = {
     {NULL, 0},
 };
 
+static const struct config_choice log_format_choices[] = {{"legacy", LOG_FORMAT_LEGACY},
+                                                          {"logfmt", LOG_FORMAT_LOGFMT},
+                                                          {"json", LOG_FORMAT_JSON},
+                                                          {NULL, 0}};
+static const struct config_choice log_timestamp_choices[] = {
+    {"legacy", LOG_TIMESTAMP_LEGACY},
+    {"iso8601", LOG_TIMESTAMP_ISO8601},
+    {"milliseconds", LOG_TIMESTAMP_MILLISECONDS},
+    {NULL, 0}};
 static const struct config_choice loglevel_choices[] = {
     {"debug", LOG_LEVEL_DEBUG},     {"verbose", LOG_LEVEL_VERBOSE}, {"notice", LOG_LEVEL_NOTICE},
     {"warning", LOG_LEVEL_WARNING}, {"nothing", LOG_LEVEL_NOTHING}, {NULL, 0},
@@ -352,6 +361,9 @@ static const struct config_directive table[] = {
     STRING("pidfile", FIXED, pidfile, "", "file for the process id; empty: none"),
     STRING("logfile", FIXED, logfile, "", "log file; empty: standard error"),
     CHOICE("loglevel", NODE, loglevel, loglevel_choices, "notice", "lowest level that is logged"),
+    CHOICE("log-format", NODE, log_format, log_format_choices, "legacy", "form of the log lines"),
+    CHOICE("log-timestamp-format", NODE, log_timestamp_format, log_timestamp_choices, "legacy",
+           "form of the time in log lines"),
     BOOL("hide-user-data-from-log", NODE, hide_user_data_from_log, "no",
          "the report of a crash shows no arguments of commands"),
     BOOL("syslog-enabled", FIXED, syslog_enabled, "no", "also log to the system log"),

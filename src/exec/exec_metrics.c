@@ -1,6 +1,7 @@
 #include "exec/exec_metrics.h"
 
 #include "exec/executor.h"
+#include "exec/state/counters.h"
 #include "metrics/metrics.h"
 
 /* ---- counters ---- */
@@ -66,6 +67,23 @@ static const struct metric expiry_time_rows[] = {
 static void collect_expiry_time(void *exec, struct metric_output *out)
 {
     metrics_put(out, &(struct expiry_time){exec_counters(exec).expiry_us / 1000});
+}
+
+/* ---- histograms ---- */
+
+#define AT(member) METRIC_AT(struct exec_histograms, member)
+static const struct metric histogram_rows[] = {
+    {"commit_duration", METRIC_HISTOGRAM, UNIT_MICROSECONDS, AT(commits),
+     "Time from the execution of writes on this leader until their log entry was applied."},
+    {"cold_load_duration", METRIC_HISTOGRAM, UNIT_MICROSECONDS, AT(loads),
+     "Duration of the loads from LevelDB for which requests have waited."},
+    {0},
+};
+#undef AT
+
+static void collect_histograms(void *exec, struct metric_output *out)
+{
+    metrics_put(out, histograms_of(exec));
 }
 
 /* ---- memory ---- */
@@ -138,6 +156,7 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .collect = collect_databases,
          .object = "database",
          .labels = {{.name = "database", .prefix = "db"}}},
+        {.section = SECTION_HISTOGRAMS, .rows = histogram_rows, .collect = collect_histograms},
     };
     metrics_add_all(metrics, tables, COUNT_OF(tables), exec);
 }

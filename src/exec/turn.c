@@ -9,6 +9,7 @@
 #include "exec/request/replica.h"
 #include "exec/run/run.h"
 #include "exec/state/block.h"
+#include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
 #include "exec/state/freshness.h"
@@ -107,6 +108,18 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
     }
 }
 
+/* The time of an own entry is the start of the turn that has executed its writes. That may be the
+ * present turn, so the clock is read again. After the wall clock was set back, entries have later
+ * times than the clock (L10), and their duration is unknown. */
+static void record_commit_duration(struct exec *exec, const struct entry *entry)
+{
+    uint64_t measured_us = exec_measure_us(exec), wall_us = exec->now.wall_us;
+    if (measured_us > exec->now.boot_us)
+        wall_us += measured_us - exec->now.boot_us;
+    if (wall_us >= entry_stamp_us(entry))
+        histogram_add(&histograms_of(exec)->commits, wall_us - entry_stamp_us(entry));
+}
+
 /* Applies a committed entry. If this node executed the entry, its changes are already in memory.
  * The changes of another leader replace the objects in memory. */
 static void apply_entry(struct exec_shard *es, const struct entry *entry)
@@ -118,6 +131,8 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     struct bytes rows = exec_rows_for_memory(entry, &copy);
     bool is_own = shard_has_executed(es->shard, entry) && !NODE_MUTANT(own_entries_apply_again);
     exec_record_applied_term(es, entry);
+    if (has_rows && is_own)
+        record_commit_duration(es->exec, entry);
     if (!has_rows || is_own || NODE_MUTANT(followers_keep_objects))
         hot_handle_own_applied_entry(es->hot, entry->index, rows);
     else

@@ -55,7 +55,7 @@ static void append_value(struct buf *out, const struct metric *row, struct metri
     case METRIC_IS_ABSENT:
         UNREACHABLE();
     case METRIC_IS_UNSIGNED:
-        if (row->type == METRIC_HUMAN)
+        if (row->type == METRIC_HUMAN && row->unit == UNIT_BYTES)
             append_human_size(out, value.as_unsigned);
         else
             buf_printf(out, "%" PRIu64, value.as_unsigned);

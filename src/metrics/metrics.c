@@ -69,8 +69,16 @@ struct metric_value metric_read(const struct metric *row, const void *values)
         return text_value(*(const char *const *)member_of(row, values));
     case METRIC_LITERAL:
         return text_value(row->place.literal);
+    case METRIC_BUCKETS:
+        return (struct metric_value){.kind = METRIC_IS_ABSENT};
     }
     UNREACHABLE();
+}
+
+const struct histogram *metric_read_histogram(const struct metric *row, const void *values)
+{
+    ASSERT(row->place.storage == METRIC_BUCKETS);
+    return member_of(row, values);
 }
 
 void metric_add_values(const struct metric *rows, void *sum, const void *more)

@@ -12,14 +12,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/histogram.h"
+
 /* ---- rows ---- */
 
 enum metric_type {
-    METRIC_COUNTER, /* only grows, until the process ends or CONFIG RESETSTAT resets it */
-    METRIC_GAUGE,   /* a number that can rise and fall */
-    METRIC_TEXT,    /* a name or a state */
-    METRIC_HUMAN,   /* repeats the size of another row for people, such as 1.50M */
-    METRIC_FIXED,   /* never changes; exists because tools expect the field of Redis */
+    METRIC_COUNTER,   /* only grows, until the process ends or CONFIG RESETSTAT resets it */
+    METRIC_GAUGE,     /* a number that can rise and fall */
+    METRIC_TEXT,      /* a name or a state */
+    METRIC_HUMAN,     /* repeats another row for people, such as a size as 1.50M */
+    METRIC_FIXED,     /* never changes; exists because tools expect the field of Redis */
+    METRIC_HISTOGRAM, /* a struct histogram; only in SECTION_HISTOGRAMS */
 };
 
 enum metric_unit {
@@ -47,6 +50,7 @@ enum metric_storage {
     METRIC_DOUBLE, /* NAN: the metric has no value now */
     METRIC_STRING, /* a const char *; NULL: the metric has no value now */
     METRIC_LITERAL,
+    METRIC_BUCKETS, /* a struct histogram */
 };
 
 /* Where a row finds its value. Use the macros below. */
@@ -60,7 +64,8 @@ struct metric_place {
 /* clang-format off */
 #define METRIC_STORAGE_OF(value)                                                                   \
     _Generic(value, uint64_t: METRIC_U64, int64_t: METRIC_I64, uint32_t: METRIC_U32,               \
-             int: METRIC_INT, bool: METRIC_BOOL, double: METRIC_DOUBLE, const char *: METRIC_STRING)
+             int: METRIC_INT, bool: METRIC_BOOL, double: METRIC_DOUBLE,                            \
+             const char *: METRIC_STRING, struct histogram: METRIC_BUCKETS)
 
 /* The value is a member of a struct. A member of an unsupported type does not compile. */
 #define METRIC_AT(type, member) METRIC_ROUNDED_AT(type, member, 2)
@@ -94,8 +99,10 @@ struct metric_value {
     };
 };
 
-/* Returns the value of the row. `values` is the struct that the row describes. */
+/* Returns the value of the row. `values` is the struct that the row describes. A histogram is
+ * no single value, so metric_read reports it as absent. */
 struct metric_value metric_read(const struct metric *row, const void *values);
+const struct histogram *metric_read_histogram(const struct metric *row, const void *values);
 
 /* Adds the values of `more` to those of `sum`, such as the counters of a shard to those of the
  * node. REQUIRES: all rows describe members of type uint64_t. Several rows may describe one member.
@@ -120,8 +127,9 @@ enum metric_section {
     SECTION_CLUSTER,
     SECTION_KEYSPACE,
     SECTION_RAFT,
+    SECTION_HISTOGRAMS, /* not part of INFO, and not counted by SECTION_COUNT */
 };
-enum { SECTION_COUNT = SECTION_RAFT + 1, METRIC_LABELS_MAX = 2, METRIC_TABLES_MAX = 64 };
+enum { SECTION_COUNT = SECTION_RAFT + 1, METRIC_LABELS_MAX = 2, METRIC_TABLES_MAX = 96 };
 
 /* A label distinguishes the objects of a table, such as the shards. */
 struct metric_label {

@@ -260,6 +260,8 @@ static const struct metric memory_rows[] = {
 static const struct metric disk_rows[] = {
     {"disk_reserve", METRIC_GAUGE, UNIT_BYTES, AT(health.disk_reserve),
      "Writes are refused when less disk space is free."},
+    {"disk_size", METRIC_GAUGE, UNIT_BYTES, AT(disk_size),
+     "Size of the disk of the data directory at the start; 0 if unknown."},
     {0},
 };
 #undef AT

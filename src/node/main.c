@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,8 @@
 #include "os/crash.h"
 #include "os/memory.h"
 #include "os/service.h"
+
+enum { EARLY_ERROR_SIZE = 8192 }; /* enough for a path and an explanation */
 
 /* Options that jemalloc reads at its start. The batch of a flush is one buffer of many megabytes.
  * By default jemalloc returns such a buffer to the kernel immediately, and the next flush has to
@@ -236,6 +239,33 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
     return 0;
 }
 
+static void set_log_format(struct log *log, const struct config *config)
+{
+    log_set_format(log, (enum log_format)config->log_format,
+                   (enum log_timestamp)config->log_timestamp_format);
+}
+
+/* Prints an error before the server log is open. A collector of standard error expects the format
+ * of the log in every line. Returns the exit status of the process. */
+PRINTF_LIKE(2, 3)
+static int report_early_error(const struct config *config, const char *format, ...)
+{
+    char text[EARLY_ERROR_SIZE];
+    struct log log;
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    if (config->log_format == LOG_FORMAT_LEGACY || !log_init(&log, LOG_LEVEL_WARNING, NULL)) {
+        print_line(stderr, bytes_of_string(text));
+        return 1;
+    }
+    set_log_format(&log, config);
+    log_write(&log, LOG_LEVEL_WARNING, "%s", text);
+    log_fini(&log);
+    return 1;
+}
+
 /* Opens the server log and runs the server. Until the log is open, errors go to standard error. */
 static int start_server(struct config *config, struct bytes notes)
 {
@@ -244,14 +274,13 @@ static int start_server(struct config *config, struct bytes notes)
     /* A service manager must remain the parent of the process, so the process does not become a
      * daemon. */
     bool is_supervised = service_find_manager(config->supervised) != SERVICE_NONE;
-    if (config->daemonize && !is_supervised && !daemonize()) {
-        (void)fprintf(stderr, "quoin-server: cannot become a daemon: %s\n", strerror(errno));
-        return 1;
-    }
-    if (!log_init(&log, (enum log_level)config->loglevel, config->logfile)) {
-        (void)fprintf(stderr, "quoin-server: logfile %s: %s\n", config->logfile, strerror(errno));
-        return 1;
-    }
+    if (config->daemonize && !is_supervised && !daemonize())
+        return report_early_error(config, "quoin-server: cannot become a daemon: %s",
+                                  strerror(errno));
+    if (!log_init(&log, (enum log_level)config->loglevel, config->logfile))
+        return report_early_error(config, "quoin-server: logfile %s: %s", config->logfile,
+                                  strerror(errno));
+    set_log_format(&log, config);
     if (config->syslog_enabled)
         log_open_syslog(&log, config->syslog_ident, config->syslog_facility);
     crash_install(&log, QUOIN_VERSION);
@@ -274,8 +303,8 @@ int main(int argc, char **argv)
         result = start_server(&config, buf_bytes(&messages.notes));
         break;
     case CONFIG_BAD:
-        print_line(stderr, buf_bytes(&messages.error));
-        result = 1;
+        result = report_early_error(&config, "%.*s", (int)messages.error.size,
+                                    (const char *)messages.error.data);
         break;
     case CONFIG_HELP:
         config_append_help(&help);

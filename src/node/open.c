@@ -49,6 +49,8 @@ void node_apply_config(struct node *node)
     if (wal_sync_mode(node->wal) != node->limits.sync)
         wal_set_sync_mode(node->wal, node->limits.sync);
     log_set_level(node->log, (enum log_level)node->config->loglevel);
+    log_set_format(node->log, (enum log_format)node->config->log_format,
+                   (enum log_timestamp)node->config->log_timestamp_format);
 }
 
 /* The server calls this function after CONFIG SET. It passes the whole configuration again, so that
@@ -560,6 +562,7 @@ static void add_metrics(struct node *node)
 {
     exec_add_metrics(node->exec, node->metrics);
     metrics_add(node->metrics, &wal_metrics, node->wal);
+    metrics_add(node->metrics, &wal_histograms, node->wal);
     archive_add_metrics(node->archive, node->metrics);
     transfer_add_metrics(node->transfer, node->metrics);
     if (node->peers != NULL)

@@ -8,6 +8,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -77,6 +78,10 @@ static void log_reason(const struct report *report)
               crash.version, report->reason, thread);
     if (abort_reason()[0] != 0)
         log_write(crash.log, LOG_LEVEL_WARNING, "Crash: %s", abort_reason());
+    /* If the log goes to standard error, a plain line would break its format. */
+    bool is_on_stderr = crash.log->path == NULL && log_is_on(crash.log, LOG_LEVEL_WARNING);
+    if (abort_reason()[0] != 0 && !is_on_stderr)
+        (void)dprintf(STDERR_FILENO, "%s\n", abort_reason());
     if (is_sent_by_other_process(report))
         log_write(crash.log, LOG_LEVEL_WARNING, "Crash: process %ld has sent the signal",
                   (long)report->info->si_pid);
@@ -223,6 +228,7 @@ void crash_install(struct log *log, const char *version)
     int result = pthread_key_create(&crash.stack_key, free_handler_stack);
     crash.log = log;
     crash.version = version;
+    abort_set_reported(true);
     call_stack_prepare();
     crash_prepare_thread();
     /* SA_NODEFER: the handler also receives the crash of one of its steps. */
@@ -243,6 +249,7 @@ void crash_uninstall(void)
 {
     for (size_t i = 0; i < COUNT_OF(signals); i++)
         (void)sigaction(signals[i].number, &crash.earlier[i], NULL);
+    abort_set_reported(false);
     crash.log = NULL;
 }
 

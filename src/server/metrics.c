@@ -314,6 +314,37 @@ static void collect_percentiles(void *context, struct metric_output *out)
     buf_free(&name);
 }
 
+struct command_durations {
+    struct histogram all;
+};
+
+static const struct metric duration_rows[] = {
+    {"duration", METRIC_HISTOGRAM, UNIT_MICROSECONDS, METRIC_AT(struct command_durations, all),
+     "Duration of the executions of the command, without the wait for their commit."},
+    {0},
+};
+
+static void collect_durations(void *context, struct metric_output *out)
+{
+    const struct stats *stats = context;
+    struct buf name = {0};
+    struct list *node, *after;
+    LIST_FOR_EACH(node, after, &stats->commands_used)
+    {
+        const struct command_stats *entry = CONTAINER_OF(node, struct command_stats, link);
+        if (entry->latency != NULL)
+            metrics_put_object(out, name_command(entry, &name), NULL,
+                               &(struct command_durations){latency_to_histogram(entry->latency)});
+    }
+    buf_free(&name);
+}
+
+static const struct metric turn_rows[] = {
+    {"eventloop_turn_duration", METRIC_HISTOGRAM, UNIT_MICROSECONDS,
+     METRIC_AT(struct stats, turn_durations), "Duration of the turns, without sleep."},
+    {0},
+};
+
 static void collect_errors(void *context, struct metric_output *out)
 {
     const struct stats *stats = context;
@@ -350,6 +381,12 @@ static const struct metric_table stats_tables[] = {
      .collect = collect_errors,
      .object = "error",
      .labels = {{.name = "code", .prefix = "errorstat_"}}},
+    {.section = SECTION_HISTOGRAMS,
+     .rows = duration_rows,
+     .collect = collect_durations,
+     .object = "command",
+     .labels = {{.name = "command"}}},
+    {.section = SECTION_HISTOGRAMS, .rows = turn_rows},
 };
 
 static const struct metric_table pubsub_table = {.section = SECTION_STATS, .rows = pubsub_rows};

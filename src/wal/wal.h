@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/histogram.h"
 #include "codec/entry.h"
 #include "os/disk.h"
 #include "os/worker.h"
@@ -246,6 +247,7 @@ struct wal_counters {
     uint64_t syncs;
     uint64_t sync_us; /* time spent in fdatasync */
     uint64_t sync_us_max;
+    struct histogram sync_durations;
     uint64_t segments_made;
     uint64_t segments_reused;
     uint64_t segments_removed;

@@ -21,6 +21,12 @@ static const struct metric rows[] = {
      "Segment files that the log has deleted."},
     {0},
 };
+
+static const struct metric histogram_rows[] = {
+    {"wal_sync_duration", METRIC_HISTOGRAM, UNIT_MICROSECONDS, AT(sync_durations),
+     "Duration of the syncs of the log."},
+    {0},
+};
 #undef AT
 
 static void collect(void *wal, struct metric_output *out)
@@ -31,3 +37,5 @@ static void collect(void *wal, struct metric_output *out)
 
 const struct metric_table wal_metrics = {
     .section = SECTION_PERSISTENCE, .rows = rows, .collect = collect};
+const struct metric_table wal_histograms = {
+    .section = SECTION_HISTOGRAMS, .rows = histogram_rows, .collect = collect};

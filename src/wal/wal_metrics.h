@@ -3,4 +3,4 @@
 
 #include "metrics/metrics.h"
 
-extern const struct metric_table wal_metrics; /* The context is the struct wal. */
+extern const struct metric_table wal_metrics, wal_histograms; /* The context is the struct wal. */

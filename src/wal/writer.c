@@ -78,6 +78,7 @@ static enum wal_result sync_file(struct wal_writer *writer, struct disk_file *fi
     struct wal_counters *counters = &writer->counters;
     counters->syncs++;
     counters->sync_us += took;
+    histogram_add(&counters->sync_durations, took);
     counters->sync_us_max = took > counters->sync_us_max ? took : counters->sync_us_max;
     return WAL_RESULT_OK;
 }

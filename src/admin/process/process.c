@@ -59,7 +59,7 @@ static const struct metric server_rows[] = {
     {"tcp_port", METRIC_GAUGE, UNIT_NONE, AT(port), "The port for clients."},
     {"server_time_usec", METRIC_GAUGE, UNIT_MICROSECONDS, AT(time_us), "The time since 1970."},
     {"uptime_in_seconds", METRIC_GAUGE, UNIT_SECONDS, AT(uptime_s), "Time since the start."},
-    {"uptime_in_days", METRIC_GAUGE, UNIT_DAYS, AT(uptime_days), "Time since the start."},
+    {"uptime_in_days", METRIC_HUMAN, UNIT_DAYS, AT(uptime_days), "Time since the start."},
     {"hz", METRIC_GAUGE, UNIT_PER_SECOND, AT(hz), "The directive hz."},
     {"configured_hz", METRIC_GAUGE, UNIT_PER_SECOND, AT(hz), "The directive hz."},
     {"lru_clock", METRIC_GAUGE, UNIT_SECONDS, AT(lru_clock),

@@ -11,6 +11,11 @@ static inline struct exec_counters *counters_of(struct exec *exec)
     return &exec->counters;
 }
 
+static inline struct exec_histograms *histograms_of(struct exec *exec)
+{
+    return &exec->histograms;
+}
+
 static inline struct exec_delays *delays_of(struct exec *exec)
 {
     return &exec->delays;

@@ -178,7 +178,10 @@ static void record_load_delay(const struct load *load)
 {
     ASSERT(load->is_finished);
     struct exec *exec = load->es->exec;
-    uint64_t took_us = list_is_empty(&load->waiters) ? 0 : exec_measure_us(exec) - load->begin_us;
+    if (list_is_empty(&load->waiters))
+        return;
+    uint64_t took_us = exec_measure_us(exec) - load->begin_us;
+    histogram_add(&histograms_of(exec)->loads, took_us);
     if (took_us > exec->delays.load_us)
         delays_of(exec)->load_us = took_us;
 }

@@ -2,6 +2,7 @@
  * with its header. The higher layers keep their state behind the pointers in struct exec_parts. */
 #pragma once
 
+#include "base/histogram.h"
 #include "base/log.h"
 #include "base/prng.h"
 #include "exec/executor.h"
@@ -67,6 +68,11 @@ struct exec_parts {
     struct record_owner *record_owner;     /* records/owner.h */
 };
 
+struct exec_histograms {
+    struct histogram commits; /* of the entries that this node has executed */
+    struct histogram loads;   /* of cold keys for which requests have waited */
+};
+
 struct exec {
     /* Set once. */
     struct exec_shard *shards;
@@ -108,6 +114,7 @@ struct exec {
     uint64_t lost_leaderships; /* how often this node has lost the leadership of a shard */
     struct exec_counters counters;
     struct exec_delays delays;
+    struct exec_histograms histograms;
 };
 
 /* Creates an exec with empty hot memory. Of `env`, only the functions are used. exec_state_free

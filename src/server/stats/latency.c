@@ -35,6 +35,7 @@ void latency_add(struct latency *latency, uint64_t us, uint64_t count)
 {
     latency->buckets[find_bucket(us)] += count;
     latency->count += count;
+    latency->sum_us += us * count;
 }
 
 uint64_t latency_percentile(const struct latency *latency, double percent)
@@ -48,6 +49,18 @@ uint64_t latency_percentile(const struct latency *latency, double percent)
             return longest_duration_in_bucket(i);
     }
     return 0;
+}
+
+/* No bucket spans a power of two, so each one is part of one bucket of the result. */
+struct histogram latency_to_histogram(const struct latency *latency)
+{
+    struct histogram histogram = {.sum_us = latency->sum_us};
+    for (uint64_t i = 0, seen = 0; seen < latency->count; seen += latency->buckets[i++]) {
+        if (latency->buckets[i] > 0)
+            histogram.buckets[histogram_find_bucket(longest_duration_in_bucket(i))] +=
+                latency->buckets[i];
+    }
+    return histogram;
 }
 
 /* Returns the last bucket whose durations belong to the step. The bounds of the steps are 1, 2, 4,

@@ -5,6 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/histogram.h"
+
 enum {
     LATENCY_EXACT = 32, /* Each duration below this number of microseconds has its own bucket. */
     /* From LATENCY_EXACT on, there are 16 (2^4) buckets for each doubling of the duration. */
@@ -18,6 +20,7 @@ enum {
 /* All zero is valid and empty. */
 struct latency {
     uint64_t count;
+    uint64_t sum_us;
     uint64_t buckets[LATENCY_BUCKETS];
 };
 
@@ -26,6 +29,9 @@ void latency_add(struct latency *latency, uint64_t us, uint64_t count); /* O(1) 
 /* Returns a percentile (0 to 100) in microseconds, rounded up to the end of its bucket; 0 if there
  * are no samples. O(LATENCY_BUCKETS). */
 uint64_t latency_percentile(const struct latency *latency, double percent);
+
+/* Returns the same durations in the coarser buckets of /metrics. O(LATENCY_BUCKETS). */
+struct histogram latency_to_histogram(const struct latency *latency);
 
 /* A step of a cumulative distribution: `count` durations took at most about bound_us. */
 struct latency_step {

@@ -175,6 +175,7 @@ void stats_record_turn(struct stats *stats, uint64_t duration_us, uint64_t cpu_u
 {
     stats->turns++;
     stats->turns_us += duration_us;
+    histogram_add(&stats->turn_durations, duration_us);
     if (duration_us > stats->turn_us_max)
         stats->turn_us_max = duration_us;
     if (cpu_us > stats->turn_cpu_us_max)

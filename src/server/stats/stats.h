@@ -64,6 +64,7 @@ struct stats {
     /* Number, total duration and longest duration of turns, without sleep. */
     uint64_t turns, turns_us, turn_us_max;
     uint64_t turn_cpu_us_max; /* largest processor time of a turn */
+    struct histogram turn_durations;
 
     struct error_stats errors[STATS_ERRORS_MAX];
     size_t error_count;
