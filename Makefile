@@ -12,6 +12,7 @@ BUILD   ?= build
 NO_REP  := $(shell $(CC) -Werror -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
 OPT     ?= -O2 $(NO_REP)
 MALLOC  ?= -ljemalloc
+HTTP_PORT ?= 6390
 PREFIX  ?= /usr/local
 WARN    := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Wswitch-enum -Werror
 CFLAGS_ALL := -std=c11 -D_GNU_SOURCE -Isrc -Itests/lib -g $(OPT) $(WARN) -fno-omit-frame-pointer -pthread $(SANITIZE) $(CFLAGS)
@@ -39,7 +40,8 @@ all: $(SERVER) $(ADMIN) ## build src/quoin-server and utils/quoin-admin
 run: deps-build ## build and start a server on port 6379 with its data in ./data
 	@$(MAKE) -s $(SERVER) $(ADMIN)
 	@echo "quoin-server on 127.0.0.1:6379, data in ./data; connect with: redis-cli -p 6379 (Ctrl-C stops)"
-	@exec $(SERVER) conf/quoin.conf
+	@[ $(HTTP_PORT) = 0 ] || echo "its web page: http://127.0.0.1:$(HTTP_PORT)/ (another port: make run HTTP_PORT=N; 0: none)"
+	@exec $(SERVER) conf/quoin.conf --http-port $(HTTP_PORT)
 
 install: all ## copy both programs and a sample configuration to PREFIX=/usr/local, below DESTDIR
 	install -D -m 755 -t "$(DESTDIR)$(PREFIX)/bin" $(SERVER) $(ADMIN)
@@ -96,7 +98,29 @@ endef
 # --- The server --------------------------------------------------------------------------------
 
 $(call compile,$(BUILD))
-LIB := $(call library,$(BUILD)/libquoin.a,$(call objects,$(SRC)))
+
+# Debian has llhttp only as sources. Without its strict mode, a lone CR would end a header.
+LLHTTP       := /usr/share/llhttp
+LLHTTP_FLAGS := -DLLHTTP_STRICT_MODE=1 -isystem $(LLHTTP)/../include
+LLHTTP_SRC   := $(addprefix $(LLHTTP)/,llhttp.c api.c http.c)
+%/src/http/parser.o: private CFLAGS_ALL += $(LLHTTP_FLAGS)
+$(BUILD)/llhttp/%.o: $(LLHTTP)/%.c $(call record,$(BUILD)/llhttp/flags,$(CC) $(CFLAGS_ALL) $(LLHTTP_FLAGS))
+	$(call show,CC $<)$(CC) $(CFLAGS_ALL) -w $(LLHTTP_FLAGS) -isystem $(LLHTTP)/../include/llhttp -c $< -o $@
+
+# The files of the web page are compiled in (src/web/files.h).
+DYGRAPHS := $(addprefix /usr/share/javascript/dygraphs/,dygraph.min.js dygraph.css)
+PAGE     := $(sort $(wildcard src/web/page/*.*)) $(DYGRAPHS)
+$(BUILD)/page/files.o: src/web/embed.sh src/web/files.h $(PAGE) $(call record,$(BUILD)/page/inputs,$(CC) $(PAGE))
+	$(call show,CC src/web/page)sh $< $(PAGE) >$(@:.o=.c) && $(CC) -Isrc -c $(@:.o=.c) -o $@
+
+# If one of these files is missing, its package is named.
+$(LLHTTP_SRC) $(DYGRAPHS):
+	@deps/install --dry-run build && echo "$@ is missing" >&2; exit 1
+
+# Each program with all of SRC also needs these objects.
+EMBEDDED := $(LLHTTP_SRC:$(LLHTTP)/%.c=$(BUILD)/llhttp/%.o) $(BUILD)/page/files.o
+$(EMBEDDED): | $(BUILD)/packages-build
+LIB := $(call library,$(BUILD)/libquoin.a,$(call objects,$(SRC)) $(EMBEDDED))
 $(SERVER): $(call program,$(BUILD)/quoin-server,$(call objects,src/node/main.c) $(LIB),$(LIBS))
 
 # By rename, since a program that runs from the old file keeps it busy.

@@ -39,8 +39,8 @@ def an_object_is_compiled_again_for_a_header_or_a_flag_but_not_for_a_makefile():
 def a_deleted_source_leaves_the_library():
     with tempfile.TemporaryDirectory() as build:
         library = f"{build}/libquoin.a"
-        make(f"BUILD={build}", f"SRC={SOURCE} src/base/bytes.c", library)
-        same(make(f"BUILD={build}", f"SRC={SOURCE}", library), [f"AR {library}"])
+        make(f"BUILD={build}", "EMBEDDED=", f"SRC={SOURCE} src/base/bytes.c", library)
+        same(make(f"BUILD={build}", "EMBEDDED=", f"SRC={SOURCE}", library), [f"AR {library}"])
         same(subprocess.check_output(["ar", "t", library]), b"buf.o\n")
 
 

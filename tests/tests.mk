@@ -75,17 +75,17 @@ FORWARD_TRACE := $(call programs,faults,tests/faults/forward_trace.c,steps,\
 
 COUNTING_CALLS := node_open $(shell sed -n 's/^COUNTED[A-Z_]*.\([a-z_]*\),.*/\1/p' tests/counting/steps.c)
 COUNTING := $(call program,$(BUILD)/counting/quoin-server,$(call objects,$(SRC) src/node/main.c,counting) \
-                $(call objects,tests/counting/steps.c),$(call wrap,$(COUNTING_CALLS)) $(LIBS))
+                $(call objects,tests/counting/steps.c) $(EMBEDDED),$(call wrap,$(COUNTING_CALLS)) $(LIBS))
 
 # A simulator is one file with main(); its parts are in a folder beside it.
-# $(call with_mutants,SIMULATOR,VARIANT,SOURCES) builds it with its planted bugs from only these sources.
-with_mutants = $(call programs,$2/sim,tests/sim/$1.c,$2,$(call library,$(BUILD)/$2/parts.a,$(call objects,$3,$2)),\
+# $(call with_mutants,SIMULATOR,VARIANT,SOURCES[,OBJECTS]) builds it with its planted bugs from only these files.
+with_mutants = $(call programs,$2/sim,tests/sim/$1.c,$2,$(call library,$(BUILD)/$2/parts.a,$(call objects,$3,$2) $4),\
                    $(TEST_LIBS))
 SIM_PLAIN   := $(call programs,sim,$(wildcard tests/sim/*.c),,$(call objects,$(SIM_SRC)) $(TESTLIB),$(TEST_LIBS))
 SIM_RAFT    := $(call with_mutants,sim_raft,mutants,$(wildcard src/base/*.c src/raft/*.c tests/lib/raft_net*.c))
 SIM_FORWARD := $(call with_mutants,sim_forward,forward-mutants,\
                    $(wildcard src/base/*.c src/codec/*.c src/rpc/*.c src/forward/*.c tests/sim/relay/*.c))
-SIM_NODE    := $(call with_mutants,sim_node,node-mutants,$(SIM_SRC) $(TESTLIB_SRC) $(SRC))
+SIM_NODE    := $(call with_mutants,sim_node,node-mutants,$(SIM_SRC) $(TESTLIB_SRC) $(SRC),$(EMBEDDED))
 SIM         := $(SIM_RAFT) $(SIM_FORWARD) $(filter-out %/sim_raft %/sim_forward,$(SIM_PLAIN))
 
 # Each source of the tests, in the variant that it is written for.

@@ -113,6 +113,12 @@ bool conn_watch(struct conn *conn, struct loop *loop, uint32_t what)
     return loop_add(loop, &conn->source);
 }
 
+void conn_end_output(struct conn *conn)
+{
+    if (conn->session == NULL)
+        (void)shutdown(conn->source.fd, SHUT_WR);
+}
+
 void conn_close(struct conn *conn)
 {
     if (conn->source.fd >= 0 && conn->io->close != NULL)

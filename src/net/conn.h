@@ -57,6 +57,10 @@ MUST_USE bool conn_watch(struct conn *conn, struct loop *loop, uint32_t what);
  * closed. */
 void conn_close(struct conn *conn);
 
+/* Lets the peer read the end of the stream; reading continues. No effect on an encrypted stream,
+ * whose end is a message that conn_close sends. */
+void conn_end_output(struct conn *conn);
+
 void conn_set_keepalive(struct conn *conn, uint32_t keepalive_s); /* 0 disables the probes */
 
 /* conn_format_peer_address writes the address of the peer as text, and conn_format_local_address

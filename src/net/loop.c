@@ -40,6 +40,11 @@ void loop_free(struct loop *loop)
     mem_free(loop);
 }
 
+int loop_fd(const struct loop *loop)
+{
+    return loop->fd;
+}
+
 static uint32_t to_epoll_events(uint32_t what)
 {
     uint32_t events = 0;

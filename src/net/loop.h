@@ -47,6 +47,9 @@ enum { NET_WAIT_FOREVER = -1 };
 MUST_USE struct loop *loop_new(size_t events_max);
 void loop_free(struct loop *loop); /* does not close the watched descriptors; NULL is legal */
 
+/* Returns a descriptor that is readable while net_poll has events. Another loop can watch it. */
+int loop_fd(const struct loop *loop);
+
 /* Starts to watch source->fd for the events in source->what. Returns false, with errno set, if the
  * kernel refuses because of a lack of memory or /proc/sys/fs/epoll/max_user_watches. */
 MUST_USE bool loop_add(struct loop *loop, struct net_source *source);

@@ -210,6 +210,12 @@ void tls_append_reason(const struct conn *conn, struct buf *out)
     buf_append_string(out, conn->session->reason);
 }
 
+bool tls_has_peer_certificate(const struct conn *conn)
+{
+    return conn->session != NULL && SSL_get0_peer_certificate(conn->session->ssl) != NULL &&
+           SSL_get_verify_result(conn->session->ssl) == X509_V_OK;
+}
+
 void tls_export_keying_material(const struct conn *conn, uint8_t out[TLS_EXPORT_SIZE])
 {
     int ok = SSL_export_keying_material(conn->session->ssl, out, TLS_EXPORT_SIZE, EXPORT_LABEL,

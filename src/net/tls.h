@@ -74,6 +74,9 @@ MUST_USE enum tls_err tls_handshake(struct conn *conn);
 void tls_append_reason(const struct conn *conn,
                        struct buf *out); /* after TLS_ENDED or TLS_FAILED */
 
+/* Returns whether the other end has presented a certificate, which the handshake has verified. */
+bool tls_has_peer_certificate(const struct conn *conn);
+
 /* Writes a value that only the two ends of this session can compute (RFC 8446, 7.5). A proof that
  * includes this value is valid only for this session. */
 void tls_export_keying_material(const struct conn *conn, uint8_t out[TLS_EXPORT_SIZE]);

@@ -25,6 +25,7 @@ enum {
     NODE_SOURCE_STOP,                       /* the descriptor options.stop_fd */
     NODE_SOURCE_PEER_LISTENER,
     NODE_SOURCE_PEER_LINK,
+    NODE_SOURCE_WEB, /* all sockets of http-port */
 };
 
 /* What was last reported about a shard to exec/ and to the links, so that only changes are
@@ -89,6 +90,8 @@ struct node {
     struct observe *observe;
     struct upstream *upstream;
     struct metrics *metrics;
+    struct web *web; /* NULL: there is no http-port */
+    struct net_source web_source;
 
     struct peers *peers; /* NULL: no links to other nodes */
     struct home *home;   /* the forwarded requests of this node's clients; NULL: no links */
@@ -188,6 +191,9 @@ bool node_has_forwarded_work(const struct node *node);
  * node_confirm_users reports in each turn when they were last up to date. */
 void node_doubt_users(struct node *node);
 void node_confirm_users(struct node *node);
+
+/* web.c: lets the loop serve http-port. REQUIRES: all components are open. */
+void node_attach_web(struct node *node);
 
 /* turn.c */
 void node_handle_done_jobs(struct node *node);

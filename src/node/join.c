@@ -2,6 +2,7 @@
  * added to one (membership/formation.h). */
 #include "membership/formation.h"
 #include "node/internal.h"
+#include "web/web.h"
 
 /* Maximum sleep of the event loop, in microseconds. */
 enum { FORMING_POLL_US = 50000 };
@@ -74,6 +75,7 @@ bool node_join_cluster(struct node *node, struct buf *error)
         .shards = node->shard_count,
         .seed = node->options.seed,
     };
+    web_set_start_phase(node->web, "is waiting for its cluster");
     formation_begin_waiting(&wait, &options, &listed);
     return wait_for_cluster(node, &wait, error);
 }

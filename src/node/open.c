@@ -15,6 +15,7 @@
 #include "server/resp/tls_settings.h"
 #include "transfer/transfer_metrics.h"
 #include "wal/wal_metrics.h"
+#include "web/web.h"
 
 enum {
     EVENTS_MAX = 1024,
@@ -57,15 +58,28 @@ void node_apply_config(struct node *node)
  * no directive needs code of its own here. */
 static void apply_changed_config(void *context)
 {
-    node_apply_config(context);
+    struct node *node = context;
+    node_apply_config(node);
+    if (node->web_source.kind == NODE_SOURCE_WEB) /* before, another thread uses the component */
+        web_apply_config(node->web);
 }
 
 /* The server calls this function when a directive for TLS is set. */
-static bool load_link_certificates(void *context, struct buf *error)
+static bool load_certificates(void *context, struct buf *error)
 {
     struct node *node = context;
     struct tls_files files = tls_settings_files(node->config);
-    return node->peers == NULL || peers_load_certificates(node->peers, &files, error);
+    bool has_https = node->web != NULL && node->config->http_tls;
+    struct tls *https = has_https ? web_load_certificates(node->config, error) : NULL;
+    if (has_https && https == NULL)
+        return false;
+    if (node->peers != NULL && !peers_load_certificates(node->peers, &files, error)) {
+        tls_free(https);
+        return false;
+    }
+    if (has_https)
+        web_use_certificates(node->web, https);
+    return true;
 }
 
 /* Returns the TLS port of the node to which clients of the shard are redirected; 0: unknown. */
@@ -425,7 +439,7 @@ static bool open_server(struct node *node, struct buf *error)
         .owner = {.context = node,
                   .is_replica = is_replica,
                   .apply_config = apply_changed_config,
-                  .load_certificates = load_link_certificates,
+                  .load_certificates = load_certificates,
                   .find_tls_port = find_tls_port_of_leader},
     };
     server_open(node->server, &options);
@@ -587,6 +601,7 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
+    web_set_start_phase(node->web, "is reading its log and opening its shards");
     open_health(node);
     if (!recover(node, error) || !directory_record_log(&node->directory, error))
         return false;
@@ -615,8 +630,8 @@ static bool open_components(struct node *node, struct buf *error)
 }
 
 /* Sets *rejoins if the files are set aside, so that another attempt can succeed. */
-static bool try_open(struct node **out, const struct node_options *options, bool *rejoins,
-                     struct buf *error)
+static bool try_open(struct node **out, const struct node_options *options, struct web *web,
+                     bool *rejoins, struct buf *error)
 {
     ASSERT(options->config->shards > 0 && options->read_clocks != NULL);
     struct node *node = mem_zero(sizeof(*node));
@@ -624,16 +639,18 @@ static bool try_open(struct node **out, const struct node_options *options, bool
     node->wake = (struct net_source){.fd = -1};
     node->config = options->config;
     node->log = options->log;
+    node->web = web;
     node->shard_count = (uint32_t)options->config->shards;
     node->now = options->read_clocks(options->clock_context);
     node->start_us = node->now.boot_us;
-    *out = NULL;
     if (!open_components(node, error)) {
         *rejoins = directory_prepare_rejoin(&node->directory, error);
+        node->web = NULL; /* continues to answer during the next attempt */
         /* node_close accepts a node of which only some components are open. */
         node_close(node);
         return false;
     }
+    node_attach_web(node);
     *out = node;
     return true;
 }
@@ -641,8 +658,16 @@ static bool try_open(struct node **out, const struct node_options *options, bool
 bool node_open(struct node **out, const struct node_options *options, struct buf *error)
 {
     bool rejoins = false;
-    return try_open(out, options, &rejoins, error) ||
-           (rejoins && try_open(out, options, &rejoins, error));
+    bool has_web = options->has_sockets && options->config->http_port != 0;
+    struct web *web = has_web ? web_open(options->config, options->log, error) : NULL;
+    *out = NULL;
+    if (has_web && web == NULL)
+        return false;
+    if (try_open(out, options, web, &rejoins, error) ||
+        (rejoins && try_open(out, options, web, &rejoins, error)))
+        return true;
+    web_close(web);
+    return false;
 }
 
 /* Waits for jobs in progress, because they use memory that is freed next, and for suspended
@@ -696,10 +721,12 @@ void node_close(struct node *node)
 {
     if (node == NULL)
         return;
+    web_detach(node->web);
     close_workers(node);
     node_close_watchdog(node);
     upstream_free(node->upstream);
     server_free(node->server);
+    web_close(node->web);
     /* The memory of all requests is free now. */
     ASSERT(node->exec == NULL || exec_blocked_count(node->exec) == 0);
     exec_free(node->exec);

@@ -106,6 +106,11 @@ static bool all_shards_have_leaders(const struct startup *startup)
     return true;
 }
 
+bool startup_is_ready(const struct startup *startup)
+{
+    return startup->is_ready;
+}
+
 void startup_check_ready(struct startup *startup, uint64_t now_us)
 {
     if (startup->is_ready || !all_shards_have_leaders(startup))

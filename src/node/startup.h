@@ -27,5 +27,7 @@ void startup_record_open(struct startup *startup, uint32_t shard, uint64_t durat
 
 void startup_add_metrics(struct startup *startup, struct metrics *metrics);
 
+bool startup_is_ready(const struct startup *startup);
+
 /* Call this at the end of each turn. */
 void startup_check_ready(struct startup *startup, uint64_t now_us);

@@ -5,6 +5,7 @@
 
 #include "exec/run/culprits.h"
 #include "node/internal.h"
+#include "web/web.h"
 
 enum {
     WAIT_MAX_US = 100000,
@@ -72,12 +73,14 @@ static void empty_descriptor(int fd)
     (void)size; /* ignored, because there may be nothing to read */
 }
 
-/* Handles the events of workers and signals. An event of a worker only ends the sleep of the event
- * loop: node_handle_done_jobs then takes the completed jobs from the queues. */
+/* Handles the events of workers, signals and HTTP. An event of a worker only ends the sleep of the
+ * event loop: node_handle_done_jobs then takes the completed jobs from the queues. */
 static void handle_wake_ups(struct node *node, struct net_events events)
 {
     for (size_t i = 0; i < events.count; i++) {
         const struct net_source *source = events.events[i].source;
+        if (source == &node->web_source)
+            web_serve(node->web);
         if (source != &node->wake && source != &node->stop)
             continue;
         empty_descriptor(source->fd);

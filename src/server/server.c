@@ -10,6 +10,7 @@
 #include "server/proxy/proxy.h"
 #include "server/request/requests.h"
 #include "server/resp/accept.h"
+#include "server/resp/batch.h"
 #include "server/resp/requests.h"
 #include "server/resp/tls_settings.h"
 
@@ -297,4 +298,9 @@ uint64_t server_clients_memory(const struct server *server)
 struct session *server_client_new(struct server *server)
 {
     return connection_new(&server->connections, NULL)->session;
+}
+
+struct batch *server_begin_batch(struct server *server, const struct batch_options *options)
+{
+    return batch_begin(&server->connections, options);
 }

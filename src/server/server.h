@@ -112,6 +112,10 @@ int64_t server_max_sleep_us(const struct server *server);
  * those of connections. The caller owns the client, and frees it with server_client_free. */
 struct session *server_client_new(struct server *server);
 
+/* Begins to execute the commands of an HTTP request (server/resp/batch.h). */
+struct batch_options;
+struct batch *server_begin_batch(struct server *server, const struct batch_options *options);
+
 /* Sets where the requests come from that other nodes forward to this node (forward/serving.h). To
  * be called once; without it, there are none. Borrows it until server_free. */
 struct serving;

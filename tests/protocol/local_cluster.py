@@ -14,6 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from quoin import ROOT, builds_cluster, free_port, main, program, same, test  # noqa: E402
 from resp import Client  # noqa: E402
+from web import get  # noqa: E402
 
 TOOL = os.path.join(ROOT, "utils/local-cluster")
 FAKE = os.path.join(ROOT, "tests/lib/fake_node.py")
@@ -68,7 +69,8 @@ def consecutive_ports(count):
     """The first of `count` ports that are free, with those of their links."""
     while True:
         first = free_port()
-        if all(is_free(first + at + offset) for at in range(count) for offset in (0, 10000)):
+        if all(is_free(first + at + offset) for at in range(count)
+               for offset in (0, 1100, 10000)):
             return first
 
 
@@ -84,7 +86,8 @@ def is_free(port):
 @test
 def one_node_is_started_answers_and_is_stopped(_):
     with Bench() as bench:
-        bench.good("start", 1)
+        assert f"web page: http://127.0.0.1:{bench.port + 1100}/" in bench.good("start", 1)
+        same(get(bench.port + 1100, "/health").status, 200)
         same(bench.states()[0][0], "running")
         with Client(bench.port) as client:
             same(client("SET", "k", "v"), b"OK")
@@ -151,7 +154,7 @@ def a_wrong_directive_fails_with_the_words_of_the_server(_):
 @test
 def a_port_in_use_is_named(_):
     with Bench() as bench:
-        for port in (bench.port, bench.port + 10000):
+        for port in (bench.port, bench.port + 10000, bench.port + 1100):
             with socket.socket() as other:
                 other.bind(("127.0.0.1", port))
                 other.listen()

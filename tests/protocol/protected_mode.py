@@ -16,7 +16,8 @@ if INSIDE not in os.environ:
     os.environ[INSIDE] = "1"
     os.execvp("unshare", ["unshare", "--net", "--map-root-user", sys.executable] + sys.argv)
 
-from quoin import E, Server, ask, asks, is_error, main, test  # noqa: E402
+from quoin import E, Server, ask, asks, is_error, main, same, test  # noqa: E402
+from web import WebServer, get, post, resp  # noqa: E402
 
 REMOTE = "192.0.2.1"
 BIND = ["127.0.0.1", REMOTE]
@@ -48,6 +49,22 @@ def requirepass_does_not_count_when_the_default_user_needs_no_password(_):
         ask(r, "CONFIG SET protected-mode no", "OK")
         with server.client(host=REMOTE) as client:
             ask(client, "PING", "PONG")
+
+
+@test(only="quoin")
+def http_serves_other_machines_only_the_probes_until_there_is_a_password(_):
+    with WebServer(bind=BIND, enable_debug_command="local") as server, server.client() as r:
+        port = server.http_port
+        for response in (post(port, b"PING", host=REMOTE), get(port, "/metrics", host=REMOTE),
+                         post(port, b"PING", host=REMOTE, auth=("default", "any")),
+                         post(port, b"PING", {"Host": "localhost"}, host=REMOTE)):
+            assert response.status == 403 and b"protected mode" in response.body, response
+        same(get(port, "/health", host=REMOTE).status, 200)
+        same(resp(port, ("PING",), ("DEBUG", "SLEEP", 0)), [b"PONG", b"OK"])
+        ask(r, "CONFIG SET requirepass pw", "OK")
+        pong, debug = resp(port, ("PING",), ("DEBUG", "SLEEP", 0), host=REMOTE, auth=("", "pw"))
+        same(pong, b"PONG")
+        is_error(debug, "ERR DEBUG command not allowed…")
 
 
 @test(only="quoin")

@@ -58,6 +58,10 @@ static void subscribe(struct call *c, enum topic_kind kind)
         [TOPIC_SHARD_CHANNEL] = complete_ssubscribe,
     };
     struct session *session = c->session;
+    if (session->peer.is_batch) {
+        call_error(c, SESSION_NO_STREAMS);
+        return;
+    }
     struct topics *topics = &pubsub_of(session)->topics;
     bool is_new = false;
     for (int i = 1; i < c->argc; i++) {

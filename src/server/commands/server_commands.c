@@ -34,6 +34,10 @@ static void monitor_command(struct call *c)
         call_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
         return;
     }
+    if (c->session->peer.is_batch) {
+        call_error(c, SESSION_NO_STREAMS);
+        return;
+    }
     monitor_start(requests_of(c->session)->monitors, c->session);
     reply_ok(&c->reply);
 }

@@ -6,6 +6,7 @@
 #include "base/mutants.h"
 #include "server/request/lifetime.h"
 #include "server/request/requests.h"
+#include "server/resp/batch.h"
 
 enum {
     WRITE_MAX = 4 * 1024 * 1024, /* maximum bytes that are written to a client per turn */
@@ -134,8 +135,9 @@ static void handle_output_change(struct connection *connection)
     if (session->is_closing_soon)
         return;
     update_stalled_state(connection);
-    bool has_output = (connection->has_socket || connection->is_abandoned) &&
-                      output_sendable_bytes(&session->output).size > 0;
+    bool has_output =
+        (connection->has_socket || connection->is_abandoned || connection->batch != NULL) &&
+        output_sendable_bytes(&session->output).size > 0;
     bool can_write = has_output && !is_write_blocked(connection);
     set_list_membership(&session->write_link, &session->front_end->writable, can_write);
     if (connection->link != NULL)
@@ -185,7 +187,7 @@ static void update_link(struct connection *connection)
 void connection_update_events(struct connection *connection)
 {
     struct session *session = connection->session;
-    if (connection->is_abandoned && is_in_blocking_command(connection))
+    if ((connection->is_abandoned || connection->has_hung_up) && is_in_blocking_command(connection))
         session_close_soon(session);
     if (!connection->has_socket || session->is_closing_soon)
         return;
@@ -355,6 +357,11 @@ void connection_write(struct connection *connection)
         discard_output(connection);
         return;
     }
+    if (connection->batch != NULL) {
+        batch_collect_replies(connection->batch);
+        handle_output_change(connection);
+        return;
+    }
     ASSERT(connection->has_socket && !session->is_closing_soon);
     if (connection->link != NULL) {
         pass_output(connection);
@@ -457,10 +464,12 @@ static void format_address(const struct session *session, bool is_own,
                            char text[static NET_ADDRESS_TEXT_SIZE])
 {
     const struct connection *connection = connection_of(session);
-    if (connection->has_socket && is_own)
-        conn_format_local_address(&connection->conn, text);
-    else if (connection->has_socket)
-        conn_format_peer_address(&connection->conn, text);
+    const struct conn *conn =
+        connection->batch != NULL ? batch_socket(connection->batch) : &connection->conn;
+    if (conn->source.fd >= 0 && is_own)
+        conn_format_local_address(conn, text);
+    else if (conn->source.fd >= 0)
+        conn_format_peer_address(conn, text);
 }
 
 static void describe(const struct session *session, struct connection_figures *figures)
@@ -507,36 +516,57 @@ static bool attach_socket(struct connection *connection, struct conn *conn)
     return false;
 }
 
-struct connection *connection_new(struct connections *connections, struct conn *conn)
+/* conn NULL: the client has no socket. */
+static struct connection *create_connection(struct connections *connections,
+                                            const struct conn *conn, struct batch *batch)
 {
     struct connection *connection = mem_zero(sizeof(*connection));
     struct session_peer peer = {.is_on_this_machine = conn == NULL || conn->is_loopback,
                                 .has_unix_socket = conn != NULL && conn->is_unix,
-                                .has_tls = conn != NULL && conn->session != NULL};
+                                .has_tls = conn != NULL && conn->session != NULL,
+                                .is_batch = batch != NULL};
     connection->connections = connections;
     conn_init_closed(&connection->conn);
     connection->is_owned = conn == NULL;
+    connection->batch = batch;
     list_init(&connection->age_link);
     list_init(&connection->soft_link);
     connection->session =
         session_open(connections->requests, &connections->front_end, connection, peer);
     forwarding_enable(connection->session, true);
     session_make_runnable(connection->session);
+    return connection;
+}
+
+struct connection *connection_new(struct connections *connections, struct conn *conn)
+{
+    struct connection *connection = create_connection(connections, conn, NULL);
     return conn == NULL || attach_socket(connection, conn) ? connection : NULL;
+}
+
+struct connection *connection_new_for_batch(struct connections *connections, struct batch *batch)
+{
+    return create_connection(connections, batch_socket(batch), batch);
 }
 
 /* The request of an orphan still uses its arguments, so the input is freed only after it. */
 static void end_connection(struct connection *connection)
 {
+    struct batch *batch = connection->batch;
     list_remove(&connection->age_link);
     list_remove(&connection->soft_link);
     if (connection->has_socket)
         close_socket(connection);
-    if (!session_disconnect(connection->session) || connection->is_owned)
-        return;
-    session_close(connection->session);
-    input_free(&connection->input);
-    mem_free(connection);
+    if (batch != NULL)
+        batch_decide_result(batch);
+    connection->batch = NULL;
+    if (session_disconnect(connection->session) && !connection->is_owned) {
+        session_close(connection->session);
+        input_free(&connection->input);
+        mem_free(connection);
+    }
+    if (batch != NULL)
+        batch_finish(batch);
 }
 
 void connection_release(struct connection *connection)

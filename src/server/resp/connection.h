@@ -1,5 +1,6 @@
 /* The front end for clients of the Redis protocol (server/session/front_end.h). A connection has
- * the socket and the input of one session. In the simulator and in tests, it has no socket.
+ * the socket and the input of one session. For a batch (batch.h), in the simulator and in tests, it
+ * has no socket.
  *
  * The arguments of a request point into the input. So the input must not move while the session has
  * a request, and the socket is not read. */
@@ -10,6 +11,7 @@
 #include "server/resp/io_threads.h"
 #include "server/session/session.h"
 
+struct batch;
 struct requests;
 
 enum { CONNECTION_REQUESTS_PER_TURN = 1024 };
@@ -48,6 +50,9 @@ struct connection {
     /* The socket is broken, but the requests that were received are still executed, and their
      * replies are discarded. */
     bool is_abandoned;
+    struct batch *batch; /* provides the input and takes the output; NULL: it is no batch */
+    bool has_hung_up;    /* The client of the batch waits for no blocking command. */
+    bool is_unrecorded;  /* see batch_options */
     struct input input;
 };
 
@@ -102,6 +107,7 @@ void connections_apply_keepalive(struct connections *connections);
 /* Creates a connection with its session. It takes *conn; NULL: there is no socket, and the caller
  * owns the connection. Returns NULL if the loop cannot watch the socket, which is then closed. */
 struct connection *connection_new(struct connections *connections, struct conn *conn);
+struct connection *connection_new_for_batch(struct connections *connections, struct batch *batch);
 
 /* Disconnects an owned connection, and frees it as soon as its request is complete. */
 void connection_release(struct connection *connection);

@@ -38,6 +38,8 @@ static uint32_t look_up_requests(struct connection *connection)
         if (!request->parsed.is_looked_up)
             lookup_request(connection->session, input->args + request->first_arg,
                            (int)request->argc, &request->parsed);
+        if (connection->is_unrecorded)
+            request->parsed.stats = NULL;
     }
     return input->count - input->next;
 }

@@ -27,7 +27,7 @@ static enum tls_certificate certificate_mode_of(const struct config *config)
     UNREACHABLE();
 }
 
-static struct tls_options options_for_clients(const struct config *config)
+struct tls_options tls_settings_for_clients(const struct config *config)
 {
     return (struct tls_options){
         .files = tls_settings_files(config),
@@ -47,7 +47,7 @@ bool tls_settings_load(struct acceptor *acceptor, bool with_links, struct buf *e
 {
     struct tls *tls = NULL;
     if (acceptor->sessions->config->tls_port != 0) {
-        struct tls_options options = options_for_clients(acceptor->sessions->config);
+        struct tls_options options = tls_settings_for_clients(acceptor->sessions->config);
         tls = tls_new_for_clients(&options, error);
         if (tls == NULL)
             return false;

@@ -6,8 +6,10 @@
 
 struct acceptor;
 
-/* Returns the files that the configuration names. Borrows the names from config. */
+/* Return the files that the configuration names, and all settings for clients. Both borrow their
+ * texts from config. */
 struct tls_files tls_settings_files(const struct config *config);
+struct tls_options tls_settings_for_clients(const struct config *config);
 
 /* Loads all certificates again, also if the names of their files are the same as before. New
  * connections of clients, and new links to other nodes if with_links is true, use the new

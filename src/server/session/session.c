@@ -73,7 +73,7 @@ void session_init(struct session *session, struct sessions *sessions, struct req
     list_push_back(&sessions->all, &session->all_link);
     hash_index_add(&sessions->by_id, &session->by_id, session->id);
     sessions->count++;
-    stats_count(sessions->stats, STAT_CONNECTIONS, 1);
+    stats_count(sessions->stats, STAT_CONNECTIONS, !peer.is_batch);
 }
 
 void session_note_first_turn(struct session *session)

@@ -45,7 +45,12 @@ struct session_peer {
     bool is_on_this_machine; /* also if there is no socket */
     bool has_unix_socket;
     bool has_tls;
+    bool is_batch; /* The session ends with one HTTP request (server/resp/batch.h). */
 };
+
+/* The error of commands whose output does not end, for a session with is_batch. */
+#define SESSION_NO_STREAMS                                                                         \
+    "ERR this command sends messages without an end, so it cannot be used over HTTP"
 
 struct login {
     struct user *user; /* the ACL user; never NULL while the client is connected */

@@ -12,7 +12,9 @@ static struct replica *admit_replica(struct call *c)
     struct redis_replicas *all = call_context(c);
     struct replica *replica = replicas_find(all, c->session);
     const char *refusal = archive_refusal(all->options.archive);
-    if (replica != NULL && replica->state != REPLICA_HANDSHAKE)
+    if (c->session->peer.is_batch)
+        call_error(c, SESSION_NO_STREAMS);
+    else if (replica != NULL && replica->state != REPLICA_HANDSHAKE)
         call_error(c, "ERR this connection is a replica already");
     else if (refusal != NULL && (replica == NULL || !replica->handshake.wants_only_file))
         call_error(c, "%s", refusal);

@@ -1,0 +1,38 @@
+/* A complete HTTP request, as the parser has checked it (RFC 9110 and 9112). */
+#pragma once
+
+#include "base/assert.h"
+#include "base/buf.h"
+
+struct http_header {
+    struct bytes name;
+    struct bytes value; /* without the spaces around it */
+};
+
+/* Plain data. All bytes belong to the parser. */
+struct http_request {
+    const char *method; /* "GET" */
+    struct bytes path;  /* as it was sent: percent-encoded bytes are not decoded */
+    struct bytes query; /* after the '?' */
+    /* "name" or "name:port", from the header Host or from an absolute target. Only HTTP/1.0 may
+     * omit it; `data` is then NULL. */
+    struct bytes host;
+    const struct http_header *headers;
+    size_t header_count;
+    struct bytes body; /* without the framing of chunks */
+    bool keeps_alive;  /* The client may send another request on this connection. */
+};
+
+/* Returns the value of the first header with this name, whose case is ignored. If there is none,
+ * `data` is NULL. */
+struct bytes http_request_header(const struct http_request *request, const char *name);
+
+/* Returns whether Content-Type is this media type. Parameters such as charset are ignored. */
+bool http_request_has_type(const struct http_request *request, const char *type);
+
+/* Decodes the value of the header Authorization with the scheme Basic (RFC 7617). *user and
+ * *password point into `decoded`, which must be empty. Returns false for any other value. */
+MUST_USE bool http_decode_basic(struct bytes value, struct buf *decoded, struct bytes *user,
+                                struct bytes *password);
+
+struct bytes http_trim_spaces(struct bytes text);

@@ -1,0 +1,78 @@
+#include "web/access.h"
+
+#include <arpa/inet.h>
+
+#include "base/glob.h"
+#include "net/tls.h"
+#include "server/access/protected_mode.h"
+
+/* "name:80" becomes "name", and "[::1]:80" becomes "[::1]". */
+static struct bytes without_port(struct bytes host)
+{
+    size_t size = host.size;
+    while (size > 0 && host.data[size - 1] >= '0' && host.data[size - 1] <= '9')
+        size--;
+    return size > 0 && host.data[size - 1] == ':' ? bytes_of(host.data, size - 1) : host;
+}
+
+static bool is_numeric_address(struct bytes name)
+{
+    char text[INET6_ADDRSTRLEN] = "";
+    struct in6_addr address;
+    bool is_ipv6 = name.size > 2 && name.data[0] == '[' && name.data[name.size - 1] == ']';
+    if (is_ipv6)
+        name = bytes_of(name.data + 1, name.size - 2);
+    if (name.size == 0 || name.size >= sizeof(text))
+        return false;
+    memcpy(text, name.data, name.size);
+    return inet_pton(is_ipv6 ? AF_INET6 : AF_INET, text, &address) == 1;
+}
+
+/* A request without a host does not come from a browser. */
+static bool has_own_host(const struct config *config, const struct http_request *request)
+{
+    struct bytes name = without_port(request->host);
+    if (request->host.data == NULL || bytes_is_word(name, "localhost") || is_numeric_address(name))
+        return true;
+    for (size_t i = 0; i < config->http_hosts.count; i++) {
+        if (glob_match(bytes_of_string(config->http_hosts.items[i]), name, true))
+            return true;
+    }
+    return false;
+}
+
+static bool is_origin(struct bytes origin, struct bytes scheme, struct bytes host)
+{
+    return bytes_start_with(origin, scheme) &&
+           bytes_equal_nocase(bytes_of(origin.data + scheme.size, origin.size - scheme.size), host);
+}
+
+/* Browsers send Origin with every POST. A proxy may have removed TLS, so "https" always fits. */
+static bool has_own_origin(const struct config *config, const struct http_request *request)
+{
+    struct bytes origin = http_request_header(request, "origin");
+    return origin.data == NULL || is_origin(origin, BYTES_LITERAL("https://"), request->host) ||
+           (!config->http_tls && is_origin(origin, BYTES_LITERAL("http://"), request->host));
+}
+
+const char *web_find_prohibition(const struct sessions *sessions, const struct conn *socket,
+                                 const struct http_request *request, bool only_reads)
+{
+    const struct config *config = sessions->config;
+    if (config->port == 0 && !config->http_tls)
+        return "This server has no port without TLS for its clients (port 0), so plain HTTP serves "
+               "no commands and no metrics. Set http-tls yes.";
+    if (config->http_tls && config->tls_auth_clients == CONFIG_AUTH_CLIENTS_YES &&
+        !tls_has_peer_certificate(socket))
+        return "The client has no certificate, but tls-auth-clients requires one.";
+    if (protected_mode_refuses(sessions, socket->is_loopback))
+        return "This server is in protected mode: the user 'default' needs no password, so only "
+               "clients on the same machine are served. Set a password with requirepass.";
+    if (!has_own_origin(config, request))
+        return "The request comes from another site: its headers Origin and Host differ.";
+    bool needs_own_host = !only_reads || users_is_login_optional(&sessions->users);
+    if (needs_own_host && !has_own_host(config, request))
+        return "This host name might belong to another site. Use a numeric address or localhost, "
+               "or add the name to the directive http-hosts.";
+    return NULL;
+}
