@@ -377,9 +377,12 @@ def probes_are_answered_during_an_import(_):
     builds_cluster()
     with WebServer(start=False) as server:
         os.mkdir(server.data)
-        os.mkfifo(os.path.join(server.data, "dump.rdb"))  # blocks the import
+        with open(os.path.join(server.data, "dump.rdb"), "wb") as file:
+            file.write(b"REDIS0009")
+            file.truncate(4096 * MIB)  # A hole; three zeros are a key, so this would take minutes.
         server.start(wait=False)
         wait_for_reason(server.http_port, "this node is importing the files of Redis")
+        same(server.stop(), 0)
 
 
 @test
