@@ -68,6 +68,11 @@ struct forwarding_parts {
     struct forward_links *links;
 };
 
+/* The descriptors that the node itself watches. */
+struct node_sources {
+    struct net_source wake, stop, web;
+};
+
 struct node {
     struct node_options options;
     struct config *config;
@@ -76,8 +81,7 @@ struct node {
     struct limits limits;
 
     struct loop *loop;
-    struct net_source wake;
-    struct net_source stop;
+    struct node_sources sources;
     struct workers workers;
 
     struct wal *wal;
@@ -91,7 +95,6 @@ struct node {
     struct upstream *upstream;
     struct metrics *metrics;
     struct web *web; /* NULL: there is no http-port */
-    struct net_source web_source;
 
     struct peers *peers; /* NULL: no links to other nodes */
     struct home *home;   /* the forwarded requests of this node's clients; NULL: no links */

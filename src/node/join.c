@@ -12,7 +12,7 @@ enum { FORMING_POLL_US = 50000 };
 static bool has_stop_signal(const struct node *node, struct net_events events)
 {
     for (size_t i = 0; i < events.count; i++) {
-        if (events.events[i].source == &node->stop)
+        if (events.events[i].source == &node->sources.stop)
             return true;
     }
     return false;

@@ -60,7 +60,7 @@ static void apply_changed_config(void *context)
 {
     struct node *node = context;
     node_apply_config(node);
-    if (node->web_source.kind == NODE_SOURCE_WEB) /* before, another thread uses the component */
+    if (node->sources.web.kind == NODE_SOURCE_WEB) /* before, another thread uses the component */
         web_apply_config(node->web);
 }
 
@@ -238,9 +238,9 @@ static bool recover(struct node *node, struct buf *error)
  * event. */
 static bool watch_stop_signals(struct node *node)
 {
-    node->stop = (struct net_source){
+    node->sources.stop = (struct net_source){
         .fd = node->options.stop_fd, .kind = NODE_SOURCE_STOP, .what = NET_READABLE};
-    return node->stop.fd < 0 || loop_add(node->loop, &node->stop);
+    return node->sources.stop.fd < 0 || loop_add(node->loop, &node->sources.stop);
 }
 
 /* Creates the event loop. Simulators need none, because they run without threads and sockets. */
@@ -249,11 +249,11 @@ static bool open_loop(struct node *node, struct buf *error)
     ASSERT(node->loop == NULL);
     if (!node->options.has_threads && !node->options.has_sockets)
         return true;
-    node->wake = (struct net_source){.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
-                                     .kind = NODE_SOURCE_WAKE,
-                                     .what = NET_READABLE};
-    node->loop = node->wake.fd < 0 ? NULL : loop_new(EVENTS_MAX);
-    if (node->loop != NULL && loop_add(node->loop, &node->wake) && watch_stop_signals(node))
+    node->sources.wake = (struct net_source){.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
+                                             .kind = NODE_SOURCE_WAKE,
+                                             .what = NET_READABLE};
+    node->loop = node->sources.wake.fd < 0 ? NULL : loop_new(EVENTS_MAX);
+    if (node->loop != NULL && loop_add(node->loop, &node->sources.wake) && watch_stop_signals(node))
         return true;
     buf_append_string(error, "the kernel refused to create an epoll or event descriptor");
     return false;
@@ -262,7 +262,7 @@ static bool open_loop(struct node *node, struct buf *error)
 static void open_workers(struct node *node)
 {
     workers_open(&node->workers, (int)node->config->reader_threads,
-                 node->options.has_threads ? node->wake.fd : -1);
+                 node->options.has_threads ? node->sources.wake.fd : -1);
     for (uint32_t id = 0; id < node->shard_count; id++)
         shard_set_helper(node->shards[id], node->workers.readers, node->options.long_work_min);
 }
@@ -567,7 +567,7 @@ static bool open_admin(struct node *node, struct buf *error)
                                                           .metrics = node->metrics,
                                                           .rpc = peers_rpc(node->peers)});
     struct upstream_options upstream = {
-        .cluster = cluster, .server = node->server, .wake_fd = node->wake.fd};
+        .cluster = cluster, .server = node->server, .wake_fd = node->sources.wake.fd};
     return upstream_open(node->upstream, &upstream, error);
 }
 
@@ -636,7 +636,7 @@ static bool try_open(struct node **out, const struct node_options *options, stru
     ASSERT(options->config->shards > 0 && options->read_clocks != NULL);
     struct node *node = mem_zero(sizeof(*node));
     node->options = *options;
-    node->wake = (struct net_source){.fd = -1};
+    node->sources.wake = (struct net_source){.fd = -1};
     node->config = options->config;
     node->log = options->log;
     node->web = web;
@@ -755,8 +755,8 @@ void node_close(struct node *node)
     metrics_free(node->metrics);
     command_table_free(node->table);
     loop_free(node->loop);
-    if (node->wake.fd >= 0)
-        (void)close(node->wake.fd);
+    if (node->sources.wake.fd >= 0)
+        (void)close(node->sources.wake.fd);
     directory_close(&node->directory);
     mem_free(node);
 }

@@ -79,12 +79,12 @@ static void handle_wake_ups(struct node *node, struct net_events events)
 {
     for (size_t i = 0; i < events.count; i++) {
         const struct net_source *source = events.events[i].source;
-        if (source == &node->web_source)
+        if (source == &node->sources.web)
             web_serve(node->web);
-        if (source != &node->wake && source != &node->stop)
+        if (source != &node->sources.wake && source != &node->sources.stop)
             continue;
         empty_descriptor(source->fd);
-        if (source == &node->stop)
+        if (source == &node->sources.stop)
             node_request_shutdown(node);
     }
 }

@@ -56,8 +56,8 @@ void node_attach_web(struct node *node)
                              .explain_unreadiness = explain_unreadiness,
                              .is_stopping = is_stopping,
                              .context = node};
-    node->web_source = (struct net_source){
+    node->sources.web = (struct net_source){
         .fd = web_attach(node->web, &parts), .kind = NODE_SOURCE_WEB, .what = NET_READABLE};
-    bool is_watched = loop_add(node->loop, &node->web_source);
+    bool is_watched = loop_add(node->loop, &node->sources.web);
     ASSERT(is_watched); /* The loop has few descriptors at the start. */
 }

@@ -107,6 +107,11 @@ struct requests *server_requests(struct server *server)
     return &server->requests;
 }
 
+const struct sessions *server_sessions(const struct server *server)
+{
+    return &server->sessions;
+}
+
 void server_free(struct server *server)
 {
     if (server != NULL && server->is_open) {

@@ -61,6 +61,7 @@ bool server_is_open(const struct server *server);
 
 /* Returns what another front end needs to open sessions (server/request/lifetime.h). */
 struct requests *server_requests(struct server *server);
+const struct sessions *server_sessions(const struct server *server);
 
 /* Closes all clients and frees the server. Must be called before exec is freed; exec must execute
  * nothing afterwards. NULL is legal. */

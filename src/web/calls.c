@@ -2,9 +2,9 @@
  * batch of /metrics is an INFO without any section, so the rules for INFO decide who gets them. */
 #include "base/mem.h"
 #include "metrics/prometheus.h"
-#include "server/request/requests.h"
 #include "server/resp/batch.h"
 #include "server/server.h"
+#include "server/session/session.h"
 #include "web/access.h"
 #include "web/internal.h"
 
@@ -115,7 +115,7 @@ static bool refuse(const struct web_call *call, int status, const char *text)
 
 static const struct sessions *sessions_of(const struct web *web)
 {
-    return server_requests(web->node.server)->sessions;
+    return server_sessions(web->node.server);
 }
 
 static bool admit(const struct web_call *call, const struct http_request *request)

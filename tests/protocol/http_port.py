@@ -181,7 +181,8 @@ def logins_and_permissions_are_those_of_the_redis_protocol(_):
         is_error(command, "NOPERM User reader has no permissions to run the 'set' command")
 
         for auth in (None, ("default", "wrong")):
-            assert "Basic" in expect(get(port, "/metrics", auth=auth), 401).headers["WWW-Authenticate"]
+            response = expect(get(port, "/metrics", auth=auth), 401)
+            assert response.headers["WWW-Authenticate"].startswith("Basic ")
         expect(get(port, "/metrics", auth=reader), 403, "'info'")
         entries = [dict(zip(entry[::2], entry[1::2])) for entry in r("ACL", "LOG")]
         same(sorted((entry[b"reason"], entry[b"object"], entry[b"count"]) for entry in entries),
@@ -263,9 +264,8 @@ def only_host_names_of_the_operator_get_commands_and_metrics(r):
 
 @test
 def the_files_of_the_page_are_compiled_in(server):
-    files = {path.name: path.read_bytes() for path in pathlib.Path(ROOT, "src/web/page").glob("*.*")}
-    for name, content in files.items():
-        same(expect(get(HTTP, "/" + name), 200).body, content)
+    for path in pathlib.Path(ROOT, "src/web/page").glob("*.*"):
+        same(expect(get(HTTP, "/" + path.name), 200).body, path.read_bytes())
     script = expect(get(HTTP, "/dygraph.min.js?v=1"), 200, "Dygraph")
     assert script.headers["Content-Type"].startswith("text/javascript")
     tag = script.headers["ETag"]
@@ -312,7 +312,8 @@ def tls_needs_a_certificate_for_everything_but_the_probes_and_files(_):
         for name, authority in (("server", "ca"), ("client", "ca"), ("new", "other")):
             files.make(name, authority)
         with WebServer(http_tls="yes", tls_cert_file=files["server.crt"],
-                       tls_key_file=files["server.key"], tls_ca_cert_file=files["ca.crt"]) as server:
+                       tls_key_file=files["server.key"],
+                       tls_ca_cert_file=files["ca.crt"]) as server:
             check_certificates(server, files)
 
 
@@ -382,7 +383,8 @@ def probes_are_answered_during_an_import(_):
             file.truncate(4096 * MIB)  # A hole; three zeros are a key, so this would take minutes.
         server.start(wait=False)
         wait_for_reason(server.http_port, "this node is importing the files of Redis")
-        same(server.stop(), 0)
+        server.stop()
+        assert "the server was stopped" in server.log()
 
 
 @test
@@ -406,7 +408,7 @@ def is_ready_for_admin(nodes, number):
 @test
 def ready_follows_the_cluster_and_every_node_executes_commands(_):
     builds_cluster()
-    with Nodes(3, start=False, **{"cluster-enabled": "no", "forward-timeout": 500}) as nodes:
+    with Nodes(3, start=False, **{"forward-timeout": 500}) as nodes:  # cluster-enabled yes
         ports = {number: free_port() for number in nodes.servers}
         for number, port in ports.items():
             nodes[number].directives["http-port"] = port

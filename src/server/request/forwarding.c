@@ -47,8 +47,9 @@ void forwarding_enable(struct session *session, bool is_on)
     struct forwarded *forwarded = forwarded_of(session);
     ASSERT(forwarded->count == 0 && forwarded->awaited_number == 0);
     forwarded->home = is_on ? requests_of(session)->forwarding.home : NULL;
-    session_set_forwarded(session,
-                          forwarded->home != NULL && !session->sessions->config->cluster_enabled);
+    /* A browser cannot follow MOVED. */
+    bool is_redirected = session->sessions->config->cluster_enabled && !session->peer.is_batch;
+    session_set_forwarded(session, forwarded->home != NULL && !is_redirected);
 }
 
 void forwarding_stop(struct requests *requests)

@@ -39,6 +39,12 @@ void lookup_request(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);
 void lookup_fetch_object(const struct session *session, const struct parsed_request *parsed);
 
+/* After lookup_request: statistics, SLOWLOG and MONITOR leave the request out. */
+static inline void lookup_omit_statistics(struct parsed_request *parsed)
+{
+    parsed->stats = NULL;
+}
+
 /* Finds only the command. */
 void lookup_command(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);

@@ -20,7 +20,8 @@ enum batch_result {
     BATCH_CLOSED,    /* the server has closed the session, or the client has hung up */
 };
 
-struct batch_options {         /* everything is borrowed until `done` */
+/* Plain data: the caller fills it in. Everything is borrowed until `done`. */
+struct batch_options {
     const struct conn *socket; /* only for the addresses and the kind of the client */
     bool has_login;
     struct bytes user, password;
