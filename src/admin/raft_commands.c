@@ -123,6 +123,7 @@ static const struct command raft_subcommands[] = {
         .arity = -2,
         .flags = SEE,
         .runs = RUN_LOCAL,
+        .traits = TRAIT_REPORTS,
         .function = raft_info,
         .arguments = shard_arguments,
     },

@@ -26,6 +26,7 @@ bool log_init(struct log *log, enum log_level level, const char *path)
     atomic_init(&log->level, (int)level);
     atomic_init(&log->format, LOG_FORMAT_LEGACY);
     atomic_init(&log->timestamp, LOG_TIMESTAMP_LEGACY);
+    atomic_init(&log->listener, NULL);
     log->fd = STDERR_FILENO;
     log->path = NULL;
     log->has_syslog = false;
@@ -68,6 +69,20 @@ void log_set_format(struct log *log, enum log_format format, enum log_timestamp 
 {
     atomic_store_explicit(&log->format, (int)format, memory_order_relaxed);
     atomic_store_explicit(&log->timestamp, (int)timestamp, memory_order_relaxed);
+}
+
+void log_set_listener(struct log *log, const struct log_listener *listener)
+{
+    atomic_store(&log->listener, listener);
+}
+
+static void notify_listener(struct log *log, enum log_level level, const char *format, va_list args)
+{
+    const struct log_listener *listener = atomic_load(&log->listener);
+    int saved = errno;
+    if (listener != NULL)
+        listener->receive(listener->context, level, format, args);
+    errno = saved;
 }
 
 /* Opens the file at the log's path again. dup3 atomically replaces the file of the same descriptor,
@@ -200,6 +215,10 @@ static void write_syslog(enum log_level level, const char *message, size_t size)
 void log_write(struct log *log, enum log_level level, const char *format, ...)
 {
     ASSERT(level >= LOG_LEVEL_DEBUG && level <= LOG_LEVEL_WARNING);
+    va_list args;
+    va_start(args, format);
+    notify_listener(log, level, format, args);
+    va_end(args);
     if (!log_is_on(log, level))
         return;
     int saved = errno; /* callers may still need errno after logging it */
@@ -208,7 +227,6 @@ void log_write(struct log *log, enum log_level level, const char *format, ...)
     char message[LOG_LINE_MAX], line[2 * LOG_LINE_MAX];
     size_t prefix = put_prefix(log, form, level, line);
     size_t room = LOG_LINE_MAX - prefix; /* for message and newline */
-    va_list args;
     va_start(args, format);
     int printed = vsnprintf(message, room, format, args);
     va_end(args);
@@ -246,7 +264,7 @@ static struct log_bucket *find_limit(struct log *log, const char *format)
 void log_write_limited(struct log *log, uint64_t boot_us, enum log_level level, const char *format,
                        ...)
 {
-    if (!log_is_on(log, level))
+    if (!log_is_on(log, level) && atomic_load(&log->listener) == NULL)
         return;
     struct log_bucket *limit = find_limit(log, format);
     if (limit->full_us > boot_us + (uint64_t)(LOG_BURST - 1) * LOG_REPEAT_US) {
@@ -256,6 +274,9 @@ void log_write_limited(struct log *log, uint64_t boot_us, enum log_level level, 
     limit->full_us = (limit->full_us > boot_us ? limit->full_us : boot_us) + LOG_REPEAT_US;
     char message[LOG_LINE_MAX];
     va_list args;
+    va_start(args, format);
+    notify_listener(log, level, format, args);
+    va_end(args);
     va_start(args, format);
     (void)vsnprintf(message, sizeof(message), format, args);
     va_end(args);

@@ -10,6 +10,7 @@
  * calls the other functions. A line that cannot be written is dropped: logging never fails. */
 #pragma once
 
+#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -44,6 +45,13 @@ struct log_bucket {
     uint64_t left_out;  /* lines that were not written since the last one */
 };
 
+/* Receives each line before it is formatted, whatever the level of the log is. `receive` runs on
+ * the thread that writes the line, and for a crash in a signal handler. */
+struct log_listener {
+    void (*receive)(void *context, enum log_level level, const char *format, va_list args);
+    void *context;
+};
+
 struct log {
     _Atomic int level;             /* enum log_level; lower levels are not written */
     _Atomic int format, timestamp; /* enum log_format, enum log_timestamp */
@@ -51,6 +59,7 @@ struct log {
     char *path;                    /* path of the log file; NULL: standard error */
     bool has_syslog;               /* lines are also sent to the system log */
     struct log_bucket limits[LOG_LIMITED_FORMATS];
+    const struct log_listener *_Atomic listener; /* NULL: there is none */
 };
 
 /* Opens the log; copies path. NULL or "" means standard error. If the file cannot be opened,
@@ -64,6 +73,9 @@ void log_open_syslog(struct log *log, const char *ident, int facility);
 
 void log_set_level(struct log *log, enum log_level level);
 void log_set_format(struct log *log, enum log_format format, enum log_timestamp timestamp);
+
+/* Replaces the listener, which may be NULL. Borrows it as long as any thread may use it. */
+void log_set_listener(struct log *log, const struct log_listener *listener);
 
 /* Reopens the log file if it was moved or deleted, as logrotate does, while other threads may
  * write. If the file cannot be opened, the old one stays in use until the next call. Costs two

@@ -184,6 +184,7 @@ uint64_t exec_hot_memory(const struct exec *exec);
 
 /* Returns the bytes of all keys and values, in memory or not (hot_recorded_size). */
 uint64_t exec_data_size(const struct exec *exec);
+uint64_t exec_shard_data_size(const struct exec *exec, uint32_t shard);
 /* Returns whether the data need more than half of the memory for objects. They may then soon exceed
  * this memory, so that reads find cold keys. False if keys are evicted instead. */
 bool exec_expects_cold_keys(const struct exec *exec);

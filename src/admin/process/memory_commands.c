@@ -266,7 +266,7 @@ static const struct command memory_subcommands[] = {
         .group = GROUP_SERVER,
         .arity = 2,
         .runs = RUN_LOCAL,
-        .traits = TRAIT_USES_APPLIED,
+        .traits = TRAIT_REPORTS | TRAIT_USES_APPLIED,
         .function = memory_stats,
         .tips = all_shards_tips,
     },

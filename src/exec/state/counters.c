@@ -54,6 +54,12 @@ uint64_t exec_data_size(const struct exec *exec)
     return exec_sum_of_shards(exec, exec_data_size_of_shard);
 }
 
+uint64_t exec_shard_data_size(const struct exec *exec, uint32_t shard)
+{
+    ASSERT(shard < exec->shard_count);
+    return exec_data_size_of_shard(&exec->shards[shard]);
+}
+
 struct hot_filters exec_key_filter_state(const struct exec *exec)
 {
     struct hot_filters sum = {0};

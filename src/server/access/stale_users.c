@@ -180,10 +180,10 @@ static bool is_harmless(const struct command *command, const struct command *con
     return command->group != GROUP_SCRIPTING || (command->flags & CMD_ALLOW_BUSY) != 0;
 }
 
-static bool is_local_administration(const struct session *session, const struct command *command)
+static bool is_local_administration(const struct session *session, const struct command *command,
+                                    const struct command *container)
 {
-    return (command->flags & CMD_ADMIN) != 0 &&
-           !shows_users_or_keys(command, session->last_container) &&
+    return (command->flags & CMD_ADMIN) != 0 && !shows_users_or_keys(command, container) &&
            is_only_configured(session->login.user) && session->peer.is_on_this_machine;
 }
 
@@ -268,7 +268,18 @@ bool stale_users_prevent_request(const struct logins *logins, const struct sessi
         return false;
     if (!stale_users_prevent_forwarding(logins, session) && is_for_other_node(session, command))
         return expects_replica_read(logins, session);
-    return !is_local_administration(session, command) || may_wait(logins, session);
+    return !is_local_administration(session, command, session->last_container) ||
+           may_wait(logins, session);
+}
+
+bool stale_users_prevent_report(const struct logins *logins, const struct session *session,
+                                const struct acl_request *report, bool leaves_node)
+{
+    if (!logins->stale_users.are_stale || is_harmless(report->command, report->container))
+        return false;
+    return leaves_node || session->front_end->has_remote_clients ||
+           !is_local_administration(session, report->command, report->container) ||
+           may_wait(logins, session);
 }
 
 bool stale_users_delay_request(const struct logins *logins, struct session *session)

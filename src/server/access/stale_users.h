@@ -60,6 +60,11 @@ bool stale_users_prevent_request(const struct logins *logins, const struct sessi
  * stale_users_prevent_request has accepted for this node must still not be forwarded. */
 bool stale_users_prevent_forwarding(const struct logins *logins, const struct session *session);
 
+/* Returns whether a command with TRAIT_REPORTS must not be executed for the client as a part of its
+ * request, on this node or with leaves_node on another one. */
+bool stale_users_prevent_report(const struct logins *logins, const struct session *session,
+                                const struct acl_request *report, bool leaves_node);
+
 /* Lets a prevented request wait. Returns false if it must be refused instead. */
 bool stale_users_delay_request(const struct logins *logins, struct session *session);
 

@@ -369,7 +369,7 @@ static const struct command client_subcommands[] = {
     {CLIENT_ROW("list", "2.4.0", -2, ADMIN_FLAGS, client_admin_list,
                 "O(N) where N is the number of client connections",
                 "Returns information about all connections."),
-     .arguments = filter_arguments, .tips = varying_tips},
+     .traits = TRAIT_REPORTS, .arguments = filter_arguments, .tips = varying_tips},
     {CLIENT_ROW("kill", "2.4.0", -3, ADMIN_FLAGS, client_admin_kill,
                 "O(N) where N is the number of client connections", "Closes connections."),
      .arguments = kill_arguments},

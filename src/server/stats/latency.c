@@ -38,6 +38,26 @@ void latency_add(struct latency *latency, uint64_t us, uint64_t count)
     latency->sum_us += us * count;
 }
 
+void latency_merge(struct latency *latency, const struct latency *more)
+{
+    for (size_t i = 0; i < LATENCY_BUCKETS; i++)
+        latency->buckets[i] += more->buckets[i];
+    latency->count += more->count;
+    latency->sum_us += more->sum_us;
+}
+
+void latency_subtract(struct latency *latency, const struct latency *earlier)
+{
+    for (size_t i = 0; i < LATENCY_BUCKETS; i++) {
+        if (latency->buckets[i] < earlier->buckets[i])
+            return;
+    }
+    for (size_t i = 0; i < LATENCY_BUCKETS; i++)
+        latency->buckets[i] -= earlier->buckets[i];
+    latency->count -= earlier->count;
+    latency->sum_us -= earlier->sum_us;
+}
+
 uint64_t latency_percentile(const struct latency *latency, double percent)
 {
     ASSERT(percent >= 0 && percent <= 100);

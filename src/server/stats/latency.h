@@ -26,6 +26,11 @@ struct latency {
 
 void latency_add(struct latency *latency, uint64_t us, uint64_t count); /* O(1) */
 
+/* latency_merge adds the durations of `more`. latency_subtract removes those of an earlier state of
+ * the histogram; it changes nothing if the histogram was reset since. O(LATENCY_BUCKETS). */
+void latency_merge(struct latency *latency, const struct latency *more);
+void latency_subtract(struct latency *latency, const struct latency *earlier);
+
 /* Returns a percentile (0 to 100) in microseconds, rounded up to the end of its bucket; 0 if there
  * are no samples. O(LATENCY_BUCKETS). */
 uint64_t latency_percentile(const struct latency *latency, double percent);
