@@ -31,30 +31,42 @@ static void reply_text_field(struct call *c, const char *name, const char *forma
     reply_bulk_string(&c->reply, text);
 }
 
-/* Appends the fields of one member. "linked" is 1 if all four channels are connected, and always
- * for this node. */
-static void reply_member(const struct cluster_state *cluster, struct call *c,
-                         const struct member *member, const char *role)
+static struct member_state describe_member(const struct cluster_state *cluster,
+                                           const struct member *member, const char *role)
 {
-    struct peers_status status = {0};
-    bool is_us = member->node == cluster->identity->node_id;
-    bool is_known =
-        !is_us && cluster->peers != NULL && peers_status(cluster->peers, member->node, &status);
-    bool is_linked = is_us || is_known;
-    for (int i = 0; is_known && i < PEERS_CHANNELS; i++)
-        is_linked &= status.is_linked[i];
-    int64_t contact_ms = is_us ? 0 : -1; /* -1: this node has received no message from it */
-    if (is_known && status.contact_us != 0 && cluster->now->boot_us >= status.contact_us)
-        contact_ms = (int64_t)((cluster->now->boot_us - status.contact_us) / 1000);
+    struct member_state state = {
+        .member = *member,
+        .role = role,
+        .leads = membership_count_led_shards(cluster->membership, member->node),
+        .is_linked = member->node == cluster->identity->node_id,
+    };
+    struct peers_status status;
+    if (state.is_linked)
+        return state;
+    state.silent_ms = -1;
+    if (cluster->peers == NULL || !peers_status(cluster->peers, member->node, &status))
+        return state;
+    state.is_linked = true;
+    for (int i = 0; i < PEERS_CHANNELS; i++)
+        state.is_linked &= status.is_linked[i];
+    if (status.contact_us != 0 && cluster->now->boot_us >= status.contact_us)
+        state.silent_ms = (int64_t)((cluster->now->boot_us - status.contact_us) / 1000);
+    memcpy(state.link_error, status.error, sizeof(state.link_error));
+    return state;
+}
+
+static void reply_member(struct call *c, const struct member_state *state)
+{
+    const struct member *member = &state->member;
     reply_map(&c->reply, 8);
     reply_int_field(c, "node", (int64_t)member->node);
     reply_text_field(c, "address", "%s:%u", member->host, member->port);
     reply_int_field(c, "peer-port", member->peer_port);
-    reply_text_field(c, "role", "%s", role);
+    reply_text_field(c, "role", "%s", state->role);
     reply_text_field(c, "store-id", "%016llx", (ull)member->store_id);
-    reply_int_field(c, "leads", membership_count_led_shards(cluster->membership, member->node));
-    reply_int_field(c, "linked", is_linked ? 1 : 0);
-    reply_int_field(c, "heard-ms-ago", contact_ms);
+    reply_int_field(c, "leads", state->leads);
+    reply_int_field(c, "linked", state->is_linked ? 1 : 0);
+    reply_int_field(c, "heard-ms-ago", state->silent_ms);
 }
 
 /* True if the node is a voter of every shard. RAFT MEMBERS shows a node as a voter only then,
@@ -101,25 +113,30 @@ static struct members partly_removed_members(const struct cluster_state *cluster
     return left;
 }
 
-/* RAFT MEMBERS. The reply has the members of shard 0, then nodes that are still being removed from
- * other shards, then nodes that are joining. */
-void raft_members_command(struct call *c)
+size_t raft_describe_members(const struct cluster_state *cluster,
+                             struct member_state out[static MEMBER_STATES_MAX])
 {
-    const struct cluster_state *cluster = admin_cluster_of(c);
     const struct members *members = cluster_members(cluster);
     struct members left = partly_removed_members(cluster);
-    size_t joining = 0, joining_max = membership_joining_count(cluster->membership);
-    for (size_t i = 0; i < joining_max; i++)
-        joining +=
-            members_find(members, membership_joining_at(cluster->membership, i)->node) == NULL;
-    reply_array(&c->reply, members->count + left.count + joining);
-    for (uint32_t i = 0; i < members->count; i++)
-        reply_member(cluster, c, &members->at[i], role_name_of(cluster, &members->at[i]));
+    size_t count = 0, joining = membership_joining_count(cluster->membership);
+    ASSERT(joining <= MEMBERS_MAX);
+    for (const struct member *at = members->at; at < members->at + members->count; at++)
+        out[count++] = describe_member(cluster, at, role_name_of(cluster, at));
     for (uint32_t i = 0; i < left.count; i++)
-        reply_member(cluster, c, &left.at[i], "leaving");
-    for (size_t i = 0; i < joining_max; i++) {
+        out[count++] = describe_member(cluster, &left.at[i], "leaving");
+    for (size_t i = 0; i < joining; i++) {
         const struct member *member = membership_joining_at(cluster->membership, i);
         if (members_find(members, member->node) == NULL)
-            reply_member(cluster, c, member, "joining");
+            out[count++] = describe_member(cluster, member, "joining");
     }
+    return count;
+}
+
+void raft_members_command(struct call *c)
+{
+    struct member_state members[MEMBER_STATES_MAX];
+    size_t count = raft_describe_members(admin_cluster_of(c), members);
+    reply_array(&c->reply, count);
+    for (size_t i = 0; i < count; i++)
+        reply_member(c, &members[i]);
 }

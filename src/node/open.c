@@ -398,6 +398,7 @@ static bool create_command_table(struct node *node, struct buf *error)
     node->metrics = metrics_new();
     node->admin = admin_new(node->table, node->metrics);
     node->observe = observe_new(node->table);
+    observe_keep_events(node->observe, node->log);
     node->upstream = upstream_new(node->table);
     return rename_commands(node, error);
 }

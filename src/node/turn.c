@@ -294,6 +294,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_apply_entries(node->exec);
     node_confirm_users(node);
     server_execute(node->server, node->now);
+    observe_update(node->observe);
     upstream_execute(node->upstream, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     exec_start_background_work(node->exec);
     if (node->read_index != NULL)
@@ -316,7 +317,6 @@ enum node_state node_turn(struct node *node, struct net_events events)
     cuts_update(node->cuts);
     flush_shards(node);
     admin_update(node->admin);
-    observe_update(node->observe);
     server_handle_applied_entries(node->server);
     upstream_handle_applied_entries(node->upstream);
     node_send_forwarded(node);

@@ -2,7 +2,13 @@
 
 #include "base/mem.h"
 #include "observe/commands.h"
+#include "observe/events.h"
+#include "observe/history.h"
 #include "observe/internal.h"
+#include "observe/node_command.h"
+#include "observe/node_info.h"
+#include "server/request/requests.h"
+#include "server/server.h"
 
 struct observe *observe_new(struct command_table *table)
 {
@@ -15,16 +21,43 @@ void observe_free(struct observe *observe)
 {
     if (observe == NULL)
         return;
+    queries_fini(&observe->queries);
+    history_free(observe->history);
+    events_free(observe->events);
     mem_free(observe);
+}
+
+void observe_keep_events(struct observe *observe, struct log *log)
+{
+    ASSERT(observe->events == NULL);
+    observe->events = events_new(log);
+}
+
+static bool serve_question(void *context, struct bytes question, struct buf *out)
+{
+    const struct observe *observe = context;
+    if (question.data[0] == QUESTION_COMMAND)
+        return node_command_serve(observe->requests, question, out);
+    if (question.data[0] != QUESTION_INFO)
+        return false;
+    node_info_append(observe->metrics, out);
+    return true;
 }
 
 void observe_open(struct observe *observe, const struct observe_options *options)
 {
     observe->cluster = *options->cluster;
     observe->metrics = options->metrics;
+    observe->requests = server_requests(options->server);
+    const struct turn_time *now = observe->cluster.now;
+    observe->started_ms = (now->wall_us - (now->boot_us - observe->cluster.start_us)) / 1000;
+    observe->history =
+        history_new(options->metrics, observe->requests->sessions->stats, observe_commands);
+    queries_init(&observe->queries, options->rpc, serve_question, observe);
 }
 
 void observe_update(struct observe *observe)
 {
-    ASSERT(observe->metrics != NULL);
+    history_update(observe->history, *observe->cluster.now);
+    queries_serve(&observe->queries);
 }

@@ -5,6 +5,7 @@
 #include "commands/command.h"
 
 struct cluster_state;
+struct log;
 struct metrics;
 struct observe;
 struct rpc;
@@ -13,7 +14,12 @@ struct server;
 /* Creates the component, and adds its command to the table. The table must be complete before the
  * other components exist, so observe_open passes them later. */
 struct observe *observe_new(struct command_table *table);
-void observe_free(struct observe *observe); /* after server_free and the links; NULL is legal */
+/* REQUIRES: the server and the links are freed, and no other thread logs. NULL is legal. */
+void observe_free(struct observe *observe);
+
+/* From now on keeps the events in the lines of this log, which it borrows. Call it once, before
+ * the other components are opened, so that the events include those of the start. */
+void observe_keep_events(struct observe *observe, struct log *log);
 
 /* All pointers are borrowed, and *cluster is copied. */
 struct observe_options {
@@ -25,5 +31,5 @@ struct observe_options {
 
 void observe_open(struct observe *observe, const struct observe_options *options); /* once */
 
-/* Call this in each turn, after the commands were executed. */
+/* Call this in each turn, after server_execute and before the links are flushed. */
 void observe_update(struct observe *observe);

@@ -32,6 +32,7 @@ struct sending {
     uint64_t node;
     uint64_t stream;   /* number of the stream; 0: there is none, or its link was closed */
     uint64_t term;     /* the term in which this node began to send the snapshot */
+    uint64_t begun_us; /* when the Raft core requested the snapshot */
     uint64_t moved_us; /* when the last bytes were sent */
     /* When the link was closed after all rows were sent; 0: it was not closed. */
     uint64_t link_down_us;

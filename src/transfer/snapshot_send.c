@@ -33,6 +33,7 @@ void transfer_send_snapshot(struct transfer *transfer, uint32_t shard, uint64_t 
     *unused = (struct sending){.state = SENDING_WAITING,
                                .shard = shard,
                                .node = node,
+                               .begun_us = transfer->now_us,
                                .term = shard_lead_term(shard_at(transfer, shard))};
 }
 

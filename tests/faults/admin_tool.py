@@ -63,7 +63,7 @@ def bytes_that_are_no_reply_end_with_2():
 def a_user_logs_in_and_needs_permissions():
     with Server() as server:
         with server.client() as client:
-            ask(client, "ACL SETUSER ops on >p@ss:% +info +raft|members", "OK")
+            ask(client, "ACL SETUSER ops on >p@ss:% +observe|health", "OK")
             ask(client, "ACL SETUSER app on >word +get", "OK")
             ask(client, "CONFIG SET requirepass main", "OK")
         assert "NOAUTH" in admin("status", "-u", url(server), code=2).stderr

@@ -556,7 +556,7 @@ EXEMPT = {
         latency|help latency|histogram latency|history latency|latest latency|reset
         memory|help module|help module|list object|help raft|help script|help slowlog|get
         slowlog|help slowlog|len slowlog|reset xgroup|help
-        xinfo|help backup|help observe|help""",
+        xinfo|help backup|help observe|help observe|events observe|history""",
     "for operators: as many as there are nodes, shards or slots": """
         cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports
         cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover
@@ -567,7 +567,7 @@ EXEMPT = {
         cluster|slot-stats cluster|slots raft|add raft|info
         raft|members raft|promote raft|remove raft|snapshot raft|transfer shutdown bgrewriteaof
         bgsave failover lastsave psync replconf replicaof save slaveof sync
-        backup|begin backup|end""",
+        backup|begin backup|end observe|health observe|node""",
     "a reply of limited size, or one log entry; helper threads read the files": """
         backup|base backup|log backup|read changes""",
     "for operators: as many as there are clients or pages of memory": """

@@ -51,7 +51,9 @@ static const struct difference {
     {"raft|members", "row", "of Quoin alone"},   {"raft|promote", "row", "of Quoin alone"},
     {"raft|remove", "row", "of Quoin alone"},    {"raft|snapshot", "row", "of Quoin alone"},
     {"raft|transfer", "row", "of Quoin alone"},  {"observe", "row", "of Quoin alone"},
-    {"observe|help", "row", "of Quoin alone"},   {NULL, NULL, NULL},
+    {"observe|events", "row", "of Quoin alone"}, {"observe|health", "row", "of Quoin alone"},
+    {"observe|help", "row", "of Quoin alone"},   {"observe|history", "row", "of Quoin alone"},
+    {"observe|node", "row", "of Quoin alone"},   {NULL, NULL, NULL},
 };
 
 enum { FIELD_COUNT = 7, FIELD_SIZE_MAX = 128, GOLDEN_ROWS_MAX = 512, ROW_TEXT_MAX = 1024 };

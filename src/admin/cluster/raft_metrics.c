@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "admin/cluster/cluster_metrics.h"
+#include "exec/exec.h"
 #include "forward/home.h"
 
 /* Returns how many milliseconds have passed since the time boot_us. Returns -1 if boot_us is 0,
@@ -194,7 +195,7 @@ static void collect_traffic(void *context, struct metric_output *out)
 struct shard_values {
     struct shard_status status;
     const char *role, *writes, *rows;
-    uint64_t leader;
+    uint64_t leader, data_size;
     bool has_lease;
 };
 
@@ -231,6 +232,7 @@ static const struct metric shard_rows[] = {
     {"writes", METRIC_TEXT, UNIT_NONE, AT(writes), "Whether writes make progress: ok or stalled."},
     {"rows", METRIC_TEXT, UNIT_NONE, AT(rows),
      "The state of the rows on this node: whole, damaged or lost."},
+    {"data_size", METRIC_GAUGE, UNIT_BYTES, AT(data_size), "Size of the keys and values."},
     {0},
 };
 #undef AT
@@ -252,6 +254,7 @@ static void collect_shards(void *context, struct metric_output *out)
             .writes = health_find_stall(cluster->health, id).reason != NULL ? "stalled" : "ok",
             .rows = rows_state_name(shard),
             .leader = shard_leader(shard),
+            .data_size = exec_shard_data_size(cluster->exec, id),
             .has_lease = shard_has_lease(shard, cluster->now->boot_us),
         };
         values.role = values.status.is_leader ? "leader" : "follower";
