@@ -12,6 +12,7 @@ from all_types import FAR_MS, fill  # noqa: E402
 from certificates import Certificates  # noqa: E402
 from following import (CrossWrites, FakeMaster, catch_up, check_copy, encoded, follow,  # noqa: E402
                        full_syncs, master_of, replication, wait_for_link, wait_for_problem)
+from observing import wait_for_finding, wait_for_health  # noqa: E402
 from quoin import (E, Server, StartFailed, ask, asks, builds_cluster, free_port,  # noqa: E402
                    main, same, test, wait_for)
 from references import debian_redis, references  # noqa: E402
@@ -264,6 +265,25 @@ def an_incomplete_import_never_looks_complete(_):
         wait_for(lambda: replication(server))
         asks(server.client(), ("GET a", E("LOADING The import was ended…")), ("FLUSHALL", "OK"),
              ("SET b 1", "OK"), ("DBSIZE", 1))
+
+
+@test(only="quoin")
+def health_shows_an_import(_):
+    offer = full_sync(string_item(b"a", b"1"), string_item(b"b", b"2"))
+    with quoin() as server, server.client() as r:
+        with FakeMaster(offer) as master:
+            ask(r, ("REPLICAOF", "127.0.0.1", master.port), "OK")
+            expected = {"source": f"127.0.0.1:{master.port}", "state": "following", "link": "up",
+                        "keys": 2, "error": None}
+            wait_for_health(server, lambda health: health["import"] and
+                            expected.items() <= health["import"].items(), "the import")
+        with FakeMaster(offer[:-12]) as master:
+            ask(r, ("REPLICAOF", "127.0.0.1", master.port), "OK")
+            health = wait_for_finding(server, "loading", None)
+            same((health["verdict"], health["import"]["state"]), ("critical", "loading"))
+            ask(r, "REPLICAOF NO ONE", E("LOADING…"))
+            wait_for_health(server, lambda health: health["import"]["state"] == "abandoned",
+                            "the end of the import")
 
 
 @test(only="quoin")
