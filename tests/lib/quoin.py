@@ -335,14 +335,21 @@ def die_with_parent():
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
+PORT_CLAIMS = collections.deque(maxlen=64)  # The socket of an older claim is closed.
+
+
 def free_port():
     """Below the ephemeral range, so that no outgoing connection takes it meanwhile; also the port
-    for links between nodes, which is 10000 higher."""
+    for links between nodes, which is 10000 higher. A server may bind its port late, or be stopped
+    for a while. So an abstract socket with the number keeps other test programs from choosing it.
+    """
     while True:
         port = random.randrange(12000, 22000)
-        with socket.socket() as probe:
+        with socket.socket() as probe, socket.socket(socket.AF_UNIX) as claim:
             try:
+                claim.bind(f"\0quoin-test-port-{port}")
                 probe.bind(("127.0.0.1", port))
+                PORT_CLAIMS.append(claim.dup())
                 return port
             except OSError:
                 continue
