@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "admin/internal.h"
+#include "shard/members.h"
 
 typedef unsigned long long ull;
 
@@ -81,6 +82,7 @@ static bool is_voter_of_all_shards(const struct cluster_state *cluster, const st
         const struct members *members = shard_members(cluster->shards[shard]);
         const struct member *member = members_find(members, wanted->node);
         bool is_voter = member != NULL && member->is_voter &&
+                        !shard_is_promoting(cluster->shards[shard], wanted->node) &&
                         (member->store_id == store_id || member->store_id == 0 || store_id == 0);
         if (!is_voter && (is_us || members_find(members, cluster->identity->node_id) != NULL))
             return false;

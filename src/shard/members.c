@@ -1,5 +1,7 @@
 /* The members of the Raft group. The Raft core needs only their ids and roles. The MEMBERS entries
  * of the log also have addresses and store ids, which other components need. */
+#include "shard/members.h"
+
 #include "base/mutants.h"
 #include "shard/internal.h"
 
@@ -27,14 +29,14 @@ struct raft_membership shard_membership_of(const struct shard *shard, const stru
     return membership;
 }
 
-/* Returns the payload of the newest MEMBERS entry in the log, or the members in LevelDB if the log
- * has no such entry. Right after a snapshot was installed, shard->log may still have old entries,
- * so indexes that the Raft core's log does not have are ignored. */
-static struct bytes find_newest_members(struct shard *shard)
+/* Returns the payload of the newest MEMBERS entry up to index_max, or the members in LevelDB if the
+ * log has no such entry. Right after a snapshot was installed, shard->log may still have old
+ * entries, so index_max must not exceed the last index of the Raft core. */
+static struct bytes find_newest_members(const struct shard *shard, uint64_t index_max)
 {
     uint64_t last = entry_log_last(&shard->log), base = raft_base_index(shard->raft);
-    if (raft_last_index(shard->raft) < last)
-        last = raft_last_index(shard->raft);
+    if (index_max < last)
+        last = index_max;
     for (uint64_t index = last; index > base && index > shard->log.base; index--) {
         const struct entry *entry = entry_log_at(&shard->log, index);
         if (entry->kind == ENTRY_MEMBERS)
@@ -47,7 +49,7 @@ static struct bytes find_newest_members(struct shard *shard)
 
 void shard_reload_members(struct shard *shard)
 {
-    struct bytes newest = find_newest_members(shard);
+    struct bytes newest = find_newest_members(shard, raft_last_index(shard->raft));
     bool is_good = members_decode(newest, &shard->members);
     ASSERT(is_good); /* the members were checked when they were stored */
     if (newest.size == 0 && shard_has_lost_rows(shard))
@@ -116,4 +118,21 @@ bool shard_members_are_committed(const struct shard *shard)
     return raft_leader(shard->raft) != 0 && !shard->has_lost_rows && shard->members.count > 0 &&
            raft_membership(shard->raft)->index <= commit &&
            raft_applied_index(shard->raft) == commit;
+}
+
+static bool has_voter(const struct members *members, uint64_t node)
+{
+    const struct member *member = members_find(members, node);
+    return member != NULL && member->is_voter;
+}
+
+bool shard_is_promoting(const struct shard *shard, uint64_t node)
+{
+    uint64_t commit = raft_commit_index(shard->raft);
+    if (shard->lead_term == 0 || raft_membership(shard->raft)->index <= commit)
+        return false;
+    struct members committed;
+    bool is_good = members_decode(find_newest_members(shard, commit), &committed);
+    ASSERT(is_good); /* the members were checked when they were stored */
+    return has_voter(&shard->members, node) && !has_voter(&committed, node);
 }

@@ -5,21 +5,25 @@ QUOIN_SOAK multiplies the rounds."""
 
 import os
 import random
+import re
 import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from all_types import fill  # noqa: E402
+from cluster import BROKEN, Cluster  # noqa: E402
 from following import (FakeMaster, Traffic, catch_up, check_copy, encoded, follow,  # noqa: E402
                        full_syncs, master_of, replication, wait_for_link)
-from nodes import Nodes  # noqa: E402
+from nodes import Nodes, shard_line  # noqa: E402
 from quoin import (E, Server, ask, builds_cluster, free_port, main, same, test,  # noqa: E402
                    wait_for)
+from rdb import string  # noqa: E402
 from references import debian_redis, newest  # noqa: E402
 
 SOAK = 15 if os.environ.get("QUOIN_SOAK") else 1
 SEED = random.randrange(1 << 30)
+GROWTH_STEP = re.compile("Import: loaded|Shard 0: adding|Shard 0: node . joins|promoting node")
 print(f"# seed {SEED}")
 
 
@@ -161,6 +165,102 @@ def a_full_sync_that_is_killed_begins_again(_):
         m("ACL", "SETUSER", "default", "+psync")
         catch_up(server, master)
         ask(server.client(), "DBSIZE", 2000)
+
+
+@test(only="quoin")
+def a_node_that_has_received_a_snapshot_leads_and_resumes(_):
+    with master_of(debian_redis()) as master, \
+            Nodes(3, appendfsync="no", shards=2, cluster_enabled="no", log_tail=0) as nodes:
+        follow(nodes[1], master)
+        away = nodes.leader() % 3 + 1
+        others = [number for number in nodes.running() if number != away]
+
+        def has_left_behind(last):
+            for number in others:
+                nodes[number].client()("RAFT", "SNAPSHOT")
+            return all(int(shard_line(nodes.raft(number), shard)["base"]) > last[shard]
+                       for number in others for shard in range(2))
+
+        def leads_all_shards():
+            for shard in range(2):
+                nodes[nodes.leader(shard)].client()("RAFT", "TRANSFER", shard, away)
+            return nodes.leader(0) == nodes.leader(1) == away
+
+        with Traffic(master, SEED) as traffic:
+            wait_for_progress(nodes[away], traffic)
+            nodes[away].kill()
+            wait_for_progress(nodes[others[0]], traffic)
+            last = [int(shard_line(nodes.raft(nodes.leader(shard)), shard)["last"])
+                    for shard in range(2)]
+        wait_for(lambda: master.client()("MSET", "{a}x", 1, "{b}x", 1) and has_left_behind(last),
+                 60, "logs that begin after that of the stopped node")
+        with Traffic(master, SEED + 1) as traffic:
+            nodes.start(away)
+            wait_for(lambda: int(nodes.raft(away)["snapshots_received"]) >= 2, 60, "two snapshots")
+            wait_for_progress(nodes[away], traffic)
+            wait_for(leads_all_shards, 60, "the new leader")
+            wait_for(lambda: "Import: partial sync" in nodes[away].log(), 30, "its link")
+            wait_for_progress(nodes[away], traffic)
+        check_copy(nodes[away], master)
+        same(full_syncs(master), 1)
+
+
+def importing_cluster(count, shards):
+    """Not started yet. Node 1 will import so many keys, and then add the other two."""
+    cluster = Cluster(3, start=False, shards=shards, cluster_enabled="no", appendfsync="no")
+    keys = b"".join(b"\x00" + string(number) + string("v") for number in range(count))
+    os.mkdir(cluster.nodes[1].data)
+    with open(os.path.join(cluster.nodes[1].data, "dump.rdb"), "wb") as file:
+        file.write(b"REDIS0006" + keys + b"\xff" + bytes(8))
+    return cluster
+
+
+def reply_of(cluster, number, *request):
+    """None while the node does not answer."""
+    try:
+        with cluster.client(number, timeout=60) as client:
+            return client(*request)
+    except BROKEN:
+        return None
+
+
+def has_three_voters(cluster, number):
+    members = reply_of(cluster, number, "RAFT", "MEMBERS")
+    return isinstance(members, list) and sum(b"voter" in member for member in members) == 3
+
+
+def wait_for_keys(cluster, number, count):
+    wait_for(lambda: reply_of(cluster, number, "DBSIZE") == count, 60, "a leader of each shard")
+
+
+@test(only="quoin")
+def a_founder_that_has_reported_three_voters_may_be_lost_at_once(_):
+    """Its messages are slow, and those that are under way are lost with it."""
+    for _ in range(SOAK):
+        with importing_cluster(100, shards=1) as cluster:
+            for number, server in cluster.nodes.items():
+                cluster.links.slow(1, number, 0.03)
+                server.start(wait=False)
+            wait_for(lambda: has_three_voters(cluster, 1), 60, "three voters")
+            cluster.links.isolate(1)
+            cluster.kill9(1)
+            wait_for_keys(cluster, 2, 100)
+
+
+@test(only="quoin")
+def a_kill_while_an_imported_cluster_grows_heals_when_the_node_returns(_):
+    """The node is killed after the founder has logged a drawn number of its steps."""
+    draw = random.Random(SEED)
+    for _ in range(1 if SOAK == 1 else 3 * SOAK):
+        with importing_cluster(100, shards=2) as cluster:
+            steps, victim, lost = draw.randrange(8), draw.choice((1, 1, 2, 3)), draw.randint(1, 3)
+            for server in cluster.nodes.values():
+                server.start(wait=False)
+            wait_for(lambda: len(GROWTH_STEP.findall(cluster.nodes[1].log())) > steps, 60, "a step")
+            cluster.restart(victim)
+            wait_for(lambda: has_three_voters(cluster, lost), 60, "three voters")
+            cluster.kill9(lost)
+            wait_for_keys(cluster, lost % 3 + 1, 100)
 
 
 main()
