@@ -33,7 +33,7 @@ static size_t choose_sorter_memory(const struct limits *limits)
 
 static bool load_files(struct node *node, const struct redis_files *files, struct buf *error)
 {
-    struct identity identity;
+    struct rdb_load_result result;
     struct rdb_load_options options = {
         .files = files,
         .builder = {.disk = node->directory.disk,
@@ -44,6 +44,7 @@ static bool load_files(struct node *node, const struct redis_files *files, struc
                     .kv = node->directory.kv,
                     .avoids_threads = !node->options.has_threads},
         .types = limits_for_exec(&node->limits, 0).types,
+        .databases = (int)node->config->databases,
         .skips_unsupported = node->config->import_skip_unsupported,
         .log = node->log,
         .now_ms = (int64_t)(node->options.read_clocks(node->options.clock_context).wall_us / 1000),
@@ -53,9 +54,10 @@ static bool load_files(struct node *node, const struct redis_files *files, struc
     options.types.hash_seed = node->options.seed;
     address_describe_node(node->config, &node->directory.identity, &options.builder.self);
     web_set_start_phase(node->web, "is importing the files of Redis");
-    if (!rdb_load(&options, &identity, error))
+    if (!rdb_load(&options, &result, error))
         return false;
-    node->directory.identity = identity;
+    node->directory.identity = result.identity;
+    upstream_record_file_load(node->upstream, result.loaded_keys, result.expired_keys);
     return true;
 }
 

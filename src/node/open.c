@@ -585,6 +585,7 @@ static void add_metrics(struct node *node)
     limits_add_metrics(&node->limits, node->metrics);
     resident_add_metrics(node->resident, node->metrics);
     startup_add_metrics(node->startup, node->metrics);
+    upstream_add_metrics(node->upstream, node->metrics);
 }
 
 /* ---- opening and closing the node ---- */

@@ -21,7 +21,10 @@ if INSIDE not in os.environ:
     os.execvp("unshare", ["unshare", "--mount", "--propagation", "private", sys.executable]
               + sys.argv)
 
-from quoin import Server, ask, main, same, test, wait_for  # noqa: E402
+from following import (Traffic, check_copy, follow, full_syncs, master_of,  # noqa: E402
+                       replication, wait_for_link, wait_for_problem)
+from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
+from references import debian_redis  # noqa: E402
 from resp import Error  # noqa: E402
 from writers import Writers  # noqa: E402
 
@@ -269,6 +272,45 @@ def a_start_on_a_full_disk_reads_and_can_make_room():
                     ask(client, "FLUSHALL", "OK")
                     resumes(client)
                     print(f"# {disk.free() // MIB} MiB free after FLUSHALL")
+
+
+@test
+def a_node_that_follows_redis_serves_reads_and_resumes():
+    with SmallDisk() as disk, master_of(debian_redis()) as master, master.client() as theirs, \
+            Server(directory=disk.root, shards=2, **DIRECTIVES) as server, \
+            server.client() as client:
+        ask(theirs, "SET kept 1", "OK")
+        follow(server, master)
+        with Traffic(master) as traffic:
+            traffic.wait_for_more(100)
+            disk.take(leave=4 * MIB)
+            wait_for_problem(server, "MISCONF")
+            same(replication(server)["master_link_status"], "down")
+            ask(client, "GET kept", b"1")
+            traffic.wait_for_more(100)
+            disk.give_back()
+            wait_for_link(server)
+        check_copy(server, master)
+        same(full_syncs(master), 1)
+        assert "import_last_error" not in replication(server)
+        disk.take(leave=4 * MIB)
+        wait_for_problem(server, "MISCONF")
+        asks(client, ("REPLICAOF NO ONE", "OK"), ("SET a 1", E("MISCONF…")), ("FLUSHALL", "OK"))
+
+
+@test
+def a_full_sync_that_fills_the_disk_is_incomplete_and_begins_again():
+    with SmallDisk() as disk, master_of(debian_redis()) as master, master.client() as theirs:
+        fill_with_values(theirs, 4500)
+        with Server(directory=disk.root, shards=2, **DIRECTIVES) as server, \
+                server.client() as client:
+            disk.take(leave=42 * MIB)
+            ask(client, ("REPLICAOF", "127.0.0.1", master.port), "OK")
+            wait_for_problem(server, "MISCONF")
+            ask(client, "GET k0", E("LOADING…"))
+            disk.give_back()
+            wait_for_link(server)
+            check_values(client, 4500)
 
 
 main()

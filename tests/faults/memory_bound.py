@@ -13,7 +13,9 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from following import master_of, replication  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
+from references import debian_redis  # noqa: E402
 from work import steps  # noqa: E402
 
 MIB = 1 << 20
@@ -122,6 +124,35 @@ def every_type_stays_below_the_limit(_):
             for kind in (string, small_string, long_string, small_hash, big_hash, small_list,
                          members, scores, stream):
                 write(client, curve, kind, DATA * MIB // 4)
+        curve.check()
+
+
+FILL_COLLECTIONS = """
+for key = 1, ARGV[1] do
+    local words = {}
+    for item = 1, 2000 do words[item] = item % 2 == 1 and item or key .. ARGV[2] .. item end
+    for _, command in ipairs({'RPUSH', 'SADD', 'HSET', 'ZADD'}) do
+        redis.call(command, command .. key, unpack(words))
+    end
+end"""
+
+
+@test
+def a_full_sync_stays_below_the_limit(_):
+    """The master sends faster than the node stores, and has more data than the limit."""
+    total = max(DATA * MIB, LIMIT)
+    with master_of(debian_redis(), rdbcompression="no") as master, \
+            master.client(timeout=600) as theirs, \
+            Server(maxmemory=f"{MEMORY}mb", appendfsync="everysec", shards=2) as server:
+        theirs("DEBUG", "POPULATE", total // 4 // 1000, "short", 1000)
+        theirs("DEBUG", "POPULATE", total // 2 // 60000, "long", 60000)
+        theirs("DEBUG", "POPULATE", total // 4 // (4 * MIB), "large", 4 * MIB)
+        same(theirs("EVAL", FILL_COLLECTIONS, 0, total // 8 // 400000, "x" * 100), None)
+        curve = Curve(server, only_new_rows=True)
+        same(server.client()("REPLICAOF", "127.0.0.1", master.port), b"OK")
+        wait_for(lambda: curve.measure() or replication(server).get("master_link_status") == "up",
+                 600 if SOAK else 120, "the end of the full sync")
+        same(server.client()("DBSIZE"), theirs("DBSIZE"))
         curve.check()
 
 

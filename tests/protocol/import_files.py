@@ -206,6 +206,8 @@ def expired_keys_are_left_out(_):
                        key("only", field[:8] + b"\x01\x01\x01f\x01v", 24), version=12)
     with importing({"dump.rdb": content}) as (server, client):
         assert "1 keys had expired" in server.log()
+        info = server.info("persistence")
+        same((info["rdb_last_load_keys_loaded"], info["rdb_last_load_keys_expired"]), ("2", "1"))
         wait_for(lambda: client("DBSIZE") == 1, what="the expiry of the only field of a hash")
         ask(client, "HGETALL hash", [b"g", b"w"])
 
@@ -213,10 +215,12 @@ def expired_keys_are_left_out(_):
 @test
 def what_cannot_be_imported_stops_the_start_unless_it_may_be_skipped(_):
     cases = [(b"\xfe\x10" + key("k") + b"\xfe\x00", 'the key "k" in database 16'),
+             (b"\xfe\x04" + key("k") + b"\xfe\x00", 'the key "k" in database 4: the directive'),
              (library("#!lua name=bad\nerror('no')"), 'the function library "bad"'),
              (library("#!js name=x\n"), "the function library")]
     for item, text in cases:
-        with new_server({"dump.rdb": rdb_file(item, key("kept"), version=10)}) as server:
+        with new_server({"dump.rdb": rdb_file(item, key("kept"), version=10)}, databases=4) \
+                as server:
             expect_refusal(server, text)
             server.directives["import-skip-unsupported"] = "yes"
             ask(server.start().client(), "KEYS *", [b"kept"])
@@ -329,7 +333,8 @@ def the_founder_imports_and_a_member_that_rejoins_does_not(_):
         # Only the founder knows the members of all shards from the beginning.
         wait_for(lambda: [one["role"] for one in nodes.members(1).values()] == [b"voter"] * 3, 30)
         nodes[1].kill()
-        wait_for(lambda: nodes[2].client()("DEL", 7) in (0, 1), 30)
+        wait_for(lambda: nodes[2].client(timeout=60)("DBSIZE") == 100, 60, "new leaders")
+        ask(nodes[2].client(timeout=60), "DEL 7", 1)
         shutil.rmtree(nodes[1].data)
         put_files(nodes[1], files)
         nodes.start(1)

@@ -118,6 +118,23 @@ def each_reference_is_copied_and_followed(_):
 
 
 @test(only="quoin")
+def a_value_above_maxmemory_is_not_loaded_again_for_each_batch(_):
+    """Each value takes about 40 batches, and so do the later commands."""
+    element = os.urandom(10000)
+    with master_of(debian_redis()) as master, quoin(maxmemory="8mb", shards=2) as server, \
+            master.client() as m, server.client() as r:
+        m.pipeline(("SET", "{a}text", element * 1000), ("RPUSH", "{b}list", *[element] * 1000))
+        follow(server, master)
+        for _ in range(40):
+            m("RPUSH", "{b}list", 1)
+            same(m("WAIT", 1, 0), 1)
+        loads = int(server.info("stats")["cold_loads"])
+        assert loads < 20, loads
+        asks(r, ("GET {a}text", element * 1000), ("LLEN {b}list", 1040),
+             ("LINDEX {b}list 999", element))
+
+
+@test(only="quoin")
 def clients_read_but_do_not_write_until_no_one(_):
     with master_of(debian_redis(), repl_diskless_sync="no") as master, quoin(shards=2) as server, \
             master.client() as m, server.client() as r, server.client() as listener:
@@ -136,7 +153,9 @@ def clients_read_but_do_not_write_until_no_one(_):
         catch_up(server, master)
         same(r("ROLE")[:4], [b"slave", b"127.0.0.1", master.port, b"connected"])
         same(replication(server)["slave_priority"], "0")
+        same(server.info("persistence")["rdb_last_load_keys_loaded"], "1")
         ask(r, "REPLICAOF NO ONE", "OK")
+        wait_for(lambda: "Import: ended by REPLICAOF NO ONE at offset" in server.log())
         asks(r, ("INCR a", 3), ("SET b 1", "OK"))
         same(r("ROLE")[0], b"master")
         wait_for(lambda: replication(master)["connected_slaves"] == "0")
@@ -238,6 +257,21 @@ def an_unknown_or_failing_command_stops_the_import_unless_it_may_be_skipped(_):
             wait_for(lambda: r("GET", "n") == b"3")
             same(len(master.psyncs), 2)
             assert "kipped" in server.log()
+            ask(r, "CONFIG SET import-skip-unsupported no", "OK")
+            master.send(encoded(command, "INCR n"))
+            wait_for_problem(server, words)
+            ask(r, "GET n", b"3")
+
+
+@test(only="quoin")
+def skipping_never_leaves_a_part_of_a_copied_value(_):
+    with master_of(debian_redis()) as master, \
+            quoin(proto_max_bulk_len="1mb", import_skip_unsupported="yes") as server, \
+            server.client() as r:
+        master.client()("SET", "long", "x" * 1500000)
+        ask(r, ("REPLICAOF", "127.0.0.1", master.port), "OK")
+        wait_for_problem(server, "APPEND long in database 0 has failed")
+        ask(r, "STRLEN long", LOADING)
 
 
 @test(only="quoin")
@@ -260,6 +294,7 @@ def an_incomplete_import_never_looks_complete(_):
             asks(r, ("GET a", LOADING), ("DBSIZE", LOADING), ("PING", LOADING), ("SAVE", LOADING),
                  ("FLUSHALL", LOADING), ("REPLICAOF NO ONE", E("LOADING The import was ended…")),
                  ("SHUTDOWN SAVE", E("ERR Errors trying to SHUTDOWN…")))
+        wait_for(lambda: "REPLICAOF NO ONE before the data were complete" in server.log())
         server.kill()
         server.start(wait=False)
         wait_for(lambda: replication(server))

@@ -218,7 +218,9 @@ static void describe_upstream(const struct cluster_state *cluster, struct replic
     exec_get_upstream_target(cluster->exec, &target);
     memcpy(out->master.host, target.text.data, target.text.size);
     out->master.port = target.port;
-    out->is_replica = out->has_upstream = out->master.is_linked = true;
+    out->is_replica = out->has_upstream = true;
+    /* On a full disk, the shards cannot store that the link has ended. */
+    out->master.is_linked = health_write_error(cluster->health) == NULL;
     out->offset = UINT64_MAX;
     for (uint32_t id = 0; id < cluster->shard_count; id++) {
         exec_get_upstream_position(cluster->exec, id, &position);

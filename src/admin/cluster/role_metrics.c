@@ -139,7 +139,12 @@ static void collect_import(void *context, struct metric_output *out)
     const struct cluster_state *cluster = context;
     struct upstream_position position;
     exec_get_upstream_position(cluster->exec, 0, &position);
-    if (position.problem[0] != 0)
+    const char *refusal =
+        health_write_error(cluster->health); /* No shard can store this problem. */
+    if (refusal != NULL &&
+        (position.mode == UPSTREAM_FOLLOWING || position.mode == UPSTREAM_LOADING))
+        metrics_put(out, &(struct import_values){refusal});
+    else if (position.problem[0] != 0)
         metrics_put(out, &(struct import_values){position.problem});
 }
 

@@ -46,8 +46,6 @@ static const struct metric persistence_rows[] = {
     FIXED("module_fork_last_cow_size", "0", NO_FORK),
     FIXED("async_loading", "0", NO_ASYNC_LOAD),
     FIXED("current_save_keys_total", "0", NOT_MEASURED),
-    FIXED("rdb_last_load_keys_expired", "0", NOT_MEASURED),
-    FIXED("rdb_last_load_keys_loaded", "0", NOT_MEASURED),
     FIXED("aof_rewrite_scheduled", "0", NO_REWRITE),
     FIXED("aof_last_rewrite_time_sec", "-1", NO_REWRITE),
     FIXED("aof_current_rewrite_time_sec", "-1", NO_REWRITE),

@@ -21,6 +21,7 @@ void exec_free_background(struct exec *exec)
         exec_free_filter_scan(&exec->shards[id]);
         exec_free_eviction(&exec->shards[id]);
     }
+    buf_free(&exec->parts.background->kept.key);
     mem_free(exec->parts.background->shards);
     mem_free(exec->parts.background);
 }

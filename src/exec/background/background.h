@@ -14,6 +14,15 @@ struct defragmentation {
     uint64_t objects_per_ms;
 };
 
+/* The one large value that is not paged out, because an upstream is changing it (memory.c). */
+struct kept_value {
+    uint32_t shard;
+    uint32_t keyspace_id;
+    uint64_t order;
+    struct buf key;
+    uint64_t until_us; /* in microseconds since boot; 0: no value was ever kept */
+};
+
 /* The part of one shard. Each pointer is NULL until its component is first used. */
 struct shard_background {
     struct expiry_scan *expiry;
@@ -26,6 +35,7 @@ struct shard_background {
 struct background {
     struct shard_background *shards;
     struct defragmentation defragmentation;
+    struct kept_value kept;
     uint64_t reserved_memory; /* see exec_reserve_memory */
     bool expires_actively;
 };

@@ -15,7 +15,9 @@ enum {
     /* If keys are evicted to save memory, objects are paged out only when the memory exceeds its
      * limit by this part: on a full disk, for instance, no key can be evicted. */
     PAGE_OUT_SLACK_SHARE = 16,
-    FULL_SHARE = 32, /* The memory is full if less than this part is free. */
+    FULL_SHARE = 32,         /* The memory is full if less than this part is free. */
+    KEPT_SIZE_MIN = 1 << 20, /* A smaller value is loaded as fast as a few batches are applied. */
+    KEPT_US = 5 * 1000 * 1000,
 };
 
 struct free_job {
@@ -23,6 +25,44 @@ struct free_job {
     struct garbage garbage;
     uint64_t count;
 };
+
+/* ---- the kept value ---- */
+
+void exec_keep_largest_changed_value(struct exec_shard *es)
+{
+    const struct hot *hot = es->hot;
+    const struct hot_slot *largest = NULL;
+    uint64_t size_min = KEPT_SIZE_MIN;
+    for (uint64_t at = hot->open_from; at < hot->tail; at++) {
+        const struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
+        uint64_t size = slot->object == NULL ? 0 : hot_object_memory(slot->object);
+        if (size >= size_min) {
+            size_min = size;
+            largest = slot;
+        }
+    }
+    if (largest == NULL)
+        return;
+    struct kept_value *kept = &es->exec->parts.background->kept;
+    kept->shard = es->id;
+    kept->keyspace_id = largest->keyspace->id;
+    kept->order = largest->object->order;
+    kept->until_us = es->exec->now.boot_us + KEPT_US;
+    buf_clear(&kept->key);
+    buf_append(&kept->key, object_key(largest->object));
+}
+
+/* Returns the keyspace of the kept value if its object is in this shard, and is pinned now. */
+static struct keyspace *pin_kept_value(struct exec_shard *es, const struct kept_value *kept)
+{
+    if (kept->shard != es->id || es->exec->now.boot_us >= kept->until_us)
+        return NULL;
+    struct keyspace *keyspace = hot_find_keyspace(es->hot, kept->keyspace_id);
+    struct object *object =
+        keyspace == NULL ? NULL : table_find(&keyspace->table, kept->order, buf_bytes(&kept->key));
+    return object != NULL && object->state == OBJECT_LOADED && hot_pin_object(object) ? keyspace
+                                                                                      : NULL;
+}
 
 /* ---- paging out ---- */
 
@@ -55,6 +95,17 @@ static void page_out_tokens(struct exec_shard *es)
             es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX, prng_next(&es->exec->prng));
 }
 
+static void page_out_of_shard(struct exec_shard *es, uint64_t bytes)
+{
+    struct exec *exec = es->exec;
+    const struct kept_value *kept = &exec->parts.background->kept;
+    struct keyspace *pinned_in = pin_kept_value(es, kept);
+    counters_of(exec)->paged_out +=
+        hot_page_out_objects(es->hot, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
+    if (pinned_in != NULL)
+        hot_unpin_object(pinned_in, kept->order, buf_bytes(&kept->key));
+}
+
 /* Reduces the memory of all objects to the limit. Each shard pages out a part in proportion to its
  * memory. */
 static void page_out_objects(struct exec *exec)
@@ -70,13 +121,11 @@ static void page_out_objects(struct exec *exec)
     double share = (double)(memory - memory_max) / (double)memory;
     ASSERT(share > 0 && share <= 1);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct hot *hot = exec->shards[id].hot;
-        if (exec_has_objects_in_use(&exec->shards[id]))
+        struct exec_shard *es = &exec->shards[id];
+        if (exec_has_objects_in_use(es))
             continue;
-        ASSERT(!exec_is_lent(&exec->shards[id]));
-        uint64_t bytes = (uint64_t)((double)hot_memory(hot) * share) + 1;
-        counters_of(exec)->paged_out +=
-            hot_page_out_objects(hot, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
+        ASSERT(!exec_is_lent(es));
+        page_out_of_shard(es, (uint64_t)((double)hot_memory(es->hot) * share) + 1);
     }
     if (exec->measure_us != NULL)
         delays_of(exec)->page_out_us += exec->measure_us() - begin_us;

@@ -7,6 +7,7 @@
 
 #include "codec/fields.h"
 #include "commands/call_run.h"
+#include "exec/background/memory.h"
 #include "exec/commands/upstream_piece.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/run/run.h"
@@ -122,6 +123,16 @@ static bool run_command(struct application *application, const struct command *c
     return is_complete;
 }
 
+/* Returns whether the item adds to a value that a full sync copies. If such an item were skipped,
+ * the rest of the value would look complete. Only a full sync loads data without a history. */
+static bool continues_copied_value(const struct application *application,
+                                   const struct upstream_item *item)
+{
+    const struct upstream_position *position = &application->batch.position;
+    return position->mode == UPSTREAM_LOADING && position->history[0] == 0 &&
+           (item->kind == UPSTREAM_PIECE || bytes_is_word(item->argv[0], "append"));
+}
+
 static void apply_item(struct application *application, const struct upstream_item *item)
 {
     struct call *c = application->c;
@@ -144,7 +155,7 @@ static void apply_item(struct application *application, const struct upstream_it
     if (exec_run_has_failed(application->run))
         handle_failed_script(application->run, item);
     else if (may_continue(application) && reply.size > 3 && reply.data[0] == '-' && !is_expected)
-        handle_error(application, item, is_complete);
+        handle_error(application, item, is_complete && !continues_copied_value(application, item));
 }
 
 /* ---- slices of items ---- */
@@ -251,6 +262,7 @@ static void apply_batch(struct application *application)
     exec_set_savepoint(application->run);
     apply_items(application);
     if (may_continue(application)) {
+        exec_keep_largest_changed_value(application->run->shard);
         exec_put_position(application->run->shard, &application->batch.position);
         call_note_record_changes(c, 0);
         reply_position(c, &application->batch.position, buf_bytes(&application->replies));

@@ -15,6 +15,18 @@ const char *exec_find_following_error(const struct exec_shard *es, const struct 
     return request->token != NULL || exec_has_flagged_write(request) ? EXEC_READ_ONLY : NULL;
 }
 
+bool exec_is_end_of_import(const struct exec *exec, const struct request *request)
+{
+    struct upstream_target target;
+    struct upstream_batch batch;
+    if (!command_is_upstream_batch(request->command))
+        return false;
+    exec_get_upstream_target(exec, &target);
+    return target.kind == UPSTREAM_NONE &&
+           (request->argv[2].size == 0 ||
+            (upstream_batch_parse(request->argv[2], &batch) && batch.items.size == 0));
+}
+
 const char *exec_get_loading_error(const struct exec *exec)
 {
     const char *error = NULL;

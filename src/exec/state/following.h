@@ -17,6 +17,9 @@ static inline bool exec_follows_upstream(const struct exec_shard *es)
 /* Returns the error for a request that is about to use the shard, or NULL if it may run. */
 const char *exec_find_following_error(const struct exec_shard *es, const struct request *request);
 
+/* Returns whether the request is a batch without items after REPLICAOF NO ONE. */
+bool exec_is_end_of_import(const struct exec *exec, const struct request *request);
+
 /* Returns the position, including changes that are not applied. */
 struct upstream_position exec_newest_position(const struct exec_shard *es);
 

@@ -48,7 +48,7 @@ bool attempt_skip(struct attempt *attempt, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    if (!attempt->settings.skips_unsupported)
+    if (!attempt->mailbox->skips_unsupported)
         return attempt_stop(attempt, "%s. To continue without it, set import-skip-unsupported yes",
                             text);
     uint64_t count = ++attempt->skipped;

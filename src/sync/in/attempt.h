@@ -8,6 +8,7 @@
 #include "commands/command.h"
 #include "net/tls.h"
 #include "types/value.h"
+#include "sync/in/last_load.h"
 #include "sync/in/mailbox.h"
 
 /* Plain data: the loop fills it in before the job begins. */
@@ -19,7 +20,6 @@ struct attempt_settings {
     struct tls *tls; /* NULL: the connection is not encrypted */
     uint64_t cluster_id;
     uint64_t timeout_us;
-    bool skips_unsupported;
     uint32_t databases;
     uint64_t entry_size_max;
     struct type_env types;
@@ -31,6 +31,7 @@ struct attempt {
     struct mailbox *mailbox;
     const struct command_table *table;
     struct log *log;
+    struct last_load *last_load;
 
     /* The result. */
     char problem[UPSTREAM_PROBLEM_MAX + 1]; /* "": none */

@@ -39,15 +39,41 @@ static bool has_incomplete_shard(const struct lanes *lanes)
     return false;
 }
 
+static void log_end(struct log *log, bool is_incomplete, uint64_t lowest, uint64_t highest)
+{
+    if (is_incomplete)
+        log_write(log, LOG_LEVEL_WARNING,
+                  "Import: ended by REPLICAOF NO ONE before the data were complete. Clients get "
+                  "-LOADING until you send FLUSHALL, or REPLICAOF with a master");
+    else if (lowest == highest)
+        log_write(log, LOG_LEVEL_NOTICE,
+                  "Import: ended by REPLICAOF NO ONE at offset %llu; clients may write",
+                  (unsigned long long)lowest);
+    else
+        log_write(log, LOG_LEVEL_WARNING,
+                  "Import: ended by REPLICAOF NO ONE with the shards at different offsets, from "
+                  "%llu to %llu; clients may write",
+                  (unsigned long long)lowest, (unsigned long long)highest);
+}
+
 /* A shard that has this epoch is left as it is, because FLUSHALL may have changed its mode. */
 void follow_nobody(struct attempt *attempt, struct lanes *lanes)
 {
+    uint64_t lowest = UINT64_MAX, highest = 0; /* of the shards that are not left out */
+    bool is_incomplete = has_incomplete_shard(lanes);
     for (uint32_t shard = 0; shard < lanes_count(lanes); shard++) {
-        if (lanes_position(lanes, shard)->epoch >= attempt->settings.target.epoch)
+        const struct upstream_position *position = lanes_position(lanes, shard);
+        if (position->epoch >= attempt->settings.target.epoch) {
             lanes_leave_out(lanes, shard);
+            continue;
+        }
+        lowest = position->offset < lowest ? position->offset : lowest;
+        highest = position->offset > highest ? position->offset : highest;
     }
-    lanes_set_mode(lanes, has_incomplete_shard(lanes) ? UPSTREAM_ABANDONED : UPSTREAM_OFF, "");
+    lanes_set_mode(lanes, is_incomplete ? UPSTREAM_ABANDONED : UPSTREAM_OFF, "");
     lanes_restart(lanes, (struct place){0});
+    if (lanes_drain(lanes) && lowest <= highest)
+        log_end(attempt->log, is_incomplete, lowest, highest);
 }
 
 /* ---- acknowledgements ---- */

@@ -198,7 +198,7 @@ static void send_batch(struct lanes *lanes, uint32_t shard, uint64_t now_us)
         count++;
     struct place place = place_after(lanes, lane, count);
     struct upstream_batch batch = {.position = lanes->wanted,
-                                   .skips_errors = lanes->attempt->settings.skips_unsupported,
+                                   .skips_errors = lanes->mailbox->skips_unsupported,
                                    .items =
                                        bytes_of(lane->items.data, size_up_to_mark(lane, count))};
     batch.position.version = lane->stored.version;

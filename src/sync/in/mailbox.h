@@ -30,7 +30,9 @@ enum mailbox_order {
 struct mailbox {
     struct mailbox_slot *slots;
     uint32_t count;
-    _Atomic int order;      /* enum mailbox_order */
+    _Atomic int order; /* enum mailbox_order */
+    /* The directive import-skip-unsupported. An attempt may run for weeks, so it uses no copy. */
+    atomic_bool skips_unsupported;
     int loop_fd, thread_fd; /* the eventfds that wake the two threads */
 };
 

@@ -11,7 +11,7 @@
 #include "rdb/value.h"
 #include "sync/in/words.h"
 
-enum { PIECE_SIZE = 128 << 10, MARK_SIZE = 40 };
+enum { PIECE_SIZE = 128 << 10, MARK_SIZE = 40, LARGE_PIECES = 8 };
 
 struct load {
     struct master *master;
@@ -22,6 +22,7 @@ struct load {
     bool has_begun; /* The old data are deleted. */
     uint32_t database;
     uint64_t key_count;
+    uint64_t piece_count; /* of the current value */
 };
 
 static void add_item(struct load *load, uint32_t shard, enum upstream_item_kind kind, int database,
@@ -68,6 +69,14 @@ static void add_piece(struct load *load, const struct rdb_item *item)
     else if (item->value->count > 0 || item->value->type == TYPE_STREAM)
         add_item(load, shard, UPSTREAM_PIECE, database, ARGUMENTS(WORD("loading"), key, payload));
     load->key_count += item->is_first;
+    load->piece_count = item->is_first ? 1 : load->piece_count + 1;
+}
+
+/* A node keeps only one large value in memory between batches (exec/background/memory.h). So such a
+ * value is completed before the next one begins in another shard. */
+static bool ends_large_value(const struct load *load, const struct rdb_item *item)
+{
+    return item->is_last && load->piece_count > LARGE_PIECES;
 }
 
 /* A replica that serves as a master names the database of its stream. Masters that replicate
@@ -87,10 +96,13 @@ static bool handle_item(struct load *load, const struct rdb_item *item)
     switch (item->kind) {
     case RDB_ITEM_PIECE:
         if ((uint32_t)item->database >= load->attempt->settings.databases)
-            return attempt_skip(load->attempt,
+            return !item->is_first ||
+                   attempt_skip(load->attempt,
                                 "the key %.*s is in database %d, which this server lacks",
                                 ATTEMPT_SHOWN(item->key), item->database);
         add_piece(load, item);
+        if (ends_large_value(load, item))
+            return lanes_advance(load->lanes, (struct place){0}) && lanes_drain(load->lanes);
         break;
     case RDB_ITEM_LIBRARY:
         add_item(load, 0, UPSTREAM_COMMAND, 0,
@@ -162,9 +174,11 @@ bool master_file_load(struct master *master, uint32_t *database)
         (head.data[0] == '$' || attempt_fail(attempt, "the master has sent %s", head.data)) &&
         load_file(&load) && check_end(&load, bytes_of(head.data + 1, head.size - 2)) &&
         lanes_drain(load.lanes);
-    if (is_loaded)
+    if (is_loaded) {
+        last_load_set(attempt->last_load, load.key_count, 0);
         log_write(attempt->log, LOG_LEVEL_NOTICE, "Import: the full sync has loaded %llu keys",
                   (unsigned long long)load.key_count);
+    }
     *database = load.database;
     buf_free(&head);
     buf_free(&load.payload);

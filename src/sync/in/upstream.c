@@ -32,7 +32,9 @@ struct upstream {
     struct job job;
     bool is_running;
     struct attempt attempt; /* the running one, or the result of the last one */
+    bool has_new_skipping;  /* import-skip-unsupported has changed since this attempt began */
     uint64_t retry_us, retry_delay_us;
+    struct last_load last_load;
     char logged_problem[UPSTREAM_PROBLEM_MAX + 1];
 };
 
@@ -100,7 +102,6 @@ static void copy_settings(struct attempt *attempt, const struct config *config,
     struct attempt_settings *settings = &attempt->settings;
     *settings = (struct attempt_settings){.target = *target,
                                           .timeout_us = (uint64_t)config->repl_timeout_s * 1000000,
-                                          .skips_unsupported = config->import_skip_unsupported,
                                           .databases = (uint32_t)config->databases,
                                           .entry_size_max = config->entry_max,
                                           .types = type_env_default(target->epoch)};
@@ -128,6 +129,15 @@ static bool create_thread(struct upstream *upstream)
     return true;
 }
 
+static void update_skipping(struct upstream *upstream)
+{
+    bool skips = upstream->cluster.config->import_skip_unsupported;
+    if (upstream->mailbox.skips_unsupported == skips)
+        return;
+    upstream->mailbox.skips_unsupported = skips;
+    upstream->has_new_skipping = true;
+}
+
 static void begin_attempt(struct upstream *upstream, const struct upstream_target *target)
 {
     if ((upstream->worker == NULL && !create_thread(upstream)) ||
@@ -136,7 +146,10 @@ static void begin_attempt(struct upstream *upstream, const struct upstream_targe
     upstream->attempt =
         (struct attempt){.mailbox = &upstream->mailbox,
                          .table = command_table_before_renames(upstream->requests->sessions->table),
-                         .log = upstream->cluster.log};
+                         .log = upstream->cluster.log,
+                         .last_load = &upstream->last_load};
+    update_skipping(upstream);
+    upstream->has_new_skipping = false;
     upstream->job = (struct job){.run = run_attempt, .done = end_attempt};
     copy_settings(&upstream->attempt, upstream->cluster.config, target);
     upstream->attempt.settings.cluster_id = upstream->cluster.identity->cluster_id;
@@ -167,9 +180,7 @@ static bool is_finished(const struct upstream *upstream, const struct upstream_t
 
 static bool has_other_settings(const struct upstream *upstream)
 {
-    const struct attempt_settings *settings = &upstream->attempt.settings;
-    return settings->target.epoch != upstream->epoch ||
-           settings->skips_unsupported != upstream->cluster.config->import_skip_unsupported;
+    return upstream->attempt.settings.target.epoch != upstream->epoch || upstream->has_new_skipping;
 }
 
 static void update_attempt(struct upstream *upstream, const struct upstream_target *target,
@@ -278,6 +289,17 @@ bool upstream_open(struct upstream *upstream, const struct upstream_options *opt
     return true;
 }
 
+void upstream_add_metrics(struct upstream *upstream, struct metrics *metrics)
+{
+    last_load_add_metrics(&upstream->last_load, metrics);
+}
+
+void upstream_record_file_load(struct upstream *upstream, uint64_t loaded_keys,
+                               uint64_t expired_keys)
+{
+    last_load_set(&upstream->last_load, loaded_keys, expired_keys);
+}
+
 void upstream_free(struct upstream *upstream)
 {
     if (upstream == NULL)
@@ -310,7 +332,9 @@ void upstream_execute(struct upstream *upstream, bool is_stopping)
 
 void upstream_handle_applied_entries(struct upstream *upstream)
 {
-    if (upstream->relay != NULL)
+    if (upstream->relay != NULL) {
+        update_skipping(upstream);
         relay_receive(upstream->relay);
+    }
     update_loading_error(upstream);
 }

@@ -5,6 +5,7 @@
 #include "admin/cluster/cluster_state.h"
 #include "commands/command.h"
 
+struct metrics;
 struct server;
 struct upstream;
 
@@ -24,6 +25,11 @@ void upstream_free(struct upstream *upstream);
  * directive replicaof cannot be used. */
 MUST_USE bool upstream_open(struct upstream *upstream, const struct upstream_options *options,
                             struct buf *error);
+
+void upstream_add_metrics(struct upstream *upstream, struct metrics *metrics);
+/* Sets what INFO shows after the start has loaded a file. Legal before upstream_open. */
+void upstream_record_file_load(struct upstream *upstream, uint64_t loaded_keys,
+                               uint64_t expired_keys);
 
 /* Starts or ends an attempt, and sends its batches. To be called in each turn after server_execute.
  */

@@ -98,6 +98,21 @@ static bool add_library(struct loading *loading, struct bytes code)
     return is_ok;
 }
 
+/* No client could select the database of this key. */
+static bool handle_missing_database(struct loading *loading, const struct rdb_item *item)
+{
+    enum { SHOWN_MAX = 100 };
+    struct buf what = {0};
+    buf_append_string(&what, "the key ");
+    words_append_ascii(
+        &what, bytes_of(item->key.data, item->key.size < SHOWN_MAX ? item->key.size : SHOWN_MAX));
+    buf_printf(&what, " in database %d: the directive databases is %d", item->database,
+               loading->options->databases);
+    bool is_ok = handle_unsupported(loading, buf_bytes(&what));
+    buf_free(&what);
+    return is_ok;
+}
+
 /* A later command of an AOF may have used a key before it expired, or removed its expiry. */
 static bool add_piece(struct loading *loading, const struct rdb_item *item)
 {
@@ -106,6 +121,8 @@ static bool add_piece(struct loading *loading, const struct rdb_item *item)
         loading->expired_count += item->is_first;
         return true;
     }
+    if (item->database >= options->databases)
+        return !item->is_first || handle_missing_database(loading, item);
     return builder_add_piece(loading->builder, &(struct builder_piece){.database = item->database,
                                                                        .key = item->key,
                                                                        .expire_ms = item->expire_ms,
@@ -280,7 +297,8 @@ static bool build(struct loading *loading)
     return true;
 }
 
-bool rdb_load(const struct rdb_load_options *options, struct identity *identity, struct buf *error)
+bool rdb_load(const struct rdb_load_options *options, struct rdb_load_result *result,
+              struct buf *error)
 {
     ASSERT(options->files->paths.size > 0 && error->size == 0);
     struct loading loading = {.options = options, .error = error};
@@ -290,7 +308,9 @@ bool rdb_load(const struct rdb_load_options *options, struct identity *identity,
     loading.builder = builder_new(&building);
     bool is_ok = build(&loading);
     if (is_ok)
-        *identity = *builder_identity(loading.builder);
+        *result = (struct rdb_load_result){.identity = *builder_identity(loading.builder),
+                                           .loaded_keys = builder_key_count(loading.builder),
+                                           .expired_keys = loading.expired_count};
     else if (error->size == 0)
         (void)fail(&loading, builder_error(loading.builder));
     builder_free(loading.builder);

@@ -11,6 +11,7 @@ struct rdb_load_options {
     const struct redis_files *files;
     struct builder_options builder; /* without its fields for progress */
     struct type_env types;
+    int databases;          /* the directive; keys of other databases are unsupported */
     bool skips_unsupported; /* the directive import-skip-unsupported */
     struct log *log;
     int64_t now_ms; /* Keys that have expired are left out, unless commands may follow. */
@@ -21,7 +22,12 @@ struct rdb_load_options {
     void *context;
 };
 
-/* Blocks, and logs its progress. Sets *identity to the content of the new quoin.id. After a failure
+struct rdb_load_result {
+    struct identity identity; /* the content of the new quoin.id */
+    uint64_t loaded_keys, expired_keys;
+};
+
+/* Blocks, and logs its progress. After a failure
  * the directory has no quoin.id and no data, and `error` has one line. */
-MUST_USE bool rdb_load(const struct rdb_load_options *options, struct identity *identity,
+MUST_USE bool rdb_load(const struct rdb_load_options *options, struct rdb_load_result *result,
                        struct buf *error);
