@@ -283,7 +283,7 @@ def a_node_that_follows_redis_serves_reads_and_resumes():
         follow(server, master)
         with Traffic(master) as traffic:
             traffic.wait_for_more(100)
-            disk.take(leave=4 * MIB)
+            disk.take(leave=12 * MIB)
             wait_for_problem(server, "MISCONF")
             same(replication(server)["master_link_status"], "down")
             ask(client, "GET kept", b"1")
@@ -293,7 +293,7 @@ def a_node_that_follows_redis_serves_reads_and_resumes():
         check_copy(server, master)
         same(full_syncs(master), 1)
         assert "import_last_error" not in replication(server)
-        disk.take(leave=4 * MIB)
+        disk.take(leave=12 * MIB)
         wait_for_problem(server, "MISCONF")
         asks(client, ("REPLICAOF NO ONE", "OK"), ("SET a 1", E("MISCONF…")), ("FLUSHALL", "OK"))
 

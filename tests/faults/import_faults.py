@@ -172,7 +172,7 @@ def a_node_that_has_received_a_snapshot_leads_and_resumes(_):
     with master_of(debian_redis()) as master, \
             Nodes(3, appendfsync="no", shards=2, cluster_enabled="no", log_tail=0) as nodes:
         follow(nodes[1], master)
-        away = nodes.leader() % 3 + 1
+        copies, away = full_syncs(master), nodes.leader() % 3 + 1
         others = [number for number in nodes.running() if number != away]
 
         def has_left_behind(last):
@@ -198,11 +198,11 @@ def a_node_that_has_received_a_snapshot_leads_and_resumes(_):
             nodes.start(away)
             wait_for(lambda: int(nodes.raft(away)["snapshots_received"]) >= 2, 60, "two snapshots")
             wait_for_progress(nodes[away], traffic)
-            wait_for(leads_all_shards, 60, "the new leader")
-            wait_for(lambda: "Import: partial sync" in nodes[away].log(), 30, "its link")
+            wait_for(lambda: leads_all_shards() and "Import: partial sync" in nodes[away].log(), 60,
+                     "the link of the new leader")
             wait_for_progress(nodes[away], traffic)
         check_copy(nodes[away], master)
-        same(full_syncs(master), 1)
+        same(full_syncs(master), copies)
 
 
 def importing_cluster(count, shards):
@@ -249,15 +249,17 @@ def a_founder_that_has_reported_three_voters_may_be_lost_at_once(_):
 
 @test(only="quoin")
 def a_kill_while_an_imported_cluster_grows_heals_when_the_node_returns(_):
-    """The node is killed after the founder has logged a drawn number of its steps."""
+    """The node is killed after a drawn number of the nine steps that the leaders log."""
     draw = random.Random(SEED)
     for _ in range(1 if SOAK == 1 else 3 * SOAK):
         with importing_cluster(100, shards=2) as cluster:
-            steps, victim, lost = draw.randrange(8), draw.choice((1, 1, 2, 3)), draw.randint(1, 3)
+            steps, victim, lost = draw.randrange(9), draw.choice((1, 1, 2, 3)), draw.randint(1, 3)
             for server in cluster.nodes.values():
                 server.start(wait=False)
-            wait_for(lambda: len(GROWTH_STEP.findall(cluster.nodes[1].log())) > steps, 60, "a step")
-            cluster.restart(victim)
+            wait_for(lambda: steps < sum(len(GROWTH_STEP.findall(server.log()))
+                                         for server in cluster.nodes.values()), 60, "the step")
+            cluster.kill9(victim)
+            cluster.nodes[victim].start(wait=False)
             wait_for(lambda: has_three_voters(cluster, lost), 60, "three voters")
             cluster.kill9(lost)
             wait_for_keys(cluster, lost % 3 + 1, 100)
