@@ -4,6 +4,7 @@
 
 #include "archive/internal.h"
 #include "base/mem.h"
+#include "os/path.h"
 
 /* ---- opening ---- */
 
@@ -45,12 +46,10 @@ static void list_files(struct archive *archive)
         log_write(archive->options.log, LOG_LEVEL_WARNING,
                   "Archive: cannot list %s: %s. Readers get a gap at this node", archive->dir,
                   strerror(errno));
-    for (size_t at = 0; err == DISK_OK && at < names.size;) {
-        const char *name = (const char *)names.data + at;
+    for (const char *name = NULL; err == DISK_OK && (name = path_next_name(&names, name));) {
         struct archive_file_id id;
         if (archive_parse_name(name, &id))
             add_found_file(archive, &id);
-        at += strlen(name) + 1;
     }
     buf_free(&names);
 }

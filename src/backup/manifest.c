@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "os/path.h"
 
 enum { VERSION = 1 };
 
@@ -114,18 +115,11 @@ static enum backup_err parse(struct bytes text, const char *path, struct backup_
     return BACKUP_DAMAGED;
 }
 
-static const char *format_path(struct buf *path, const char *dir)
-{
-    buf_printf(path, "%s/MANIFEST", dir);
-    buf_append_u8(path, 0);
-    return (const char *)path->data;
-}
-
 enum backup_err backup_manifest_read(struct disk *disk, const char *dir,
                                      struct backup_manifest *out, struct buf *error)
 {
     struct buf path_text = {0}, text = {0};
-    const char *path = format_path(&path_text, dir);
+    const char *path = path_join(&path_text, dir, "MANIFEST");
     *out = (struct backup_manifest){0};
     enum disk_err read = disk_read_file(disk, path, &text);
     enum backup_err err = read == DISK_ABSENT ? BACKUP_ABSENT : BACKUP_DISK;
@@ -165,7 +159,7 @@ enum backup_err backup_manifest_write(struct disk *disk, const char *dir,
 {
     ASSERT(manifest->shard_count > 0 && manifest->shard_count <= BACKUP_SHARDS_MAX);
     struct buf path_text = {0}, text = {0};
-    const char *path = format_path(&path_text, dir);
+    const char *path = path_join(&path_text, dir, "MANIFEST");
     append_text(&text, manifest);
     enum disk_err err = disk_replace_file(disk, dir, path, buf_bytes(&text));
     if (err != DISK_OK)

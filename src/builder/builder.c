@@ -6,6 +6,7 @@
 #include "base/prng.h"
 #include "base/steps.h"
 #include "builder/state.h"
+#include "os/path.h"
 #include "os/random.h"
 #include "wal/create.h"
 
@@ -77,10 +78,9 @@ uint64_t builder_key_count(const struct builder *builder)
 static bool write_log(struct builder *builder, struct bytes members)
 {
     struct buf dir = {0}, error = {0};
-    buf_printf(&dir, "%s/wal%c", builder->options.dir, 0);
     uint64_t secret;
     random_fill(&secret, sizeof(secret));
-    const struct wal_options options = {.dir = (const char *)dir.data,
+    const struct wal_options options = {.dir = path_join(&dir, builder->options.dir, "wal"),
                                         .group_count = builder->options.shards,
                                         .segment_size = SEGMENT_SIZE,
                                         .sync = WAL_SYNC_ALWAYS,

@@ -3,23 +3,11 @@
  * durable, or after all of them are deleted. */
 #include "base/steps.h"
 #include "builder/state.h"
+#include "os/path.h"
 
 #define MARK "BUILDING"
 
 enum { DEPTH_MAX = 4 }; /* shard, generation, file */
-
-static const char *make_path(struct buf *path, const char *dir, const char *name)
-{
-    buf_clear(path);
-    buf_printf(path, "%s/%s%c", dir, name, 0);
-    return (const char *)path->data;
-}
-
-static const char *next_name(const struct buf *names, const char *name)
-{
-    size_t at = name == NULL ? 0 : (size_t)(name - (const char *)names->data) + strlen(name) + 1;
-    return at < names->size ? (const char *)names->data + at : NULL;
-}
 
 static bool is_mark(const char *name)
 {
@@ -33,7 +21,7 @@ static bool is_log_or_shard(const char *name)
 
 static bool has_name(const struct buf *names, bool (*matches)(const char *name))
 {
-    for (const char *name = NULL; (name = next_name(names, name)) != NULL;) {
+    for (const char *name = NULL; (name = path_next_name(names, name)) != NULL;) {
         if (matches(name))
             return true;
     }
@@ -44,10 +32,11 @@ static bool has_name(const struct buf *names, bool (*matches)(const char *name))
 static enum disk_err remove_tree(struct disk *disk, const char *dir, const char *entry, int depth)
 {
     struct buf buf = {0}, names = {0};
-    const char *path = make_path(&buf, dir, entry);
+    const char *path = path_join(&buf, dir, entry);
     bool is_dir = depth < DEPTH_MAX && disk->ops->list_dir(disk, path, &names) == DISK_OK;
     enum disk_err err = DISK_OK;
-    for (const char *name = NULL; is_dir && err == DISK_OK && (name = next_name(&names, name));)
+    for (const char *name = NULL;
+         is_dir && err == DISK_OK && (name = path_next_name(&names, name));)
         err = remove_tree(disk, path, name, depth + 1);
     /* So no crash can bring old files back into a later directory of the same name. */
     if (is_dir && err == DISK_OK)
@@ -74,7 +63,7 @@ bool builder_discard_incomplete(struct disk *disk, const char *dir, bool *was_in
     enum disk_err err = disk->ops->list_dir(disk, dir, &names);
     *was_incomplete = err == DISK_OK && has_name(&names, is_mark);
     for (const char *name = NULL;
-         *was_incomplete && err == DISK_OK && (name = next_name(&names, name)) != NULL;) {
+         *was_incomplete && err == DISK_OK && (name = path_next_name(&names, name)) != NULL;) {
         if (is_log_or_shard(name) || strcmp(name, "quoin.id") == 0)
             err = remove_tree(disk, dir, name, 0);
     }
@@ -116,7 +105,7 @@ bool builder_mark_incomplete(struct builder *builder)
     builder->has_begun = true;
     enum disk_err err = DURABLE_STEP(
         build_planned,
-        disk_replace_file(builder->options.disk, dir, make_path(&path, dir, MARK),
+        disk_replace_file(builder->options.disk, dir, path_join(&path, dir, MARK),
                           BYTES_LITERAL("An import or restore is incomplete. The next start of "
                                         "quoin-server deletes what it has written.\n")));
     buf_free(&path);

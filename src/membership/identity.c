@@ -5,19 +5,12 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "os/path.h"
 
 enum { VERSION = 3, HEX_SIZE = 16 };
 
 #define HEADER     "quoin-id 3\n"
 #define HEADER_ANY BYTES_LITERAL("quoin-id ")
-
-static char *identity_path(const char *dir, const char *name)
-{
-    struct buf path = {0};
-    buf_printf(&path, "%s/%s", dir, name);
-    buf_append_u8(&path, 0);
-    return (char *)path.data;
-}
 
 static void format_identity(const struct identity *identity, struct buf *out)
 {
@@ -154,7 +147,7 @@ static enum identity_err check_identity_text(const char *path, struct bytes text
 enum identity_err identity_read_named(struct disk *disk, const char *dir, const char *name,
                                       struct identity *out, struct buf *error)
 {
-    char *path = identity_path(dir, name);
+    char *path = path_new(dir, name);
     struct buf text = {0};
     enum identity_err result;
     enum disk_err err = disk_read_file(disk, path, &text);
@@ -189,7 +182,7 @@ enum identity_err identity_write_named(struct disk *disk, const char *dir, const
     ASSERT(disk != NULL && identity->shards > 0);
     /* The next start refuses a file that has members but no voter. */
     ASSERT(identity->members.count == 0 || members_have_voter(&identity->members));
-    char *path = identity_path(dir, name);
+    char *path = path_new(dir, name);
     struct buf text = {0};
     format_identity(identity, &text);
     enum disk_err err = disk_replace_file(disk, dir, path, buf_bytes(&text));

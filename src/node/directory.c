@@ -9,6 +9,7 @@
 #include "node/descriptors.h"
 #include "os/disk_null.h"
 #include "os/filesystem.h"
+#include "os/path.h"
 #include "repair/recover.h"
 #include "repair/quarantine.h"
 #include "repair/restoring.h"
@@ -34,9 +35,8 @@ static bool has_file_with_prefix(struct directory *directory, const char *dir, c
     struct buf names = {0};
     bool has = false;
     (void)directory->disk->ops->list_dir(directory->disk, dir, &names);
-    ASSERT(names.size == 0 || names.data[names.size - 1] == 0); /* strlen relies on this */
-    for (size_t at = 0; at < names.size; at += strlen((const char *)names.data + at) + 1)
-        has |= strncmp((const char *)names.data + at, prefix, strlen(prefix)) == 0;
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
+        has |= strncmp(name, prefix, strlen(prefix)) == 0;
     buf_free(&names);
     return has;
 }
@@ -300,10 +300,7 @@ bool directory_open(struct directory *directory, const struct node_options *opti
     if (!discard_incomplete_build(directory, error) ||
         !open_identity(directory, options->seed, error))
         return false;
-    struct buf path = {0};
-    buf_printf(&path, "%s/wal", config->dir);
-    buf_append_u8(&path, 0);
-    directory->wal_dir = (char *)path.data;
+    directory->wal_dir = path_new(config->dir, "wal");
     if (directory->kv == NULL)
         open_databases(directory, options->seed);
     return true;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "os/disk_read_only.h"
 
 enum {
     FULL_TRIES = 100, /* attempts to open a directory while too many files are open */
@@ -311,4 +312,37 @@ static const struct disk real_disk = {.ops = &real_ops};
 struct disk *disk_real(void)
 {
     return (struct disk *)(size_t)&real_disk;
+}
+
+/* ---- for reading only ---- */
+
+static enum disk_err read_only_open_cached(struct disk *disk, const char *path,
+                                           struct disk_file **out)
+{
+    (void)disk;
+    return open_file(path, O_RDONLY, out);
+}
+
+static enum disk_err read_only_open(struct disk *disk, const char *path, bool create,
+                                    struct disk_file **out)
+{
+    ASSERT(!create);
+    return read_only_open_cached(disk, path, out);
+}
+
+static const struct disk_ops read_only_ops = {
+    .open = read_only_open,
+    .open_cached = read_only_open_cached,
+    .close = real_close,
+    .read = real_read,
+    .size = real_size,
+    .list_dir = real_list_dir,
+    .free_space = real_free_space,
+};
+
+static const struct disk read_only_disk = {.ops = &read_only_ops};
+
+struct disk *disk_read_only(void)
+{
+    return (struct disk *)(size_t)&read_only_disk;
 }

@@ -2,30 +2,16 @@
 
 #include "base/mem.h"
 #include "base/steps.h"
-
-char *repair_path(const char *dir, const char *name)
-{
-    struct buf path = {0};
-    buf_printf(&path, "%s/%s", dir, name);
-    buf_append_u8(&path, 0);
-    return (char *)path.data;
-}
-
-const char *repair_next_name(const struct buf *names, const char *previous)
-{
-    const char *first = (const char *)names->data;
-    size_t at = previous == NULL ? 0 : (size_t)(previous - first) + strlen(previous) + 1;
-    return at < names->size ? first + at : NULL;
-}
+#include "os/path.h"
 
 bool repair_find_name(struct disk *disk, const char *dir, const char *name, bool *exists,
                       struct buf *error)
 {
     struct buf names = {0};
     bool is_ok = repair_check(disk->ops->list_dir(disk, dir, &names), dir, error);
-    const char *at = repair_next_name(&names, NULL);
+    const char *at = path_next_name(&names, NULL);
     while (at != NULL && strcmp(at, name) != 0)
-        at = repair_next_name(&names, at);
+        at = path_next_name(&names, at);
     *exists = at != NULL;
     buf_free(&names);
     return is_ok;
@@ -46,7 +32,7 @@ bool repair_sync_dir(struct disk *disk, const char *dir, struct buf *error)
 bool repair_rename(struct disk *disk, const char *from_dir, const char *from, const char *to_dir,
                    const char *to, struct buf *error)
 {
-    char *from_path = repair_path(from_dir, from), *to_path = repair_path(to_dir, to);
+    char *from_path = path_new(from_dir, from), *to_path = path_new(to_dir, to);
     enum disk_err err = DURABLE_STEP(repair_renamed, disk->ops->rename(disk, from_path, to_path));
     bool is_ok = repair_check(err, from_path, error);
     mem_free(from_path);

@@ -4,9 +4,6 @@
 
 #include "os/disk.h"
 
-/* Returns "DIR/NAME". The caller frees it with mem_free. */
-char *repair_path(const char *dir, const char *name);
-
 /* Sets *exists. Fails if the directory cannot be read. */
 MUST_USE bool repair_find_name(struct disk *disk, const char *dir, const char *name, bool *exists,
                                struct buf *error);
@@ -19,7 +16,3 @@ MUST_USE bool repair_sync_dir(struct disk *disk, const char *dir, struct buf *er
 
 MUST_USE bool repair_rename(struct disk *disk, const char *from_dir, const char *from,
                             const char *to_dir, const char *to, struct buf *error);
-
-/* Returns the name after `previous` in the result of list_dir, or the first one if previous is
- * NULL. Returns NULL at the end. */
-const char *repair_next_name(const struct buf *names, const char *previous);

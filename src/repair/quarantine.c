@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/steps.h"
+#include "os/path.h"
 #include "repair/files.h"
 
 #define UNFINISHED_DIR QUARANTINE_DIR ".tmp"
@@ -18,7 +19,7 @@ bool quarantine_begin(struct disk *disk, const char *dir, struct buf *error)
                    dir);
         return false;
     }
-    char *path = repair_path(dir, UNFINISHED_DIR);
+    char *path = path_new(dir, UNFINISHED_DIR);
     enum disk_err err = DURABLE_STEP(quarantine_begun, disk_make_dir(disk, path));
     bool is_ok = repair_check(err, path, error);
     mem_free(path);
@@ -35,7 +36,7 @@ static bool move_files(struct disk *disk, const char *dir, const char *to, struc
 {
     struct buf names = {0};
     bool is_ok = repair_check(disk->ops->list_dir(disk, dir, &names), dir, error);
-    for (const char *at = NULL; is_ok && (at = repair_next_name(&names, at)) != NULL;)
+    for (const char *at = NULL; is_ok && (at = path_next_name(&names, at)) != NULL;)
         is_ok = !is_data(at) || repair_rename(disk, dir, at, to, at, error);
     buf_free(&names);
     return is_ok;
@@ -50,7 +51,7 @@ bool quarantine_finish(struct disk *disk, const char *dir, struct buf *error)
     /* The last rename must be durable before there is a new identity, also after a kill. */
     if (!is_begun)
         return !exists || repair_sync_dir(disk, dir, error);
-    char *to = repair_path(dir, UNFINISHED_DIR);
+    char *to = path_new(dir, UNFINISHED_DIR);
     /* The first sync is needed if a killed process has made the directory only in the page
      * cache. */
     bool is_ok = repair_sync_dir(disk, dir, error) && move_files(disk, dir, to, error) &&
@@ -79,7 +80,7 @@ bool quarantine_find(struct disk *disk, const char *dir, bool *exists, struct id
 {
     if (!repair_find_name(disk, dir, QUARANTINE_DIR, exists, error))
         return false;
-    char *path = repair_path(dir, QUARANTINE_DIR);
+    char *path = path_new(dir, QUARANTINE_DIR);
     struct buf ignored = {0};
     if (!*exists || identity_read(disk, path, former, &ignored) != IDENTITY_OK)
         *former = (struct identity){0};

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/steps.h"
+#include "os/path.h"
 #include "os/random.h"
 #include "repair/files.h"
 #include "repair/recover_internal.h"
@@ -126,10 +127,10 @@ static bool delete_log(struct run *run, const char *dir)
     if (listed == DISK_ABSENT)
         return true;
     bool is_ok = repair_check(listed, dir, run->error);
-    for (const char *at = NULL; is_ok && (at = repair_next_name(&names, at)) != NULL;) {
+    for (const char *at = NULL; is_ok && (at = path_next_name(&names, at)) != NULL;) {
         if (strcmp(at, "lost+found") == 0)
             continue; /* The log may have a file system of its own. */
-        char *path = repair_path(dir, at);
+        char *path = path_new(dir, at);
         enum disk_err err = DURABLE_STEP(recover_log_deleted, disk->ops->remove(disk, path));
         is_ok = repair_check(err, path, run->error);
         mem_free(path);
@@ -163,7 +164,7 @@ bool recover_run(const struct recover_options *options, const struct recover_pla
     struct run run = {.options = options, .plan = plan, .error = error};
     struct disk *disk = options->disk;
     const char *dir = options->dir;
-    char *log_dir = repair_path(dir, "wal");
+    char *log_dir = path_new(dir, "wal");
     members_append(&run.members, &plan->next.members);
     /* A second run writes the file again, because the first one may not have synced it. */
     enum identity_err err = DURABLE_STEP(

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
+#include "os/path.h"
 #include "repair/files.h"
 #include "repair/quarantine.h"
 #include "repair/recover_internal.h"
@@ -63,7 +64,7 @@ static enum wal_err scan_segment(struct disk *disk, struct wal_scan *scan, const
     if (!wal_parse_segment_name(name, &number) || number > end.segment)
         return WAL_OK;
     struct buf content = {0};
-    char *path = repair_path(scan->dir, name);
+    char *path = path_new(scan->dir, name);
     enum wal_err err = WAL_DISK;
     if (repair_check(disk_read_file(disk, path, &content), path, error)) {
         if (number == end.segment && content.size > end.offset)
@@ -85,7 +86,7 @@ static enum wal_err scan_log(struct disk *disk, const char *dir, struct recover_
     enum wal_err err =
         listed == DISK_ABSENT || repair_check(listed, dir, error) ? WAL_OK : WAL_DISK;
     wal_scan_init(&scan, dir, (uint32_t)plan->old.shards, plan->old.store_id);
-    for (const char *at = NULL; err == WAL_OK && (at = repair_next_name(&names, at)) != NULL;)
+    for (const char *at = NULL; err == WAL_OK && (at = path_next_name(&names, at)) != NULL;)
         err = scan_segment(disk, &scan, at, *end, error);
     if (err == WAL_OK)
         err = wal_scan_finish(&scan, error);
@@ -106,7 +107,7 @@ static enum wal_err scan_log(struct disk *disk, const char *dir, struct recover_
 static bool read_log(const struct recover_options *options, struct recover_plan *plan,
                      struct buf *error)
 {
-    char *dir = repair_path(options->dir, "wal");
+    char *dir = path_new(options->dir, "wal");
     struct buf ignored = {0};
     struct log_end end = {UINT64_MAX, UINT64_MAX};
     enum wal_err err = scan_log(options->disk, dir, plan, &end, &plan->log_damage);
@@ -126,7 +127,7 @@ char *recover_shard_dir(const char *dir, uint32_t shard)
 {
     char name[32];
     (void)snprintf(name, sizeof(name), "shard-%04u", shard);
-    return repair_path(dir, name);
+    return path_new(dir, name);
 }
 
 static bool read_meta(const struct recover_plan *plan, struct kv *kv, const char *path,

@@ -4,6 +4,7 @@
  * Nothing is changed on disk before the whole log has been verified, so a refused log stays as it
  * was found. Every change after that is durable before the next one begins: a crash in the middle
  * of an opening leaves a log that can be opened again. */
+#include "os/path.h"
 #include "wal/wal.h"
 
 #include <errno.h>
@@ -83,11 +84,8 @@ static enum wal_err list_log_files(struct found *found)
     ASSERT(found->segments.size == 0 && found->spares.size == 0);
     struct buf names = {0};
     enum disk_err err = found->disk->ops->list_dir(found->disk, found->dir, &names);
-    for (size_t at = 0; err == DISK_OK && at < names.size;) {
-        const char *name = (const char *)names.data + at;
+    for (const char *name = NULL; err == DISK_OK && (name = path_next_name(&names, name));)
         add_log_file(found, name);
-        at += strlen(name) + 1;
-    }
     buf_free(&names);
     if (err != DISK_OK)
         return fail_with_disk_error(found, found->dir, "listing the directory");

@@ -8,10 +8,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "inspect/read_only_disk.h"
 #include "inspect/scratch.h"
 #include "json.h"
+#include "os/disk_read_only.h"
 #include "os/lock.h"
+#include "os/path.h"
 #include "os/random.h"
 #include "repair/recover.h"
 #include "store/kv/kv_leveldb.h"
@@ -93,7 +94,7 @@ static enum tool_exit make_plan(struct tool *tool, struct recover_options option
                                 struct recover_plan *plan)
 {
     struct buf error = {0};
-    options.disk = read_only_disk();
+    options.disk = disk_read_only();
     options.kv = scratch_env_new(&error);
     if (options.kv == NULL)
         return tool_fail_with(tool, TOOL_UNABLE, &error);
@@ -159,9 +160,7 @@ static bool check_owner(const char *dir, struct buf *error)
 {
     struct buf path = {0};
     struct stat status;
-    buf_printf(&path, "%s/" IDENTITY_FILE, dir);
-    buf_append_u8(&path, 0);
-    if (stat((const char *)path.data, &status) != 0)
+    if (stat(path_join(&path, dir, IDENTITY_FILE), &status) != 0)
         buf_printf(error, "%s: %s", (const char *)path.data, strerror(errno));
     else if (status.st_uid != geteuid())
         buf_printf(error, "%s belongs to the user %u: run this command as that user",

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "base/steps.h"
+#include "os/path.h"
 
 #define PREFIX "values-"
 
@@ -33,14 +34,6 @@ void value_files_fini(struct value_files *files)
     mem_free(files->dir);
 }
 
-static const char *make_path(struct buf *path, const char *dir, const char *name)
-{
-    buf_clear(path);
-    buf_printf(path, "%s/%s", dir, name);
-    buf_append_u8(path, 0);
-    return (const char *)path->data;
-}
-
 bool value_files_number_is_valid(uint32_t number)
 {
     return number > 0 && number <= NUMBER_MAX;
@@ -52,7 +45,7 @@ static const char *make_numbered_path(struct buf *path, const char *dir, uint32_
     ASSERT(value_files_number_is_valid(number));
     int size = snprintf(name, sizeof(name), PREFIX "%08u", number);
     ASSERT(size == NAME_SIZE - 1);
-    return make_path(path, dir, name);
+    return path_join(path, dir, name);
 }
 
 /* Returns the number in the name of a value file, or 0 for any other name. */
@@ -124,12 +117,10 @@ enum kv_err value_files_retire_leftovers(struct value_files *files, struct buf *
 {
     struct buf names = {0};
     enum disk_err err = files->disk->ops->list_dir(files->disk, files->dir, &names);
-    for (size_t at = 0; err == DISK_OK && at < names.size;) {
-        const char *name = (const char *)names.data + at;
+    for (const char *name = NULL; err == DISK_OK && (name = path_next_name(&names, name));) {
         uint32_t number = parse_name(name);
         if (number > 0 && value_files_find(files, number) == NULL)
             (void)add_file(files, (struct value_file){.number = number, .retired_at = 1});
-        at += strlen(name) + 1;
     }
     buf_free(&names);
     return err == DISK_ABSENT ? KV_OK : value_files_report(files, err, "list", error);
@@ -309,12 +300,10 @@ enum kv_err value_files_destroy(struct disk *disk, const char *dir, struct buf *
     struct buf names = {0};
     struct buf path = {0};
     enum disk_err err = disk->ops->list_dir(disk, dir, &names);
-    for (size_t at = 0; err == DISK_OK && at < names.size;) {
-        const char *name = (const char *)names.data + at;
+    for (const char *name = NULL; err == DISK_OK && (name = path_next_name(&names, name));) {
         if (parse_name(name) > 0)
             err = DURABLE_STEP(value_file_deleted,
-                               disk->ops->remove(disk, make_path(&path, dir, name)));
-        at += strlen(name) + 1;
+                               disk->ops->remove(disk, path_join(&path, dir, name)));
     }
     buf_free(&names);
     buf_free(&path);

@@ -1,6 +1,7 @@
 #include "repairs.h"
 
 #include "base/mem.h"
+#include "os/path.h"
 #include "repair/files.h"
 #include "repair/recover.h"
 #include "repair/quarantine.h"
@@ -115,10 +116,10 @@ static void delete_log(struct machine *machine)
 {
     struct disk *disk = machine->disk;
     struct buf names = {0};
-    char *dir = repair_path(machine->dir, "wal");
+    char *dir = path_new(machine->dir, "wal");
     bool is_ok = disk->ops->list_dir(disk, dir, &names) == DISK_OK;
-    for (const char *at = NULL; (at = repair_next_name(&names, at)) != NULL;) {
-        char *path = repair_path(dir, at);
+    for (const char *at = NULL; (at = path_next_name(&names, at)) != NULL;) {
+        char *path = path_new(dir, at);
         is_ok &= disk->ops->remove(disk, path) == DISK_OK;
         mem_free(path);
     }
@@ -133,7 +134,7 @@ static void check_new_member(struct box *box, struct machine *machine, const str
     const struct identity *next = &machine->node->directory.identity;
     struct shard_status status = shard_status(machine->node->shards[0]);
     struct identity former;
-    char *rows = repair_path(machine->dir, QUARANTINE_DIR "/shard-0000");
+    char *rows = path_new(machine->dir, QUARANTINE_DIR "/shard-0000");
     if (next->store_id == old->store_id || next->cluster_id != old->cluster_id ||
         shard_members(machine->node->shards[0])->count != 0 || status.last != 0)
         box_violate(box, "L4: the node is not a new member of its cluster");

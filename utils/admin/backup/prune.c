@@ -5,13 +5,9 @@
 #include <unistd.h>
 
 #include "backup/file.h"
+#include "os/path.h"
 
 enum { DIGIT_COUNT = 8 };
-
-#define FOR_EACH_NAME(name, names)                                                                 \
-    for (const char *name = (const char *)(names).data;                                            \
-         (names).size > 0 && name < (const char *)(names).data + (names).size;                     \
-         name += strlen(name) + 1)
 
 /* Returns the number in a name of the form PREFIX NUMBER SUFFIX, or 0. */
 static uint64_t number_in(const char *name, const char *prefix, const char *suffix)
@@ -28,10 +24,8 @@ bool prune_finds_chains(struct disk *disk, const char *dir)
 {
     struct buf names = {0};
     bool finds = disk->ops->list_dir(disk, dir, &names) != DISK_OK;
-    FOR_EACH_NAME(name, names)
-    {
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
         finds |= number_in(name, "chain-", "") != 0;
-    }
     buf_free(&names);
     return finds;
 }
@@ -42,8 +36,7 @@ bool prune_finds_all_files(struct disk *disk, const char *dir, const struct back
     uint64_t count = 0;
     enum disk_err err =
         disk->ops->list_dir(disk, backup_chain_path(&path, dir, chain->number), &names);
-    FOR_EACH_NAME(name, names)
-    {
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;) {
         uint64_t number = number_in(name, "", "");
         count += number != 0 && number <= chain->file_count;
     }
@@ -58,13 +51,10 @@ static bool delete_files_after(struct disk *disk, const char *chain_dir, uint64_
     struct buf names = {0}, path = {0};
     bool is_done = true;
     (void)disk->ops->list_dir(disk, chain_dir, &names); /* verify reports an unreadable chain */
-    FOR_EACH_NAME(name, names)
-    {
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;) {
         if (!is_done || (number_in(name, "", "") <= kept_count && number_in(name, "", ".tmp") == 0))
             continue;
-        buf_clear(&path);
-        buf_printf(&path, "%s/%s%c", chain_dir, name, 0);
-        is_done = disk->ops->remove(disk, (const char *)path.data) == DISK_OK;
+        is_done = disk->ops->remove(disk, path_join(&path, chain_dir, name)) == DISK_OK;
         if (!is_done)
             buf_printf(error, "%s: %s", (const char *)path.data, strerror(errno));
     }
@@ -89,8 +79,7 @@ bool prune_files(struct disk *disk, const char *dir, const struct backup_manifes
     bool is_done = disk->ops->list_dir(disk, dir, &names) == DISK_OK;
     if (!is_done)
         buf_printf(error, "%s: %s", dir, strerror(errno));
-    FOR_EACH_NAME(name, names)
-    {
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;) {
         uint64_t number = number_in(name, "chain-", "");
         if (number == 0 || !is_done)
             continue;

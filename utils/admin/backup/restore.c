@@ -6,14 +6,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "../inspect/read_only_disk.h"
 #include "../json.h"
 #include "backup/fold.h"
 #include "backup/reader.h"
 #include "base/mem.h"
 #include "commands.h"
 #include "os/clock.h"
+#include "os/disk_read_only.h"
 #include "os/lock.h"
+#include "os/path.h"
 #include "os/random.h"
 #include "repair/files.h"
 #include "repair/quarantine.h"
@@ -40,7 +41,7 @@ static enum tool_exit read_manifest(struct restoration *work)
 {
     const char *dest = work->tool->operand;
     struct backup_manifest *manifest = &work->manifest;
-    enum backup_err err = backup_manifest_read(read_only_disk(), dest, manifest, &work->error);
+    enum backup_err err = backup_manifest_read(disk_read_only(), dest, manifest, &work->error);
     if (err != BACKUP_OK)
         return exit_code_of(err);
     if (manifest->chain_count == 0) {
@@ -91,7 +92,7 @@ static enum disk_err find_old_data(struct restoration *work)
                                        QUARANTINE_DIR ".tmp"};
     struct buf names = {0};
     enum disk_err err = disk_real()->ops->list_dir(disk_real(), work->dir, &names);
-    for (const char *name = NULL; (name = repair_next_name(&names, name)) != NULL;)
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
         for (size_t i = 0; i < COUNT_OF(data); i++)
             work->has_old_data |=
                 strcmp(name, data[i]) == 0 || strncmp(name, "shard-", strlen("shard-")) == 0;
@@ -101,7 +102,7 @@ static enum disk_err find_old_data(struct restoration *work)
 
 static enum tool_exit mark_unfinished(struct restoration *work)
 {
-    char *path = repair_path(work->dir, RESTORING_FILE);
+    char *path = path_new(work->dir, RESTORING_FILE);
     struct bytes text = BYTES_LITERAL("quoin-admin restore has not finished. Run it again.\n");
     enum disk_err err = disk_replace_file(disk_real(), work->dir, path, text);
     bool is_ok = repair_check(err, path, &work->error);
@@ -112,7 +113,7 @@ static enum tool_exit mark_unfinished(struct restoration *work)
 static enum tool_exit mark_finished(struct restoration *work)
 {
     struct disk *disk = disk_real();
-    char *path = repair_path(work->dir, RESTORING_FILE);
+    char *path = path_new(work->dir, RESTORING_FILE);
     bool is_ok = repair_check(disk->ops->remove(disk, path), path, &work->error) &&
                  repair_sync_dir(disk, work->dir, &work->error);
     mem_free(path);
@@ -165,7 +166,7 @@ static enum tool_exit move_old_data(struct restoration *work)
         return TOOL_OK;
     if (mark_unfinished(work) != TOOL_OK)
         return TOOL_UNABLE;
-    char *moved = repair_path(dir, QUARANTINE_DIR);
+    char *moved = path_new(dir, QUARANTINE_DIR);
     bool is_recovering;
     bool is_moved =
         repair_find_name(disk, dir, RECOVER_IDENTITY_FILE, &is_recovering, &work->error) &&
@@ -199,7 +200,7 @@ static enum tool_exit fold_chain(struct restoration *work, const struct backup_c
     char until[TOOL_TIME_SIZE];
     backup_fold_free(work->fold);
     work->fold = backup_fold_new(&options, (uint32_t)work->manifest.shard_count);
-    backup_reader_init(&reader, read_only_disk(), work->tool->operand, &work->manifest, chain);
+    backup_reader_init(&reader, disk_read_only(), work->tool->operand, &work->manifest, chain);
     while (err == BACKUP_OK && is_folded && backup_reader_has_file(&reader) &&
            reader.until_us < work->time_us) {
         err = backup_reader_read_file(&reader, &work->error);

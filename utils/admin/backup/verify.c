@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../inspect/read_only_disk.h"
 #include "../json.h"
 #include "backup/reader.h"
 #include "base/mem.h"
 #include "codec/row_key.h"
 #include "codec/rows.h"
 #include "commands.h"
+#include "os/disk_read_only.h"
 
 enum {
     FLUSHES_MAX = 10,
@@ -65,7 +65,7 @@ static uint64_t verify_chain(struct verification *check, const struct backup_cha
 {
     struct backup_reader reader;
     struct backup_section section;
-    backup_reader_init(&reader, read_only_disk(), check->tool->operand, &check->manifest, chain);
+    backup_reader_init(&reader, disk_read_only(), check->tool->operand, &check->manifest, chain);
     while (backup_reader_has_file(&reader)) {
         enum backup_err err = backup_reader_read_file(&reader, &check->problems);
         if (err != BACKUP_OK)
@@ -92,7 +92,7 @@ static void verify(struct verification *check)
 {
     struct backup_manifest *manifest = &check->manifest;
     const char *dir = check->tool->operand;
-    enum backup_err err = backup_manifest_read(read_only_disk(), dir, manifest, &check->problems);
+    enum backup_err err = backup_manifest_read(disk_read_only(), dir, manifest, &check->problems);
     if (err == BACKUP_OK && manifest->chain_count == 0) {
         buf_printf(&check->problems, "%s: the first backup has not been completed", dir);
         err = BACKUP_ABSENT;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "os/path.h"
 
 struct dry_run_disk {
     struct disk disk;
@@ -31,11 +32,9 @@ static struct dry_run_file *file_of(struct disk_file *file)
 
 static bool is_created(const struct dry_run_disk *self, const char *path)
 {
-    for (size_t at = 0; at < self->made.size;) {
-        const char *made = (const char *)self->made.data + at;
+    for (const char *made = NULL; (made = path_next_name(&self->made, made)) != NULL;) {
         if (strcmp(made, path) == 0)
             return true;
-        at += strlen(made) + 1;
     }
     return false;
 }

@@ -1,6 +1,7 @@
 /* Reads quoin.id, and checks whether the directory has data. */
 #include <string.h>
 
+#include "os/path.h"
 #include "report.h"
 
 static bool has_data(const struct report *report)
@@ -8,10 +9,8 @@ static bool has_data(const struct report *report)
     struct buf names = {0};
     bool has = false;
     (void)report->disk->ops->list_dir(report->disk, report->dir, &names);
-    for (size_t at = 0; at < names.size; at += strlen((const char *)names.data + at) + 1) {
-        const char *name = (const char *)names.data + at;
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
         has |= strcmp(name, "wal") == 0 || strncmp(name, "shard-", strlen("shard-")) == 0;
-    }
     buf_free(&names);
     return has;
 }

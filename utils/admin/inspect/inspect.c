@@ -7,7 +7,8 @@
 #include <unistd.h>
 
 #include "dry_run_disk.h"
-#include "read_only_disk.h"
+#include "os/disk_read_only.h"
+#include "os/path.h"
 #include "report.h"
 #include "scratch.h"
 
@@ -16,9 +17,7 @@
 static bool lock_directory(struct tool *tool, const char *dir, int *fd)
 {
     struct buf path = {0};
-    buf_printf(&path, "%s/LOCK", dir);
-    buf_append_u8(&path, 0);
-    *fd = open((const char *)path.data, O_RDONLY | O_CLOEXEC);
+    *fd = open(path_join(&path, dir, "LOCK"), O_RDONLY | O_CLOEXEC);
     bool is_free = *fd < 0 ? errno == ENOENT : flock(*fd, LOCK_SH | LOCK_NB) == 0;
     if (!is_free)
         tool_fail(tool, TOOL_UNABLE, "%s: %s", (const char *)path.data,
@@ -30,7 +29,7 @@ static bool lock_directory(struct tool *tool, const char *dir, int *fd)
 static enum tool_exit inspect(struct tool *tool, const char *dir)
 {
     struct buf error = {0};
-    struct report report = {.dir = dir, .disk = dry_run_disk_new(read_only_disk())};
+    struct report report = {.dir = dir, .disk = dry_run_disk_new(disk_read_only())};
     report.env = report.scratch = scratch_env_new(&error);
     enum tool_exit code = TOOL_UNABLE;
     if (report.env == NULL) {

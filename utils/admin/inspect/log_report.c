@@ -1,6 +1,7 @@
 /* Reads the write-ahead log: verifies the checksum of each batch, counts the records, and
  * determines the state of each shard that results from them. */
 #include "base/mem.h"
+#include "os/path.h"
 #include "report.h"
 #include "wal/scan.h"
 
@@ -94,8 +95,8 @@ static void list_segments(struct report *report, const char *dir)
 {
     struct buf names = {0};
     report->log.exists = report->disk->ops->list_dir(report->disk, dir, &names) == DISK_OK;
-    for (size_t at = 0; at < names.size; at += strlen((const char *)names.data + at) + 1)
-        add_log_file(&report->log, (const char *)names.data + at);
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
+        add_log_file(&report->log, name);
     buf_free(&names);
 }
 

@@ -1,6 +1,7 @@
 /* Reads the LevelDB databases of each shard: verifies the checksum of each row, and counts the rows
  * by kind. */
 #include "base/mem.h"
+#include "os/path.h"
 #include "report.h"
 #include "scratch.h"
 #include "store/meta.h"
@@ -93,8 +94,8 @@ static void read_shard(const struct report *report, uint32_t shard, struct rows_
     if (generation_find_current(&dir, current, &rows->error) != STORE_OK)
         current[0] = 0;
     (void)report->disk->ops->list_dir(report->disk, text, &names);
-    for (size_t at = 0; at < names.size; at += strlen((const char *)names.data + at) + 1)
-        add_generation(rows, (const char *)names.data + at, current);
+    for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
+        add_generation(rows, name, current);
     for (size_t i = 0; i < rows->generation_count; i++)
         read_generation(report, &dir, shard, &rows->generations[i]);
     buf_free(&names);

@@ -14,7 +14,8 @@
 
 #include "base/mem.h"
 #include "os/disk.h"
-#include "read_only_disk.h"
+#include "os/disk_read_only.h"
+#include "os/path.h"
 #include "store/kv/kv_leveldb.h"
 #include "store/kv/kv_values.h"
 
@@ -30,14 +31,6 @@ struct scratch_env {
 static struct scratch_env *self_of(struct kv_env *env)
 {
     return CONTAINER_OF(env, struct scratch_env, env);
-}
-
-static const char *join_path(struct buf *path, const char *a, const char *b, const char *c)
-{
-    buf_clear(path);
-    buf_printf(path, "%s%s%s", a, b, c);
-    buf_append_u8(path, 0);
-    return (const char *)path->data;
 }
 
 /* Creates all directories of an absolute path. */
@@ -103,15 +96,13 @@ static bool copy_database(const char *from, const char *to, struct buf *error)
     struct disk *real = disk_real();
     enum disk_err err = real->ops->list_dir(real, from, &names);
     bool is_filled = make_dirs(to) && (err == DISK_OK || err == DISK_ABSENT);
-    for (size_t at = 0; is_filled && at < names.size;) {
-        const char *name = (const char *)names.data + at;
-        at += strlen(name) + 1;
+    for (const char *name = NULL; is_filled && (name = path_next_name(&names, name));) {
         if (strcmp(name, "overlay") == 0) /* see store/kv/kv_overlay.h */
-            is_filled = copy_database(join_path(&source, from, "/", name),
-                                      join_path(&target, to, "/", name), error);
+            is_filled =
+                copy_database(path_join(&source, from, name), path_join(&target, to, name), error);
         else if (strcmp(name, "LOCK") != 0)
-            is_filled = link_or_copy(join_path(&source, from, "/", name),
-                                     join_path(&target, to, "/", name), name);
+            is_filled =
+                link_or_copy(path_join(&source, from, name), path_join(&target, to, name), name);
     }
     if (!is_filled)
         buf_printf(error, "cannot copy %s to %s: %s", from, to, strerror(errno));
@@ -130,7 +121,9 @@ static int remove_one(const char *path, const struct stat *status, int type, str
     return 0;
 }
 
-static void remove_tree(const char *path)
+/* The copies have symbolic links to the real data, which the operations of os/disk.h would follow.
+ * FTW_PHYS deletes only the links. */
+static void remove_copies(const char *path)
 {
     (void)nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
@@ -141,12 +134,12 @@ static enum kv_err scratch_open(struct kv_env *env, const char *path,
 {
     struct scratch_env *self = self_of(env);
     struct buf target = {0};
-    join_path(&target, self->root, path, "");
+    buf_printf(&target, "%s%s%c", self->root, path, 0);
     const char *to = (const char *)target.data;
     /* An old copy is deleted only if the real database exists. Otherwise an earlier scratch_open
      * has created the database. */
     if (access(path, F_OK) == 0)
-        remove_tree(to);
+        remove_copies(to);
     enum kv_err err = KV_IO;
     if (copy_database(path, to, error))
         err = self->library->ops->open(self->library, to, options, out, error);
@@ -182,7 +175,7 @@ struct kv_env *scratch_env_new(struct buf *error)
         return NULL;
     }
     self->leveldb = kv_leveldb_new(disk_real(), CACHE_SIZE);
-    self->library = kv_values_new(read_only_disk(), self->leveldb, NULL);
+    self->library = kv_values_new(disk_read_only(), self->leveldb, NULL);
     return &self->env;
 }
 
@@ -190,7 +183,7 @@ void scratch_env_free(struct kv_env *env)
 {
     if (env == NULL)
         return;
-    remove_tree(self_of(env)->root);
+    remove_copies(self_of(env)->root);
     kv_values_free(self_of(env)->library);
     kv_leveldb_free(self_of(env)->leveldb);
     mem_free(self_of(env));
