@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "archive/mutants.h"
 #include "base/mem.h"
+#include "base/mutants.h"
 #include "base/steps.h"
 
 /* Deletes as many files as possible. Returns the first error. */
@@ -76,13 +76,13 @@ static enum disk_err append_entries(const struct archive_write_job *write)
     if (err != DISK_OK)
         return err;
     err = write_records(write, file);
-    if (err == DISK_OK && !ARCHIVE_MUTANT(file_is_not_synced))
+    if (err == DISK_OK && !NODE_MUTANT(archive_files_are_not_synced))
         err = DURABLE_STEP(archive_synced, file->ops->sync(file));
     int reason = errno;
     file->ops->close(file);
     errno = reason;
     /* This also makes the deletions durable. A deleted file that returned could hide this one. */
-    if (err == DISK_OK && write->offset == 0 && !ARCHIVE_MUTANT(name_is_not_synced))
+    if (err == DISK_OK && write->offset == 0 && !NODE_MUTANT(archive_names_are_not_synced))
         err = DURABLE_STEP(archive_named, write->disk->ops->sync_dir(write->disk, write->dir));
     return err;
 }

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "archive/internal.h"
-#include "archive/mutants.h"
+#include "base/mutants.h"
 #include "base/steps.h"
 #include "sync/cut/watermarks.h"
 
@@ -75,7 +75,7 @@ bool archive_is_failing(const struct archive *archive, const struct archive_shar
 static void update_kept_log(struct archive *archive, struct archive_shard *as)
 {
     bool keeps =
-        as->is_on && !archive_is_failing(archive, as) && !ARCHIVE_MUTANT(mark_does_not_wait);
+        as->is_on && !archive_is_failing(archive, as) && !NODE_MUTANT(mark_ignores_archive);
     shard_keep_log_for_archive(as->shard, keeps ? as->synced_index : UINT64_MAX);
 }
 

@@ -193,10 +193,19 @@
     /* The requests of a closed connection stay blocked at the leader, and take elements. */       \
     X(closed_connections_stay_blocked)
 
+/* The simulator has no reader of the archive, so the crash matrix must detect these bugs. */
+#define NODE_ARCHIVE_MUTANTS_LIST(X)                                                               \
+    /* L3: The log is compacted without regard to the archive. */                                  \
+    X(mark_ignores_archive)                                                                        \
+    /* A file of the archive counts as durable without a sync. */                                  \
+    X(archive_files_are_not_synced)                                                                \
+    /* The same for the name of a new file. */                                                     \
+    X(archive_names_are_not_synced)
+
 enum node_mutant {
     NODE_MUTANT_none = 0,
 #define NODE_MUTANT_ENUM(name) NODE_MUTANT_##name,
-    NODE_MUTANTS_LIST(NODE_MUTANT_ENUM)
+    NODE_MUTANTS_LIST(NODE_MUTANT_ENUM) NODE_ARCHIVE_MUTANTS_LIST(NODE_MUTANT_ENUM)
 #undef NODE_MUTANT_ENUM
 };
 

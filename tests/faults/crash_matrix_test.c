@@ -32,7 +32,6 @@
 
 #include <cmocka.h>
 
-#include "archive/mutants.h"
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "kv_memory.h"
@@ -852,12 +851,12 @@ static void planted_bugs_of_durability_are_found(void **state)
 static void planted_bugs_of_the_archive_are_found(void **state)
 {
     (void)state;
-    for (int mutant = ARCHIVE_MUTANT_none + 1; mutant < ARCHIVE_MUTANT_COUNT; mutant++) {
-        archive_mutant_planted = mutant;
-        bool was_found = is_found("archive", try_archive_steps, NODE_MUTANT_none);
-        archive_mutant_planted = ARCHIVE_MUTANT_none;
-        if (!was_found)
-            fail_msg("planted bug %d of the archive is not found", mutant);
+#define MUTANT(name) NODE_MUTANT_##name,
+    const enum node_mutant mutants[] = {NODE_ARCHIVE_MUTANTS_LIST(MUTANT)};
+#undef MUTANT
+    for (size_t i = 0; i < COUNT_OF(mutants); i++) {
+        if (!is_found("archive", try_archive_steps, mutants[i]))
+            fail_msg("planted bug %zu of the archive is not found", i);
     }
 }
 

@@ -49,7 +49,7 @@
 
 enum { RUNNING_MAX = 4096 };
 
-int node_mutant_planted, forward_mutant_planted, archive_mutant_planted;
+int node_mutant_planted, forward_mutant_planted;
 
 /* For %llu. */
 #define U(number) ((unsigned long long)(number))

@@ -16,7 +16,7 @@ enum {
     SEGMENT_SIZE = 16 << 10,
 };
 
-int node_mutant_planted, forward_mutant_planted, archive_mutant_planted;
+int node_mutant_planted, forward_mutant_planted;
 
 const struct kv_values_options machine_value_options = {
     .value_size_min = 100, .file_size = 32 << 10, .block_size = 4 << 10};
