@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 enum {
-    PACE_REST_FACTOR = 11,        /* so the work takes a twelfth of a processor */
+    PACE_REST_FACTOR = 11,        /* so steps of up to 9 ms take a twelfth of a processor */
     PACE_REST_MAX_US = 100 * 1000 /* A node that stops waits for the rest. */
 };
 

@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from all_types import fill, same_data  # noqa: E402
 from cluster import BROKEN, Cluster, Follower, Unknown  # noqa: E402
-from preload import PRELOAD, preloaded, rule  # noqa: E402
+from preload import preloaded, rule, start_preloaded  # noqa: E402
 from quoin import E, Server, ask, asks, flush, main, same, test, wait_for  # noqa: E402
 from references import debian_redis, references  # noqa: E402
 
@@ -49,12 +49,7 @@ def loaded_by(reference, server):
 def with_broken_disk(**directives):
     """A server, and a function that sets the errno of the syncs of its save; 0: they hang."""
     with Server(start=False, **directives) as server:
-        path = os.path.join(server.directory, "rule")
-        os.environ.update(LD_PRELOAD=os.path.join(PRELOAD, "broken_disk.so"), BROKEN_DISK=path)
-        try:
-            server.start()
-        finally:
-            del os.environ["LD_PRELOAD"], os.environ["BROKEN_DISK"]
+        path = start_preloaded(server, "broken_disk.so", "BROKEN_DISK")
         yield server, lambda error: rule(path, "" if error is None else f"sync temp-quoin {error}")
 
 
@@ -99,6 +94,26 @@ def redis_and_valkey_load_the_file_of_several_shards(_):
             with loaded_by(debian_redis(), server) as other:
                 same_data(again, other)
         same([name for name in os.listdir(server.data) if "rdb" in name], ["dump.rdb"])
+
+
+@test
+def a_save_rests_after_each_job_only_while_the_loop_is_busy_and_processors_are_scarce(_):
+    def save():
+        open(f"{path}.rests", "w").close()
+        ask(client, "SAVE", "OK")
+        with open(f"{path}.rests") as file:
+            return [int(line) for line in file]
+
+    with Server(start=False) as server:
+        path = start_preloaded(server, "scarce_processors.so", "SCARCE_PROCESSORS")
+        with server.client() as client:
+            write_megabytes(client, 4)
+            for is_busy, is_preempted in ((0, 1), (1, 0)):
+                rule(path, "1 1")
+                rests_us = wait_for(lambda: len(found := save()) >= 3 and found, 60, "rests")
+                assert all(0 < rest_us <= 100_000 for rest_us in rests_us), rests_us
+                rule(path, f"{is_busy} {is_preempted}")
+                wait_for(lambda: not (save() or save() or save()), 60, "saves without a rest")
 
 
 @test

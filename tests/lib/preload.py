@@ -29,6 +29,17 @@ def preloaded(library, variable, **directives):
         yield cluster, rules
 
 
+def start_preloaded(server, library, variable):
+    """Starts a server with the library in front, and returns the path of the file that rules it."""
+    path = os.path.join(server.directory, "rule")
+    os.environ.update({"LD_PRELOAD": os.path.join(PRELOAD, library), variable: path})
+    try:
+        server.start()
+    finally:
+        del os.environ["LD_PRELOAD"], os.environ[variable]
+    return path
+
+
 def rule(path, text):
     with open(path + ".new", "w") as file:
         file.write(text + "\n")

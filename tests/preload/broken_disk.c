@@ -4,13 +4,14 @@
  * The file named by BROKEN_DISK holds "CALL PART ERRNO": while it exists, CALL (write, sync) on a
  * file whose path contains PART fails with ERRNO; with an ERRNO of 0 it does not come back before
  * the rule has gone. No such file, no harm. */
-#include <dlfcn.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+#include "real.h"
 
 static int read_rule(char call[16], char part[128], int *error)
 {
@@ -45,13 +46,6 @@ static int fails(const char *what, int fd)
         (void)usleep(10000);
     return is_ruled ? error : 0;
 }
-
-/* dlsym gives an object pointer; a union turns it into a function without breaking a rule of C. */
-#define REAL(name, result, ...)                                                                    \
-    union {                                                                                        \
-        void *object;                                                                              \
-        result (*function)(__VA_ARGS__);                                                           \
-    } real = {.object = dlsym(RTLD_NEXT, name)}
 
 int fdatasync(int fd)
 {
