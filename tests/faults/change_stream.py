@@ -16,8 +16,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from admin import admin  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from data_files import total_size  # noqa: E402
+from links import BULK  # noqa: E402
+from nodes import shard_line  # noqa: E402
 from power_cut import MIB, PowerDisk  # noqa: E402
-from preload import PRELOAD, rule  # noqa: E402
+from preload import rule, start_preloaded  # noqa: E402
 from quoin import E, Server, ask, main, same, test, wait_for  # noqa: E402
 from references import debian_redis  # noqa: E402
 from resp import Client, ConnectionClosed, Error  # noqa: E402
@@ -115,11 +117,20 @@ def persistence(server, field):
     return server.info("persistence")[field]
 
 
+def shard_of(server, shard):
+    return shard_line(server.info("raft"), shard)
+
+
 def wait_for_compaction(server, shard=0):
     def is_compacted():
-        line = dict(part.split("=") for part in server.info("raft")[f"shard{shard}"].split(","))
+        line = shard_of(server, shard)
         return line["base"] == line["applied"]
     wait_for(is_compacted, seconds=20, what="the compaction of the log")
+
+
+def reply_with_majority(client, *words):
+    reply = client(*words)
+    return None if isinstance(reply, Error) and reply.startswith(b"CLUSTERDOWN") else reply
 
 
 def push_large_values(client, numbers):
@@ -228,6 +239,40 @@ def a_snapshot_leaves_a_gap_that_another_node_fills(_):
 
 
 @test
+def a_node_with_lost_rows_skips_no_change_before_or_after_its_snapshot(_):
+    with Cluster(3, shards=2, flush_age_ms=20) as cluster:
+        number, server = 3, cluster.nodes[3]
+        start, keys = start_position(server), Pusher.KEYS
+        with cluster.client(1) as client:
+            for key in keys:
+                ask(client, ("RPUSH", key, b"early-" + key), 1)
+            Consumer([server.port], start).expect_lists_of(client, keys)
+        applied = int(shard_of(server, 1)["applied"])
+        wait_for(lambda: int(shard_of(server, 1)["mark"]) >= applied, 30, "the flush")
+        cluster.kill9(number)
+        shutil.rmtree(f"{server.data}/shard-0001")
+        for other in (1, 2):
+            cluster.links.cut_channel(other, number, BULK)
+        cluster.restart(number)
+        with cluster.client(1) as client:
+            for key in keys:
+                ask(client, ("RPUSH", key, b"late-" + key), 2)
+            same(shard_of(server, 1)["rows"], "lost")
+            with server.client() as lost:
+                for words in ((), ("BLOCK", 0)):
+                    reply = wait_for(lambda: reply_with_majority(lost, "CHANGES", start, *words))
+                    assert reply[:31] == b"GAP This node has lost its rows", reply
+            cluster.links.heal()
+            wait_for(lambda: shard_of(server, 1)["rows"] == "whole", 60, "the snapshot")
+            consumer = Consumer([server.port], start)
+            wait_for(lambda: consumer.step() or consumer.gaps or len(consumer.pushes) == 16, 30,
+                     "all changes, or the gap of the snapshot")
+            consumer.ports.append(cluster.nodes[1].port)
+            consumer.expect_lists_of(client, keys)
+            same(consumer.pushes, [when + key for when in (b"early-", b"late-") for key in keys])
+
+
+@test
 def power_cuts_take_nothing_from_the_archive(_):
     with PowerDisk() as disk, Server(directory=disk.root, shards=2, flush_age_ms=20,
                                      wal_segment_size="4mb") as server:
@@ -274,12 +319,7 @@ def the_oldest_files_are_dropped_at_the_largest_size_and_for_a_full_disk(_):
 @test
 def errors_of_the_archive_delay_no_write_and_lose_nothing_if_they_end_soon(_):
     with Server(start=False, flush_age_ms=20) as server:
-        path = os.path.join(server.directory, "rule")
-        os.environ.update(LD_PRELOAD=os.path.join(PRELOAD, "broken_disk.so"), BROKEN_DISK=path)
-        try:
-            server.start()
-        finally:
-            del os.environ["LD_PRELOAD"], os.environ["BROKEN_DISK"]
+        path = start_preloaded(server, "broken_disk.so", "BROKEN_DISK")
         consumer = Consumer([server.port], start_position(server))
         with server.client() as client:
             for number, text in enumerate(("write .arc 5", "sync .arc 5")):

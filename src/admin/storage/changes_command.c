@@ -35,6 +35,9 @@ enum {
 #define GAP                                                                                        \
     "GAP This node does not have all changes after this position. Another node may have them; "    \
     "otherwise begin again with a copy of the data"
+#define NO_ROWS                                                                                    \
+    "GAP This node has lost its rows, and gets no changes until it has received a snapshot. Use "  \
+    "another node"
 #define LOST                                                                                       \
     "LOST The stream was off at some time after this position, so no node has all changes. Begin " \
     "again with a copy of the data"
@@ -96,6 +99,16 @@ static void add_changes(struct changes_wait *wait, uint64_t time_us, const struc
         wait->error = BAD_CHANGE;
 }
 
+/* A snapshot may take hours. An empty reply would keep the consumer at this node for so long. */
+static bool has_lost_rows(const struct cluster_state *cluster)
+{
+    for (uint32_t id = 0; id < cluster->shard_count; id++) {
+        if (shard_has_lost_rows(cluster->shards[id]))
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether the reply is complete. The changes before a gap are returned first, and the next
  * request gets the error. */
 static bool read_changes(struct changes_wait *wait)
@@ -106,6 +119,10 @@ static bool read_changes(struct changes_wait *wait)
            wait->error == NULL) {
         struct archive_step step;
         enum archive_status status = archive_stream_next(wait->stream, &step);
+        if (status == ARCHIVE_END && wait->count == 0 && has_lost_rows(wait->cluster)) {
+            wait->error = NO_ROWS;
+            break;
+        }
         if (status == ARCHIVE_LOADING || status == ARCHIVE_END)
             return wait->count > 0 || (!wait->blocks && !archive_stream_is_delayed(wait->stream));
         if (status != ARCHIVE_OK) {
