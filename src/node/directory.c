@@ -41,6 +41,8 @@ static bool has_file_with_prefix(struct directory *directory, const char *dir, c
     return has;
 }
 
+#define NEEDS_NUMBER "cluster: needs the directive node, the number of this node in the list"
+
 /* Returns a random id. 0 is not an id, because it means "unknown". */
 static uint64_t random_id(struct prng *prng)
 {
@@ -59,6 +61,22 @@ static uint64_t find_listed_number(const struct config *config)
     return is_list ? address_find_own_number(config, &listed) : 0;
 }
 
+/* A restore and a recovery do not know the address of the node. A server stores its own. */
+static bool is_made_by_tool(const struct identity *identity)
+{
+    return identity->members.count == 1 && identity->members.at[0].host[0] == 0;
+}
+
+/* Explains a wrong number if the directory has begun as a single node. */
+static void append_single_node_advice(const struct identity *identity, struct buf *error)
+{
+    if (identity->members.count == 1)
+        buf_printf(error,
+                   ". If the directory was restored from a backup, start only node %llu with it: "
+                   "the other nodes need empty directories, and receive the data from that node",
+                   (unsigned long long)identity->node_id);
+}
+
 /* Checks that the configuration has the same node number and number of shards as the identity. Both
  * are fixed at the first start, because row keys and other nodes depend on them. */
 static bool identity_matches_config(const struct directory *directory, struct buf *error)
@@ -69,6 +87,7 @@ static bool identity_matches_config(const struct directory *directory, struct bu
         buf_printf(error, "%s has the data of node %llu, but the configuration says node %lld",
                    config->dir, (unsigned long long)directory->identity.node_id,
                    (long long)config->node);
+        append_single_node_advice(&directory->identity, error);
         return false;
     }
     /* Machines that were first started without a list are all node 1, of different clusters. With
@@ -80,6 +99,13 @@ static bool identity_matches_config(const struct directory *directory, struct bu
                    "node %llu: correct the list, or start with an empty directory",
                    config->dir, (unsigned long long)directory->identity.node_id,
                    (unsigned long long)listed);
+        append_single_node_advice(&directory->identity, error);
+        return false;
+    }
+    /* Otherwise the restored directories of all machines would start as the same listed node. */
+    if (config->node == 0 && listed == 0 && config->cluster[0] != 0 &&
+        is_made_by_tool(&directory->identity)) {
+        buf_append_string(error, NEEDS_NUMBER);
         return false;
     }
     if (directory->identity.cluster_id == 0 ||
@@ -107,8 +133,7 @@ static bool choose_node_number(const struct config *config, uint64_t *number, st
     if (listed.count == 0 || members_find(&listed, *number) != NULL)
         return true;
     if (config->node == 0)
-        buf_append_string(error,
-                          "cluster: needs the directive node, the number of this node in the list");
+        buf_append_string(error, NEEDS_NUMBER);
     else
         buf_printf(error, "cluster: does not list node %lld, which is this node",
                    (long long)config->node);

@@ -18,15 +18,17 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from admin import ADMIN, admin, admin_json, url  # noqa: E402
 from certificates import Certificates  # noqa: E402
-from data_files import flip  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from data_files import flip, is_refused  # noqa: E402
 from following import FakeMaster, wait_for_link  # noqa: E402
-from nodes import Nodes  # noqa: E402
-from preload import PRELOAD  # noqa: E402
+from nodes import Nodes, fields, shard_line  # noqa: E402
+from preload import PRELOAD, rule  # noqa: E402
 from quoin import (E, Server, ask, asks, die_with_parent, free_port, main, parse_info,  # noqa: E402
                    program, same, test, wait_for)
 from resp import Error  # noqa: E402
 
 IS_SOAK = bool(os.environ.get("QUOIN_SOAK"))
+soak_test = test if IS_SOAK else lambda function: function
 DATABASES = (0, 3, 15)
 LIBRARY = "#!lua name=kept\nredis.register_function('answer', function() return 42 end)"
 READERS = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",),
@@ -175,6 +177,31 @@ def info(server, name):
     return int(server.info("persistence")[name])
 
 
+def force_snapshot(cluster, number):
+    """Changes the data while the node is cut off, until it must receive a snapshot."""
+    def snapshots():
+        return int(cluster.nodes[number].info("raft")["snapshots_received"])
+
+    def is_linked(other):
+        return fields(cluster.nodes[other].info("raft")[f"link{number}"])["linked"] != "0"
+
+    def is_compacted():
+        return all(int(shard_line(cluster.nodes[other].info("raft"))["base"]) > last
+                   for other in others)
+
+    others, before = cluster.followers(number), snapshots()
+    cluster.links.isolate(number)
+    # Until the links are closed, the network keeps new entries for the node.
+    wait_for(lambda: not any(map(is_linked, others)), 60, "the end of the links")
+    with cluster.client(cluster.wait_for_leader(other_than=number)) as client:
+        asks(client, (("DEL", *[f"large{index}" for index in range(2, 20)]), 18), ("SET a 1", "OK"))
+        last = int(shard_line(parse_info(client("INFO", "raft")))["commit"])
+        wait_for(lambda: client("INCR", "a") and is_compacted(), 60, "the compaction of the logs")
+    cluster.links.heal()
+    wait_for(lambda: snapshots() > before, 60, "the snapshot")
+    cluster.wait_until_caught_up(number)
+
+
 # --- Kinds of backups ---
 
 @test
@@ -268,12 +295,27 @@ def follow_survives_the_death_of_the_leader_that_it_reads_and_restores_to_three_
         assert info(other, "backup_last_time") > 0
         nodes.stop()
         with Nodes(3, start=False, cluster_enabled="no", shards=3) as new:
-            admin("restore", dest, "--dir", new[2].data, "--node", 2, "--shards", 3, code=0)
+            admin("restore", dest, "--dir", new[1].data, "--shards", 3, code=0)
             new.start(1, 2, 3)
-            for number in (1, 3):
+            for number in (2, 3):
                 new.wait_for_role(number, b"voter")
             wait_for(lambda: all(member["role"] == b"voter" for member in new.members().values()))
-            is_same_content(content(new[1]), expected)
+            is_same_content(content(new[2]), expected)
+
+
+@test
+def of_the_restores_on_three_machines_only_one_starts(_):
+    with Server() as server, destination() as dest, \
+            Nodes(3, start=False, cluster_enabled="no") as new:
+        backup(server, dest)
+        del new[3].directives["node"]  # This node finds its number in the list.
+        for number in (2, 3):
+            admin("restore", dest, "--dir", new[number].data, "--node", number, code=2)
+            admin("restore", dest, "--dir", new[number].data, code=0)
+            is_refused(new[number], "has the data of node 1", f"node {number}",
+                       "the other nodes need empty directories")
+        new[3].directives["cluster"] = new.listed([1, 2])
+        is_refused(new[3], "needs the directive node")
 
 
 @test
@@ -517,6 +559,32 @@ def a_server_that_is_killed_during_backups_loses_nothing_of_them(_):
 
 
 @test
+def a_base_is_taken_again_if_its_node_receives_a_snapshot_in_the_middle(_):
+    """The tool hangs in the sync of the first file of the base, which has 16 of its 20 MiB."""
+    with Cluster(3, flush_age_ms=20, log_tail=0) as cluster, destination() as dest:
+        leader = cluster.wait_for_leader()
+        number, path = cluster.followers(leader)[0], dest + ".rule"
+        with cluster.client(leader) as client:
+            for index in range(20):
+                ask(client, ("SET", f"large{index}", "x" * (1 << 20)), "OK")
+        rule(path, "sync chain-00000001/ 0")
+        with subprocess.Popen([ADMIN, "backup", "-u", url(cluster.nodes[number]), dest, "--quiet"],
+                              stdout=subprocess.DEVNULL, preexec_fn=die_with_parent,
+                              env={**os.environ, "LD_PRELOAD": f"{PRELOAD}/broken_disk.so",
+                                   "BROKEN_DISK": path,
+                                   "ASAN_OPTIONS": "verify_asan_link_order=0"}) as process:
+            try:
+                wait_for(lambda: files_of(dest), 60, "the first file of the base")
+                force_snapshot(cluster, number)
+            finally:
+                os.remove(path)
+        same(process.returncode, 0)
+        same(len(admin_json("verify", dest)["restorable"]), 1)
+        same(len(files_of(dest)), admin_json("verify", dest)["files"])
+        restores_to(dest, content(cluster.nodes[number]))
+
+
+@test
 def verify_and_restore_name_a_wrong_bit_or_a_missing_file(_):
     draw = random.Random(1)
     with Server() as server, destination() as dest:
@@ -555,7 +623,8 @@ def restore_replaces_data_only_with_force_and_keeps_them(_):
         write(server, 2, 10)
         newer = content(server)
         restore = ("restore", dest, "--dir", server.data)
-        assert "held by" in admin(*restore, "--force", code=2).stderr
+        refusal = admin(*restore, "--force", code=2).stderr
+        assert "held by" in refusal and "stop that" in refusal, refusal
         same(server.stop(), 0)
         admin(*restore, code=3)
         admin(*restore, "--force", code=0)
@@ -564,6 +633,56 @@ def restore_replaces_data_only_with_force_and_keeps_them(_):
         with Server(start=False) as previous:
             os.rename(old, previous.data)
             is_same_content(content(previous.start()), newer)
+
+
+@test
+def a_backup_and_a_data_directory_are_not_confused(_):
+    with Server() as server, destination() as dest:
+        backup(server, dest)
+        for words in (("verify", server.data), ("restore", server.data, "--dir", dest + ".new")):
+            done = admin(*words, code=1)
+            assert "quoin-admin inspect" in done.stdout + done.stderr, done
+        os.symlink(dest, dest + ".link")
+        before = sorted(glob.glob(f"{dest}/**", recursive=True))
+        for target in ("", "/", "/new", "/new/", "/chain-00000001", "/chain-00000001/new", ".link",
+                       ".link/new"):
+            done = admin("restore", dest, "--dir", dest + target, "--force", code=2)
+            assert "inside the backup" in done.stderr, done
+        assert "inside" in admin("restore", ".", "--dir", "new", cwd=dest, code=2).stderr
+        same(sorted(glob.glob(f"{dest}/**", recursive=True)), before)
+        admin("restore", dest, "--dir", dest + ".new", code=0)
+
+
+def used_space(process, directory):
+    """Includes the open files that have no name."""
+    blocks = {}
+    named = glob.glob(f"{directory}/**", recursive=True)
+    for path in named + glob.glob(f"/proc/{process.pid}/fd/*"):
+        with contextlib.suppress(OSError):
+            if os.path.realpath(path).startswith(directory):
+                status = os.stat(path)
+                blocks[status.st_ino] = status.st_blocks
+    return sum(blocks.values()) * 512
+
+
+@soak_test
+def a_restore_needs_the_documented_disk_space(_):
+    """The data must be larger than the memory of a sorter, which is 64 MiB."""
+    for count, size in ((20_000, 10_000), (2_000_000, 20)):
+        with Server(appendfsync="no") as server, server.client() as client, destination() as dest:
+            for first in range(0, count, 1000):
+                client("MSET", *[part for number in range(first, first + 1000)
+                                 for part in (f"{number:020}", os.urandom(size))])
+            backup(server, dest)
+            peak, target = 0, os.path.realpath(dest + ".new")
+            process = subprocess.Popen([ADMIN, "restore", dest, "--dir", target, "--quiet"],
+                                       stdout=subprocess.DEVNULL)
+            while process.poll() is None:
+                peak = max(peak, used_space(process, target))
+                time.sleep(0.005)  # the interval of the samples
+            same(process.returncode, 0)
+            print(f"# values of {size} bytes: {peak / count / (20 + size):.2f} times the data")
+            assert peak <= count * (2.2 * (20 + size) + 70), peak
 
 
 # --- The commands ---

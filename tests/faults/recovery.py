@@ -13,9 +13,11 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from admin import admin, admin_json, url  # noqa: E402
+from certificates import Certificates  # noqa: E402
 from data_files import batches, flip, is_refused, last_segment  # noqa: E402
 from nodes import SECRET, Nodes, Writer, fields, free_ports, shard_line  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
+from resp import Client  # noqa: E402
 
 PLAIN = {"cluster-enabled": "no"}
 KEYS = 40
@@ -188,6 +190,35 @@ def a_rejoining_node_is_ready_only_when_it_votes_in_all_shards(_):
         log = "".join(nodes[other].log() for other in nodes.formed)
         for shard in (0, 1):
             assert f"Shard {shard}: promoting node {number}" in log, log
+
+
+@test
+def with_tls_a_wiped_node_rejoins_and_serves_the_change_stream(_):
+    def over_tls(number):
+        return Client(nodes[number].directives["tls-port"], tls=files.context("localhost"))
+
+    with Certificates() as files, Nodes(3, start=False, **PLAIN) as nodes:
+        files.make("localhost")
+        for number, port in zip(nodes.formed, free_ports(3)):
+            nodes[number].directives |= {
+                "tls-cluster": "yes", "tls-port": port, "tls-ca-cert-file": files["ca.crt"],
+                "tls-cert-file": files["localhost.crt"], "tls-key-file": files["localhost.key"]}
+        nodes.start(1, 2, 3)
+        fill(nodes[1])
+        number = nodes.leader() % 3 + 1
+        wipe(nodes, number)
+        wait_until_healthy(nodes, 3, through=number)
+        check(nodes[number])
+        values = [b"small", os.urandom(1 << 19)]  # The second reply has many TLS records.
+        with over_tls(number) as consumer, over_tls(number % 3 + 1) as writer:
+            position = consumer("CHANGES", "NOW")[0]
+            for value in values:
+                consumer.send("CHANGES", position, "BLOCK", 0)
+                same(writer("SET", "key", value), b"OK")
+                position, changes = consumer.read()
+                while not changes:
+                    position, changes = consumer("CHANGES", position, "BLOCK", 0)
+                assert [command for _, _, command in changes] == [[b"SET", b"key", value]]
 
 
 @test

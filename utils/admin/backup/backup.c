@@ -142,10 +142,15 @@ static bool read_duration(struct tool *tool, const char *name, uint64_t *out_us,
 
 static bool lock_directory(const char *dir, struct lock **lock, struct buf *error)
 {
-    if (disk_make_dir(disk_real(), dir) == DISK_OK)
-        return lock_acquire(dir, lock, error) == LOCK_OK;
-    buf_printf(error, "%s: %s", dir, strerror(errno));
-    return false;
+    if (disk_make_dir(disk_real(), dir) != DISK_OK) {
+        buf_printf(error, "%s: %s", dir, strerror(errno));
+        return false;
+    }
+    enum lock_err err = lock_acquire(dir, lock, error);
+    if (err == LOCK_HELD)
+        buf_append_string(error, "; another backup or a server uses the directory: wait until that "
+                                 "process ends, or choose another directory");
+    return err == LOCK_OK;
 }
 
 static enum tool_exit run(struct tool *tool)

@@ -6,6 +6,11 @@
 
 extern const struct tool_command backup_command, verify_command, restore_command;
 
+/* Like backup_manifest_read, but a manifest without a chain is BACKUP_ABSENT. The caller calls
+ * backup_manifest_fini in each case. */
+MUST_USE enum backup_err read_complete_manifest(const char *dir, struct backup_manifest *out,
+                                                struct buf *error);
+
 /* Returns the exit code for an error of src/backup/. */
 static inline enum tool_exit exit_code_of(enum backup_err err)
 {

@@ -4,7 +4,9 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "../json.h"
 #include "backup/fold.h"
@@ -23,11 +25,16 @@
 #include "store/meta.h"
 #include "times.h"
 
+/* Each restore makes a cluster of its own. If the number could be chosen, the restores on three
+ * machines would start with the same list, and would all accept writes. With a fixed number, the
+ * start of the other nodes refuses the directory (node/directory.c). */
+enum { RESTORED_NODE = 1 };
+
 struct restoration {
     struct tool *tool;
     const char *dir;
     struct backup_manifest manifest;
-    uint64_t time_us, shard_count, node;
+    uint64_t time_us, shard_count;
     struct lock *lock;
     bool has_old_data;
     struct backup_fold *fold;
@@ -41,13 +48,9 @@ static enum tool_exit read_manifest(struct restoration *work)
 {
     const char *dest = work->tool->operand;
     struct backup_manifest *manifest = &work->manifest;
-    enum backup_err err = backup_manifest_read(disk_read_only(), dest, manifest, &work->error);
+    enum backup_err err = read_complete_manifest(dest, manifest, &work->error);
     if (err != BACKUP_OK)
         return exit_code_of(err);
-    if (manifest->chain_count == 0) {
-        buf_printf(&work->error, "%s: the first backup has not been completed", dest);
-        return TOOL_PROBLEM;
-    }
     if (manifest->row_version > meta_format_version()) {
         buf_printf(&work->error, "%s: the data need a newer version of this program", dest);
         return TOOL_UNABLE;
@@ -83,6 +86,36 @@ static enum tool_exit choose_time(struct restoration *work)
 static enum tool_exit report_disk_error(struct restoration *work, const char *path)
 {
     buf_printf(&work->error, "%s: %s", path, strerror(errno));
+    return TOOL_UNABLE;
+}
+
+/* Resolves symbolic links in the path, or in its parent if the path does not exist yet. Returns
+ * NULL if neither exists. The caller frees the result with free. */
+static char *resolve_existing_part(const char *path)
+{
+    char *resolved = realpath(path, NULL);
+    if (resolved != NULL)
+        return resolved;
+    char *copy = path_new(path, ""); /* dirname changes its argument, and ignores the last slash */
+    resolved = realpath(dirname(copy), NULL);
+    mem_free(copy);
+    return resolved;
+}
+
+/* A server in the backup would hold its LOCK, and be copied or deleted together with the backup. */
+static enum tool_exit check_is_outside_of_backup(struct restoration *work)
+{
+    const char *dest = work->tool->operand;
+    char *outer = realpath(dest, NULL), *inner = resolve_existing_part(work->dir);
+    size_t size = outer == NULL ? 0 : strlen(outer);
+    bool is_inside = outer != NULL && inner != NULL && strncmp(inner, outer, size) == 0 &&
+                     (inner[size] == 0 || inner[size] == '/');
+    free(outer);
+    free(inner);
+    if (!is_inside)
+        return TOOL_OK;
+    buf_printf(&work->error, "--dir: %s is inside the backup %s; choose another directory",
+               work->dir, dest);
     return TOOL_UNABLE;
 }
 
@@ -126,7 +159,11 @@ static enum tool_exit open_directory(struct restoration *work)
     bool was_incomplete;
     if (disk_make_dir(disk_real(), work->dir) != DISK_OK)
         return report_disk_error(work, work->dir);
-    if (lock_acquire(work->dir, &work->lock, &work->error) != LOCK_OK ||
+    enum lock_err err = lock_acquire(work->dir, &work->lock, &work->error);
+    if (err == LOCK_HELD)
+        buf_append_string(&work->error, "; a server or another quoin-admin uses the directory: "
+                                        "stop that process first, or choose another --dir");
+    if (err != LOCK_OK ||
         !builder_discard_incomplete(disk_real(), work->dir, &was_incomplete, &work->error))
         return TOOL_UNABLE;
     if (find_old_data(work) != DISK_OK)
@@ -262,7 +299,7 @@ static enum tool_exit build(struct restoration *work)
     struct builder_options options = {.disk = disk_real(),
                                       .dir = work->dir,
                                       .shards = (uint32_t)work->shard_count,
-                                      .self = {.node = work->node},
+                                      .self = {.node = RESTORED_NODE},
                                       .stamp_us = work->time_us,
                                       .report_progress = report_writing,
                                       .context = work->tool};
@@ -293,8 +330,9 @@ static void print_result(const struct restoration *work)
     (void)tool_format_time(work->time_us, time);
     if (!work->tool->is_json) {
         printf("restored the state at %s: %" PRIu64 " keys\n"
-               "%s is node %" PRIu64 " of a new cluster; start it with shards %" PRIu64 "\n",
-               time, key_count, work->dir, work->node, work->shard_count);
+               "%s is node %d of a new cluster; start it with shards %" PRIu64 "\n"
+               "other nodes start with empty directories, and receive the data from this one\n",
+               time, key_count, work->dir, RESTORED_NODE, work->shard_count);
         return;
     }
     struct json json = {.to = stdout};
@@ -302,7 +340,7 @@ static void print_result(const struct restoration *work)
     json_string(&json, "time", time);
     json_number(&json, "keys", key_count);
     json_hex(&json, "cluster", builder_identity(work->builder)->cluster_id);
-    json_number(&json, "node", work->node);
+    json_number(&json, "node", RESTORED_NODE);
     json_number(&json, "shards", work->shard_count);
     json_end(&json, '}');
 }
@@ -310,7 +348,10 @@ static void print_result(const struct restoration *work)
 static enum tool_exit restore(struct restoration *work)
 {
     static enum tool_exit (*const steps[])(struct restoration *) = {
-        choose_time, open_directory, fold, check_import, move_old_data, build, mark_finished};
+        choose_time,    check_is_outside_of_backup,
+        open_directory, fold,
+        check_import,   move_old_data,
+        build,          mark_finished};
     enum tool_exit code = read_manifest(work);
     if (work->shard_count == 0)
         work->shard_count = work->manifest.shard_count;
@@ -321,9 +362,8 @@ static enum tool_exit restore(struct restoration *work)
 
 static enum tool_exit run(struct tool *tool)
 {
-    struct restoration work = {.tool = tool, .dir = tool_option(tool, "--dir"), .node = 1};
-    if (!tool_number_option(tool, "--shards", 1, BACKUP_SHARDS_MAX, &work.shard_count) ||
-        !tool_number_option(tool, "--node", 1, INT32_MAX, &work.node))
+    struct restoration work = {.tool = tool, .dir = tool_option(tool, "--dir")};
+    if (!tool_number_option(tool, "--shards", 1, BACKUP_SHARDS_MAX, &work.shard_count))
         return TOOL_UNABLE;
     enum tool_exit code = restore(&work);
     if (code == TOOL_OK)
@@ -343,7 +383,6 @@ static const struct tool_option options[] = {
      .value = "TIME",
      .help = "2025-11-12T10:20:30Z, or Unix seconds (default: the end)"},
     {.name = "--shards", .value = "N", .help = "the number of shards (default: as in the backup)"},
-    {.name = "--node", .value = "N", .help = "the number of the node (default: 1)"},
     {.name = "--force", .help = "move existing data in DIR to a subdirectory"},
     {0},
 };
@@ -352,10 +391,10 @@ const struct tool_command restore_command = {
     .name = "restore",
     .summary = "make a data directory from a backup",
     .description =
-        "The result is a single node of a new cluster, with the keys, users, functions,\n"
-        "scripts, settings and tokens of that time. For a cluster, restore only one\n"
-        "node, and start it together with empty nodes that have the same list in the\n"
-        "directive 'cluster'.\n",
+        "The result is node 1 of a new cluster, with the keys, users, functions, scripts,\n"
+        "settings and tokens of that time. For a cluster, restore only on the machine of\n"
+        "node 1. Start the other nodes with empty directories, and all with the same list\n"
+        "in the directive 'cluster'.\n",
     .operand = "DEST",
     .options = options,
     .run = run,

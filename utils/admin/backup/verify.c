@@ -91,12 +91,7 @@ static int compare_times(const void *a, const void *b)
 static void verify(struct verification *check)
 {
     struct backup_manifest *manifest = &check->manifest;
-    const char *dir = check->tool->operand;
-    enum backup_err err = backup_manifest_read(disk_read_only(), dir, manifest, &check->problems);
-    if (err == BACKUP_OK && manifest->chain_count == 0) {
-        buf_printf(&check->problems, "%s: the first backup has not been completed", dir);
-        err = BACKUP_ABSENT;
-    }
+    enum backup_err err = read_complete_manifest(check->tool->operand, manifest, &check->problems);
     if (err != BACKUP_OK) {
         add_problem(check, err);
         return;
