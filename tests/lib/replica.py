@@ -81,7 +81,8 @@ def download(port, *options):
 
 def follow(redis, port):
     with redis.client() as client:
-        same(client("REPLICAOF", "127.0.0.1", port), b"OK")
+        reply = client("REPLICAOF", "127.0.0.1", port)
+    assert reply in (b"OK", b"OK Already connected to specified master"), reply
 
 
 def wait_for_link(redis):

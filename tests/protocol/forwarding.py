@@ -176,11 +176,11 @@ def only_its_own_node_closes_a_client(_):
 def a_reply_that_no_message_can_contain_does_not_fill_the_memory_of_the_leader(_):
     # The leader needs more than 1 GiB of memory for the larger reply.
     count = 100000 if os.environ.get("QUOIN_SOAK") else 2
-    member = b"x" * (1 << 20)
+    value = b"x" * (1 << 20)
     with nodes()[follower()].client(timeout=120) as client:
-        same(client("SADD", "wide", member), 1)
+        same(client("SET", "wide", value), b"OK")
         too_large = b"ERR The command was executed, but its reply is too large for another node"
-        assert client("SRANDMEMBER", "wide", -count) == (too_large if count > 2 else [member] * 2)
+        assert client("MGET", *["wide"] * count) == (too_large if count > 2 else [value] * 2)
         same(client("DEL", "wide"), 1)
 
 
