@@ -85,6 +85,7 @@ class Links:
         self.ways = collections.defaultdict(Way)
         self.cut_channels = set()
         self.connections = set()
+        self.busy = set()               # the connections with anything in a queue
         self.selector = selectors.DefaultSelector()
         self.lock = threading.RLock()   # of ways and connections
         self.wake_in, self.wake_out = socket.socketpair()
@@ -166,13 +167,13 @@ class Links:
             with self.lock:
                 for key, _ in events:
                     self.handle(key)
-                for connection in list(self.connections):
+                for connection in list(self.busy):
                     self.move(connection)
 
     def time_to_next(self):
         """Until something is due; None: not before something happens."""
         with self.lock:
-            dues = [half.queue[0][0] for connection in self.connections
+            dues = [half.queue[0][0] for connection in self.busy
                     for half, way in self.halves(connection) if half.queue and not way.is_cut]
         return max(0.0, min(dues) - time.monotonic()) if dues else None
 
@@ -211,6 +212,7 @@ class Links:
         data = read_from(end)
         if data is None:
             return
+        self.busy.add(connection)
         if connection.dialler is None:
             self.greet(connection, data)
             return
@@ -244,6 +246,8 @@ class Links:
                     break
             if connection not in self.connections:
                 return
+        if not connection.there.queue and not connection.back.queue:
+            self.busy.discard(connection)
 
     def deliver(self, connection, half):
         """The first of the queue; False when the receiver takes no more now, or never will."""
@@ -291,6 +295,7 @@ class Links:
                 self.selector.unregister(end)
             end.close()
         self.connections.discard(connection)
+        self.busy.discard(connection)
 
 
 def read_from(end):

@@ -8,6 +8,11 @@ Verbatim, BigNumber. Simple, Error, Verbatim and Double compare like the text th
 
 import socket
 
+# recv() allocates this size first. From 128 KiB on, malloc maps and unmaps memory for each call.
+RECEIVE_SIZE = 120 << 10
+RUN_MIN = 8  # so many bulk strings in a row are parsed together
+BULK, SIMPLE, INTEGER, ERROR, ARRAY, CR, LF = b"$+:-*\r\n"
+
 
 class Simple(bytes):
     pass
@@ -63,7 +68,8 @@ class ProtocolError(Exception):
 def typed(reply):
     """A value that is equal only for replies equal in kind and content."""
     if isinstance(reply, list):
-        return (type(reply).__name__, [typed(item) for item in reply])
+        return (type(reply).__name__,
+                [("bytes", item) if type(item) is bytes else typed(item) for item in reply])
     if isinstance(reply, tuple):
         return tuple(typed(item) for item in reply)
     return (type(reply).__name__, reply)
@@ -79,7 +85,8 @@ def encode(*words):
     """A request as an array of bulk strings."""
     parts = [b"*%d\r\n" % len(words)]
     for word in words:
-        word = to_bytes(word)
+        if not isinstance(word, bytes):  # as to_bytes, without a call for each word
+            word = str(word).encode()
         parts.append(b"$%d\r\n%s\r\n" % (len(word), word))
     return b"".join(parts)
 
@@ -134,7 +141,7 @@ class Client:
 
     def pipeline(self, *requests):
         """All requests in one write, then all replies."""
-        self.send_raw(b"".join(encode(*request) for request in requests))
+        self.send_raw(b"".join([encode(*request) for request in requests]))
         return [self.read() for _ in requests]
 
     def raw(self, *words):
@@ -187,19 +194,23 @@ class Client:
         return self._value()
 
     def _value(self):
-        line = self._line()
-        kind, rest = line[:1], line[1:]
-        if kind == b"$":
+        buffer, at = self.buffer, self.at
+        end = buffer.find(b"\r\n", at)
+        if end < 0:
+            end = self._end_of_line()
+        self.at = end + 2
+        kind, rest = buffer[at], buffer[at + 1:end]
+        if kind == BULK:
             return self._bulk(rest)
-        if kind == b"+":
+        if kind == SIMPLE:
             return Simple(rest)
-        if kind == b":":
+        if kind == INTEGER:
             return int(rest)
-        if kind == b"-":
+        if kind == ERROR:
             return Error(rest)
-        if kind == b"*":
+        if kind == ARRAY:
             return NULL_ARRAY if rest == b"-1" else self._items(int(rest))
-        return self._resp3(kind, rest)
+        return self._resp3(bytes([kind]), bytes(rest))
 
     def _resp3(self, kind, rest):
         if kind == b"_":
@@ -222,33 +233,52 @@ class Client:
         raise ProtocolError(f"not a reply: {bytes(kind + rest[:60])!r}")
 
     def _items(self, count):
-        return [self._value() for _ in range(count)]
+        items = []
+        while count - len(items) >= RUN_MIN and self._take_short_bulks(items, count - len(items)):
+            pass
+        return items + [self._value() for _ in range(count - len(items))]
+
+    def _take_short_bulks(self, items, most):
+        """Appends the complete bulk strings without CRLF at the start of the input, and then one
+        reply of any kind. This is several times faster than a call for each element. Returns
+        whether it was worth it."""
+        lines = bytes(self.buffer[self.at:self.at + 64 * min(most, 1000)]).split(b"\r\n", 2 * most)
+        taken = size = 0
+        for head, value in zip(lines[:-2:2], lines[1::2]):
+            if head != b"$%d" % len(value):
+                break
+            taken += 1
+            size += len(head) + len(value) + 4
+        items += lines[1:2 * taken:2]
+        self.at += size
+        if taken < most:
+            items.append(self._value())
+        return taken >= RUN_MIN or not lines[0]
 
     def _bulk(self, size):
         size = int(size)
         if size == -1:
             return None
-        while len(self.buffer) - self.at < size + 2:
+        buffer, end = self.buffer, self.at + size
+        while len(buffer) < end + 2:
             self._more()
-        value = bytes(self.buffer[self.at:self.at + size])
-        if self.buffer[self.at + size:self.at + size + 2] != b"\r\n":
+        if buffer[end] != CR or buffer[end + 1] != LF:
             raise ProtocolError("a bulk string does not end with CRLF")
-        self.at += size + 2
+        value = bytes(buffer[self.at:end])
+        self.at = end + 2
         return value
 
-    def _line(self):
-        looked = self.at
+    def _end_of_line(self):
+        """Receives the rest of an incomplete line."""
         while True:
-            end = self.buffer.find(b"\r\n", looked)
-            if end >= 0:
-                line = bytes(self.buffer[self.at:end])
-                self.at = end + 2
-                return line
             looked = max(self.at, len(self.buffer) - 1)
             self._more()
+            end = self.buffer.find(b"\r\n", looked)
+            if end >= 0:
+                return end
 
     def _more(self):
-        data = self.socket.recv(1 << 18)
+        data = self.socket.recv(RECEIVE_SIZE)
         if not data:
             raise ConnectionClosed
         self.buffer += data

@@ -17,6 +17,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import cost_cases  # noqa: E402
 import work  # noqa: E402
 from quoin import IS_SANITIZED, main, test, wait_for  # noqa: E402
+from resp import RECEIVE_SIZE  # noqa: E402
 
 SCALE = 5 if os.environ.get("QUOIN_SOAK") else 1
 ITEMS, COLD_ITEMS, CLIENTS = 2000 * SCALE, 1000 * SCALE, 250 * SCALE  # n
@@ -55,7 +56,7 @@ class Meter:
         sender.start()
         replies = bytearray()
         while not replies.endswith(END):
-            replies += self.client.socket.recv(1 << 20)
+            replies += self.client.socket.recv(RECEIVE_SIZE)
         sender.join()
         is_error = replies.startswith(b"-") or b"\r\n-ERR" in replies
         assert may_fail or not is_error, f"a request of the case fails: {bytes(replies[:300])}"

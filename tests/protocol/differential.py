@@ -323,14 +323,21 @@ def state_of(client, databases=range(16)):
     client("DISCARD")
     client("HELLO", 2)
     found = []
-    for number in databases:
-        client("SELECT", number)
-        keys = sorted(client("KEYS", "*"))
-        types = client.pipeline(*[("TYPE", key) for key in keys])
-        values = [value_of(client, kind.decode(), key) for kind, key in zip(types, keys)]
-        ttls = client.pipeline(*[("TTL", key) for key in keys])
+    for number, keys in keys_of(client, databases):
+        types = values = ttls = []
+        if keys:
+            _, *types = client.pipeline(("SELECT", number), *[("TYPE", key) for key in keys])
+            values = [value_of(client, kind.decode(), key) for kind, key in zip(types, keys)]
+            ttls = client.pipeline(*[("TTL", key) for key in keys])
         found.append([number, keys, types, values, [int(ttl > 0) for ttl in ttls]])
     return found
+
+
+def keys_of(client, databases):
+    """(number, sorted keys) of each database."""
+    replies = client.pipeline(*[words for number in databases
+                                for words in (("SELECT", number), ("KEYS", "*"))])
+    return zip(databases, map(sorted, replies[1::2]))
 
 
 def value_of(client, kind, key):
@@ -435,9 +442,10 @@ def first_unlike(steps, left, right):
 def first_changed_by_moving(giver, taker):
     """Returns the first value that DUMP and RESTORE do not transfer unchanged, and the result."""
     with giver.client() as source, taker.client() as target:
-        for number in range(16):
-            source("SELECT", number)
-            for key in sorted(source("KEYS", "*")):
+        for number, keys in keys_of(source, range(16)):
+            if keys:
+                source("SELECT", number)
+            for key in keys:
                 reply = target("RESTORE", "moved", 0, source("DUMP", key), "REPLACE")
                 was = families.content(READERS, source, key)
                 became = reply if isinstance(reply, Error) \

@@ -43,7 +43,7 @@ def reworded(reply):
     if isinstance(reply, Error):
         return REWORDED.get(reply, reply)
     if isinstance(reply, list):
-        return type(reply)(map(reworded, reply))
+        return type(reply)([item if type(item) is bytes else reworded(item) for item in reply])
     return reply
 
 
