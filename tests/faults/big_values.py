@@ -5,6 +5,7 @@ The figures are the steps of the longest turn (work.py), so the speed of the mac
 matter. What this finds is work that came back onto the loop.
 """
 
+import functools
 import os
 import sys
 import time
@@ -13,11 +14,13 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from cluster import Cluster  # noqa: E402
 from quoin import Server, ask, main, parse_info, same, test, wait_for  # noqa: E402
-from work import TURN_STEPS, longest_turn  # noqa: E402
+from resp import encode  # noqa: E402
+from work import TURN_STEPS, longest_turn, settle  # noqa: E402
 
 COUNT = int(os.environ.get("QUOIN_BIG", 1000000 if os.environ.get("QUOIN_SOAK") else 300000))
 SOME = 200000  # where the time of the suite does not allow for more
 BATCH = 1000
+ANY_KEY = "any key"
 TYPES = ("list", "hash", "set", "zset", "stream")
 
 ADD = {
@@ -37,16 +40,23 @@ TOUCH = {
 LENGTH = {"list": "LLEN", "hash": "HLEN", "set": "SCARD", "zset": "ZCARD", "stream": "XLEN"}
 
 
-def request(kind, key, begin, end):
-    """One command for many elements, where there is one."""
-    parts = [ADD[kind](key, i) for i in range(begin, end)]
-    return parts if kind == "stream" else \
+@functools.cache
+def batch(kind, begin, end):
+    """The number of requests for these elements, and their bytes with the key ANY_KEY. There is one
+    request for all elements if the type has such a command."""
+    parts = [ADD[kind](ANY_KEY, i) for i in range(begin, end)]
+    requests = parts if kind == "stream" else \
         [parts[0][:2] + tuple(word for part in parts for word in part[2:])]
+    return len(requests), b"".join(encode(*words) for words in requests)
 
 
 def fill(client, kind, key, count=COUNT):
+    old, new = (f"${len(name)}\r\n{name}\r\n".encode() for name in (ANY_KEY, key))
     for begin in range(0, count, BATCH):
-        client.pipeline(*request(kind, key, begin, min(begin + BATCH, count)))
+        requests, data = batch(kind, begin, min(begin + BATCH, count))
+        client.send_raw(data.replace(old, new))
+        for _ in range(requests):
+            client.read()
     same(client(LENGTH[kind], key), count)
 
 
@@ -69,12 +79,6 @@ class Stall:
         print(f"# {self.what:<28} longest turn {longest:9} steps, took {seconds:6.3f} s")
         sys.stdout.flush()
         assert longest <= TURN_STEPS, f"{self.what}: a turn took {longest} steps"
-
-
-def settle(client):
-    """Until nothing works in the background that the next figure would blame on somebody else."""
-    wait_for(lambda: parse_info(client("INFO", "persistence"))["unflushed_bytes"] == "0", 60,
-             "the flush")
 
 
 def swept(client):

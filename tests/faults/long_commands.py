@@ -15,7 +15,7 @@ from cluster import Cluster  # noqa: E402
 from data_files import thread_files  # noqa: E402
 from quoin import Server, ask, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
-from work import TURN_STEPS, longest_turn  # noqa: E402
+from work import TURN_STEPS, longest_turn, settle  # noqa: E402
 
 COUNT = int(os.environ.get("QUOIN_BIG", 200000))
 BATCH = 10000
@@ -45,12 +45,6 @@ def fill_stream(client, key, count=COUNT):
     for begin in range(0, count, 1000):
         client.pipeline(*[("XADD", key, b"%d-1" % (i + 1), b"f", b"%d" % i)
                           for i in range(begin, begin + 1000)])
-
-
-def settle(client):
-    """Waits until the flush of earlier commands has ended."""
-    wait_for(lambda: parse_info(client("INFO", "persistence"))["unflushed_bytes"] == "0", 120,
-             "the flush")
 
 
 failures = []
