@@ -102,13 +102,15 @@ objects: $(call objects,$(filter src/%.c utils/%.c,$(C_FILES))) $(TEST_OBJ) ## c
 
 deps-test: ## install the packages the tests need
 	@deps/install test
-deps-clients: deps-test ## install the clients of others for `make clients`; tests that miss one of them fail
-	@deps/install clients || true
+deps-clients: ## install the clients of others for `make clients`; tests that miss one of them fail
+	@deps/install clients || deps/install test
 
 # --- What is run -------------------------------------------------------------------------------
 
 JOBS    ?= $(CPUS)
-RUN     := MAKEFLAGS= tests/run -j $(JOBS) --timeout 900
+# The distribution's Python is a fifth faster than one that pyenv has compiled, and starts without a wrapper.
+PYTHON  ?= $(firstword $(wildcard /usr/bin/python3) python3)
+RUN     := MAKEFLAGS= $(PYTHON) tests/run -j $(JOBS) --timeout 900
 # After a command that failed: a missing package may be the cause, and is then named.
 OR_NAME := || { deps/install --dry-run clients; exit 1; }
 SEEDS   ?= 1:300
@@ -135,10 +137,13 @@ SHARES       := 6
 SHARE        ?= $(shell echo $$((0x$$(git rev-parse --short HEAD 2>/dev/null || echo 0) % $(SHARES) + 1)))
 via_follower  = $(patsubst %,"% --via-follower",$1)
 FOLLOWER_SHARE = $(shell printf '%s\n' $(FOLLOWER_ALL) | awk 'NR % $(SHARES) + 1 == $(SHARE)')
-# The crash matrix in three parts, because each may take minutes. Only the last one uses no real clock.
 FAULTS_RUN   := $(TRAPS) $(filter-out %/crash_matrix_test %_trace,$(STEPS)) $(sort $(wildcard tests/faults/*.py)) \
-                $(foreach runs,one lives archive,"$(BUILD)/faults/crash_matrix_test $(runs)")
-MATRIX_RUN   := "$(BUILD)/faults/crash_matrix_test three" "$(BUILD)/faults/crash_matrix_test repairs"
+                "$(BUILD)/faults/crash_matrix_test forming"
+# The other parts of the crash matrix use no real clock.
+MATRIX_RUN   := $(foreach runs,one lives archive three repairs,"$(BUILD)/faults/crash_matrix_test $(runs)")
+# Slow programs of the lists above that only compute.
+COMPUTING    := tests/tidy/tidy.py tests/faults/linearizability.py $(BUILD)/unit/value_property_test \
+                $(BUILD)/unit/exec_changes_test
 # The models of tla/ are checked by tla/check; models.txt says what each must find.
 TLA_RUN      := $(if $(wildcard tla/models.txt),tla/tlc_test.mjs tla/check \
                 "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace" "tla/trace Forwarding $(FORWARD_TRACE)")
@@ -155,12 +160,14 @@ check: deps-test ## a first verdict in three minutes: style, a short simulation,
 	    --background tests/tidy/tidy.py "$(BUILD)/sim/sim_node --seeds 1:20" $(OR_NAME)
 
 # The clients of the benchmark are only compiled. The programs in the background use no real clock.
-test: deps-clients ## everything that must hold before a commit; ends with "N passed, N failed"
-	@$(MAKE) -s $(FAULTS_BUILT) $(UNIT) $(FUZZ) $(SIM) $(FORWARD_TRACE) $(BENCH)
+# The packages that the compiler does not need are installed while it works.
+test: ## everything that must hold before a commit; ends with "N passed, N failed"
+	@deps/install headers
+	@$(MAKE) -s deps-clients $(FAULTS_BUILT) $(UNIT) $(FUZZ) $(SIM) $(FORWARD_TRACE) $(BENCH)
 	@echo "Part $(SHARE) of $(SHARES) also runs through a follower; alone: make follower SHARE=$(SHARE)"
-	@$(RUN) $(TIDY_RUN) $(UNIT) $(PROTOCOL_RUN) $(MEMORY_ONLY_RUN) $(CLIENTS_RUN) $(FAULTS_RUN) \
-	    $(call via_follower,$(FOLLOWER_SHARE)) \
-	    --background $(FUZZ) $(SIM_RUN) $(TLA_RUN) $(MATRIX_RUN) $(OR_NAME)
+	@$(RUN) $(filter-out $(COMPUTING),$(TIDY_RUN) $(UNIT) $(PROTOCOL_RUN) $(CLIENTS_RUN) $(FAULTS_RUN)) \
+	    $(MEMORY_ONLY_RUN) $(call via_follower,$(FOLLOWER_SHARE)) \
+	    --background $(COMPUTING) $(FUZZ) $(SIM_RUN) $(TLA_RUN) $(MATRIX_RUN) $(OR_NAME)
 
 tidy: all ## the house style and the structure, as far as a tool can check them
 	@$(RUN) $(TIDY_RUN) $(OR_NAME)

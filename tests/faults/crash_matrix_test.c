@@ -10,6 +10,7 @@
  *
  *   crash_matrix_test [one | lives | three]      one: a single node; lives: a kill and a power cut;
  *                                                three: three nodes; no argument: all runs
+ *   crash_matrix_test forming                    the runs with sockets and the real clock
  *   crash_matrix_test archive                    a single node with a reader of the archive
  *   crash_matrix_test repairs                    quoin-admin recover, and setting files aside
  *   QUOIN_PLAN="RUN STEP PASSING STRIKE CRASH"   runs only this plan, as a failure has printed it;
@@ -53,6 +54,11 @@ enum {
     NEW_NODE = 9, /* the id of a learner that never starts */
     FAILURES_SHOWN = 10,
 };
+
+/* Each of the thousands of runs frees all of its memory. With these options jemalloc keeps the
+ * pages for the next run, which halves the number of page faults. */
+extern const char *malloc_conf;
+const char *malloc_conf = "oversize_threshold:0,dirty_decay_ms:-1";
 
 static const char *const STRIKES[] = {"before", "after", "fail"};
 static const char *const CRASHES[] = {"lose", "keep", "tear", "draw", "kill"};
@@ -901,11 +907,9 @@ int main(int argc, char **argv)
 {
     const char *plan = getenv("QUOIN_PLAN");
     const struct CMUnitTest one[] = {
-        cmocka_unit_test(every_step_of_the_table_is_passed),
         cmocka_unit_test(a_node_alone_survives_a_stop_at_every_step),
         cmocka_unit_test(promises_before_syncs_leave_no_hole_and_no_contradiction),
         cmocka_unit_test(a_built_directory_is_complete_or_discarded),
-        cmocka_unit_test(two_nodes_form_one_cluster_whoever_is_stopped_at_it),
         cmocka_unit_test(planted_bugs_of_durability_are_found),
     };
     const struct CMUnitTest archive[] = {
@@ -915,6 +919,10 @@ int main(int argc, char **argv)
     const struct CMUnitTest lives[] = {
         cmocka_unit_test(a_power_cut_behind_any_kill_finds_nothing_built_on_the_page_cache),
         cmocka_unit_test(a_member_that_was_killed_keeps_its_promises_through_a_power_cut),
+    };
+    const struct CMUnitTest forming[] = {
+        cmocka_unit_test(every_step_of_the_table_is_passed),
+        cmocka_unit_test(two_nodes_form_one_cluster_whoever_is_stopped_at_it),
         cmocka_unit_test(nodes_form_one_cluster_though_one_is_killed_and_then_cut_off),
     };
     const struct CMUnitTest three[] = {
@@ -934,6 +942,8 @@ int main(int argc, char **argv)
     int failed = 0;
     if (argc < 2 || strcmp(argv[1], "one") == 0)
         failed += cmocka_run_group_tests(one, NULL, NULL);
+    if (argc < 2 || strcmp(argv[1], "forming") == 0)
+        failed += cmocka_run_group_tests(forming, NULL, NULL);
     if (argc < 2 || strcmp(argv[1], "archive") == 0)
         failed += cmocka_run_group_tests(archive, NULL, NULL);
     if (argc < 2 || strcmp(argv[1], "lives") == 0)
