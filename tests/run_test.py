@@ -206,6 +206,34 @@ def a_background_program_runs_beside_the_others_and_is_counted(bench):
         assert file.read() == "19\n"
 
 
+def a_script_for_any_python_is_run_by_the_interpreter_of_the_runner(bench):
+    program = bench.script("print('ok 1 - a')", interpreter="/usr/bin/env python3")
+    done = subprocess.run([sys.executable, RUN, program], capture_output=True, text=True,
+                          env=dict(os.environ, PATH=bench.folder))
+    assert done.stdout.splitlines()[-1] == "1 passed, 0 failed", done.stdout
+
+
+def a_test_that_waits_runs_beside_the_others_and_its_failure_is_counted(bench):
+    for ending, tally in [("pass", "2 passed, 0 failed"), ("assert False", "1 passed, 1 failed"),
+                          ("os._exit(0)", "1 passed, 1 failed")]:
+        note = f"{bench.folder}/note{bench.count}"
+        program = bench.script(f"""import os, sys
+sys.path.insert(0, {os.path.join(os.path.dirname(RUN), "lib")!r})
+from quoin import main, test, wait_for
+@test(waits=True)
+def waiting():
+    os.mkdir({note!r})
+    wait_for(lambda: not os.path.exists({note!r}), 60)
+    {ending}
+@test
+def working():
+    wait_for(lambda: os.path.exists({note!r}), 60)
+    os.rmdir({note!r})
+main()""", interpreter="/usr/bin/env python3")
+        done = subprocess.run([sys.executable, RUN, program], capture_output=True, text=True)
+        assert done.stdout.splitlines()[-1] == tally, done.stdout
+
+
 TESTS = [
     passed_programs_are_added_up,
     a_not_ok_line_fails_and_its_output_is_shown,
@@ -229,6 +257,8 @@ TESTS = [
     the_longest_program_starts_first_and_progress_is_shown,
     a_quick_run_leaves_the_slow_programs_out,
     a_background_program_runs_beside_the_others_and_is_counted,
+    a_script_for_any_python_is_run_by_the_interpreter_of_the_runner,
+    a_test_that_waits_runs_beside_the_others_and_its_failure_is_counted,
 ]
 
 

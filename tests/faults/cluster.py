@@ -134,7 +134,7 @@ def nodes_stopped_one_after_the_other_are_not_missed(_):
         tell(work)
 
 
-@test
+@test(waits=True)
 def a_minority_serves_nobody(_):
     """Two of three are dead: nothing is acknowledged, nothing is read, and nothing is lost."""
     with Cluster(3) as cluster:
@@ -164,7 +164,7 @@ def refused_or_silent(cluster, number, *request):
 
 # --- Freezing -------------------------------------------------------------------------------------
 
-@test
+@test(waits=True)
 def frozen_leaders_are_replaced_and_return_as_followers(_):
     draw, gaps = drawn("frozen leaders"), Gaps("SIGSTOP of the leader")
     with Cluster(3) as cluster:
@@ -182,7 +182,7 @@ def frozen_leaders_are_replaced_and_return_as_followers(_):
         gaps.tell()
 
 
-@test
+@test(waits=True)
 def leaders_frozen_shortly_answer_nothing_old(_):
     """For about as long as an election takes: it may be over or not when the leader wakes."""
     draw = drawn("short")
@@ -197,7 +197,7 @@ def leaders_frozen_shortly_answer_nothing_old(_):
         tell(work)
 
 
-@test
+@test(waits=True)
 def a_read_in_the_socket_of_a_frozen_leader_gets_no_stale_reply(_):
     """Its lease ran out while it slept, and the clock is read after the input (L9)."""
     for _ in range(3 * SOAK):
@@ -205,7 +205,7 @@ def a_read_in_the_socket_of_a_frozen_leader_gets_no_stale_reply(_):
             answer_after_thaw(cluster, is_cut_off=False)
 
 
-@test
+@test(waits=True)
 def a_thawed_leader_that_is_cut_off_sends_no_stale_reply(_):
     """Nothing but its own clock can say so: what its peers sent is held back."""
     for _ in range(3 * SOAK):
@@ -276,13 +276,13 @@ def under_cuts(name, cut, rounds, heals=False):
         gaps.tell()
 
 
-@test
+@test(waits=True)
 def leaders_cut_off_both_ways_are_replaced(_):
     under_cuts("leader isolated", lambda cluster, leader, _: cluster.links.isolate(leader),
                4 * SOAK)
 
 
-@test
+@test(waits=True)
 def leaders_cut_off_for_a_moment_do_no_harm(_):
     under_cuts("leader isolated shortly",
                lambda cluster, leader, _: cluster.links.isolate(leader), 5 * SOAK, heals=True)
@@ -550,7 +550,7 @@ def bulk(cluster):
 
 # --- One long command -------------------------------------------------------------------------
 
-@test
+@test(waits=True)
 def a_long_command_on_the_leader_causes_no_election(_):
     """The pulse says that the leader lives while its loop does not turn."""
     with Cluster(3) as cluster:

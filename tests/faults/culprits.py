@@ -79,7 +79,7 @@ def a_request_that_hangs_the_leader_is_not_repeated(_):
         assert "(debug) has blocked the event loop" in cluster.nodes[leader].log()
 
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def slow_requests_that_hang_the_leader_together_do_not_hang_the_next_one(_):
     with plain_cluster(busy_max=2000) as cluster:
         leader, home = roles(cluster)
@@ -91,7 +91,7 @@ def slow_requests_that_hang_the_leader_together_do_not_hang_the_next_one(_):
         expect_service(cluster, cluster.followers(leader))
 
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def a_leader_stops_although_a_request_hangs_on_a_helper_thread(_):
     with plain_cluster() as cluster:
         leader, home = roles(cluster)

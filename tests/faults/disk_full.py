@@ -23,6 +23,7 @@ if INSIDE not in os.environ:
 
 from following import (Traffic, check_copy, follow, full_syncs, master_of,  # noqa: E402
                        replication, wait_for_link, wait_for_problem)
+from power_cut import folder_for  # noqa: E402
 from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from references import debian_redis  # noqa: E402
 from resp import Error  # noqa: E402
@@ -38,7 +39,7 @@ class SmallDisk:
     """A mounted filesystem of SIZE bytes, and a file that takes room away."""
 
     def __enter__(self):
-        self.folder = tempfile.TemporaryDirectory(prefix="quoin-disk-")
+        self.folder = tempfile.TemporaryDirectory(prefix="quoin-disk-", dir=folder_for(SIZE))
         self.root = os.path.join(self.folder.name, "mount")
         image = os.path.join(self.folder.name, "image")
         os.mkdir(self.root)
@@ -199,7 +200,7 @@ def fill_with_values(client, count):
         ask(client, ("SET", f"k{number}", b"%d:" % number + os.urandom(10000)), "OK")
 
 
-@test
+@test(waits=True)
 def cold_keys_are_read_for_as_long_as_the_disk_is_full():
     """Long after a flush has become due, with another program that takes whatever is set free."""
     with SmallDisk() as disk:

@@ -122,7 +122,7 @@ def no_turn_is_long_because_of_an_install(_):
         assert installs(cluster, "received") <= 1 + cluster.term() - term, "rows came again"
 
 
-@test
+@test(waits=True)
 def a_restart_of_all_nodes_one_after_the_other_copies_no_rows(_):
     """Who stopped first lacks what the others wrote before they stopped, too."""
     with Cluster(3) as cluster:

@@ -45,7 +45,7 @@ def empty_stream(cluster, leader):
         same(client("XDEL", "stream", "1-0"), 1)
 
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def a_blocked_xread_misses_no_entry_while_its_node_is_isolated(_):
     for request in READS:
         with Cluster(3) as cluster:

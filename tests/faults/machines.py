@@ -267,7 +267,7 @@ def lifetime_ms(cluster, setter, reader):
         return (time.monotonic() - began) * 1000
 
 
-@test
+@test(waits=True)
 def clocks_an_hour_off_neither_kill_keys_early_nor_keep_them(_):
     with preloaded("skewed_clock.so", "SKEWED_CLOCK") as (cluster, rules):
         wrong, right = cluster.followers(cluster.wait_for_leader())

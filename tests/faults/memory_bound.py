@@ -232,7 +232,7 @@ def most_steps_per_ms(server, seconds):
     return most
 
 
-@test
+@test(waits=True)
 def memory_that_cannot_be_freed_costs_little_work(_):
     """Large sets do not move, so the places of their deleted members remain."""
     with Server(counting=True, maxmemory="80mb", memory_only="yes") as server:

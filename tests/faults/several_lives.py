@@ -2,7 +2,7 @@
 """Random commands to a reference, which goes on living, and to a Quoin that passes from life to
 life: the replies must be equal.
 
-    several_lives.py [--world alone|three] [--cases N] [--seed S] [--case K]
+    several_lives.py [--only alone|three] [--cases N] [--seed S] [--case K]
 
 A case takes the commands of protocol/differential.py and puts lives among them (lib/lives.py):
 clean restarts, kill -9, power cuts, values that left memory; other leaders, members that are
@@ -25,7 +25,6 @@ soak-timeout: 14400
 import argparse
 import os
 import sys
-import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../lib"), os.path.join(HERE, "../protocol")]
@@ -35,7 +34,7 @@ from churn import CHURNS, churn, flood  # noqa: E402
 from differential import CONNECTIONS, Draw, first_difference, show, state_of  # noqa: E402
 from families import _valkey  # noqa: E402
 from lives import Alone, Three, draw_life  # noqa: E402
-from quoin import OPTIONS_REST, Server, StartFailed  # noqa: E402
+from quoin import OPTIONS_REST, Server, StartFailed, main, test  # noqa: E402
 from resp import ConnectionClosed, Error, encode  # noqa: E402
 
 SOAK = 60 if os.environ.get("QUOIN_SOAK") else 1
@@ -219,7 +218,7 @@ def run_cases(lives, options):
         steps = draw_case(f"{options.seed}:{case}", WORLDS[name].LIVES)
         found = lives.difference(steps, is_new=False)
         if found:
-            replay = f"{sys.argv[0]} --world {name} --seed {options.seed}"
+            replay = f"{sys.argv[0]} --only {name} --seed {options.seed}"
             again = lives.difference(steps)
             if not again:
                 return show(steps, *found, f"{replay} --cases {case + 1}  (not by this case alone)")
@@ -230,34 +229,37 @@ def run_cases(lives, options):
     return None
 
 
-def main():
+def read_options():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--world", choices=WORLDS, action="append", help="may be repeated")
     parser.add_argument("--cases", type=int)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--case", type=int, help="this case only")
     parser.add_argument("--shrink-seconds", type=int, default=120)
-    options = parser.parse_args(OPTIONS_REST)
-    worlds, cases = options.world or list(WORLDS), options.cases
-    print(f"1..{len(worlds)}")
-    failures = 0
+    return parser.parse_args(OPTIONS_REST)
+
+
+def check_world(name):
+    options = read_options()
+    options.world, options.cases = name, options.cases or CASES[name] * SOAK
     with Server(target="redis") as redis:
-        for number, options.world in enumerate(worlds, 1):
-            options.cases = cases or CASES[options.world] * SOAK
-            start = time.monotonic()
-            lives = Lives(redis, WORLDS[options.world])
-            try:
-                difference = run_cases(lives, options)
-            finally:
-                lives.quoin.delete()
-            failures += bool(difference)
-            cases_run = f"{options.cases} cases" if options.case is None else f"case {options.case}"
-            print(f"{'not ok' if difference else 'ok'} {number} - several_lives_{options.world}: "
-                  f"{cases_run} of seed {options.seed} answered alike  "
-                  f"[{time.monotonic() - start:.1f} s]")
-            if difference:
-                print(difference)
-    sys.exit(1 if failures else 0)
+        lives = Lives(redis, WORLDS[name])
+        try:
+            difference = run_cases(lives, options)
+        finally:
+            lives.quoin.delete()
+    if difference:
+        print(difference)
+    assert not difference, f"a case of seed {options.seed} differs; see above"
+
+
+@test
+def a_node_alone_answers_alike_in_all_its_lives():
+    check_world("alone")
+
+
+@test(waits=True)
+def three_nodes_answer_alike_in_all_their_lives():
+    check_world("three")
 
 
 if __name__ == "__main__":

@@ -166,7 +166,7 @@ def a_follower_with_an_old_copy_of_its_directory_receives_a_snapshot_if_the_log_
 
 # --- Writes that wait for a majority ------------------------------------------------------------
 
-@test
+@test(waits=True)
 def writes_that_no_majority_stores_get_an_error_on_every_node_and_reads_continue(_):
     with preloaded("broken_disk.so", "BROKEN_DISK") as (cluster, rules):
         leader = cluster.wait_for_leader()
@@ -265,7 +265,7 @@ def writes_behind_flushes_that_do_not_end_get_an_error(_):
         wait_for_write(cluster, follower)
 
 
-@test
+@test(waits=True)
 def the_loss_and_the_return_of_the_majority_are_logged_once(_):
     with Cluster(3, forward_timeout=1000) as cluster:
         leader = cluster.wait_for_leader()
@@ -285,7 +285,7 @@ def the_loss_and_the_return_of_the_majority_are_logged_once(_):
 
 # --- Dead connections ---------------------------------------------------------------------------
 
-@test
+@test(waits=True)
 def each_dead_connection_is_logged_and_replaced(_):
     with Cluster(3) as cluster:
         wait_for(lambda: all(fields(cluster, 1, "raft", f"link{peer}")["linked"] == "4"
@@ -320,7 +320,7 @@ def the_connections_of_a_leader_with_slow_commands_do_not_count_as_silent(_):
             same(far.read(), [b"jobs", b"job"])
 
 
-@test
+@test(waits=True)
 def if_a_channel_stays_dead_a_third_node_leads(_):
     cases = [(channel, is_from_leader) for channel in CHANNEL_NAMES for is_from_leader in (0, 1)]
     for channel, is_from_leader in cases if IS_SOAK else [(FORWARD, 0)]:
@@ -340,7 +340,7 @@ def if_a_channel_stays_dead_a_third_node_leads(_):
                 wait_for_sickness(cluster, leader, "none")
 
 
-@test
+@test(waits=True)
 def if_no_third_node_can_lead_clients_get_an_error_and_the_role_changes(_):
     with Cluster(2) as cluster:
         leader = cluster.wait_for_leader()

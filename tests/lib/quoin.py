@@ -19,6 +19,9 @@ were verified; `--only WORD` those whose name contains it; QUOIN_SERVER names th
 `--via-follower` makes each single Server a follower in a cluster of three (follower.py). A test
 that cannot pass there has the marker @test(single_node="..."), with the bold words of the entry in
 conf/guide/differences.md that explains why.
+
+Tests with the marker @test(waits=True) are idle for most of their time. They run one after the
+other in a second process, beside the other tests of the file.
 """
 
 import argparse
@@ -230,11 +233,12 @@ class Server:
 
     def wait_until_ended(self, seconds=STOP_SECONDS):
         """The exit code; kills and fails when it does not end."""
-        try:
-            code = self.process.wait(seconds)
-        except subprocess.TimeoutExpired:
-            self.kill()
-            raise AssertionError(f"the server did not end in {seconds} s\n{self.log()}")
+        deadline = time.monotonic() + seconds
+        while (code := self.process.poll()) is None:  # wait(seconds) would sleep for up to 50 ms
+            if time.monotonic() > deadline:
+                self.kill()
+                raise AssertionError(f"the server did not end in {seconds} s\n{self.log()}")
+            time.sleep(0.002)
         if self.companions:
             self.companions.stop()
         self._forget()
@@ -331,8 +335,8 @@ def note_old_reference():
     print("# note: there is no valkey-server here, so redis-server takes its place", flush=True)
 
 
-def die_with_parent():
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+def die_with_parent(signum=signal.SIGKILL):
+    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signum)
 
 
 PORT_CLAIMS = collections.deque(maxlen=64)  # The socket of an older claim is closed.
@@ -456,12 +460,14 @@ TESTS = []
 SHARED = ("r", "r3", "s", "t", "server")  # parameters that need the shared server
 
 
-def test(function=None, only=None, single_node=None):
+def test(function=None, only=None, single_node=None, waits=False):
     """Registers a test. only="quoin" or only="redis" restricts it to one target. single_node names
-    the documented difference because of which it cannot pass with --via-follower."""
+    the documented difference because of which it cannot pass with --via-follower. waits: the test
+    is mostly idle, and shares no variable or file with other tests."""
     if function is None:
-        return lambda wrapped: test(wrapped, only, single_node)
+        return lambda wrapped: test(wrapped, only, single_node, waits)
     function.single_node = single_node
+    function.waits = waits
     TESTS.append((function, only))
     return function
 
@@ -488,12 +494,57 @@ def main(**directives):
               if only in (None, OPTIONS.target) and OPTIONS.only in function.__name__
               and (not OPTIONS.memory_only or uses_shared_server(function))]
     if OPTIONS.via_follower:
-        chosen = without_single_node_tests(chosen)
+        count, failed = run_tests(without_single_node_tests(chosen), directives)
+        if count == 0:
+            print(f"ok 1 - {area()}_has_no_test_to_run_through_a_follower")
+        print(f"1..{max(count, 1)}")  # only now is it known
     else:
-        print(f"1..{len(chosen)}")
+        print(f"1..{len(chosen)}", flush=True)
+        failed = run_in_two_processes(chosen, directives)
+    sys.exit(1 if failed else 0)
+
+
+def run_in_two_processes(functions, directives):
+    """Returns whether a test has failed. The output of the tests that wait is printed last."""
+    waiting = [function for function in functions if function.waits]
+    others = [function for function in functions if not function.waits]
+    if not waiting or not others:
+        return run_tests(functions, directives)[1]
+    with tempfile.TemporaryFile() as output:
+        child = os.fork()
+        if child == 0:
+            run_as_child(waiting, directives, len(others), output)
+        _, failed = run_tests(others, directives)
+        _, status = os.waitpid(child, 0)
+        output.seek(0)
+        sys.stdout.buffer.write(output.read())
+    return failed or status != 0
+
+
+def run_as_child(functions, directives, number, output):
+    """Ends the process without the exit handlers of the parent, which would delete its files."""
+    failed = True
+    try:
+        SERVERS.clear()
+        die_with_parent(signal.SIGTERM)
+        for stream in (sys.stdout, sys.stderr):
+            os.dup2(output.fileno(), stream.fileno())
+        _, failed = run_tests(functions, directives, number)
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        try:
+            kill_servers()
+        finally:
+            os._exit(1 if failed else 0)
+
+
+def run_tests(functions, directives, number=0):
+    """Prints a line for each test, from number + 1 on. Returns the last number, and whether a test
+    has failed."""
     shared = Shared(directives)
-    number = failed = 0
-    for function in chosen:
+    failed = False
+    for function in functions:
         start = time.monotonic()
         try:
             failure = shared.run(function)
@@ -507,15 +558,11 @@ def main(**directives):
         print(f"{'not ok' if failure else 'ok'} {number} - {name}"
               + (f"  [{seconds:.1f} s]" if seconds > 1 else ""))
         if failure:
-            failed += 1
+            failed = True
             print("\n".join("# " + line for line in failure.splitlines()))
         sys.stdout.flush()
     shared.stop()
-    if OPTIONS.via_follower and number == 0:
-        print(f"ok 1 - {area()}_has_no_test_to_run_through_a_follower")
-    if OPTIONS.via_follower:
-        print(f"1..{max(number, 1)}")  # only now is it known
-    sys.exit(1 if failed else 0)
+    return number, failed
 
 
 def without_single_node_tests(functions):

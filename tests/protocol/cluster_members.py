@@ -102,7 +102,7 @@ def subscribers_of_a_removed_node_do_not_count_any_more(_):
             wait_for(lambda: client("PUBLISH", "news", "2") == 0, what="no subscribers")
 
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def several_shards_get_the_members_of_the_first_and_lose_them_again(_):
     with Nodes(1, count=3, shards=4) as nodes:
         nodes.add(2, [1])
@@ -186,7 +186,7 @@ def a_node_that_moved_before_it_was_joined_is_found_where_it_is_now(_):
 
 # --- Shrinking ---
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def a_removed_node_is_ignored_until_it_is_added_again(_):
     with Nodes(3) as nodes:
         same(nodes.on_leader("SET", "a", "1"), b"OK")

@@ -508,7 +508,7 @@ def a_revoked_user_cannot_change_the_cluster_through_a_node_that_is_cut_off(_):
         ask(narrow, "CONFIG SET maxmemory-policy allkeys-lru", "OK")
 
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def a_leader_without_a_lease_trusts_its_users(_):
     """On slow links, each lease has ended before the leader receives the answers for it."""
     with Cluster(3) as cluster:
@@ -547,7 +547,7 @@ def a_leader_that_lags_in_the_first_shard_does_not_use_old_permissions(_):
             wait_for(lambda: cluster.info(lagging)["sick"] == "none", 60, "a healthy node")
 
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def a_login_with_an_old_password_ends_when_the_node_has_caught_up(_):
     with Cluster(3, replica_staleness_max=600000) as cluster:
         leader = cluster.wait_for_leader()

@@ -494,7 +494,7 @@ def a_broadcast_that_overtakes_the_reply_of_a_blocked_read_is_repeated(_):
             assert b"2-1" in repr(reply).encode() or exchange(client) == [message], reply
 
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def a_node_that_is_cut_off_invalidates_all_keys(_):
     with Cluster(3, cluster_enabled="no") as cluster:
         leader = cluster.wait_for_leader()

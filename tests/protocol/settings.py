@@ -213,7 +213,7 @@ def config_rewrite_saves_the_value_of_the_cluster(_):
 
 # --- CLIENT PAUSE --------------------------------------------------------------------------------
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def a_pause_stops_writes_expiry_and_eviction_on_all_nodes(_):
     with plain(shards=3) as nodes, clients_of(nodes) as writers, clients_of(nodes) as readers:
         spread_leaders(nodes)
@@ -233,7 +233,7 @@ def a_pause_stops_writes_expiry_and_eviction_on_all_nodes(_):
         wait_for(lambda: readers[0]("DBSIZE") < 13, what="expiry and eviction")
 
 
-@test(only="quoin")
+@test(only="quoin", waits=True)
 def a_pause_ends_at_its_timeout_although_its_node_has_died(_):
     with plain() as nodes:
         old = nodes.leader()
