@@ -156,7 +156,7 @@ def run_command(terminal, line, printed):
             is_early = "Could not connect" in errors or \
                 ("after a moment" in comment and not is_printed(output, printed))
             return None if is_early else (code, output, errors)
-        code, output, errors = wait_for(attempt, 20, f"the printed reply to {command}")
+        code, output, errors = wait_for(attempt, COMMAND_SECONDS, f"the reply to {command}")
     assert code == 0 and is_printed(output, printed), \
         f"$ {command}\nexit code {code}, output:\n{output}{errors}\nin the document:\n{printed}"
     if ENDS_A_SERVER.search(command):

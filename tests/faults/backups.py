@@ -231,13 +231,14 @@ def a_flushall_is_undone_by_the_time_that_verify_shows_or_by_one_second_before(_
         write(server, 1)
         early, written = content(server), time.time()
         wait_for(lambda: time.time() > written + 1.01)
+        before_last = time.time()  # A busy machine may need more than a second from here.
         asks(client, ("SET last write", "OK"))
         late, flushed = content(server), time.time()
         asks(client, ("FLUSHALL", "OK"), ("SET after flush", "OK"))
         backup(server, dest)
         (before_flush,) = admin_json("verify", dest)["before_flushes"]
         restores_to(dest, late, "--time", before_flush)
-        restores_to(dest, early, "--time", f"{flushed - 1:.6f}", "--shards", 1)
+        restores_to(dest, early, "--time", f"{min(flushed - 1, before_last):.6f}", "--shards", 1)
         restores_to(dest, content(server))
         for text, code, words in ((flushed + 1000, 1, "does not cover"), (1, 1, "does not cover"),
                                   ("2001-01-01T01:00:00+01:00", 1, "2001-01-01T00:00:00"),
@@ -292,7 +293,7 @@ def follow_survives_the_death_of_the_leader_that_it_reads_and_restores_to_three_
             wait_until_covered(dest, process)
         expected = content(other)
         same(len(admin_json("verify", dest)["restorable"]), 1)
-        assert info(other, "backup_last_time") > 0
+        wait_for(lambda: info(other, "backup_last_time") > 0)
         nodes.stop()
         with Nodes(3, start=False, cluster_enabled="no", shards=3) as new:
             admin("restore", dest, "--dir", new[1].data, "--shards", 3, code=0)

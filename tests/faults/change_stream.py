@@ -202,7 +202,7 @@ def positions_of_another_cluster_and_from_before_a_recovery_are_refused(_):
         server.start()
         with server.client() as client:
             ask(client, "SET lost 1", "OK")
-            position, [_] = client("CHANGES", start)
+            position, [_] = client("CHANGES", start, "BLOCK", 0)
         admin("recover", "--dir", survivor.data, "--force", code=0)
         with survivor.start().client() as client:
             ask(client, ("CHANGES", position), refused)
@@ -229,7 +229,7 @@ def a_snapshot_leaves_a_gap_that_another_node_fills(_):
         consumer = Consumer([follower.port], start)
         wait_for(lambda: consumer.step() or consumer.gaps, what="the gap")
         same(consumer.pushes, [b"0", b"1", b"2"])
-        same(persistence(follower, "archive_gaps"), "1")
+        wait_for(lambda: persistence(follower, "archive_gaps") == "1", what="the count of the gap")
         consumer.ports = [cluster.nodes[leader].port]
         with cluster.client(leader) as client:
             consumer.expect_lists_of(client, [b"list"])
@@ -279,7 +279,8 @@ def power_cuts_take_nothing_from_the_archive(_):
         start = start_position(server)
         for _ in range(CUTS):
             pusher = Pusher([server.port], f"p{random.random()}")
-            wait_for(lambda: len(pusher.acknowledged) > random.randrange(80, 200), what="writes")
+            wait_for(lambda: len(pusher.acknowledged) > random.randrange(80, 200), seconds=30,
+                     what="writes")
             disk.cut(server)
             pusher.finish()
             server.start()

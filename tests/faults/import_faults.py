@@ -22,6 +22,7 @@ from rdb import string  # noqa: E402
 from references import debian_redis, newest  # noqa: E402
 
 SOAK = 15 if os.environ.get("QUOIN_SOAK") else 1
+SENTINEL_SECONDS = 60  # It reads INFO every 10 s, and pauses for 30 s after it was delayed.
 SEED = random.randrange(1 << 30)
 GROWTH_STEP = re.compile("Import: loaded|Shard 0: adding|Shard 0: node . joins|promoting node")
 print(f"# seed {SEED}")
@@ -69,6 +70,7 @@ def follow_through_new_leaders(reference, rounds, **directives):
     draw = random.Random(SEED)
     with master_of(reference) as master, Nodes(3, appendfsync="no", **directives) as nodes:
         follow(nodes[nodes.leader() % 3 + 1], master)
+        copies = full_syncs(master)  # The first copy begins again if a leadership moves meanwhile.
         with Traffic(master, SEED) as traffic:
             for turn in range(rounds):
                 shard = 0 if turn % 2 == 0 else draw.randrange(directives["shards"])
@@ -88,7 +90,7 @@ def follow_through_new_leaders(reference, rounds, **directives):
             catch_up(nodes[number], master)
         node = nodes[nodes.leader()]
         check_copy(node, master)
-        same(full_syncs(master), 1)
+        same(full_syncs(master), copies)
         with nodes[nodes.leader() % 3 + 1].client() as client:
             ask(client, "REPLICAOF NO ONE", "OK")
         same(node.client()("INCR", "{a}count"), master.client()("INCR", "{a}count"))
@@ -115,13 +117,14 @@ def sentinel_promotes_a_redis_replica_which_continues_the_history(_):
         with Traffic(old, SEED) as traffic:
             wait_for_progress(server, traffic)
         with sentinel_of(old) as sentinel, sentinel.client() as s:
-            wait_for(lambda: len(s("SENTINEL", "REPLICAS", "main")) == 2)
+            wait_for(lambda: len(s("SENTINEL", "REPLICAS", "main")) == 2, SENTINEL_SECONDS)
             ports = [int(fields[5]) for fields in s("SENTINEL", "REPLICAS", "main")]
             same(sorted(ports), [0, new.port])
             catch_up(new, old)
             old.kill()
-            wait_for(lambda: s("SENTINEL", "FAILOVER", "main") == b"OK")
-            wait_for(lambda: replication(new).get("role") == "master")  # Sentinel kills clients.
+            wait_for(lambda: s("SENTINEL", "FAILOVER", "main") == b"OK", SENTINEL_SECONDS)
+            # Sentinel kills clients, so INFO may get no reply.
+            wait_for(lambda: replication(new).get("role") == "master", SENTINEL_SECONDS)
             same(replication(server)["role"], "slave")
         with Traffic(new, SEED + 1) as traffic:
             follow(server, new)
@@ -151,7 +154,7 @@ def a_shard_that_is_ahead_of_a_promoted_replica_is_noticed(_):
 @test(only="quoin")
 def a_full_sync_that_is_killed_begins_again(_):
     builds_cluster()
-    with master_of(debian_redis(), rdb_key_save_delay=200, rdbcompression="no") as master, \
+    with master_of(debian_redis(), rdb_key_save_delay=10000, rdbcompression="no") as master, \
             Server(shards=2) as server, master.client() as m:
         m("DEBUG", "POPULATE", 2000, "key", 1000)
         ask(server.client(), ("REPLICAOF", "127.0.0.1", master.port), "OK")

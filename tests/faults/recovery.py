@@ -47,6 +47,7 @@ def wait_until_healthy(nodes, count, through):
                    for number, member in nodes.members(through).items())
     nodes.wait_for_answers(*nodes.running())
     wait_for(is_healthy, seconds=40, what=f"{count} voters")
+    nodes.wait_until_stored()
 
 
 def wipe(nodes, *numbers):
@@ -90,6 +91,7 @@ def the_last_node_keeps_every_acknowledged_write_and_grows_again(_):
         with nodes[1].client() as client:
             same(client("ACL", "SETUSER", "ann", "on", ">word", "+@all", "~*"), b"OK")
         nodes.wait_until_alike()
+        nodes.wait_until_stored()
         data, old_cluster = nodes[3].data, nodes.raft(3)["cluster_id"]
         assert "stop the server" in admin("recover", "--dir", data, "--force", code=2).stderr
         for number in (3, 1, 2):
@@ -232,7 +234,7 @@ def a_wiped_majority_founds_nothing_and_elects_nobody(_):
         wait_for(lambda: admin("status", "--ready", "-u", url(nodes[3])).returncode == 1)
         for number in (1, 2):
             assert "Formation:" not in nodes[number].log(), nodes[number].log()
-            assert "recovery.md" in nodes[number].log()
+            wait_for(lambda: "recovery.md" in nodes[number].log(), what="the remedy")
 
 
 @test
@@ -240,6 +242,7 @@ def damaged_members_quarantine_their_files_and_rejoin(_):
     with Nodes(5, flush_age_ms=600000, **PLAIN) as nodes:
         fill(nodes[1])
         nodes.wait_until_alike()
+        nodes.wait_until_stored()
         for number in (1, 2):
             nodes[number].kill()
             nodes[number].may_quarantine = True
@@ -323,6 +326,7 @@ def wait_for_addresses(nodes):
     wanted = {number: (nodes.address(number), nodes.peer_port(number)) for number in nodes.formed}
     wait_for(lambda: all(addresses(nodes, number) == wanted for number in nodes.formed),
              seconds=20, what="the new addresses in the log")
+    nodes.wait_until_stored()
 
 
 @test

@@ -80,6 +80,7 @@ def a_round_trip_from_redis_to_quoin_to_redis_ends_with_equal_data(_):
                     follow(second, nodes.port(leader % 3 + 1))
                     wait_for_link(second)
                     kill_and_restart(nodes, leader, traffic)
+            following.catch_up(nodes[1], first)  # Each shard imports at its own pace.
             with first.client() as start, second.client() as end:
                 catch_up(start, end)
                 assert same_data(start, end, following.replicated_contents) > 10

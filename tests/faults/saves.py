@@ -151,7 +151,7 @@ def a_kill_or_a_stop_during_a_save_leaves_the_old_file(_):
                     server.kill()
                 else:
                     client.send("SHUTDOWN")
-                    wait_for(lambda: not is_listening(server))
+                    wait_for(lambda: "Shutting down" in server.log() and not is_listening(server))
                     break_disk(None)
                     same(server.wait_until_ended(), 0)
             same(os.path.exists(path_of(server, "temp-quoin.rdb")), is_killed)

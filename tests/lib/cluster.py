@@ -212,7 +212,8 @@ class Cluster:
 
     def wait_until_caught_up(self, number, timeout=60, shard=0):
         """The node applied what was committed at the call."""
-        goal = int(self.shard(self.wait_for_leader(shard=shard), shard)["commit"])
+        goal = int(wait_for(lambda: self.shard(self.wait_for_leader(shard=shard), shard), timeout,
+                            "an answer of the leader")["commit"])
 
         def caught_up():
             facts = self.shard(number, shard)

@@ -133,6 +133,7 @@ class FakeMaster:
         self.port = self.listener.getsockname()[1]
         self.connection = None
         self.psyncs = []
+        self.sending = threading.Lock()
         threading.Thread(target=self.run, daemon=True).start()
 
     def __enter__(self):
@@ -153,14 +154,16 @@ class FakeMaster:
     def serve(self, connection):
         while request := connection.recv(4096):
             if b"PSYNC" in request:
-                self.connection = connection
-                connection.sendall(self.offer)
-                self.psyncs.append(request.split(b"\r\n")[4:7:2])
+                with self.sending:  # A request is listed before its answer has any effect.
+                    self.connection, offer = connection, self.offer
+                    self.psyncs.append(request.split(b"\r\n")[4:7:2])
+                    connection.sendall(offer)
                 return
             connection.sendall(b"-ERR unknown option\r\n")
 
     def send(self, data):
-        self.connection.sendall(data)
+        with self.sending:
+            self.connection.sendall(data)
 
     def disconnect(self):
         if self.connection:

@@ -182,6 +182,19 @@ class Nodes:
         wait_for(lambda: all(applied(number) == applied(numbers[0]) for number in numbers),
                  what="equal applied indexes")
 
+    def wait_until_stored(self):
+        """Until each running member has written all present entries to its log, so that it keeps
+        them if it is killed. A node applies entries, and reports new members, before that."""
+        def has_stored(shard, goal):
+            leader = self.leader(shard)
+            info = self.servers[leader].info()
+            return info["aof_buffer_length"] == info["aof_pending_bio_fsync"] == "0" and all(
+                int(fields(info.get(f"shard{shard}_peer{number}", "match=0"))["match"]) >= goal
+                for number in self.running() if number != leader)
+        for shard in range(int(self.directives.get("shards", 1))):
+            goal = int(shard_line(self.raft(self.leader(shard)), shard)["last"])
+            wait_for(lambda: has_stored(shard, goal), 30, f"index {goal} of shard {shard}")
+
 
 class Writer:
     """Increments a counter on whoever leads shard 0, after other requests in the same pipeline, and

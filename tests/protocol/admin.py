@@ -130,14 +130,15 @@ def info_reports_acknowledged_writes_as_saved(r):
 
 
 @test(only="quoin")
-def info_counts_the_changes_that_are_not_flushed(r):
-    ask(r, "SET a 1", "OK")
-    found = parse_info(r("INFO", "persistence"))
-    assert int(found["unflushed_changes"]) > 0, found
-    assert 0 <= int(r("TIME")[0]) - int(found["rdb_last_save_time"]) <= int(
-        parse_info(r("INFO", "server"))["uptime_in_seconds"]) + 2
-    ask(r, "RAFT SNAPSHOT", "OK")
-    wait_for(lambda: parse_info(r("INFO", "persistence"))["unflushed_changes"] == "0")
+def info_counts_the_changes_that_are_not_flushed(_):
+    with Server(flush_age_ms=600000) as server, server.client() as r:
+        ask(r, "SET a 1", "OK")
+        found = parse_info(r("INFO", "persistence"))
+        assert int(found["unflushed_changes"]) > 0, found
+        assert 0 <= int(r("TIME")[0]) - int(found["rdb_last_save_time"]) <= int(
+            parse_info(r("INFO", "server"))["uptime_in_seconds"]) + 2
+        ask(r, "RAFT SNAPSHOT", "OK")
+        wait_for(lambda: parse_info(r("INFO", "persistence"))["unflushed_changes"] == "0")
 
 
 @test

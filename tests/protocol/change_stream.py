@@ -169,4 +169,4 @@ def memory_only_refuses(_):
         ask(r, "CHANGES NOW", E("ERR this command needs the log on disk, and memory-only is yes"))
 
 
-main()
+main(flush_age_ms=600000)  # After a flush, a reply may end early, where a file must be read.

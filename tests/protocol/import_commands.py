@@ -44,8 +44,10 @@ def wait_until_loaded(server):
 @test(only="quoin")
 def the_files_of_real_servers_are_replayed(_):
     for number, reference in enumerate(one for one in references() if one.version >= (7, 0)):
+        # With appendfsync everysec, Redis delays its writes to the file during a slow sync.
         with reference.server(appendonly="yes", aof_use_rdb_preamble=("yes", "no")[number % 2],
-                              aof_timestamp_enabled="yes") as redis, redis.client() as client, \
+                              appendfsync="no", aof_timestamp_enabled="yes") as redis, \
+                redis.client() as client, \
                 new_server({}, shards=(4, 4, 1)[number % 3]) as server:
             fill(client)
             client("BGREWRITEAOF")

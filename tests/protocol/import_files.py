@@ -252,13 +252,17 @@ def an_import_that_is_killed_or_stopped_begins_again(_):
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
         os.kill(os.getpid(), signal.SIGTERM)
 
-    endless = library("#!lua name=slow\nwhile true do end")
-    with new_server({"dump.rdb": rdb_file(key("first"), endless, version=10)}) as server:
+    def is_killed_during_import():
+        """The import fails by itself after half a second, and then deletes its files."""
         server.start(wait=False)
         wait_for(lambda: "Import: this node has no data yet" in server.log())
         server.kill()
+        return "BUILDING" in os.listdir(server.data)
+
+    endless = library("#!lua name=slow\nwhile true do end")
+    with new_server({"dump.rdb": rdb_file(key("first"), endless, version=10)}) as server:
+        wait_for(is_killed_during_import, 30, "a kill during the import")
         put_files(server, {"dump.rdb": rdb_file(key("second"))})
-        assert "BUILDING" in os.listdir(server.data)
         stopped = subprocess.run(server.command(free_port()), preexec_fn=stop_at_once, text=True,
                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60)
         assert "an import or restore was interrupted" in stopped.stdout, stopped.stdout
@@ -332,6 +336,7 @@ def the_founder_imports_and_a_member_that_rejoins_does_not(_):
         assert "only if this node founds a new cluster" in nodes[2].log()
         # Only the founder knows the members of all shards from the beginning.
         wait_for(lambda: [one["role"] for one in nodes.members(1).values()] == [b"voter"] * 3, 30)
+        nodes.wait_until_stored()
         nodes[1].kill()
         wait_for(lambda: nodes[2].client(timeout=60)("DBSIZE") == 100, 60, "new leaders")
         ask(nodes[2].client(timeout=60), "DEL 7", 1)

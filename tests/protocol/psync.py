@@ -221,7 +221,7 @@ def replicas_that_do_not_read_or_acknowledge_are_closed_after_repl_timeout(_):
             silent.file()
             silent.acknowledge()
             wait_for(lambda: server.log().count("anything for repl-timeout") == 2, what="timeouts")
-            same(replica_lines(r), [])
+            wait_for(lambda: replica_lines(r) == [], what="closed connections")
 
 
 @test(only="quoin")
@@ -321,9 +321,11 @@ def a_ttl_of_a_field_does_not_make_an_old_replica_discard_other_changes(_):
         for follower, has_field_expiry in followers:
             with follower.client() as client:
                 catch_up(r, client)
-                same((client("GET", "n"), client("HLEN", "h")), (b"2", 2))
+                # Each shard of Quoin imports at its own pace, so the mark may arrive first.
+                wait_for(lambda: (client("GET", "n"), client("HLEN", "h")) == (b"2", 2))
                 if has_field_expiry:
-                    same(client("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b"), [FAR_MS, -1])
+                    wait_for(lambda: client("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b") ==
+                             [FAR_MS, -1])
 
 
 # Never change a line: raise FEED_VERSION and add one. Otherwise a replica that continues at a node

@@ -126,7 +126,7 @@ def failover_makes_another_node_the_master(_):
         wait_for(lambda: nodes.leader() == others[1])
         same(nodes.on_leader("SET", "a", "1"), b"OK")
         with Client(nodes.port(others[1])) as client:
-            ask(client, "FAILOVER TIMEOUT 1000", "OK")
+            ask(client, "FAILOVER TIMEOUT 10000", "OK")
         wait_for(lambda: nodes.leader() in (first, others[0]))
         same(nodes.on_leader("GET", "a"), b"1")
 
