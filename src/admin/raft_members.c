@@ -39,6 +39,7 @@ static struct member_state describe_member(const struct cluster_state *cluster,
         .member = *member,
         .role = role,
         .leads = membership_count_led_shards(cluster->membership, member->node),
+        .version = cluster_program_version(cluster, member->node),
         .is_linked = member->node == cluster->identity->node_id,
     };
     struct peers_status status;
@@ -59,7 +60,7 @@ static struct member_state describe_member(const struct cluster_state *cluster,
 static void reply_member(struct call *c, const struct member_state *state)
 {
     const struct member *member = &state->member;
-    reply_map(&c->reply, 8);
+    reply_map(&c->reply, 9);
     reply_int_field(c, "node", (int64_t)member->node);
     reply_text_field(c, "address", "%s:%u", member->host, member->port);
     reply_int_field(c, "peer-port", member->peer_port);
@@ -68,6 +69,10 @@ static void reply_member(struct call *c, const struct member_state *state)
     reply_int_field(c, "leads", state->leads);
     reply_int_field(c, "linked", state->is_linked ? 1 : 0);
     reply_int_field(c, "heard-ms-ago", state->silent_ms);
+    if (state->version == 0)
+        reply_text_field(c, "version", "unknown");
+    else
+        reply_text_field(c, "version", VERSION_FORMAT, VERSION_PARTS(state->version));
 }
 
 /* True if the node is a voter of every shard. RAFT MEMBERS shows a node as a voter only then,

@@ -9,10 +9,11 @@ enum { MEMBER_STATES_MAX = 3 * MEMBERS_MAX };
 /* Plain data. */
 struct member_state {
     struct member member;
-    const char *role;                  /* "voter", "learner", "leaving" or "joining" */
-    uint32_t leads;                    /* number of shards */
-    bool is_linked;                    /* All channels are connected, or the member is this node. */
-    int64_t silent_ms;                 /* the time since its last message; -1: there was none */
+    const char *role;  /* "voter", "learner", "leaving" or "joining" */
+    uint32_t leads;    /* number of shards */
+    uint16_t version;  /* the newest one that its program knows; 0: there is no link */
+    bool is_linked;    /* All channels are connected, or the member is this node. */
+    int64_t silent_ms; /* the time since its last message; -1: there was none */
     char link_error[PEERS_ERROR_SIZE]; /* why there is no link, or "" */
 };
 

@@ -29,6 +29,7 @@
     X(found_identity_synced) /* The identity file that an earlier process wrote is durable. */     \
     X(identity_written)      /* The identity file of a new node is durable. */                     \
     X(cluster_adopted)       /* The identity file with the id of the cluster is durable. */        \
+    X(version_stored)        /* The identity file with a higher version is durable. */             \
     X(wal_dir_made)          /* The directory of the write-ahead log is durable. */                \
     X(wal_found_synced)      /* The log segment that an earlier process wrote is durable. */       \
     X(wal_dir_synced)        /* The names of all log files are durable. */                         \

@@ -17,7 +17,9 @@ static struct identity draw_identity(const struct builder_options *options)
 {
     /* The caller may have drawn other ids from the same seed. */
     struct prng prng = prng_init(options->seed ^ UINT64_C(0x6275696c64657221));
-    struct identity identity = {.cluster_id = prng_next(&prng) | 1,
+    /* The rows have the oldest formats, so the first start decides whether the version rises. */
+    struct identity identity = {.version = {VERSION_OLDEST, VERSION_OLDEST},
+                                .cluster_id = prng_next(&prng) | 1,
                                 .shards = options->shards,
                                 .has_log = 1,
                                 .members = {.count = 1, .at = {options->self}}};

@@ -8,7 +8,8 @@
 typedef unsigned long long ull;
 
 enum {
-    VERSION = 1,
+    FORMAT_OF_0_1 = 1,
+    FORMATION_FORMAT = 2,
     LOG_PERIOD_US = 5000000,
 };
 
@@ -16,7 +17,12 @@ enum {
 
 void formation_append(struct buf *out, const struct formation *formation)
 {
-    put_u8(out, VERSION);
+    bool has_version = formation->version.required > VERSION_0_1;
+    put_u8(out, has_version ? FORMATION_FORMAT : FORMAT_OF_0_1);
+    if (has_version) {
+        put_u16(out, formation->version.required);
+        put_u16(out, formation->version.used);
+    }
     put_u64(out, formation->cluster_id);
     put_u64(out, formation->seed);
     put_u32(out, formation->shards);
@@ -25,18 +31,31 @@ void formation_append(struct buf *out, const struct formation *formation)
     members_append(out, &formation->members);
 }
 
+static bool read_head(struct fields *fields, struct cluster_version *out)
+{
+    uint8_t format = read_u8(fields);
+    *out = (struct cluster_version){VERSION_0_1, VERSION_0_1};
+    if (format != FORMATION_FORMAT)
+        return format == FORMAT_OF_0_1;
+    out->required = read_u16(fields);
+    out->used = read_u16(fields);
+    return VERSION_0_1 < out->required && out->required <= VERSION_NEWEST &&
+           VERSION_OLDEST <= out->used && out->used <= out->required;
+}
+
 bool formation_decode(struct bytes bytes, struct formation *out)
 {
     struct fields fields = fields_of(bytes);
-    uint8_t version = read_u8(&fields);
-    *out = (struct formation){.cluster_id = read_u64(&fields)};
+    *out = (struct formation){0};
+    bool has_head = read_head(&fields, &out->version);
+    out->cluster_id = read_u64(&fields);
     out->seed = read_u64(&fields);
     out->shards = read_u32(&fields);
     out->store_id = read_u64(&fields);
     uint8_t founds = read_u8(&fields);
     out->founds = founds == 1;
-    return !fields.is_short && version == VERSION && founds <= 1 && out->cluster_id != 0 &&
-           out->shards > 0 && fields.rest.size > 0 && members_decode(fields.rest, &out->members) &&
+    return !fields.is_short && has_head && founds <= 1 && out->cluster_id != 0 && out->shards > 0 &&
+           fields.rest.size > 0 && members_decode(fields.rest, &out->members) &&
            (!out->founds || members_have_voter(&out->members));
 }
 
@@ -48,6 +67,7 @@ static struct formation make_invitation(const struct identity *identity,
 {
     ASSERT(store_id != 0);
     struct formation formation = {
+        .version = identity->version,
         .cluster_id = identity->cluster_id,
         .seed = identity->seed,
         .shards = (uint32_t)identity->shards,
@@ -103,6 +123,7 @@ static bool adopt_cluster(struct formation_wait *wait, const struct formation *f
     const struct formation_options *options = &wait->options;
     ASSERT(formation->shards == options->shards); /* The node opens this number of shards. */
     struct identity next = *options->identity;
+    next.version = formation->version;
     next.cluster_id = formation->cluster_id;
     next.seed = formation->seed;
     next.shards = formation->shards;
@@ -117,6 +138,7 @@ static bool adopt_cluster(struct formation_wait *wait, const struct formation *f
             links_connect(options->peers, options->log, &formation->members.at[i]);
     }
     peers_set_cluster(options->peers, next.cluster_id);
+    peers_require_version(options->peers, next.version.required);
     return true;
 }
 
@@ -223,6 +245,20 @@ bool formation_may_found_cluster(const struct formation_wait *wait)
     return true;
 }
 
+/* A new cluster has no data in older formats, so it begins with the newest common version. */
+static struct cluster_version choose_first_version(const struct formation_wait *wait)
+{
+    const struct formation_options *options = &wait->options;
+    uint16_t version = options->allowed_version;
+    for (uint32_t i = 0; i < wait->listed.count; i++) {
+        uint64_t node = wait->listed.at[i].node;
+        if (node != options->identity->node_id)
+            version = version_min(version, peers_versions(options->peers, node).newest);
+    }
+    version = version_max(version, VERSION_OLDEST); /* A link may have been lost just now. */
+    return (struct cluster_version){version, version};
+}
+
 /* Founds the cluster. Only one node does this, and it stores the cluster durably before it sends it
  * to the others. If this node is lost before that, no cluster exists. If it is lost later, the
  * other nodes already belong to the cluster and do not found a second one. */
@@ -233,6 +269,7 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
     /* The ids of the data directory were made from `seed`, so another seed is needed. */
     struct prng prng = prng_init(~options->seed);
     struct formation formation = {
+        .version = choose_first_version(wait),
         .cluster_id = prng_next(&prng) | 1,
         .seed = prng_next(&prng),
         .shards = options->shards,

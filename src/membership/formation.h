@@ -3,7 +3,9 @@
  * and none of them belongs to a cluster. In an existing cluster, the leader adds the nodes that
  * RAFT ADD names. In both cases the other nodes receive the same kind of request:
  *
- *   form    := version:u8=1 cluster:le64 seed:le64 shards:le32 store_id:le64 founds:u8 members
+ *   form    := head cluster:le64 seed:le64 shards:le32 store_id:le64 founds:u8 members
+ *   head    := 1               the cluster requires version 0.1
+ *            | 2 required:le16 used:le16
  *   answer  := ""              the cluster is durable in the receiver's identity
  *            | text            why the receiver refused
  *
@@ -17,6 +19,7 @@
 #include "membership/identity.h"
 
 struct formation {
+    struct cluster_version version;
     uint64_t cluster_id;
     uint64_t seed;
     uint32_t shards;
@@ -44,6 +47,7 @@ struct formation_options {     /* all pointers must remain valid until the node 
     struct log *log;
     uint32_t shards; /* the configured number; a cluster with another number is refused */
     uint64_t seed;
+    uint16_t allowed_version; /* a cluster that this node founds has at most this version */
 };
 
 /* The state of another node that the directive `cluster` lists. */

@@ -7,17 +7,22 @@
 #include "base/number.h"
 #include "os/path.h"
 
-enum { VERSION = 3, HEX_SIZE = 16 };
+enum { FORMAT_OF_0_1 = 3, IDENTITY_FORMAT = 4, HEX_SIZE = 16 };
 
-#define HEADER     "quoin-id 3\n"
 #define HEADER_ANY BYTES_LITERAL("quoin-id ")
 
 static void format_identity(const struct identity *identity, struct buf *out)
 {
     ASSERT(identity->store_id != 0 && identity->node_id != 0 && identity->has_log <= 1);
+    ASSERT(identity->version.used <= identity->version.required);
+    if (identity->version.required <= VERSION_0_1)
+        buf_printf(out, "quoin-id %d\n", FORMAT_OF_0_1);
+    else
+        buf_printf(out, "quoin-id %d\nrequired %016x\nused %016x\n", IDENTITY_FORMAT,
+                   identity->version.required, identity->version.used);
     buf_printf(out,
-               HEADER "store %016llx\ncluster %016llx\nseed %016llx\nnode %016llx\nshards %016llx\n"
-                      "log %016llx\n",
+               "store %016llx\ncluster %016llx\nseed %016llx\nnode %016llx\nshards %016llx\n"
+               "log %016llx\n",
                (unsigned long long)identity->store_id, (unsigned long long)identity->cluster_id,
                (unsigned long long)identity->seed, (unsigned long long)identity->node_id,
                (unsigned long long)identity->shards, (unsigned long long)identity->has_log);
@@ -96,13 +101,24 @@ static uint64_t read_version_line(struct bytes *rest)
     return version;
 }
 
+static bool read_cluster_version(struct bytes *rest, struct cluster_version *out)
+{
+    uint64_t required, used;
+    if (!read_hex_line(rest, "required", &required) || !read_hex_line(rest, "used", &used))
+        return false;
+    *out = (struct cluster_version){(uint16_t)required, (uint16_t)used};
+    return used <= required && required <= UINT16_MAX;
+}
+
 /* Returns false if the text is malformed or has a value that no node writes (L11). */
 static bool parse_identity(struct bytes text, struct identity *out)
 {
     struct bytes rest = text;
     uint64_t sum, version = read_version_line(&rest);
-    *out = (struct identity){0};
-    if (version == 0 || version > VERSION)
+    *out = (struct identity){.version = {VERSION_0_1, VERSION_0_1}};
+    if (version == 0 || version > IDENTITY_FORMAT)
+        return false;
+    if (version > FORMAT_OF_0_1 && !read_cluster_version(&rest, &out->version))
         return false;
     if (!read_hex_line(&rest, "store", &out->store_id) ||
         !read_hex_line(&rest, "cluster", &out->cluster_id) ||
@@ -127,7 +143,25 @@ static bool parse_identity(struct bytes text, struct identity *out)
  * newer format. */
 static bool has_newer_version(struct bytes text)
 {
-    return read_version_line(&text) > VERSION;
+    return read_version_line(&text) > IDENTITY_FORMAT;
+}
+
+static enum identity_err check_cluster_version(const char *path, struct cluster_version version,
+                                               struct buf *error)
+{
+    if (version.required > VERSION_NEWEST)
+        buf_printf(error,
+                   "%s: the cluster requires version " VERSION_FORMAT ", but this program knows "
+                   "only " VERSION_FORMAT ". Start a newer release",
+                   path, VERSION_PARTS(version.required), VERSION_PARTS(VERSION_NEWEST));
+    else if (version.used < VERSION_OLDEST)
+        buf_printf(error,
+                   "%s: the cluster has version " VERSION_FORMAT ", which is too old for this "
+                   "program. Upgrade it to " VERSION_FORMAT " first",
+                   path, VERSION_PARTS(version.used), VERSION_PARTS(VERSION_OLDEST));
+    else
+        return IDENTITY_OK;
+    return IDENTITY_OTHER_VERSION;
 }
 
 static enum identity_err check_identity_text(const char *path, struct bytes text,
@@ -135,10 +169,10 @@ static enum identity_err check_identity_text(const char *path, struct bytes text
 {
     if (has_newer_version(text)) {
         buf_printf(error, "%s: written by a newer version of quoin", path);
-        return IDENTITY_NEWER_FORMAT;
+        return IDENTITY_OTHER_VERSION;
     }
     if (parse_identity(text, out))
-        return IDENTITY_OK;
+        return check_cluster_version(path, out->version, error);
     buf_printf(error, "%s: damaged: the checksum or the format is wrong (%zu bytes)", path,
                text.size);
     return IDENTITY_DAMAGED;

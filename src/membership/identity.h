@@ -2,8 +2,8 @@
  * The first start writes it before any other file, and every start checks it. A node that joins a
  * cluster writes the file a second time when it is accepted, and has no data before that.
  *
- *   DIR/quoin.id := "quoin-id 3\n" (NAME " " HEX16 "\n"){6} "members " HEX* "\n" "sum " HEX16 "\n"
- *   NAME         := store | cluster | seed | node | shards | log
+ *   DIR/quoin.id := "quoin-id 4\n" (NAME " " HEX16 "\n"){8} "members " HEX* "\n" "sum " HEX16 "\n"
+ *   NAME         := required | used | store | cluster | seed | node | shards | log
  *   log          := 1 once the write-ahead log exists
  *   members      := codec/members.h, two digits per byte
  *
@@ -12,19 +12,27 @@
  * as well (L4). `members` has the first voters of each shard. It is empty before the cluster is
  * formed, and on a node that was added later. `sum` is the XXH3 hash of everything before its line.
  *
- * Version 2 has no `log`. Version 1 has no `members` either, and its only voter is node 1. The file
- * is always written with version 3. The file is text, so that an operator can read it. Example:
- * "shards 0000000000000001". */
+ * Format 3 lacks `required` and `used`. It is written while both are 0.1, because release 0.1.0
+ * refuses format 4. Format 2 has no `log` either. Format 1 has no `members`, and its only voter is
+ * node 1. The file is text, so that an operator can read it. Example: "shards 0000000000000001". */
 #pragma once
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/version.h"
 #include "codec/members.h"
 #include "os/disk.h"
 
 #define IDENTITY_FILE "quoin.id"
 
+/* The version of the cluster, as far as this node has stored it (membership/upgrade.h). */
+struct cluster_version {
+    uint16_t required; /* Programs that do not know this version are refused. */
+    uint16_t used;     /* The formats of this version may be written. At most `required`. */
+};
+
 struct identity {
+    struct cluster_version version;
     uint64_t store_id; /* random id of the data directory; not 0 */
     /* Random id of the cluster. 0: the node has no cluster yet, and seed and shards have no
      * meaning. */
@@ -38,8 +46,8 @@ struct identity {
 
 enum identity_err {
     IDENTITY_OK = 0,
-    IDENTITY_ABSENT, /* the file does not exist */
-    IDENTITY_NEWER_FORMAT,
+    IDENTITY_ABSENT,        /* the file does not exist */
+    IDENTITY_OTHER_VERSION, /* this program is too old or too new for the directory */
     IDENTITY_DAMAGED,
     IDENTITY_DISK,
 };

@@ -58,6 +58,7 @@ static bool open_links(struct node *node, const struct members *listed, struct b
         .node = node_id(node),
         .store_id = node->directory.identity.store_id,
         .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
+        .required_version = node->directory.identity.version.required,
         .secret = bytes_of_string(config->cluster_secret),
         .other_secret = bytes_of_string(config->cluster_secret_other),
         .refuses_formation = node->directory.has_quarantine,
@@ -225,6 +226,7 @@ static void handle_input(struct node *node, struct peers_input *input)
         node_handle_notice(node, input);
         break;
     case PEERS_IN_LINK_UP:
+        upgrade_handle_link_up(node->upgrade, input->node);
         membership_handle_link_up(node->membership, input);
         break;
     case PEERS_IN_LINK_DOWN:
@@ -376,7 +378,7 @@ static void handle_raft_output(struct node *node, uint32_t id)
  * another shard. Otherwise a shard with many entries could prevent the others from sending. */
 void node_handle_raft_output(struct node *node)
 {
-    uint32_t first = node->collect_first % node->shard_count;
+    uint32_t first = node->timings.collect_count % node->shard_count;
     for (uint32_t i = 0; i < node->shard_count; i++)
         handle_raft_output(node, (first + i) % node->shard_count);
 }
@@ -385,7 +387,7 @@ void node_handle_raft_output(struct node *node)
  * each write to a socket is a system call. */
 void node_flush_links(struct node *node)
 {
-    node->collect_first++;
+    node->timings.collect_count++;
     if (node->peers != NULL)
         peers_flush(node->peers);
 }
@@ -487,6 +489,15 @@ void node_update_cluster(struct node *node)
     membership_update_links(node->membership);
     transfer_step(node->transfer, node->now.boot_us, &node->limits.transfer);
     membership_step(node->membership, node->now.boot_us);
+}
+
+void node_continue_upgrade(struct node *node)
+{
+    /* A leader that may execute has applied the limit, if that is a setting of the cluster. */
+    bool may_begin =
+        shard_may_execute(node->shards[0]) && stopping_phase(node->stopping) == STOPPING_NOT_YET;
+    upgrade_step(node->upgrade, node->now.boot_us, (uint16_t)node->config->cluster_version_max,
+                 may_begin);
 }
 
 /* ---- time ---- */

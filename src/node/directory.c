@@ -5,6 +5,7 @@
 #include "base/steps.h"
 #include "builder/builder.h"
 #include "membership/cluster_list.h"
+#include "membership/version_plan.h"
 #include "node/address.h"
 #include "node/descriptors.h"
 #include "os/disk_null.h"
@@ -149,7 +150,10 @@ static bool draw_identity(struct directory *directory, struct prng *prng, struct
     uint64_t number;
     if (!choose_node_number(config, &number, error))
         return false;
+    uint16_t version =
+        is_alone ? version_plan_allowed((uint16_t)config->cluster_version_max) : VERSION_OLDEST;
     directory->identity = (struct identity){
+        .version = {version, version},
         .store_id = random_id(prng),
         .cluster_id = is_alone ? random_id(prng) : 0,
         .seed = random_id(prng),
@@ -171,7 +175,8 @@ static bool create_identity(struct directory *directory, const struct identity *
     const struct config *config = directory->config;
     struct prng prng = prng_init(seed);
     if (former->cluster_id != 0)
-        directory->identity = (struct identity){.store_id = random_id(&prng),
+        directory->identity = (struct identity){.version = former->version,
+                                                .store_id = random_id(&prng),
                                                 .cluster_id = former->cluster_id,
                                                 .seed = former->seed,
                                                 .node_id = former->node_id,
@@ -229,7 +234,7 @@ static bool open_identity(struct directory *directory, uint64_t seed, struct buf
         directory->identity = (struct identity){0};
         directory->has_lost_promises = true;
         return false;
-    case IDENTITY_NEWER_FORMAT:
+    case IDENTITY_OTHER_VERSION:
     case IDENTITY_DISK:
         return false;
     }

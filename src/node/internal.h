@@ -6,6 +6,7 @@
 #include "archive/archive.h"
 #include "membership/cluster_list.h"
 #include "membership/membership.h"
+#include "membership/upgrade.h"
 #include "node/directory.h"
 #include "node/limits.h"
 #include "node/node.h"
@@ -59,6 +60,8 @@ struct node_timings {
      * the machine started. */
     uint64_t log_slow_until_us;
     uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
+    /* How often the Raft output was handled. This decides which shard comes first. */
+    uint32_t collect_count;
 };
 
 /* The components of forward/ that only forward.c uses; all NULL if there are no links. */
@@ -106,12 +109,11 @@ struct node {
     struct archive *archive;
     struct saves *saves;
     struct membership *membership;
+    struct upgrade *upgrade;
     struct transfer *transfer;
     struct health *health;
     struct resident *resident;
     struct shard_published *published; /* one for each shard */
-    /* Number of the shard whose Raft output is handled first (modulo shard_count). */
-    uint32_t collect_first;
 
     struct turn_time now;
     struct node_timings timings;
@@ -169,6 +171,8 @@ void node_handle_raft_output(struct node *node);
 void node_flush_links(struct node *node); /* passes all queued messages to the kernel */
 /* Adapts all components to changes of leaders and members. */
 void node_update_cluster(struct node *node);
+/* Raises the version of the cluster if it can. To be called after the records were applied. */
+void node_continue_upgrade(struct node *node);
 /* Keeps now.wall_us near the median of a quorum's clocks (L10). Returns false while too few clocks
  * are known. A leader executes no commands during this time, which lasts about one heartbeat. */
 MUST_USE bool node_limit_clock_skew(struct node *node);

@@ -1,6 +1,7 @@
 /* The start of a node that belongs to no cluster yet: it waits until one is formed, or until it is
  * added to one (membership/formation.h). */
 #include "membership/formation.h"
+#include "membership/version_plan.h"
 #include "node/internal.h"
 #include "web/web.h"
 
@@ -74,6 +75,7 @@ bool node_join_cluster(struct node *node, struct buf *error)
         .log = node->log,
         .shards = node->shard_count,
         .seed = node->options.seed,
+        .allowed_version = version_plan_allowed((uint16_t)node->config->cluster_version_max),
     };
     web_set_start_phase(node->web, "is waiting for its cluster");
     formation_begin_waiting(&wait, &options, &listed);

@@ -330,6 +330,19 @@ static void open_membership(struct node *node)
     membership_update_links(node->membership);
 }
 
+static void open_upgrade(struct node *node)
+{
+    node->upgrade = upgrade_new(&(struct upgrade_options){
+        .identity = &node->directory.identity,
+        .disk = node->directory.disk,
+        .dir = node->config->dir,
+        .shards = node->shards,
+        .shard_count = node->shard_count,
+        .peers = node->peers,
+        .log = node->log,
+    });
+}
+
 /* Makes hot memory drop all objects, because a snapshot has replaced their rows. */
 static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t index,
                                       struct bytes rows)
@@ -558,6 +571,7 @@ static bool open_admin(struct node *node, struct buf *error)
         .archive = node->archive,
         .saves = node->saves,
         .membership = node->membership,
+        .upgrade = node->upgrade,
         .health = node->health,
         .peers = node->peers,
         .home = node->home,
@@ -609,6 +623,7 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     node->published = mem_zero(node->shard_count * sizeof(*node->published));
     open_membership(node);
+    open_upgrade(node);
     /* The shards were opened on this thread. Only turns use the workers. */
     open_workers(node);
     connect_health_to_components(node);
@@ -734,6 +749,7 @@ void node_close(struct node *node)
     exec_free(node->exec);
     node_close_forwarding(node);
     transfer_free(node->transfer);
+    upgrade_free(node->upgrade);
     membership_free(node->membership);
     health_free(node->health);
     peers_close(node->peers);

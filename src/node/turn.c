@@ -294,6 +294,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_apply_entries(node->exec);
     node_confirm_users(node);
     server_execute(node->server, node->now);
+    node_continue_upgrade(node);
     observe_update(node->observe);
     upstream_execute(node->upstream, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     exec_start_background_work(node->exec);

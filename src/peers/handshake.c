@@ -237,11 +237,12 @@ enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hel
 }
 
 /* Returns whether the challenge contained an old store id of the dialler. The dialler would then
- * refuse the link even after a welcome. */
-static bool challenge_is_outdated(const struct link *link)
+ * refuse the link even after a welcome. It must also receive the version that is required now. */
+static bool challenge_is_outdated(const struct peers *peers, const struct link *link)
 {
     struct hello challenge = decode_greeting(link, false);
-    return challenge.to_store != 0 && challenge.to_store != link->store_id;
+    return (challenge.to_store != 0 && challenge.to_store != link->store_id) ||
+           hello_versions(&challenge).required != peers->self.versions.required;
 }
 
 static void send_verdict(const struct peers *peers, struct link *link, enum hello_verdict verdict)
@@ -271,7 +272,7 @@ static void on_proof(struct peers *peers, struct link *link, struct bytes payloa
     struct hello hello = decode_greeting(link, true);
     claims_record(peers, &hello, &address, true);
     enum hello_verdict verdict = handshake_check_dialler(peers, &hello, &view);
-    if (verdict == HELLO_WELCOME && challenge_is_outdated(link))
+    if (verdict == HELLO_WELCOME && challenge_is_outdated(peers, link))
         verdict = HELLO_RETRY;
     send_verdict(peers, link, verdict);
     if (verdict == HELLO_WELCOME) {

@@ -73,7 +73,8 @@ const char *hello_verdict_text(enum hello_verdict verdict)
     static const char *const texts[HELLO_VERDICTS] = {
         [HELLO_WELCOME] = "welcome",
         [HELLO_INVALID] = "invalid handshake; is the other end a Quoin node?",
-        [HELLO_PROTOCOL_DIFFERS] = "different versions of the protocol between nodes",
+        [HELLO_PROTOCOL_DIFFERS] =
+            "different versions of the protocol between nodes: upgrade the older program",
         [HELLO_CLUSTER_DIFFERS] =
             "different cluster ids: a node can join only with an empty directory",
         [HELLO_WRONG_NODE] = "the dialled address belongs to another node id",

@@ -184,3 +184,41 @@ void peers_free_all(struct peers *peers)
     }
     peers->peer_count = 0;
 }
+
+/* ---- versions ---- */
+
+void peers_require_version(struct peers *peers, uint16_t version)
+{
+    ASSERT(peers->self.versions.required <= version && version <= peers->self.versions.newest);
+    peers->self.versions.required = version;
+    for (size_t i = 0; i < peers->peer_count * PEERS_CHANNELS; i++) {
+        struct link *link = peer_active_link(peers->peers[i / PEERS_CHANNELS],
+                                             (enum peers_channel)(i % PEERS_CHANNELS));
+        if (link != NULL && version_agree(peers->self.versions, link->versions) == 0)
+            link_fail(link, LINK_DROPPED, NULL);
+    }
+}
+
+struct version_range peers_versions(const struct peers *peers, uint64_t node)
+{
+    const struct peer *peer = peers_find(peers, node);
+    struct version_range range = {0};
+    for (int i = 0; peer != NULL && i < PEERS_CHANNELS; i++) {
+        const struct link *link = peer_active_link(peer, (enum peers_channel)i);
+        if (link == NULL)
+            continue;
+        range.required = version_max(range.required, link->versions.required);
+        range.newest = version_max(range.newest, link->versions.newest);
+    }
+    return range;
+}
+
+void peers_drop_links(struct peers *peers, uint64_t node)
+{
+    const struct peer *peer = peers_find(peers, node);
+    for (int i = 0; peer != NULL && i < PEERS_CHANNELS; i++) {
+        struct link *link = peer_active_link(peer, (enum peers_channel)i);
+        if (link != NULL)
+            link_fail(link, LINK_DROPPED, NULL);
+    }
+}

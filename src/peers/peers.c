@@ -81,11 +81,12 @@ bool peers_open(struct peers **out, const struct peers_options *options, uint64_
     peers->log = options->log;
     peers->loop = options->loop;
     peers->prng = prng_init(options->seed);
-    peers->self = (struct hello_self){options->cluster_id,
-                                      options->node,
-                                      options->store_id,
-                                      options->refuses_formation,
-                                      {VERSION_OLDEST, VERSION_NEWEST}};
+    peers->self = (struct hello_self){
+        options->cluster_id,
+        options->node,
+        options->store_id,
+        options->refuses_formation,
+        {version_max(options->required_version, VERSION_OLDEST), VERSION_NEWEST}};
     peers->now.boot_us = boot_us;
     list_init(&peers->resolutions);
     peers->rpc = rpc_new(peers_rpc_wire(peers), options->log);

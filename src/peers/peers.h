@@ -115,6 +115,7 @@ struct peers_options {
     uint64_t node;        /* number of this node; not 0 */
     uint64_t store_id;    /* store id of this node; not 0 */
     uint64_t incarnation; /* random number of this process; not 0 */
+    uint16_t required_version; /* see peers_require_version; 0: VERSION_OLDEST */
     /* the cluster's secret, which is copied; must not be empty if there is a loop */
     struct bytes secret;
     /* Diallers with this secret are accepted as well; empty: none. Must exist until peers_close. */
@@ -194,6 +195,14 @@ void peers_set_view(struct peers *peers, const struct peers_view *view);
 /* To be called when this node has formed or joined a cluster. From now on nodes of other clusters
  * are refused, and existing links to them are closed. */
 void peers_set_cluster(struct peers *peers, uint64_t cluster_id);
+
+/* Refuses programs that do not know this version from now on, and ends the links to them. The
+ * version never decreases. May be called while inputs are read. */
+void peers_require_version(struct peers *peers, uint16_t version);
+/* Returns the highest versions that the node has stated for one of its links; 0: it has no link. */
+struct version_range peers_versions(const struct peers *peers, uint64_t node);
+/* Ends the links to the node, which are then dialled again. May be called while inputs are read. */
+void peers_drop_links(struct peers *peers, uint64_t node);
 
 /* What another node has stated about itself in a handshake with a valid proof. */
 struct peers_claim {

@@ -19,6 +19,7 @@ static void draw_next_identity(const struct recover_options *options, struct rec
     uint64_t store_id = prng_next(&prng) | 1;
     uint64_t node = options->node != 0 ? options->node : plan->old.node_id;
     plan->next = (struct identity){
+        .version = plan->old.version,
         .store_id = store_id,
         .cluster_id = prng_next(&prng) | 1,
         .seed = plan->old.seed, /* Row keys contain hashes with this seed. */

@@ -25,7 +25,7 @@ enum rpc_kind {
     RPC_RECORDS = 5,    /* exec/records/confirmation.h */
     RPC_FORWARD = 6,    /* forward/links.h */
     RPC_READ_INDEX = 7, /* node/read_index.c */
-    RPC_VERSION = 8,    /* upgrade/upgrade.h */
+    RPC_VERSION = 8,    /* membership/upgrade.h */
     RPC_KILL = 12,      /* server/request/script_kill.h */
     RPC_WATERMARK = 13, /* sync/cut/watermarks.h */
     RPC_OBSERVE = 14,   /* observe/queries.h */

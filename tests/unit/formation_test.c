@@ -147,6 +147,20 @@ static void any_flipped_bit_is_refused_or_read_as_what_it_says(void **state)
     buf_free(&bytes);
 }
 
+static void an_invitation_has_the_version_of_its_cluster(void **state)
+{
+    (void)state;
+    struct formation formation = some_formation(), decoded;
+    for (uint16_t required = VERSION_OLDEST; required <= VERSION_NEWEST + 1; required++) {
+        formation.version = (struct cluster_version){required, VERSION_OLDEST};
+        struct buf bytes = form_of(&formation);
+        assert_int_equal(bytes.data[0] == 1, required == VERSION_0_1);
+        assert_int_equal(decodes(buf_bytes(&bytes), &decoded), required <= VERSION_NEWEST);
+        assert_memory_equal(&decoded.version, &formation.version, sizeof(decoded.version));
+        buf_free(&bytes);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -157,6 +171,7 @@ int main(void)
         cmocka_unit_test(values_that_no_cluster_has_are_refused),
         cmocka_unit_test(founders_of_whom_none_votes_are_refused),
         cmocka_unit_test(any_flipped_bit_is_refused_or_read_as_what_it_says),
+        cmocka_unit_test(an_invitation_has_the_version_of_its_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -129,8 +129,8 @@ static void a_newer_version_is_distinguished_from_damage(void **state)
     (void)state;
     struct identity read;
     struct buf error = {0};
-    assert_int_equal(read_text(BYTES_LITERAL("quoin-id 4\nanything"), true, &read, &error),
-                     IDENTITY_NEWER_FORMAT);
+    assert_int_equal(read_text(BYTES_LITERAL("quoin-id 5\nanything"), true, &read, &error),
+                     IDENTITY_OTHER_VERSION);
     buf_append_u8(&error, 0);
     assert_non_null(strstr((const char *)error.data, "/d/quoin.id"));
     buf_free(&error);
@@ -265,6 +265,34 @@ static void the_second_write_replaces_the_first_or_changes_nothing(void **state)
     sim_disk_free(disk);
 }
 
+static void a_directory_is_opened_only_by_programs_that_know_its_version(void **state)
+{
+    (void)state;
+    static const struct {
+        struct cluster_version version;
+        const char *head, *error;
+    } CASES[] = {
+        {{VERSION_0_1, VERSION_0_1}, "quoin-id 3\nstore ", NULL},
+        {{VERSION_0_2, VERSION_0_1}, "quoin-id 4\n", NULL},
+        {{VERSION_NEWEST, VERSION_NEWEST}, "quoin-id 4\n", NULL},
+        {{0x0703, VERSION_NEWEST}, "quoin-id 4\n", "requires version 7.3"},
+        {{VERSION_NEWEST, VERSION_OLDEST - 1}, "quoin-id 4\n", "too old for this program"},
+    };
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct identity identity = some_identity(), read;
+        identity.version = CASES[i].version;
+        struct buf text = written(&identity), error = {0};
+        assert_true(bytes_start_with(buf_bytes(&text), bytes_of_string(CASES[i].head)));
+        assert_int_equal(read_text(buf_bytes(&text), false, &read, &error),
+                         CASES[i].error == NULL ? IDENTITY_OK : IDENTITY_OTHER_VERSION);
+        assert_memory_equal(&read.version, &identity.version, sizeof(read.version));
+        buf_append_u8(&error, 0);
+        assert_true(CASES[i].error == NULL || strstr((char *)error.data, CASES[i].error) != NULL);
+        buf_free(&text);
+        buf_free(&error);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +306,7 @@ int main(void)
         cmocka_unit_test(a_node_or_a_store_with_the_number_0_is_refused),
         cmocka_unit_test(version_1_with_a_line_of_members_is_refused),
         cmocka_unit_test(the_second_write_replaces_the_first_or_changes_nothing),
+        cmocka_unit_test(a_directory_is_opened_only_by_programs_that_know_its_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -576,6 +576,20 @@ static void hmac_matches_the_rfc(void **state)
     assert_memory_equal(made, expected, HMAC_SIZE);
 }
 
+static void nodes_link_if_they_have_a_common_version(void **state)
+{
+    (void)state;
+    struct hello hello = hello_of_node_1();
+    struct hello_self self = {.node = hello.to_node, .versions = {VERSION_0_1, VERSION_0_2}};
+    assert_int_equal(hello_check(&hello, &self), HELLO_WELCOME); /* 0.1.0 states no versions */
+    self.versions.required = VERSION_0_2;
+    assert_int_equal(hello_check(&hello, &self), HELLO_PROTOCOL_DIFFERS);
+    hello_set_versions(&hello, (struct version_range){VERSION_0_2, 0x0100});
+    assert_int_equal(hello_check(&hello, &self), HELLO_WELCOME);
+    hello_set_versions(&hello, (struct version_range){VERSION_0_2 + 1, 0x0100});
+    assert_int_equal(hello_check(&hello, &self), HELLO_PROTOCOL_DIFFERS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -606,6 +620,7 @@ int main(void)
         TEST(a_greeting_decodes_to_what_was_encoded),
         TEST(a_proof_binds_side_greetings_session_and_secret),
         TEST(hmac_matches_the_rfc),
+        TEST(nodes_link_if_they_have_a_common_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,6 +63,13 @@ uint16_t cluster_client_port(const struct cluster_state *cluster, const struct m
     return port != 0 ? port : member->port;
 }
 
+uint16_t cluster_program_version(const struct cluster_state *cluster, uint64_t id)
+{
+    if (id == cluster->identity->node_id)
+        return VERSION_NEWEST;
+    return cluster->peers == NULL ? 0 : peers_versions(cluster->peers, id).newest;
+}
+
 bool cluster_is_linked(const struct cluster_state *cluster, uint64_t id, uint64_t *contact_us)
 {
     struct peers_status status;

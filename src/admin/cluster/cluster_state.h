@@ -16,6 +16,7 @@ struct exec;
 struct home;
 struct saves;
 struct redis_replicas;
+struct upgrade;
 struct watermarks;
 
 /* All pointers are borrowed. */
@@ -35,6 +36,7 @@ struct cluster_state {
     struct saves *saves;
     const struct redis_replicas *redis_replicas; /* admin_open sets it */
     struct membership *membership;
+    const struct upgrade *upgrade;
     const struct health *health;
     const struct peers *peers; /* NULL: this node has no links */
     const struct home *home;   /* NULL: this node has no links */
@@ -58,6 +60,9 @@ uint16_t cluster_client_port(const struct cluster_state *cluster, const struct m
  * *contact_us receives the time of the last message from the node, in microseconds since the
  * machine started; 0: there was no message. */
 bool cluster_is_linked(const struct cluster_state *cluster, uint64_t id, uint64_t *contact_us);
+
+/* Returns the newest version that the program of the node knows; 0: there is no link to it. */
+uint16_t cluster_program_version(const struct cluster_state *cluster, uint64_t id);
 
 enum { CLUSTER_NAME_SIZE = 40 };
 

@@ -9,6 +9,7 @@
 #include "admin/cluster/cluster_metrics.h"
 #include "exec/exec.h"
 #include "forward/home.h"
+#include "membership/upgrade.h"
 
 /* Returns how many milliseconds have passed since the time boot_us. Returns -1 if boot_us is 0,
  * which means "never". */
@@ -91,6 +92,40 @@ static void collect_node(void *context, struct metric_output *out)
         values.raft.step_downs += status.raft.step_downs;
         values.refused_entries += status.refused_entries;
     }
+    metrics_put(out, &values);
+}
+
+/* ---- the version ---- */
+
+struct version_values {
+    const char *used, *required, *state;
+    uint64_t node;
+};
+
+#define AT(member) METRIC_AT(struct version_values, member)
+static const struct metric version_rows[] = {
+    {"cluster_version", METRIC_TEXT, UNIT_NONE, AT(used),
+     "The release whose formats the cluster uses."},
+    {"cluster_version_required", METRIC_TEXT, UNIT_NONE, AT(required),
+     "The oldest release that this node accepts, for its directory and for other nodes."},
+    {"upgrade_state", METRIC_TEXT, UNIT_NONE, AT(state),
+     "Why the version of the cluster does not rise: complete, held, old-node, no-link or rising."},
+    {"upgrade_waits_for", METRIC_GAUGE, UNIT_NONE, AT(node),
+     "The number of the node that keeps the version from rising; 0: none does."},
+    {0},
+};
+#undef AT
+
+static void collect_version(void *context, struct metric_output *out)
+{
+    const struct cluster_state *cluster = context;
+    struct cluster_version version = cluster->identity->version;
+    struct upgrade_progress progress = upgrade_progress(cluster->upgrade);
+    char used[8], required[8];
+    (void)snprintf(used, sizeof(used), VERSION_FORMAT, VERSION_PARTS(version.used));
+    (void)snprintf(required, sizeof(required), VERSION_FORMAT, VERSION_PARTS(version.required));
+    struct version_values values = {used, required, upgrade_state_name(progress.state),
+                                    progress.node};
     metrics_put(out, &values);
 }
 
@@ -334,6 +369,7 @@ void raft_add_metrics(struct cluster_state *cluster, struct metrics *metrics)
 {
     static const struct metric_table tables[] = {
         {.section = SECTION_RAFT, .rows = node_rows, .collect = collect_node},
+        {.section = SECTION_RAFT, .rows = version_rows, .collect = collect_version},
         {.section = SECTION_RAFT, .rows = forwarded_rows, .collect = collect_forwarded},
         {.section = SECTION_STATS, .rows = traffic_rows, .collect = collect_traffic},
         {.section = SECTION_RAFT,

@@ -234,6 +234,7 @@ static void write_identity(struct world *world, bool founds)
 {
     struct buf error = {0};
     struct identity identity = {
+        .version = {VERSION_NEWEST, VERSION_NEWEST},
         .store_id = members_find(&world->members, (uint64_t)world->number)->store_id,
         .cluster_id = world->seed | 1,
         .seed = world->seed | 1,

@@ -26,7 +26,7 @@ void report_fill_identity(struct report *report)
             buf_append_string(&report->identity_error,
                               "quoin.id is missing, but the directory has data");
         return;
-    case IDENTITY_NEWER_FORMAT:
+    case IDENTITY_OTHER_VERSION:
     case IDENTITY_DAMAGED:
     case IDENTITY_DISK:
         return;
