@@ -152,7 +152,7 @@ FAULTS_BUILT := $(SERVER) $(COUNTING) $(ADMIN) $(TRAPS) $(STEPS) $(TOOLS) $(PREL
 
 # --- Targets: one word for each kind of test ---------------------------------------------------
 
-.PHONY: check test tidy unit sim sim-mutants tla protocol clients follower faults diff soak
+.PHONY: check test tidy unit sim sim-mutants tla protocol clients follower faults diff soak upgrade-test
 
 check: deps-test ## a first verdict in three minutes: style, a short simulation, the quick unit and protocol tests
 	@$(MAKE) -s all $(UNIT) $(BUILD)/sim/sim_node
@@ -214,8 +214,13 @@ diff: $(SERVER) ## COMMANDS=n random commands of each family, and CASES=n with s
 	    tests/protocol/connections_differential.py --cases $(CASES) --protocol $$protocol --seed $$seed || exit 1; \
 	done) $(OR_NAME)
 
-soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, and `make follower`
+upgrade-test: deps-test ## build the previous release from the history, and upgrade a cluster under load
+	@$(MAKE) -s all
+	@$(RUN) --timeout 7200 tests/upgrade/rolling_upgrade.py
+
+soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, `make follower` and `make upgrade-test`
 	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM) $(BUILD)/unit/exec_changes_test
+	@$(MAKE) -s upgrade-test
 	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(OR_NAME)
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) $(MATRIX_RUN) tests/protocol/churn.py \
 	    "tests/protocol/differential.py --commands $(COMMANDS)" \

@@ -91,6 +91,7 @@ class Server:
         if self.target == "redis" and IS_OLD_REFERENCE:
             note_old_reference()
         self.file = None  # the path of a configuration file; set it before start()
+        self.program = None  # the path of another build of Quoin; set it before start()
         self.words = list(words)
         self.directives = {key.replace("_", "-"): value for key, value in directives.items()}
         if OPTIONS.memory_only:
@@ -188,7 +189,8 @@ class Server:
         SERVERS.append(self)
 
     def command(self, port):
-        words = [program(self.target, self.counting)] + ([self.file] if self.file else [])
+        words = [self.program or program(self.target, self.counting)]
+        words += [self.file] if self.file else []
         words += ["--port", str(port), "--dir", self.data, "--enable-debug-command", "yes"]
         directives = dict(self.directives)
         if self.is_redis:

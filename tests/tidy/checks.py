@@ -11,6 +11,7 @@ from collections import Counter
 
 from differences import single_node_tests_name_a_difference
 from documents import documents_are_short, links_have_a_target, names_in_documents_exist
+from formats import formats_change_only_with_the_version, releases_are_recorded
 from promises import promises_name_their_tests
 from structure import STRUCTURE_CHECKS
 from words import words_are_plain
@@ -360,6 +361,8 @@ CHECKS = [
     nothing_mutable_is_global,
     durable_calls_are_steps,
     durable_steps_are_taken,
+    releases_are_recorded,
+    formats_change_only_with_the_version,
     structs_have_no_typedef,
     headers_have_a_guard,
     headers_compile_alone,

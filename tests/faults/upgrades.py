@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+"""The directories of all releases open, and the version of a cluster rises only when it may.
+tests/upgrade/rolling_upgrade.py does the same beside the program of the previous release.
+"""
+
+import os
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+import releases  # noqa: E402
+from nodes import SECRET, Nodes  # noqa: E402
+from quoin import ROOT, Server, flush, main, same, test, wait_for  # noqa: E402
+from rolling import Load, wait_for_upgrade  # noqa: E402
+
+ADMIN = os.path.join(ROOT, os.environ.get("QUOIN_ADMIN", "utils/quoin-admin"))
+PLAIN = {"cluster-enabled": "no"}
+OLDEST, NEWEST = (releases.version_of(releases.names()[at]) for at in (0, -1))
+
+
+def check(server, release):
+    with server.client() as client:
+        releases.check(client, release)
+
+
+def admin(*words):
+    done = subprocess.run([ADMIN, *map(str, words)], capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done
+
+
+def identity(server):
+    with open(os.path.join(server.data, "quoin.id")) as file:
+        return file.read()
+
+
+def cluster_of(release):
+    nodes = Nodes(3, 4, start=False, shards=releases.SHARDS, **PLAIN)
+    for number in nodes.formed:
+        releases.unpack(release, "cluster", nodes[number].data, f"{number}/")
+    return nodes
+
+
+@test
+def the_directory_of_each_release_opens():
+    for release in releases.names():
+        with Server(start=False) as server:
+            releases.unpack(release, "single", server.data)
+            assert any("/values-" in path for path in releases.read_files(server.data))
+            admin("inspect", server.data)
+            check(server.start(), release)
+            wait_for_upgrade([server], NEWEST, "complete")
+            with server.client() as client:
+                flush(client)
+            check(server.restart(hard=True), release)
+
+
+@test
+def the_backup_of_each_release_is_restored():
+    for release in releases.names():
+        with Server(start=False) as server:
+            releases.unpack(release, "backup", f"{server.directory}/backup")
+            admin("restore", f"{server.directory}/backup", "--dir", server.data)
+            check(server.start(), release)
+            wait_for_upgrade([server], NEWEST, "complete")
+
+
+@test
+def the_cluster_of_each_release_opens():
+    for release in releases.names():
+        with cluster_of(release) as nodes:
+            nodes.start(*nodes.formed)
+            nodes.wait_for_leaders()
+            wait_for_upgrade(nodes.servers.values(), NEWEST, "complete")
+            check(nodes[2], release)
+
+
+@test
+def a_held_directory_keeps_its_identity():
+    with Server(start=False, cluster_version_max=OLDEST) as server:
+        releases.unpack(releases.names()[0], "single", server.data)
+        before = identity(server)
+        check(server.start(), releases.names()[0])
+        wait_for_upgrade([server], OLDEST, "held", 1)
+        same(identity(server), before)
+        with server.client() as client:
+            same(client("CONFIG", "SET", "cluster-version-max", "newest"), b"OK")
+        wait_for_upgrade([server], NEWEST, "complete", 0)
+        assert f"the cluster has version {NEWEST}" in server.log()
+        wait_for_upgrade([server.restart(hard=True)], NEWEST, "complete")  # It never falls.
+
+
+@test
+def the_version_waits_for_each_member_and_reaches_new_ones():
+    with cluster_of(releases.names()[0]) as nodes:
+        nodes.start(1, 2)
+        same(nodes.on_leader("SET", "a", 1), b"OK")
+        wait_for_upgrade([nodes[1], nodes[2]], OLDEST, "no-link", 3)
+        same([member["version"].decode() for member in nodes.members(1).values()],
+             [NEWEST, NEWEST, "unknown"])
+        nodes[3].directives["cluster-version-max"] = OLDEST
+        nodes.start(3)
+        wait_for_upgrade(nodes.servers.values(), OLDEST, "held", 3)
+        same({nodes.raft(number)["cluster_version_required"] for number in nodes.formed}, {OLDEST})
+        same(nodes.on_leader("CONFIG", "SET", "cluster-version-max", "newest"), b"OK")
+        wait_for_upgrade(nodes.servers.values(), NEWEST, "complete")
+        nodes.directives["cluster-version-max"] = OLDEST
+        nodes.add(4, nodes.formed)
+        wait_for_upgrade([nodes[4]], NEWEST, "complete")
+        nodes[4].kill()
+        admin("recover", "--dir", nodes[4].data, "--force")
+        assert "\nused " in identity(nodes[4])
+
+
+@test
+def the_version_waits_for_a_disk_that_cannot_store_it():
+    with cluster_of(releases.names()[0]) as nodes:
+        for number in nodes.formed:
+            nodes[number].directives["cluster-version-max"] = OLDEST
+        nodes.start(*nodes.formed)
+        wait_for_upgrade(nodes.servers.values(), OLDEST, "held")
+        obstacle = os.path.join(nodes[3].data, "quoin.id.tmp")
+        os.mkdir(obstacle)
+        same(nodes.on_leader("CONFIG", "SET", "cluster-version-max", "newest"), b"OK")
+        wait_for(lambda: "cannot store the version" in nodes[3].log(), 60, "a failed write")
+        same(nodes.on_leader("SET", "a", 1), b"OK")
+        same({nodes.raft(number)["cluster_version"] for number in nodes.formed}, {OLDEST})
+        os.rmdir(obstacle)
+        wait_for_upgrade(nodes.servers.values(), NEWEST, "complete")
+
+
+@test
+def a_new_cluster_begins_with_the_newest_version_that_is_allowed():
+    for limit, version, state in (("newest", NEWEST, "complete"), (OLDEST, OLDEST, "held")):
+        with Nodes(2, cluster_version_max=limit) as nodes:
+            wait_for_upgrade(nodes.servers.values(), version, state)
+            assert "the cluster has version" not in nodes[1].log() + nodes[2].log()
+
+
+@test
+def the_secret_is_replaced_under_load():
+    with Nodes(3, **PLAIN) as nodes:
+        with Load(nodes, rounds=3) as load:
+            for secret, other in ((SECRET, "new"), ("new", SECRET), ("new", "")):
+                for number in nodes.formed:
+                    load.restart(number, cluster_secret=secret, cluster_secret_other=other)
+        nodes[1].directives["cluster-secret"] = SECRET
+        nodes[1].kill()
+        nodes[1].start(wait=False)
+        wait_for(lambda: "different cluster-secret" in nodes[1].log(), 60, "a refusal")
+
+
+main()

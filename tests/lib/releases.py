@@ -1,0 +1,149 @@
+"""Data directories as released programs have written them (tests/upgrade/RELEASE/).
+
+    for release in releases.names():
+        releases.unpack(release, "single", server.data)
+        ...
+        releases.check(server.client(), release)
+
+tests/upgrade/record.py makes them from FLUSHED and LOGGED. A release that adds a format adds a
+state with its own name in `since`. Existing states never change, because old directories have them.
+"""
+
+import base64
+import collections
+import hashlib
+import lzma
+import os
+import re
+
+from quoin import ROOT, same
+
+FOLDER = os.path.join(ROOT, "tests/upgrade")
+SHARDS = 2  # of the cluster
+YEAR_2100_MS = 4102444800000
+SCRIPT = "return redis.call('GET', KEYS[1])"
+LIBRARY = "#!lua name=lib\nredis.register_function('twice', function(_, a) return 2 * a[1] end)"
+NAMES = [b"element-%03d" % number for number in range(130)]  # too many for one row
+LONG = b"".join(b"%05d" % number for number in range(1800))  # chunks in a value file
+
+# The commands that make a state, a command that reads it, and its reply.
+State = collections.namedtuple("State", "writes read reply since", defaults=["0.1.0"])
+
+
+def pairs(names, value):
+    return [word for number, name in enumerate(names) for word in (name, value(number))]
+
+
+def states(tag):
+    """The same states exist twice: as rows in LevelDB, and only in the log."""
+    def key(name):
+        return f"{tag}:{name}"
+
+    def state(name, writes, read, reply):
+        return State([(words[0], key(name), *words[1:]) for words in writes],
+                     (read[0], key(name), *read[1:]), reply)
+
+    scored = [word for number, name in enumerate(NAMES) for word in (number, name)]
+    numbered = pairs(NAMES, lambda number: b"%d" % number)
+    script = f"{SCRIPT} -- {tag}"
+    return [
+        state("string", [("SET", b"\0\xff\r\n")], ("GET",), b"\0\xff\r\n"),
+        state("counter", [("INCRBY", 41), ("INCR",)], ("GET",), b"42"),
+        state("expiring", [("SET", "v", "PXAT", YEAR_2100_MS)], ("PEXPIRETIME",), YEAR_2100_MS),
+        state("deleted", [("SADD", *NAMES), ("DEL",)], ("EXISTS",), 0),
+        state("medium", [("SET", LONG[:1000])], ("GET",), LONG[:1000]),
+        state("long", [("SET", LONG)], ("GET",), LONG),
+        state("bitmap", [("SETBIT", 200000, 1)], ("BITPOS", 1), 200000),
+        state("hll", [("PFADD", "a", "b", "c")], ("PFCOUNT",), 3),
+        state("geo", [("GEOADD", 13.361389, 38.115556, "p")], ("GEOHASH", "p"), [b"sqc8b49rny0"]),
+        state("list", [("RPUSH", "a", 1)], ("LRANGE", 0, -1), [b"a", b"1"]),
+        state("big-list", [("RPUSH", *NAMES), ("LPOP",)], ("LRANGE", 0, -1), NAMES[1:]),
+        state("set", [("SADD", "b", "a")], ("SMEMBERS",), [b"b", b"a"]),
+        state("big-set", [("SADD", *NAMES)], ("SMISMEMBER", *NAMES, "x"), [1] * len(NAMES) + [0]),
+        state("zset", [("ZADD", 1.5, "a")], ("ZRANGE", 0, -1, "WITHSCORES"), [b"a", b"1.5"]),
+        state("big-zset", [("ZADD", *scored)], ("ZRANGE", 0, -1, "WITHSCORES"), numbered),
+        state("hash", [("HSET", "f", "v")], ("HGETALL",), [b"f", b"v"]),
+        state("big-hash", [("HSET", *numbered)], ("HMGET", *NAMES), numbered[1::2]),
+        state("expiring-field", [("HSET", "f", "v"), ("HPEXPIREAT", YEAR_2100_MS, "FIELDS", 1, "f")],
+              ("HPEXPIRETIME", "FIELDS", 1, "f"), [YEAR_2100_MS]),
+        state("stream", [("XADD", f"{n}-1", "f", NAMES[n]) for n in range(1, 50)],
+              ("XRANGE", "-", "+"), [[b"%d-1" % n, [b"f", NAMES[n]]] for n in range(1, 50)]),
+        State([("XGROUP", "CREATE", key("stream"), "g", 0),
+               ("XREADGROUP", "GROUP", "g", "c", "COUNT", 2, "STREAMS", key("stream"), ">")],
+              ("XPENDING", key("stream"), "g"), [2, b"1-1", b"2-1", [[b"c", b"2"]]]),
+        State([("SELECT", 5), ("SET", key("in-5"), "v"), ("SELECT", 0)],
+              ("EVAL", "redis.call('SELECT', 5) " + SCRIPT, 1, key("in-5")), b"v"),
+        State([("SCRIPT", "LOAD", script)],
+              ("EVALSHA", hashlib.sha1(script.encode()).hexdigest(), 1, key("counter")), b"42"),
+        State([("FUNCTION", "LOAD", LIBRARY.replace("lib", tag).replace("twice", tag))],
+              ("FCALL", tag, 0, 21), 42),
+        State([("ACL", "SETUSER", tag, "on", ">secret", "~a*", "+get")],
+              ("ACL", "DRYRUN", tag, "GET", "a"), b"OK"),
+    ]
+
+
+FLUSHED, LOGGED = states("flushed"), states("logged")
+
+
+def numbers(release):
+    return tuple(map(int, release.split(".")))
+
+
+def version_of(release):
+    """"0.2.1" -> "0.2", the version of a cluster that this release has formed."""
+    return release.rsplit(".", 1)[0]
+
+
+def names():
+    """The releases, oldest first."""
+    return sorted((name for name in os.listdir(FOLDER) if re.fullmatch(r"\d+\.\d+\.\d+", name)),
+                  key=numbers)
+
+
+def known_to(release, chosen):
+    return [state for state in chosen if numbers(state.since) <= numbers(release)]
+
+
+def check(client, release):
+    for state in known_to(release, FLUSHED + LOGGED):
+        same((state.read[:2], client(*state.read)), (state.read[:2], state.reply))
+
+
+# --- A directory as a text file ---
+
+def read_files(directory):
+    """Relative path -> content."""
+    found = {}
+    for folder, _, files in os.walk(directory):
+        for name in files:
+            with open(os.path.join(folder, name), "rb") as file:
+                found[os.path.relpath(file.name, directory)] = file.read()
+    return found
+
+
+def path_of(release, name):
+    return os.path.join(FOLDER, release, name + ".txt")
+
+
+def pack(release, name, directories):
+    """A line "SIZE PATH" for each file, an empty line, and all contents in xz and base64.
+    directories: the beginning of the paths -> directory."""
+    files = {os.path.join(prefix, path): content for prefix, directory in directories.items()
+             for path, content in sorted(read_files(directory).items())
+             if os.path.basename(path) not in ("LOCK", "LOG", "LOG.old", "ballast")}
+    with open(path_of(release, name), "w") as file:
+        file.writelines(f"{len(content)} {path}\n" for path, content in files.items())
+        file.write("\n" + base64.encodebytes(lzma.compress(b"".join(files.values()))).decode())
+
+
+def unpack(release, name, directory, prefix=""):
+    with open(path_of(release, name)) as file:
+        listing, _, text = file.read().partition("\n\n")
+    contents, at = lzma.decompress(base64.b64decode(text)), 0
+    for size, path in (line.split() for line in listing.splitlines()):
+        content, at = contents[at:at + int(size)], at + int(size)
+        if path.startswith(prefix):
+            target = os.path.join(directory, path[len(prefix):])
+            os.makedirs(os.path.dirname(target), exist_ok=True)
+            with open(target, "wb") as file:
+                file.write(content)

@@ -1,0 +1,138 @@
+"""Restarts the nodes of a cluster one by one, under the load of clients that reconnect.
+
+    with Load(nodes) as load:                  # fails on leaving after any error or lost write
+        for number in (1, 2, 3):
+            load.restart(number, cluster_secret="new")
+"""
+
+import itertools
+import threading
+import time
+
+from nodes import shard_line
+from quoin import same, wait_for
+from resp import Client, ConnectionClosed, Error
+
+SECONDS_MAX = 120
+
+
+class Worker(threading.Thread):
+    """Moves to the next node when its connection ends, and repeats its request there. Every reply
+    is known beforehand, so a write that is lost or counts twice shows at once."""
+
+    def __init__(self, nodes, number):
+        super().__init__(daemon=True)
+        self.ports = itertools.islice(itertools.cycle(map(nodes.port, nodes.formed)), number, None)
+        self.key = f"{{worker{number}}}"
+        self.client = None
+        self.rounds = self.connections = self.longest_s = 0
+        self.failure = None
+        self.stops = False
+        self.start()
+
+    def ask(self, *words):
+        begin = time.monotonic()
+        while True:
+            try:
+                if not self.client:
+                    self.client = Client(next(self.ports), timeout=SECONDS_MAX)
+                    self.connections += 1
+                reply = self.client(*words)
+                assert not isinstance(reply, Error), (words[:3], reply)
+                self.longest_s = max(self.longest_s, time.monotonic() - begin)
+                return reply
+            except (ConnectionError, ConnectionClosed):
+                self.disconnect()
+                assert time.monotonic() - begin < SECONDS_MAX, "no node answers"
+
+    def disconnect(self):
+        if self.client:
+            self.client.close()
+        self.client = None
+
+    def play_round(self, count):
+        key, value = self.key, b"%d " % count * (1 + count % 300)
+        same(self.ask("ONCE", f"{key}i{count}", "INCR", key), count)
+        same(self.ask("ONCE", f"{key}p{count}", "RPUSH", key + "list", count), count)
+        same(self.ask("SET", key + "value", value), b"OK")
+        same(self.ask("EVAL", "return redis.call('GET', KEYS[1])", 1, key + "value"), value)
+        same(self.ask("GET", key), b"%d" % count)
+        if count % 20 == 0:
+            self.disconnect()  # so that restarted nodes get clients again
+
+    def run(self):
+        try:
+            while not self.stops:
+                self.play_round(self.rounds + 1)
+                self.rounds += 1
+            same(self.ask("LRANGE", self.key + "list", 0, -1),
+                 [b"%d" % count for count in range(1, self.rounds + 1)])
+        except BaseException as failure:
+            self.failure = failure
+        self.disconnect()
+
+
+class Load:
+    def __init__(self, nodes, workers=3, rounds=25):
+        """rounds: what each worker must complete before and after each restart."""
+        self.nodes, self.rounds = nodes, rounds
+        self.workers = [Worker(nodes, number) for number in range(workers)]
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, kind, *_):
+        for worker in self.workers:
+            worker.stops = True
+        for worker in self.workers:
+            worker.join(SECONDS_MAX if kind is None else 1)
+        if kind is None:
+            self.check()
+            assert not any(worker.is_alive() for worker in self.workers)
+            print(f"# {sum(worker.rounds for worker in self.workers) * 5} requests, the slowest in "
+                  f"{max(worker.longest_s for worker in self.workers):.2f} s")
+
+    def check(self):
+        for worker in self.workers:
+            if worker.failure:
+                raise worker.failure
+
+    def wait_for_progress(self):
+        aims = [worker.rounds + self.rounds for worker in self.workers]
+        wait_for(lambda: self.check() or all(worker.rounds >= aim for worker, aim
+                                             in zip(self.workers, aims)), SECONDS_MAX, "replies")
+
+    def restart(self, number, program=None, **directives):
+        """A directive with the value None is removed."""
+        server = self.nodes[number]
+        same(server.stop(), 0)
+        self.wait_for_progress()
+        server.program = program or server.program
+        given = {**server.directives, **{k.replace("_", "-"): v for k, v in directives.items()}}
+        server.directives = {name: value for name, value in given.items() if value is not None}
+        server.start()
+        wait_until_caught_up(self.nodes, number)
+        self.wait_for_progress()
+
+
+def wait_until_caught_up(nodes, number):
+    """The node has all its links, and has applied what the others had applied before."""
+    def applied(node):
+        info = nodes.raft(node)
+        return [int(shard_line(info, shard)["applied"]) for shard in range(int(info["shards"]))]
+
+    wait_for(lambda: all(member["linked"] for member in nodes.members(number).values()),
+             SECONDS_MAX, "links")
+    aims = list(map(max, zip(*map(applied, nodes.running()))))
+    wait_for(lambda: all(index >= aim for index, aim in zip(applied(number), aims)),
+             SECONDS_MAX, f"node {number} to catch up")
+
+
+def wait_for_upgrade(servers, version, state, node=None):
+    def has_it(server):
+        info = server.info("raft")
+        return (info["cluster_version"], info["upgrade_state"]) == (version, state) and \
+            node in (None, int(info["upgrade_waits_for"]))
+
+    for server in servers:
+        wait_for(lambda: has_it(server), SECONDS_MAX, f"version {version} and the state {state}")

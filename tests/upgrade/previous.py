@@ -1,0 +1,54 @@
+"""Builds the release before this one from the history, in build/previous/. QUOIN_PREVIOUS names the
+folder of a release that is built already."""
+
+import os
+import re
+import subprocess
+
+from quoin import ROOT
+
+DEFINITION = "define QUOIN_VERSION"
+
+
+class NoHistory(Exception):
+    pass
+
+
+def git(*words):
+    try:
+        return subprocess.run(["git", "-C", ROOT, *words], capture_output=True, text=True).stdout
+    except FileNotFoundError:
+        return ""
+
+
+def release_in(*commit):
+    """Without a commit, the release of the present files. None: the commit does not exist."""
+    found = re.search(r'"(.*?)"', git("grep", "-h", DEFINITION, *commit, "--", "src/*.h"))
+    return found and found[1]
+
+
+def find_commit():
+    """The newest ancestor with another QUOIN_VERSION. So a release needs no tag."""
+    present = release_in()
+    changes = git("log", "--format=%H", "-G", DEFINITION, "--", "src/codec/*version.h").split()
+    for commit in ["HEAD", *(change + "^" for change in changes)]:
+        if release_in(commit) not in (None, present):
+            return git("rev-parse", commit).strip()
+    raise NoHistory("the previous release cannot be built: this is no git repository, or its history "
+                    "has no commit with another QUOIN_VERSION. Fetch the whole history, or set "
+                    "QUOIN_PREVIOUS to a folder with that release, after `make`")
+
+
+def build():
+    """Returns the path of the server."""
+    top = os.environ.get("QUOIN_PREVIOUS")
+    if not top:
+        commit = find_commit()
+        top = os.path.join(ROOT, "build/previous", commit)
+        if not os.path.exists(f"{top}/src/quoin-server"):
+            os.makedirs(top, exist_ok=True)
+            files = subprocess.run(["git", "-C", ROOT, "archive", commit], check=True,
+                                   stdout=subprocess.PIPE).stdout
+            subprocess.run(["tar", "-x", "-C", top], input=files, check=True)
+            subprocess.run(["make", "-s", "-C", top, "src/quoin-server"], check=True)
+    return os.path.abspath(f"{top}/src/quoin-server")

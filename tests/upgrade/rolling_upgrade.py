@@ -1,0 +1,154 @@
+#!/usr/bin/env python3
+"""This release beside the real program of the previous one: `make upgrade-test`, `make soak`."""
+
+import os
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+import previous  # noqa: E402
+import releases  # noqa: E402
+from nodes import Nodes  # noqa: E402
+from quoin import Server, StartFailed, main, program, same, test, wait_for  # noqa: E402
+from rolling import Load, wait_for_upgrade, wait_until_caught_up  # noqa: E402
+
+
+def version_of(path):
+    text = subprocess.run([path, "--version"], check=True, capture_output=True, text=True).stdout
+    return releases.version_of(text.split("v=")[1].split()[0])
+
+
+try:
+    OLD, NEW = previous.build(), program("quoin")
+except previous.NoHistory as missing:
+    sys.exit(f"1..1\nnot ok 1 - upgrade_has_the_previous_release\n# {missing}")
+OLD_VERSION, NEW_VERSION = version_of(OLD), version_of(NEW)
+# The previous release may have the same formats, if only the last number differs.
+test_of_formats = test if OLD_VERSION != NEW_VERSION else lambda function: None
+
+
+def form(*programs, count=None, **directives):
+    nodes = Nodes(len(programs), count, start=False, **{"cluster-enabled": "no"}, **directives)
+    for number, path in enumerate(programs, 1):
+        use(nodes[number], path)
+    nodes.start(*nodes.formed)
+    nodes.wait_for_leaders()
+    return nodes
+
+
+def use(server, path):
+    server.program = path
+    return server
+
+
+def fill(server):
+    with server.client() as client:
+        for state in releases.known_to(OLD_VERSION + ".0", releases.FLUSHED + releases.LOGGED):
+            client.pipeline(*state.writes)
+
+
+def check(*servers):
+    for server in servers:
+        with server.client() as client:
+            releases.check(client, OLD_VERSION + ".0")
+
+
+def expect_refusal(server):
+    """The old program does not start with the directory, and changes nothing."""
+    before = releases.read_files(server.data)
+    try:
+        use(server, OLD).start()
+        raise AssertionError("the old program has started")
+    except StartFailed as failure:
+        assert "quoin.id" in failure.output and "newer" in failure.output, failure.output
+    after = releases.read_files(server.data)
+    same([path for path in before.keys() | after.keys()
+          if path != "LOCK" and before.get(path) != after.get(path)], [])
+
+
+def upgrade_go_back_and_upgrade(order, **directives):
+    first, second, last = order
+    with form(OLD, OLD, OLD, **directives) as nodes:
+        fill(nodes[1])
+        with Load(nodes, workers=6, rounds=100) as load:
+            for number, path in ((first, NEW), (second, NEW), (first, OLD), (second, OLD),
+                                 (second, NEW), (first, NEW)):
+                load.restart(number, path)
+                check(nodes[number])
+            if OLD_VERSION != NEW_VERSION:
+                wait_for_upgrade([nodes[first], nodes[second]], OLD_VERSION, "old-node", last)
+            load.restart(last, NEW)
+            wait_for_upgrade(nodes.servers.values(), NEW_VERSION, "complete")
+            load.restart(first)
+        check(*nodes.servers.values())
+        for number in order:
+            same(nodes.raft(number)["links_frames_refused"], "0")
+
+
+@test
+def a_cluster_is_upgraded_under_load_and_goes_back_halfway():
+    upgrade_go_back_and_upgrade((1, 2, 3))
+
+
+@test
+def the_same_works_with_several_shards_and_snapshots_between_the_releases():
+    upgrade_go_back_and_upgrade((3, 2, 1), shards=4, flush_bytes="64kb", log_tail="16kb")
+
+
+@test_of_formats
+def a_held_cluster_goes_back_after_all_nodes_were_upgraded():
+    with form(OLD, OLD, OLD) as nodes:
+        fill(nodes[1])
+        with Load(nodes) as load:
+            load.restart(2, NEW)
+            with nodes[2].client() as client:  # The leader has the old program.
+                same(client("CONFIG", "SET", "cluster-version-max", OLD_VERSION), b"OK")
+            for path in (NEW, OLD, NEW):
+                for number in nodes.formed:
+                    load.restart(number, path)
+                if path == NEW:
+                    wait_for_upgrade(nodes.servers.values(), OLD_VERSION, "held")
+            same(nodes.on_leader("CONFIG", "SET", "cluster-version-max", "newest"), b"OK")
+            wait_for_upgrade(nodes.servers.values(), NEW_VERSION, "complete")
+            load.wait_for_progress()
+        check(*nodes.servers.values())
+
+
+@test_of_formats
+def the_old_program_is_refused_after_the_upgrade():
+    with form(NEW, OLD, NEW) as nodes:
+        wait_for_upgrade([nodes[1], nodes[3]], OLD_VERSION, "old-node", 2)
+        same(nodes.members(1)[2]["version"], OLD_VERSION.encode())
+        fill(nodes[2])
+        use(nodes[2], NEW).restart()
+        wait_for_upgrade(nodes.servers.values(), NEW_VERSION, "complete")
+        nodes[2].kill()
+        expect_refusal(nodes[2])
+        use(nodes.make(2, nodes.formed), OLD).start(wait=False)  # with an empty directory
+        for server in (nodes[1], nodes[2]):
+            wait_for(lambda: "different versions" in server.log(), 60, "a refusal")
+        nodes[2].kill()
+        use(nodes[2], NEW).start()
+        nodes.wait_for_role(2, b"voter", 60)
+        wait_until_caught_up(nodes, 2)
+        wait_for_upgrade([nodes[2]], NEW_VERSION, "complete")
+        check(nodes[2])
+
+
+@test_of_formats
+def a_single_node_goes_back_only_if_it_was_held():
+    with use(Server(start=False), OLD).start() as server:
+        fill(server)
+        server.directives["cluster-version-max"] = OLD_VERSION
+        wait_for_upgrade([use(server, NEW).restart()], OLD_VERSION, "held")
+        del server.directives["cluster-version-max"]
+        check(use(server, OLD).restart(hard=True))
+        wait_for_upgrade([use(server, NEW).restart()], NEW_VERSION, "complete")
+        server.kill()
+        expect_refusal(server)
+        check(use(server, NEW).start())
+
+
+main()
