@@ -1,5 +1,6 @@
 #include "membership/version_plan.h"
 
+#include "base/version.h"
 #include "codec/fields.h"
 
 uint16_t version_plan_allowed(uint16_t limit)

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
-#include "base/version.h"
 
 /* Plain data. All zero: the status of the node is unknown. */
 struct version_status {

@@ -75,15 +75,15 @@ def formats_change_only_with_the_version(tree):
     if VERSION_HEADER not in tree.paths:
         return []
     found, complaints = find(tree), []
-    oldest, newest = (version_in_header(tree, name) for name in ("VERSION_OLDEST", "VERSION_NEWEST"))
+    oldest = version_in_header(tree, "VERSION_OLDEST")
+    newest = version_in_header(tree, "VERSION_NEWEST")
     for release, recorded in sorted(read_recorded(tree).items()):
         version = numbers(release)[:2]
         for name in sorted(found.keys() | recorded.keys()):
             value, path = found.get(name, ("missing", VERSION_HEADER))
             old = recorded.get(name, "missing")
-            is_kept = version == newest or (version >= oldest and
-                                            ":" not in name and old != "missing")
-            if is_kept and value != old:
+            is_old_kind = version >= oldest and name in recorded and ":" not in name
+            if (version == newest or is_old_kind) and value != old:
                 complaints.append((path, 1, f"{name} is {value}, but {old} in release {release}: "
                                             "see src/UPGRADES.md"))
     return complaints

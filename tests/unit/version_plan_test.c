@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
+#include "base/version.h"
 #include "membership/version_plan.h"
 
 enum { OLD = VERSION_OLDEST, NEW = VERSION_NEWEST, NODES = 4, LAST = NODES - 1 };

@@ -34,9 +34,9 @@ def find_commit():
     for commit in ["HEAD", *(change + "^" for change in changes)]:
         if release_in(commit) not in (None, present):
             return git("rev-parse", commit).strip()
-    raise NoHistory("the previous release cannot be built: this is no git repository, or its history "
-                    "has no commit with another QUOIN_VERSION. Fetch the whole history, or set "
-                    "QUOIN_PREVIOUS to a folder with that release, after `make`")
+    raise NoHistory("the previous release cannot be built: this is no git repository, or its "
+                    "history has no commit with another QUOIN_VERSION. Fetch the whole history, or "
+                    "set QUOIN_PREVIOUS to a folder with that release, after `make`")
 
 
 def build():
@@ -50,5 +50,6 @@ def build():
             files = subprocess.run(["git", "-C", ROOT, "archive", commit], check=True,
                                    stdout=subprocess.PIPE).stdout
             subprocess.run(["tar", "-x", "-C", top], input=files, check=True)
-            subprocess.run(["make", "-s", "-C", top, "src/quoin-server"], check=True)
+            subprocess.run(["make", "-s", f"-j{len(os.sched_getaffinity(0))}", "-C", top,
+                            "src/quoin-server"], check=True, stdout=subprocess.DEVNULL)
     return os.path.abspath(f"{top}/src/quoin-server")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Records what a release writes, in tests/upgrade/RELEASE/ (src/UPGRADES.md).
 
-    tests/upgrade/record.py [TOP]     TOP has the sources and programs of the release; default: these
+    tests/upgrade/record.py [TOP]     TOP: a release after `make`; default: this one
 
 single.txt and cluster.txt are the directories of killed nodes, with rows in LevelDB and further
 entries in the log. backup.txt is a backup. formats.txt has the numbers in the formats.
@@ -31,9 +31,9 @@ PORTS = list(range(10901, 10907))
 
 def write(server, release, states):
     with server.client() as client:
-        for words in (words for state in releases.known_to(release, states) for words in state.writes):
-            reply = client(*words)
-            assert not isinstance(reply, Error), (words, reply)
+        for state in releases.known_to(release, states):
+            replies = client.pipeline(*state.writes)
+            assert not any(isinstance(reply, Error) for reply in replies), (state.read, replies)
 
 
 def fill(servers, release, wait_until_alike):
@@ -54,14 +54,15 @@ def record_single(release, top):
     with Server(**SETTINGS) as server, tempfile.TemporaryDirectory() as folder:
         fill([server], release, lambda: None)
         shutil.copytree(server.data, f"{folder}/data")
-        subprocess.run([f"{top}/utils/quoin-admin", "backup", "-u", f"redis://127.0.0.1:{server.port}",
-                        f"{folder}/backup"], check=True)
+        subprocess.run([f"{top}/utils/quoin-admin", "backup", f"{folder}/backup",
+                        "-u", f"redis://127.0.0.1:{server.port}"], check=True)
         releases.pack(release, "single", {"": f"{folder}/data"})
         releases.pack(release, "backup", {"": f"{folder}/backup"})
 
 
 def record_cluster(release):
-    with Nodes(3, start=False, shards=releases.SHARDS, **SETTINGS, **{"cluster-enabled": "no"}) as nodes:
+    settings = {**SETTINGS, "shards": releases.SHARDS, "cluster-enabled": "no"}
+    with Nodes(3, start=False, **settings) as nodes:
         nodes.ports = PORTS
         servers = [nodes.make(number, nodes.formed) for number in nodes.formed]
         nodes.start(*nodes.formed)
