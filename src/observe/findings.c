@@ -91,8 +91,11 @@ static const struct kind WEAK_SYNC = {
     "Set appendfsync always on all nodes if no acknowledged write may be lost."};
 static const struct kind MEMORY_ONLY = {"memory-only", SEVERITY_NOTE, "durability.md",
                                         "Use memory-only only for data that you can create again."};
-static const struct kind MIXED_VERSIONS = {"mixed-versions", SEVERITY_NOTE, "clusters.md",
+static const struct kind MIXED_VERSIONS = {"mixed-versions", SEVERITY_NOTE, "upgrading.md",
                                            "Upgrade all nodes to the same version."};
+static const struct kind VERSION_HELD = {
+    "version-held", SEVERITY_NOTE, "upgrading.md",
+    "When no node needs to go back any more, send CONFIG SET cluster-version-max newest."};
 
 struct judge {
     const struct survey *survey;
@@ -356,7 +359,11 @@ static void judge_fault_tolerance(struct judge *judge)
 
 static void judge_versions(struct judge *judge)
 {
-    struct bytes own = judge->survey->self->info.quoin_version;
+    const struct node_info *info = &judge->survey->self->info;
+    struct bytes own = info->quoin_version;
+    if (bytes_is_word(info->upgrade_state, "held"))
+        add(judge, &VERSION_HELD, NULL, "cluster-version-max keeps the cluster at version %.*s",
+            TEXT(info->cluster_version));
     for (size_t i = 0; i < judge->survey->count; i++) {
         const struct survey_node *node = &judge->survey->nodes[i];
         if (node->is_old)

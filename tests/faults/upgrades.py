@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import releases  # noqa: E402
 from nodes import SECRET, Nodes  # noqa: E402
+from observing import wait_for_finding  # noqa: E402
 from quoin import ROOT, Server, flush, main, same, test, wait_for  # noqa: E402
 from rolling import Load, wait_for_upgrade  # noqa: E402
 
@@ -82,6 +83,7 @@ def a_held_directory_keeps_its_identity():
         before = identity(server)
         check(server.start(), releases.names()[0])
         wait_for_upgrade([server], OLDEST, "held", 1)
+        wait_for_finding(server, "version-held", None)
         same(identity(server), before)
         with server.client() as client:
             same(client("CONFIG", "SET", "cluster-version-max", "newest"), b"OK")

@@ -135,6 +135,7 @@ static void each_field_of_info_leads_to_its_finding(void **state)
         {1, "weakest_appendfsync:everysec", "N:weak-appendfsync@0"},
         {1, "weakest_appendfsync:no\r\nmemory_only:1", "N:memory-only@1"},
         {3, "quoin_version:0.3.0", "N:mixed-versions@3"},
+        {1, "upgrade_state:held", "N:version-held@0"},
     };
     struct fixture *f = *state;
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import previous  # noqa: E402
 import releases  # noqa: E402
 from nodes import Nodes  # noqa: E402
+from observing import wait_for_finding  # noqa: E402
 from quoin import Server, StartFailed, main, program, same, test, wait_for  # noqa: E402
 from rolling import Load, wait_for_upgrade, wait_until_caught_up  # noqa: E402
 
@@ -69,7 +70,9 @@ def expect_refusal(server):
 
 
 def upgrade_go_back_and_upgrade(order, **directives):
+    """Returns how many snapshots the restarted nodes have received."""
     first, second, last = order
+    snapshots = 0
     with form(OLD, OLD, OLD, **directives) as nodes:
         fill(nodes[1])
         with Load(nodes, workers=6, rounds=100) as load:
@@ -77,14 +80,17 @@ def upgrade_go_back_and_upgrade(order, **directives):
                                  (second, NEW), (first, NEW)):
                 load.restart(number, path)
                 check(nodes[number])
+                snapshots += int(nodes[number].info()["snapshots_received"])
             if OLD_VERSION != NEW_VERSION:
                 wait_for_upgrade([nodes[first], nodes[second]], OLD_VERSION, "old-node", last)
+                wait_for_finding(nodes[first], "mixed-versions", last)
             load.restart(last, NEW)
             wait_for_upgrade(nodes.servers.values(), NEW_VERSION, "complete")
             load.restart(first)
         check(*nodes.servers.values())
         for number in order:
             same(nodes.raft(number)["links_frames_refused"], "0")
+    return snapshots
 
 
 @test
@@ -94,7 +100,7 @@ def a_cluster_is_upgraded_under_load_and_goes_back_halfway():
 
 @test
 def the_same_works_with_several_shards_and_snapshots_between_the_releases():
-    upgrade_go_back_and_upgrade((3, 2, 1), shards=4, flush_bytes="64kb", log_tail="16kb")
+    assert upgrade_go_back_and_upgrade((3, 2, 1), shards=4, flush_bytes="64kb", log_tail="16kb") > 0
 
 
 @test_of_formats
