@@ -1,5 +1,6 @@
 /* Finds the problems of a cluster in a survey, and what an operator can do about each. This is the
- * only place that judges a cluster: the web page and quoin-admin status show these findings. */
+ * only place that judges a cluster: the web page, /ready and quoin-admin status show these
+ * findings. */
 #pragma once
 
 #include "observe/survey.h"
@@ -18,8 +19,10 @@ enum {
 struct finding {
     enum severity severity;
     const char *code, *guide;
-    uint64_t node;       /* 0: the finding concerns the cluster */
-    bool prevents_ready; /* The surveying node cannot serve or vote. */
+    uint64_t node; /* 0: the finding concerns the cluster */
+    /* The surveying node cannot serve or vote. /ready shows such a problem without a login, so it
+     * must name no address, path or key. */
+    bool prevents_ready;
     char problem[FINDING_TEXT_SIZE], advice[FINDING_TEXT_SIZE];
 };
 

@@ -3,69 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/mem.h"
 #include "exec/exec.h"
 #include "observe/findings.h"
 #include "observe/internal.h"
 #include "observe/reply_fields.h"
-
-enum { SILENT_MS = 2000 }; /* a member without a message for this long is down */
-
-/* ---- the survey ---- */
-
-static bool is_reachable(const struct member_state *member)
-{
-    return member->is_linked && member->silent_ms >= 0 && member->silent_ms < SILENT_MS;
-}
-
-static void describe_other_node(struct survey_node *node, const struct query *query,
-                                uint32_t shard_count)
-{
-    struct bytes answer;
-    enum query_state state = query_answer(query, node->view.member.node, &answer);
-    node->is_old = state == QUERY_TOO_OLD;
-    node->state = !is_reachable(&node->view) ? SURVEY_DOWN
-                  : state == QUERY_ANSWERED  ? SURVEY_UP
-                  : state == QUERY_WAITING   ? SURVEY_SILENT
-                                             : SURVEY_UNKNOWN;
-    if (node->state == SURVEY_UP)
-        node_info_parse(&node->info, answer, shard_count);
-}
-
-/* The survey borrows `own_info` and the answers of the query. */
-static struct survey *new_survey(const struct cluster_state *cluster, const struct query *query,
-                                 struct bytes own_info)
-{
-    struct survey *survey = mem_zero(sizeof(*survey));
-    struct survey_node *self = NULL;
-    struct member_state members[MEMBER_STATES_MAX];
-    survey->count = raft_describe_members(cluster, members);
-    for (size_t i = 0; i < survey->count; i++) {
-        survey->nodes[i].view = members[i];
-        if (members[i].member.node == cluster->identity->node_id)
-            self = &survey->nodes[i];
-        else
-            describe_other_node(&survey->nodes[i], query, cluster->shard_count);
-    }
-    survey->is_member = self != NULL;
-    if (self == NULL) {
-        self = &survey->nodes[survey->count++];
-        self->view =
-            (struct member_state){.member.node = cluster->identity->node_id, .role = "outside"};
-    }
-    self->state = SURVEY_UP;
-    node_info_parse(&self->info, own_info, cluster->shard_count);
-    survey->self = self;
-    exec_get_upstream_position(cluster->exec, 0, &survey->import);
-    return survey;
-}
-
-static void free_survey(struct survey *survey)
-{
-    for (size_t i = 0; i < survey->count; i++)
-        node_info_fini(&survey->nodes[i].info);
-    mem_free(survey);
-}
 
 /* ---- the reply ---- */
 
@@ -256,9 +197,9 @@ static void finish_survey(void *context, const struct query *query, struct reply
     const struct observe *observe = context;
     struct buf own_info = {0};
     node_info_append(observe->metrics, &own_info);
-    struct survey *survey = new_survey(&observe->cluster, query, buf_bytes(&own_info));
+    struct survey *survey = survey_new(&observe->cluster, query, buf_bytes(&own_info));
     reply_survey(reply, &observe->cluster, survey);
-    free_survey(survey);
+    survey_free(survey);
     buf_free(&own_info);
 }
 
@@ -269,7 +210,7 @@ static void query_members(const struct cluster_state *cluster, struct query *que
     struct member_state members[MEMBER_STATES_MAX];
     size_t count = raft_describe_members(cluster, members);
     for (size_t i = 0; i < count; i++) {
-        if (members[i].member.node != cluster->identity->node_id && is_reachable(&members[i]))
+        if (members[i].member.node != cluster->identity->node_id && survey_can_reach(&members[i]))
             query_send(query, members[i].member.node, bytes_of(&question, sizeof(question)));
     }
 }

@@ -14,6 +14,12 @@ void node_info_append(const struct metrics *metrics, struct buf *out)
         metrics_append_section(metrics, sections[i], NULL, NULL, out);
 }
 
+void node_info_append_brief(const struct metrics *metrics, struct buf *out)
+{
+    metrics_append_section(metrics, SECTION_PERSISTENCE, NULL, NULL, out);
+    metrics_append_section(metrics, SECTION_RAFT, NULL, NULL, out);
+}
+
 /* A member of a struct, which is a uint64_t or a struct bytes. An array ends with the name NULL. */
 struct field {
     const char *name;

@@ -43,6 +43,8 @@ struct node_info {
 
 /* Appends the text that describes this node. */
 void node_info_append(const struct metrics *metrics, struct buf *out);
+/* Appends only what decides whether the node is ready. This does not visit the clients. */
+void node_info_append_brief(const struct metrics *metrics, struct buf *out);
 
 /* Accepts any bytes (L11), and ignores shards from shard_count on. The texts of *info point into
  * `text`. REQUIRES: shard_count > 0. */

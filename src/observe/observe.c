@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "observe/commands.h"
 #include "observe/events.h"
+#include "observe/findings.h"
 #include "observe/history.h"
 #include "observe/internal.h"
 #include "observe/node_command.h"
@@ -60,4 +61,19 @@ void observe_update(struct observe *observe)
 {
     history_update(observe->history, *observe->cluster.now);
     queries_serve(&observe->queries);
+}
+
+void observe_explain_unreadiness(const struct observe *observe, struct buf *out)
+{
+    struct buf info = {0};
+    node_info_append_brief(observe->metrics, &info);
+    struct survey *survey = survey_new(&observe->cluster, NULL, buf_bytes(&info));
+    struct findings findings = findings_of(survey);
+    for (size_t i = 0; i < findings.count; i++) {
+        if (findings.all[i].prevents_ready)
+            buf_printf(out, "%s\n", findings.all[i].problem);
+    }
+    findings_free(&findings);
+    survey_free(survey);
+    buf_free(&info);
 }

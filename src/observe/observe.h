@@ -33,3 +33,8 @@ void observe_open(struct observe *observe, const struct observe_options *options
 
 /* Call this in each turn, after server_execute and before the links are flushed. */
 void observe_update(struct observe *observe);
+
+/* Appends a line for each finding that keeps this node from serving or voting. Anyone may read
+ * these lines, because they name only the numbers of nodes and shards. O(shards). */
+struct buf;
+void observe_explain_unreadiness(const struct observe *observe, struct buf *out);

@@ -30,6 +30,16 @@ struct survey {
     struct upstream_position import; /* of the first shard */
 };
 
+struct query;
+
+/* Borrows `own_info`, which describes this node, and the answers of the query, which may be NULL.
+ */
+struct survey *survey_new(const struct cluster_state *cluster, const struct query *query,
+                          struct bytes own_info);
+void survey_free(struct survey *survey);
+
+bool survey_can_reach(const struct member_state *member); /* false: its state is SURVEY_DOWN */
+
 /* Returns the node that has described itself as the leader of the shard in the highest known term,
  * or NULL. */
 const struct survey_node *survey_find_leader(const struct survey *survey, uint32_t shard);

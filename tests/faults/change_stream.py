@@ -18,6 +18,7 @@ from cluster import Cluster  # noqa: E402
 from data_files import total_size  # noqa: E402
 from links import BULK  # noqa: E402
 from nodes import shard_line  # noqa: E402
+from observing import wait_for_finding  # noqa: E402
 from power_cut import MIB, PowerDisk  # noqa: E402
 from preload import rule, start_preloaded  # noqa: E402
 from quoin import E, Server, ask, main, same, test, wait_for  # noqa: E402
@@ -230,6 +231,7 @@ def a_snapshot_leaves_a_gap_that_another_node_fills(_):
         wait_for(lambda: consumer.step() or consumer.gaps, what="the gap")
         same(consumer.pushes, [b"0", b"1", b"2"])
         wait_for(lambda: persistence(follower, "archive_gaps") == "1", what="the count of the gap")
+        wait_for_finding(cluster.nodes[leader], "archive-gap", number)
         consumer.ports = [cluster.nodes[leader].port]
         with cluster.client(leader) as client:
             consumer.expect_lists_of(client, [b"list"])

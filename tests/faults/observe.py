@@ -42,7 +42,7 @@ def event_texts(server):
     return "\n".join(event["text"] for event in observe(server, "EVENTS")["events"])
 
 
-@test
+@test(waits=True)
 def a_single_node_shows_its_risks_its_backup_and_its_history(_):
     with Server(appendfsync="everysec", loglevel="nothing") as server, server.client() as r:
         asks(r, ("SET a 1", "OK"), ("GET a", b"1"))
@@ -51,7 +51,11 @@ def a_single_node_shows_its_risks_its_backup_and_its_history(_):
         same((health["import"], health["snapshots"]), (None, []))
         same(health["backup"], {"time": None, "age_s": None, "in_progress": 0})
         assert None not in health["nodes"][0].values(), health
-        assert "\nnote: a voter has appendfsync" in admin("status", "-u", url(server), code=0).stdout
+        status = admin("status", "-u", url(server), code=0).stdout
+        assert "\nnote: a voter has appendfsync" in status, status
+        ask(r, "CONFIG SET maxdata 1", "OK")
+        same(wait_for_finding(server, "data-full", None)["verdict"], "critical")
+        ask(r, "CONFIG SET maxdata 0", "OK")
 
         admin_json("backup", "-u", url(server), os.path.join(server.directory, "backup"))
         backup = wait_for_health(server, lambda health: health["backup"]["time"], "the backup")
@@ -93,6 +97,9 @@ def wrong_requests_get_clear_errors(_):
               E("ERR This Redis command is not allowed from script…")),
              ("MULTI", "OK"), ("OBSERVE HEALTH", E("ERR Command not allowed inside a transaction")),
              ("DISCARD", "OK"))
+        dangerous = r("ACL", "CAT", "dangerous")
+        for name in (b"health", b"events", b"history", b"node"):
+            assert b"observe|" + name in dangerous, name
         for inner in ("GET a", "SLOWLOG", "SLOWLOG RESET", "CONFIG GET *", "SHUTDOWN", "NOTHING",
                       "OBSERVE HEALTH", "OBSERVE NODE 1 INFO", "ONCE token INFO"):
             ask(r, "OBSERVE NODE 1 " + inner, NOT_SHOWING)
@@ -145,9 +152,9 @@ def a_command_runs_at_another_node_with_the_rights_of_the_user_on_both(_):
 
 def check_healthy_cluster(nodes):
     health = wait_until_ok(nodes[1])
-    same([(node["node"], node["address"], node["role"], node["version"]) for node in health["nodes"]],
-         [(number, nodes.address(number), "voter", nodes[1].info("server")["quoin_version"])
-          for number in (1, 2, 3)])
+    version = nodes[1].info("server")["quoin_version"]
+    same([(node["node"], node["address"], node["version"]) for node in health["nodes"]],
+         [(number, nodes.address(number), version) for number in (1, 2, 3)])
     for shard in health["shards"]:
         same({shard["leader"], *(follower["node"] for follower in shard["followers"])}, {1, 2, 3})
     states = [node["state"] for node in observe(nodes[1], "HEALTH", "LOCAL")["nodes"]]
@@ -157,10 +164,10 @@ def check_healthy_cluster(nodes):
 
 def check_full_disk(nodes):
     with nodes[2].client() as r:
-        ask(r, "CONFIG SET disk-reserve 1000000gb", "OK")
+        wait_for(lambda: r("CONFIG", "SET", "disk-reserve", "1000000gb") == b"OK", PATIENCE)
         wait_for_finding(nodes[1], "disk-full", 2)
         assert "Disk space: writes are refused" in event_texts(nodes[2])
-        ask(r, "CONFIG SET disk-reserve 1mb", "OK")
+        wait_for(lambda: r("CONFIG", "SET", "disk-reserve", "1mb") == b"OK", PATIENCE)
 
 
 def check_frozen_node(nodes):
@@ -188,7 +195,7 @@ def check_lost_majority(nodes):
         same(at_node(r, 1, "SLOWLOG", "GET", 0), [])  # as for any client on this machine
 
 
-@test
+@test(waits=True)
 def any_node_shows_a_full_disk_a_frozen_node_and_the_loss_of_the_majority(_):
     with Nodes(3, shards=2, appendfsync="always", **PLAIN, **{"forward-timeout": 500}) as nodes:
         check_healthy_cluster(nodes)
@@ -219,7 +226,7 @@ def health_shows_the_progress_of_a_snapshot(_):
             return health["snapshots"]
         [snapshot] = wait_for(watch_rejoin, 3 * PATIENCE, "a snapshot in progress")
         same((snapshot["shard"], snapshot["to"]), (0, 3))
-        assert size <= snapshot["expected_bytes"] < 2 * size and snapshot["from"] in (1, 2), snapshot
+        assert size <= snapshot["expected_bytes"] < 2 * size, snapshot
         wait_for_health(nodes[1], lambda health: not health["snapshots"], "the end of the snapshot")
 
 

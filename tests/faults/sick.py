@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from cluster import Cluster  # noqa: E402
 from data_files import examine_files, files, flip, is_refused  # noqa: E402
 from links import APPEND, BULK, CONTROL, FORWARD  # noqa: E402
+from observing import wait_for_finding  # noqa: E402
 from preload import preloaded, rule  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
@@ -197,6 +198,9 @@ def writes_that_no_majority_stores_get_an_error_on_every_node_and_reads_continue
                      in near("SET", "c", 1), PATIENCE, "the error to name the cause")
             same(cluster.shard(leader)["writes"], "stalled")
             assert int(fields(cluster, leader, "replication", "slave0")["lag"]) >= 1
+            for code, number in (("writes-stalled", leader), ("node-sick", other),
+                                 ("follower-behind", other)):
+                wait_for_finding(cluster.nodes[follower], code, number)
             for number in (follower, other):
                 os.remove(rules[number])
             wait_for_write(cluster, follower)

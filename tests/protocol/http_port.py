@@ -422,7 +422,7 @@ def ready_follows_the_cluster_and_every_node_executes_commands(_):
         wait_for(lambda: is_ready_for_admin(nodes, 1), SECONDS, "the status 'ready'")
         for number in (2, 3):
             nodes[number].process.send_signal(signal.SIGSTOP)
-        wait_for_reason(ports[1], "this node has no majority")
+        wait_for_reason(ports[1], "node 1 has no majority")
         assert not is_ready_for_admin(nodes, 1)
         expect(get(ports[1], "/metrics"), 200, "quoin_has_majority 0")
         is_error(resp(ports[1], ("GET", "k"))[0], "CLUSTERDOWN…")

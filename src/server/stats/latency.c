@@ -40,7 +40,7 @@ void latency_add(struct latency *latency, uint64_t us, uint64_t count)
 
 void latency_merge(struct latency *latency, const struct latency *more)
 {
-    for (size_t i = 0; i < LATENCY_BUCKETS; i++)
+    for (uint64_t i = 0, seen = 0; seen < more->count; seen += more->buckets[i++])
         latency->buckets[i] += more->buckets[i];
     latency->count += more->count;
     latency->sum_us += more->sum_us;
