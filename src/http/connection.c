@@ -10,7 +10,6 @@ enum {
     READ_SIZE = 32 * 1024,
     WRITE_MAX = 1024 * 1024, /* bytes that are written for one event */
     JOINED_MAX = 16 * 1024,  /* A body up to this size is written together with its head. */
-    DRAIN_US = 2 * 1000 * 1000,
     TEXT_MAX = 1024,
 };
 
@@ -38,13 +37,12 @@ static uint64_t time_limit_us(const struct http_limits *limits, enum state state
     switch (state) {
     case HANDSHAKE:
     case READING:
+    case DRAINING:
         return limits->request_us;
     case IDLE:
         return limits->idle_us;
     case WRITING:
         return limits->write_us;
-    case DRAINING:
-        return DRAIN_US;
     case HANDLING:
     case CLOSED:
         return 0;
@@ -283,8 +281,23 @@ static void discard_input(struct http_connection *connection)
         wait_for_input(connection, false);
 }
 
+/* Examines the first byte. A method of HTTP begins with a capital letter, and TLS never does. */
+static bool begin_handshake(struct http_connection *connection)
+{
+    uint8_t first;
+    if (recv(connection->conn.source.fd, &first, 1, MSG_PEEK) == 1 && first >= 'A' &&
+        first <= 'Z') {
+        refuse_bad_request(connection, 400, "This port uses TLS, but the client does not.");
+        return false;
+    }
+    tls_begin(connection->connections->tls, &connection->conn, false);
+    return true;
+}
+
 static void continue_handshake(struct http_connection *connection)
 {
+    if (connection->conn.session == NULL && !begin_handshake(connection))
+        return;
     switch (tls_handshake(&connection->conn)) {
     case TLS_OK:
         enter(connection, IDLE);
@@ -380,7 +393,7 @@ static bool make_room(struct http_connections *connections)
     return victim != NULL;
 }
 
-void http_connections_add(struct http_connections *connections, int fd, struct tls *tls)
+void http_connections_add(struct http_connections *connections, int fd)
 {
     enum { KEEPALIVE_S = 60 }; /* finds a dead client whose request waits for a handler */
     struct http_connection *connection = mem_zero(sizeof(*connection));
@@ -397,9 +410,7 @@ void http_connections_add(struct http_connections *connections, int fd, struct t
     connections->counters.connections++;
     connection->parser = http_parser_new(connections->limits.body_max);
     list_init(&connection->link);
-    if (tls != NULL)
-        tls_begin(tls, &connection->conn, false);
-    enter(connection, tls != NULL ? HANDSHAKE : IDLE);
+    enter(connection, connections->tls != NULL ? HANDSHAKE : IDLE);
 }
 
 static void close_overdue(struct http_connection *connection)

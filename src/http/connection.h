@@ -24,10 +24,11 @@ typedef void http_handler_fn(void *context, struct http_connection *connection,
 
 struct http_limits {
     size_t connections_max;
-    size_t body_max;     /* of a request, in bytes */
-    uint64_t request_us; /* for a TLS handshake, and from the first byte of a request to its last */
-    uint64_t write_us;   /* without any progress of a response */
-    uint64_t idle_us;    /* before and between requests */
+    size_t body_max; /* of a request, in bytes */
+    uint64_t
+        request_us; /* from the first byte of a request to its last; for HANDSHAKE and DRAINING */
+    uint64_t write_us; /* without any progress of a response */
+    uint64_t idle_us;  /* before and between requests */
 };
 
 /* ---- for handlers ---- */
@@ -63,6 +64,7 @@ struct http_counters {
 struct http_connections {
     struct loop *loop;
     struct http_limits limits;
+    struct tls *tls;     /* for new connections; NULL: plain HTTP */
     const char *headers; /* lines for every response */
     http_handler_fn *handle;
     void *context;
@@ -72,9 +74,9 @@ struct http_connections {
     struct http_counters counters;
 };
 
-/* Takes fd. tls NULL: plain HTTP. At connections_max, closes the connection that has waited longest
+/* Takes fd. At connections_max, closes the connection that has waited longest
  * for its client. If all connections wait for handlers, closes the new one. */
-void http_connections_add(struct http_connections *connections, int fd, struct tls *tls);
+void http_connections_add(struct http_connections *connections, int fd);
 
 void http_connection_handle_event(struct net_source *source, uint32_t what);
 

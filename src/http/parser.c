@@ -118,6 +118,10 @@ static int end_header(llhttp_t *llhttp)
         (void)refuse(parser, 431, "The request has more than %d headers.", HTTP_HEADERS_MAX);
         return HPE_USER;
     }
+    if (now->header.name.size == 0) {
+        (void)refuse(parser, 400, "A header of the request has no name.");
+        return HPE_USER;
+    }
     struct bytes value = http_trim_spaces(now->header.value);
     parser->headers[now->request.header_count++] =
         (struct http_header){now->header.name, value.size == 0 ? BYTES_LITERAL("") : value};

@@ -21,7 +21,6 @@ struct http_server {
     void *context;
     struct http_connections connections;
     struct listeners listeners;
-    struct tls *tls;         /* NULL: plain HTTP */
     struct net_source timer; /* runs while there are connections */
     bool is_timer_running;
     uint64_t next_check_us; /* of the deadlines, in microseconds since boot */
@@ -91,7 +90,7 @@ void http_server_free(struct http_server *server)
     if (server->timer.fd >= 0)
         (void)close(server->timer.fd);
     loop_free(server->connections.loop);
-    tls_free(server->tls);
+    tls_free(server->connections.tls);
     mem_free(server);
 }
 
@@ -113,8 +112,8 @@ bool http_server_listen(struct http_server *server, struct listen_options option
 
 void http_server_use_tls(struct http_server *server, struct tls *tls)
 {
-    tls_free(server->tls);
-    server->tls = tls;
+    tls_free(server->connections.tls);
+    server->connections.tls = tls;
 }
 
 int http_server_fd(const struct http_server *server)
@@ -140,7 +139,7 @@ static void accept_connections(struct http_server *server, struct listener *list
     int fd;
     for (int i = 0;
          i < ACCEPTS_MAX && listeners_accept(&server->listeners, listener, &fd) == LISTENER_OK; i++)
-        http_connections_add(&server->connections, fd, server->tls);
+        http_connections_add(&server->connections, fd);
 }
 
 static void handle_event(struct http_server *server, struct net_event event)

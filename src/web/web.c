@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "metrics/metrics.h"
 #include "os/clock.h"
+#include "os/crash.h"
 #include "server/resp/tls_settings.h"
 #include "web/internal.h"
 
@@ -65,6 +66,7 @@ void web_serve(struct web *web)
 
 static void *serve_during_start(void *context)
 {
+    crash_prepare_thread();
     struct web *web = context;
     struct pollfd fds[] = {{.fd = web->end_fd, .events = POLLIN},
                            {.fd = http_server_fd(web->http), .events = POLLIN}};
@@ -143,8 +145,10 @@ static bool listen_on_bind(struct web *web, struct buf *error)
                                      .port = (uint16_t)config->http_port,
                                      .backlog = (int)config->tcp_backlog};
     buf_clear(&web->bound);
+    if (!http_server_listen(web->http, options, error))
+        return false;
     append_bind(config, &web->bound);
-    return http_server_listen(web->http, options, error);
+    return true;
 }
 
 void web_apply_config(struct web *web)

@@ -7,7 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import Server, ask, main, same, test  # noqa: E402
+from quoin import Server, ask, free_port, main, same, test  # noqa: E402
 from resp import ConnectionClosed, Error  # noqa: E402
 
 LIMIT = 1024
@@ -30,6 +30,15 @@ def said(client):
         return client("PING")
     except (ConnectionClosed, OSError) as error:
         return repr(error)
+
+
+@test
+def the_http_port_has_descriptors_of_its_own(_):
+    def maxclients(**directives):
+        with FewDescriptors(**directives) as server, server.client() as client:
+            return int(client("CONFIG", "GET", "maxclients")[1])
+
+    assert maxclients() - maxclients(http_port=free_port()) > 128
 
 
 @test

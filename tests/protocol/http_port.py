@@ -326,11 +326,9 @@ def check_certificates(server, files):
     same(resp(port, ("ECHO", b"x" * 300000), tls=known), [b"x" * 300000])
     expect(post(port, b"PING", {"Origin": f"http://127.0.0.1:{port}"}, tls=known), 403)
     expect(post(port, b"PING", {"Origin": f"https://127.0.0.1:{port}"}, tls=known), 200)
-    for context in (None, files.context("new")):
-        try:
-            raise AssertionError(post(port, b"PING", tls=context))
-        except (ssl.SSLError, ConnectionError, http.client.BadStatusLine):
-            pass
+    expect(post(port, b"PING"), 400, "This port uses TLS")
+    with contextlib.suppress(ssl.SSLError, ConnectionError):  # another authority has signed it
+        raise AssertionError(post(port, b"PING", tls=files.context("new")))
     with server.client() as r:
         ask(r, ("CONFIG", "SET", "tls-cert-file", files["new.crt"]), E("ERR CONFIG SET failed…"))
         expect(post(port, b"PING", tls=known), 200)
@@ -388,14 +386,23 @@ def probes_are_answered_during_an_import(_):
 
 
 @test
-def a_stopping_node_is_not_ready_and_ends_blocked_requests(_):
+def a_stopping_node_is_not_ready(_):
+    with WebServer() as server, server.client() as r, server.client() as script:
+        wait_until_ready(server.http_port)
+        script.send("EVAL", "while true do end", 1, "k")  # delays the stop
+        wait_for(lambda: b"cmd=eval" in r("CLIENT", "LIST"), SECONDS, "the script")
+        server.process.terminate()
+        wait_for_reason(server.http_port, "this node is stopping")
+        expect(post(server.http_port, b"PING"), 503, "This node is stopping")
+
+
+@test
+def a_stopping_node_ends_blocked_requests(_):
     with WebServer() as server, server.client() as r:
         with begun(server.http_port, ("BLPOP", "list", 0)) as connection:
             wait_for_blocked(r, 1)
             server.process.terminate()
             expect(finish(connection), 503, "this node stops")
-        if response := try_get(server.http_port, "/ready"):
-            expect(response, 503, "this node is stopping")
         same(server.wait_until_ended(), 0)
 
 

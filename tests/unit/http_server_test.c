@@ -283,6 +283,7 @@ static void bad_requests_get_a_status_and_a_reason(void **state)
         {POST "A: b\rC: d\r\n\r\n", 400, ""},
         {POST "A: b\nC: d\r\n\r\n", 400, ""},
         {POST "A: b\r\n c\r\n\r\n", 400, "continues on the next line"},
+        {POST ": b\r\n\r\n", 400, "has no name"},
         {POST "A : b\r\n\r\n", 400, "not valid HTTP"},
         {POST "Content-Length: -1\r\n\r\n", 400, "Content-Length"},
         {POST "Content-Length: 99999999999999999999999\r\n\r\n", 400, "Content-Length"},
@@ -386,7 +387,7 @@ static void a_slow_sender_gets_408_although_it_makes_progress(void **state)
     send_text(fd, "b");
     pass_seconds(bench, 1);
     expect_text(receive(bench, fd, NULL), "HTTP/1.1 408 ");
-    pass_seconds(bench, 2); /* The client does not close its end. */
+    pass_seconds(bench, REQUEST_S); /* The client does not close its end. */
     assert_int_equal(counters(bench)->connections, 0);
     (void)close(fd);
 }

@@ -583,7 +583,8 @@ static void complete_request(struct session *session, const struct home_answer *
     }
     bool is_merged =
         request->queue != NULL && results_complete_transaction(session, answer, &reply);
-    if (!is_merged && !is_withheld(session, answer->reply))
+    forwarded->has_withheld_reply = !is_merged && is_withheld(session, answer->reply);
+    if (!is_merged && !forwarded->has_withheld_reply)
         buf_append(reply.out, reply_of_answer(answer));
     if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
         session_set_database(session, (int)answer->database);

@@ -49,6 +49,7 @@ struct forwarded {
     uint32_t count;          /* unanswered requests for which the client does not wait */
     uint32_t window;         /* maximum of `count`; 0: not set yet */
     uint64_t awaited_number; /* the request for which the client waits; 0: none */
+    bool has_withheld_reply; /* The last awaited request gets no reply, because this node stops. */
     uint32_t shard;          /* the shard of that request */
     /* A command for the whole database is sent to one shard after the other, up to this id. 0: the
      * client waits for no such command. */

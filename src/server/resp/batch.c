@@ -128,6 +128,7 @@ static bool is_answered(const struct batch *batch)
     bool has_quit =
         session->last_command != NULL && command_has_trait(session->last_command, TRAIT_QUITS);
     return session->is_closing && !batch->awaits_login && session->request_state == REQUEST_NONE &&
+           !pipeline_of(session)->forwarded.has_withheld_reply &&
            !pipeline_has_pending_replies(session) && session_unsent_size(session) == 0 &&
            (input_size(&connection->input) == 0 || connection->has_bad_input || has_quit);
 }
