@@ -348,7 +348,7 @@ static void without_cluster_enabled_only_raft_is_accepted(void **state)
     EXPECT(f, "cluster nonsense\r\n", "-ERR unknown subcommand 'nonsense'. Try CLUSTER HELP.\r\n");
     EXPECT(f, "cluster keyslot\r\n",
            "-ERR wrong number of arguments for 'cluster|keyslot' command\r\n");
-    HAS(ask(f, f->client, "raft members\r\n"), "*1\r\n*16\r\n$4\r\nnode\r\n:1\r\n");
+    HAS(ask(f, f->client, "raft members\r\n"), "*1\r\n*18\r\n$4\r\nnode\r\n:1\r\n");
 }
 
 static void each_subcommand_has_its_own_reply(void **state)
