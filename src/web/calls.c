@@ -8,8 +8,7 @@
 #include "web/access.h"
 #include "web/internal.h"
 
-#define RESP_TYPE    "application/x-resp"
-#define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
+#define RESP_TYPE "application/x-resp"
 
 struct web_call {
     struct web *web;
@@ -74,7 +73,7 @@ static void respond_with_answer(const struct web_call *call, struct buf *replies
     } else {
         buf_clear(replies);
         prometheus_write(call->web->node.metrics, replies);
-        response.type = METRICS_TYPE;
+        response.type = PROMETHEUS_CONTENT_TYPE;
         http_respond(call->connection, response, replies);
     }
 }
