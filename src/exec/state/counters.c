@@ -7,7 +7,8 @@
 enum {
     /* INFO shows the average TTL of at most this many keys per database and shard. */
     TTL_SAMPLES = 20,
-    /* INFO examines at most this many objects per database and shard to find keys with a TTL. */
+    /* INFO examines about this many objects per database to find keys with a TTL. The shards share
+     * this number, because each scrape pays for it: 1000 for each of 64 shards took 4 ms. */
     TTL_TRIES = 1000,
 };
 
@@ -89,7 +90,8 @@ static void add_sampled_ttls(const struct exec_shard *es, const struct keyspace 
     int64_t count_max = *count + TTL_SAMPLES;
     if (keyspace->expiring == 0 || keyspace->table.count == 0)
         return;
-    for (int i = 0; i < TTL_TRIES && *count < count_max; i += TTL_SAMPLES) {
+    int tries = (TTL_TRIES - 1) / (int)es->exec->shard_count + 1;
+    for (int i = 0; i < tries && *count < count_max; i += TTL_SAMPLES) {
         struct object *objects[TTL_SAMPLES];
         table_random_objects(&keyspace->table, &prng, objects, TTL_SAMPLES);
         for (int j = 0; j < TTL_SAMPLES && *count < count_max; j++) {
