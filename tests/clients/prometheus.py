@@ -196,7 +196,8 @@ def no_alert_fires_on_a_healthy_cluster(_):
 def each_query_of_the_dashboard_returns_data(_):
     scene = shared_scene()
     admin("backup", "-u", url(scene.cluster.nodes[1]), os.path.join(scene.folder, "backup"), code=0)
-    queries = {target["expr"] for panel in DASHBOARD["panels"] for target in panel.get("targets", [])}
+    queries = {target["expr"] for panel in DASHBOARD["panels"]
+               for target in panel.get("targets", [])}
     queries |= {re.fullmatch(r"label_values\((.*), \w+\)", variable["query"])[1]
                 for variable in DASHBOARD["templating"]["list"] if variable["type"] == "query"}
     assert len(queries) > 40, queries

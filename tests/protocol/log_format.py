@@ -37,8 +37,8 @@ def each_line_from_the_start_to_the_end_is_json_whatever_bytes_it_has(_):
             for message in [*messages, *long_ones]:
                 ask(client, ["DEBUG", "LOG", message], "OK")
         same(server.stop(), 0)
-        records = records_of(output_of(server))
-    same({record["pid"] for record in records}, {server.pid})
+        records = records_of(output_of(server.leader))  # which executes DEBUG
+    same({record["pid"] for record in records}, {server.leader.pid})
     assert "is starting" in records[0]["message"] and records[0]["level"] == "notice", records[0]
     for text in [*messages.values(), "bye bye..."]:
         assert any(record["message"].endswith(text) for record in records), (text, records)
@@ -49,8 +49,8 @@ def each_line_from_the_start_to_the_end_is_json_whatever_bytes_it_has(_):
 def the_report_of_a_failed_assertion_is_json(_):
     with Server(log_format="json") as server, server.client() as client:
         client.send("DEBUG", "FAULT", "assert")
-        server.wait_until_ended(60)
-        output = output_of(server)
+        server.leader.wait_until_ended(60)
+        output = output_of(server.leader)
     if IS_SANITIZED:  # the report of a sanitizer follows, in its own form
         output = output[:output.rindex(b'"}\n') + 3]
     report = [record["message"] for record in records_of(output)]
@@ -76,12 +76,14 @@ def errors_before_the_log_is_open_are_json_wherever_the_directive_stands(_):
 
 
 @test(only="quoin")
-def both_formats_can_be_changed_at_runtime(server, r):
+def both_formats_can_be_changed_at_runtime(server):
+    leader = server.leader
     def line_in(form, timestamp):
-        ask(r, f"CONFIG SET log-format {form} log-timestamp-format {timestamp}", "OK")
-        ask(r, ["DEBUG", "LOG", 'a "mark"'], "OK")
-        return [line for line in server.log().splitlines() if "mark" in line][-1]
-    found = re.fullmatch(rf'pid={server.pid} role=primary timestamp="(\d+)" level=warning '
+        with leader.client() as client:
+            ask(client, f"CONFIG SET log-format {form} log-timestamp-format {timestamp}", "OK")
+            ask(client, ["DEBUG", "LOG", 'a "mark"'], "OK")
+        return [line for line in leader.log().splitlines() if "mark" in line][-1]
+    found = re.fullmatch(rf'pid={leader.pid} role=primary timestamp="(\d+)" level=warning '
                          r'message=".*a \\"mark\\""', line_in("logfmt", "milliseconds"))
     moment = datetime.datetime.fromisoformat(json.loads(line_in("json", "iso8601"))["timestamp"])
     assert abs(moment.timestamp() - int(found[1]) / 1000) < 600, (moment, found[1])
@@ -89,5 +91,5 @@ def both_formats_can_be_changed_at_runtime(server, r):
                         line_in("legacy", "legacy"))
 
 
-os.environ["TZ"] = "XXX+03:30"  # so that a wrong offset of an ISO time is noticed
+os.environ["TZ"] = "NST+03:30"  # so that a wrong offset of an ISO time is noticed
 main()

@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from exposition import labels_of, name_of, scrape  # noqa: E402
 from nodes import Nodes, free_ports  # noqa: E402
-from quoin import ask, free_port, main, same, test  # noqa: E402
+from quoin import ask, free_port, main, same, test, wait_for  # noqa: E402
 
 # The words in which the names of INFO and of /metrics may differ.
 UNIT_WORDS = set("quoin total count sum info bytes in seconds sec milliseconds ms usec us ratio "
@@ -46,7 +46,7 @@ def find_series(series, line, field):
         return labels and re.fullmatch("".join(f".*[_a-z]{re.escape(value)}"
                                                for value in labels.values()), line)
     fitting = [key for key, words in series.items()
-               if (words.endswith(stem(field)) or name_of(key) == "quoin_fixed_field") and fits(key)]
+               if words.endswith((stem(field), "_fixed_field")) and fits(key)]
     return min(fitting, key=lambda key: (-len(str(labels_of(key))), len(series[key])), default=None)
 
 
@@ -102,8 +102,9 @@ def this_also_holds_for_leaders_and_followers_of_several_shards(_):
 @test(only="quoin")
 def values_are_in_base_units_and_texts_are_labels(server, r):
     r.pipeline(("CONFIG", "RESETSTAT"), ("MSET", "a", 1, "b", 2), ("DEBUG", "SLEEP", 0.01))
+    wait_for(lambda: scrape(server).get(("quoin_database_keys", ("database", "0"))) == 2,
+             what="two keys")  # a follower applies them later
     info, found = server.info(), scrape(server)
-    same(found["quoin_database_keys", ("database", "0")], 2)
     same(found["quoin_total_system_memory_bytes"], int(info["total_system_memory"]))
     same(found["quoin_command_seconds_total", ("command", "debug")],
          int(re.search(r"usec=(\d+)", info["cmdstat_debug"])[1]) / 1e6)
@@ -116,7 +117,8 @@ def buckets_of(found, name, *labels):
     buckets = [(float(key[-1][1]), count) for key, count in found.items()
                if key[:-1] == (f"{name}_bucket", *labels)]
     same([count for _, count in buckets], sorted(count for _, count in buckets))
-    same(buckets[-1], (float("inf"), found[(f"{name}_count", *labels) if labels else f"{name}_count"]))
+    count = found[(f"{name}_count", *labels) if labels else f"{name}_count"]
+    same(buckets[-1], (float("inf"), count))
     return buckets
 
 
@@ -137,12 +139,13 @@ def the_histogram_of_a_command_has_each_execution_in_its_bucket(server, r):
 
 
 @test(only="quoin")
-def syncs_commits_loads_and_turns_have_histograms(server, r):
-    for number in range(5):
-        ask(r, f"SET k{number} v", "OK")
-    ask(r, "DEBUG RELOAD", "OK")
-    ask(r, "GET k0", b"v")
-    found = scrape(server.leader)
+def syncs_commits_loads_and_turns_have_histograms_on_a_leader(_):
+    with Nodes(1, **{"http-port": free_port()}) as nodes, nodes[1].client() as client:
+        for number in range(5):
+            ask(client, f"SET k{number} v", "OK")
+        ask(client, "DEBUG RELOAD", "OK")
+        ask(client, "GET k0", b"v")
+        found = scrape(nodes[1])
     counts = {name: buckets_of(found, f"quoin_{name}_duration_seconds")[-1][1]
               for name in ("wal_sync", "commit", "cold_load", "eventloop_turn")}
     same(counts["wal_sync"], found["quoin_wal_syncs_total"])

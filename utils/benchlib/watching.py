@@ -11,27 +11,30 @@ import threading
 import time
 
 from .base import (LARGE_KEYS, QUICK, ROUNDS, is_wanted, keep, load, median, ratio_text, sample,
-                   sample_size, say, say_headings, say_row, server, thread_ns)
+                   sample_size, say, say_headings, say_row, send_all, server, thread_ns)
 from quoin import free_port
 from resp import encode
 from web import RESP_TYPE
 
 SECONDS = 2 if QUICK else 5
 IDLE_ROUNDS = 200
-# The requests of the page for one update of each of its views that polls.
-PAGE = [[("OBSERVE", "HEALTH")], [("OBSERVE", "EVENTS", "SINCE", 1 << 40)],
-        [("OBSERVE", "HISTORY", "SINCE", 1 << 50)]]
+SAMPLING_SECONDS = 61  # the server samples keys for a while after the last look
+# The subcommands of OBSERVE that update a view of the page (src/web/page/main.js). The page sends
+# them at most every two seconds, and this part each second.
+VIEWS = {"overview": ["HEALTH", "HISTORY SINCE {recently}", "EVENTS SINCE 1000000"],
+         "hot keys": ["HEALTH", "HOTKEYS", "BIGKEYS", "SLOTS SINCE {recently}"]}
 # These commands block, or change the connection or the server.
 NOT_SENT = ("b", "acl", "auth", "changes", "client", "cluster", "config", "debug", "failover",
-            "hello", "hotkeys", "migrate", "monitor", "multi", "observe", "psubscribe", "psync", "quit",
-            "raft", "repl", "reset", "save", "shutdown", "slaveof", "ssubscribe", "subscribe",
-            "sync", "wait", "xread")
+            "hello", "hotkeys", "migrate", "monitor", "multi", "observe", "psubscribe", "psync",
+            "quit", "raft", "repl", "reset", "save", "shutdown", "slaveof", "ssubscribe", "flush",
+            "subscribe", "sync", "wait", "xread")
 
 
 class Watcher:
     """Prometheus and a browser, each with a connection that it keeps open."""
 
-    def __init__(self, port):
+    def __init__(self, port, view):
+        self.view = view
         self.scraper, self.page = (http.client.HTTPConnection("127.0.0.1", port) for _ in range(2))
         self.failure = None
 
@@ -40,8 +43,9 @@ class Watcher:
         return read_body(self.scraper)
 
     def update_page(self):
-        for commands in PAGE:
-            self.page.request("POST", "/resp", b"".join(encode(*words) for words in commands),
+        for text in VIEWS[self.view]:
+            words = text.format(recently=int(time.time() - 5) * 1000).split()
+            self.page.request("POST", "/resp", encode("OBSERVE", *words),
                               {"Content-Type": RESP_TYPE})
             body = read_body(self.page)
             assert not body.startswith(b"-"), body
@@ -81,7 +85,7 @@ def use_all_commands(one):
         rows = [row for top in client("COMMAND") for row in top[9] or [top]]
         for name, arity, *_ in rows:
             words = name.decode().split("|")
-            if not words[0].startswith(NOT_SENT) and not words[0].startswith("flush"):
+            if not words[0].startswith(NOT_SENT):
                 client(*words, *["1"] * (abs(arity) - len(words)))
 
 
@@ -93,26 +97,30 @@ def loop_us(one, action):
     return (thread_ns(one.pid, one.pid) - before) / 1000 / IDLE_ROUNDS
 
 
-def measure(what, shards, has_all_commands, text):
+def measure(what, shards, has_all_commands, view, text):
     port, words = free_port(), text.split()
     with server("quoin", shards=shards, http_port=port) as one:
         if has_all_commands:
             use_all_commands(one)
         load(one, LARGE_KEYS, 16)
+        # The average TTL costs most if few keys have one.
+        send_all(one, [("SET", f"volatile{number}", 1, "EX", 3600) for number in range(500)])
         count = sample_size({"quoin": one}, words, SECONDS)
         one.process.send_signal(signal.SIGCONT)  # sample_size has paused the server
         samples = {"alone": [], "watched": []}
         for _ in range(ROUNDS):
             samples["alone"].append(sample(one, words, count))
-            with Watcher(port).watching():
+            with Watcher(port, view).watching():
                 samples["watched"].append(sample(one, words, count))
-        watcher = Watcher(port)
+            time.sleep(SAMPLING_SECONDS if view == "hot keys" else 0)
+        watcher = Watcher(port, view)
         costs = {"scrape_us": loop_us(one, watcher.scrape),
                  "page_us": loop_us(one, watcher.update_page), "size": len(watcher.scrape())}
     keep(what, samples, words=words, count=count, **costs)
     say_row(what, *(f"{median(some, 'rate'):,.0f}" for some in samples.values()),
             ratio_text(*([each.rate for each in some] for some in samples.values())),
-            f"{costs['size'] / 1000:,.0f}", f"{costs['scrape_us']:,.0f}", f"{costs['page_us']:,.0f}",
+            f"{costs['size'] / 1000:,.0f}", f"{costs['scrape_us']:,.0f}",
+            f"{costs['page_us']:,.0f}",
             f"**{(costs['scrape_us'] + costs['page_us']) / 10_000:.2f} %**")
 
 
@@ -122,8 +130,10 @@ def watching():
         "time of the event loop without other clients, and the last one their share of a second.\n")
     say_headings("what", "alone /s", "watched /s", "ratio (range)", "scrape kB", "scrape µs",
                  "page µs", "share of the loop")
-    for what, shards, has_all_commands, name in (
-            ("GET", 1, False, "get"), ("SET", 1, False, "set"),
-            ("GET, 64 shards, most commands used", 64, True, "get")):
-        if is_wanted(what):
-            measure(what, shards, has_all_commands, f"-t {name} -c 50 -P 16 -d 16 -r {LARGE_KEYS}")
+    for what, shards, has_all_commands, view, name in (
+            ("GET", 1, False, "overview", "get"), ("SET", 1, False, "overview", "set"),
+            ("GET, 64 shards, most commands used", 64, True, "overview", "get"),
+            ("GET, the page shows hot keys", 1, False, "hot keys", "get")):
+        if is_wanted(what, in_quick=view == "overview"):
+            measure(what, shards, has_all_commands, view,
+                    f"-t {name} -c 50 -P 16 -d 16 -r {LARGE_KEYS}")
