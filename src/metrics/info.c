@@ -16,6 +16,7 @@ static const struct {
     [SECTION_STATS] = {"stats", "Stats", false},
     [SECTION_REPLICATION] = {"replication", "Replication", false},
     [SECTION_CPU] = {"cpu", "CPU", false},
+    [SECTION_HOTKEYS] = {"hotkeys", "Hotkeys", false},
     [SECTION_MODULES] = {"modules", "Modules", false},
     [SECTION_COMMANDSTATS] = {"commandstats", "Commandstats", true},
     [SECTION_ERRORSTATS] = {"errorstats", "Errorstats", false},

@@ -86,12 +86,12 @@ bool prometheus_append_name(const struct metric_table *table, const struct metri
         buf_append_string(out, table->object);
     }
     for (const char *at = row->name; *at != 0;) {
-        struct bytes word = bytes_of(at, strcspn(at, "_"));
+        struct bytes word = bytes_of(at, strcspn(at, "_-"));
         if (!is_among(word, unit.words) && !is_among(word, implied)) {
             buf_append_u8(out, '_');
             buf_append(out, word);
         }
-        at += word.size + (at[word.size] == '_');
+        at += word.size + (at[word.size] != 0);
     }
     buf_append_string(out, unit.suffix);
     if (row->type == METRIC_COUNTER)

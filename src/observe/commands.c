@@ -6,6 +6,7 @@
 #include "observe/health_command.h"
 #include "observe/history.h"
 #include "observe/internal.h"
+#include "observe/key_commands.h"
 #include "observe/node_command.h"
 #include "observe/reply_fields.h"
 
@@ -44,6 +45,13 @@ static void observe_history(struct call *c)
     history_reply_fields(observe->history, (uint64_t)since, &c->reply);
 }
 
+static void observe_slots(struct call *c)
+{
+    int64_t since;
+    if (parse_since(c, &since))
+        observe_reply_slots(c, (uint64_t)since);
+}
+
 static void observe_help(struct call *c)
 {
     static const char *const lines[] = {
@@ -54,6 +62,12 @@ static void observe_help(struct call *c)
         "    Return the recent events of this node, such as elections.",
         "HISTORY [SINCE <unix-time-milliseconds>]",
         "    Return throughput, latency, memory and disk of this node in the last hour.",
+        "HOTKEYS",
+        "    Return the keys that the clients of this node use most. Samples for a minute.",
+        "SLOTS [SINCE <unix-time-milliseconds>]",
+        "    Return how often they have used each range of slots. Samples for a minute.",
+        "BIGKEYS",
+        "    Return the biggest keys that were found so far. Searches for a minute.",
         "NODE <node> <command> [<argument> ...]",
         "    Run a command that shows the state of a node, such as INFO, on that node.",
         NULL,
@@ -95,7 +109,21 @@ static const char *const varying_tips[] = {"nondeterministic_output", NULL};
     .group = GROUP_SERVER, .runs = RUN_LOCAL, .tips = varying_tips, .acl_extra = "@dangerous",     \
     .flags = CMD_LOADING | CMD_STALE | CMD_NOSCRIPT | CMD_NO_MULTI | CMD_SKIP_MONITOR
 
+/* These subcommands show what other clients do with keys. */
+#define KEYS_ROW(name_, arity_, function_)                                                         \
+    .name = (name_), .arity = (arity_), .function = (function_), .since = "7.2.0",                 \
+    .group = GROUP_SERVER, .runs = RUN_LOCAL, .tips = varying_tips,                                \
+    .traits = TRAIT_REPORTS | TRAIT_REVEALS,                                                       \
+    .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE | CMD_NOSCRIPT | CMD_NO_MULTI
+
 static const struct command observe_subcommands[] = {
+    {KEYS_ROW("bigkeys", 2, observe_bigkeys_command), .complexity = "O(1)",
+     .summary = "Returns the biggest keys, which a search in the background finds."},
+    {KEYS_ROW("hotkeys", 2, observe_hotkeys_command), .complexity = "O(1)",
+     .summary = "Returns the keys that the clients of this node use most."},
+    {KEYS_ROW("slots", -2, observe_slots), .arguments = history_arguments,
+     .complexity = "O(N) where N is the number of samples returned",
+     .summary = "Returns how often the clients of this node have used each range of slots."},
     {SHOWING_ROW("events", -2, observe_events), .traits = TRAIT_REPORTS,
      .arguments = events_arguments, .complexity = "O(N) where N is the number of events returned",
      .summary = "Returns the recent events of this node."},

@@ -389,6 +389,24 @@ static const struct metric_table stats_tables[] = {
     {.section = SECTION_HISTOGRAMS, .rows = turn_rows},
 };
 
+/* As in Redis, the section is empty unless HOTKEYS has results. */
+static const struct metric hotkeys_rows[] = {
+    {"hotkeys-tracking-active", METRIC_GAUGE, UNIT_FLAG, METRIC_AT(struct hot_keys, is_capturing),
+     "Whether HOTKEYS records commands."},
+    {"hotkeys-cmd-cpu-time", METRIC_FIXED, UNIT_NONE, METRIC_IS("0"),
+     "The time that HOTKEYS needs is not measured separately."},
+    {0},
+};
+
+static void collect_hotkeys(void *context, struct metric_output *out)
+{
+    const struct hot_keys *hot_keys = context;
+    if (hot_keys->capture != NULL)
+        metrics_put(out, hot_keys);
+}
+
+static const struct metric_table hotkeys_table = {
+    .section = SECTION_HOTKEYS, .rows = hotkeys_rows, .collect = collect_hotkeys};
 static const struct metric_table pubsub_table = {.section = SECTION_STATS, .rows = pubsub_rows};
 static const struct metric_table denial_table = {.section = SECTION_STATS, .rows = denial_rows};
 static const struct metric_table tracking_table = {.section = SECTION_STATS, .rows = tracking_rows};
@@ -399,6 +417,7 @@ void server_metrics_add(struct metrics *metrics, struct connections *connections
     metrics_add_all(metrics, server_tables, COUNT_OF(server_tables), connections);
     metrics_add_all(metrics, stats_tables, COUNT_OF(stats_tables), sessions->stats);
     metrics_add(metrics, &pubsub_table, connections->requests->pubsub);
+    metrics_add(metrics, &hotkeys_table, &connections->requests->hot_keys);
     metrics_add(metrics, &denial_table, &sessions->users);
     metrics_add(metrics, &tracking_table, connections->requests->tracking);
 }

@@ -54,7 +54,8 @@ static void open_requests(struct server *server, const struct server_options *op
                                    .rpc = options->rpc,
                                    .measure_us = options->measure_us,
                                    .find_tls_port = options->owner.find_tls_port,
-                                   .context = options->owner.context};
+                                   .context = options->owner.context,
+                                   .seed = options->seed};
     requests_init(&server->requests, &own);
 }
 

@@ -556,7 +556,9 @@ EXEMPT = {
         latency|help latency|histogram latency|history latency|latest latency|reset
         memory|help module|help module|list object|help raft|help script|help slowlog|get
         slowlog|help slowlog|len slowlog|reset xgroup|help
-        xinfo|help backup|help observe|help observe|events observe|history""",
+        xinfo|help backup|help observe|help observe|events observe|history
+        observe|bigkeys observe|hotkeys observe|slots
+        hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop""",
     "for operators: as many as there are nodes, shards or slots": """
         cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports
         cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover

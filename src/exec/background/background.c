@@ -1,6 +1,7 @@
 #include "exec/background/background.h"
 
 #include "base/mem.h"
+#include "exec/background/big_keys.h"
 #include "exec/background/evict.h"
 #include "exec/background/expiry.h"
 #include "exec/background/filter_scan.h"
@@ -22,6 +23,7 @@ void exec_free_background(struct exec *exec)
         exec_free_eviction(&exec->shards[id]);
     }
     buf_free(&exec->parts.background->kept.key);
+    exec_free_big_key_search(exec);
     mem_free(exec->parts.background->shards);
     mem_free(exec->parts.background);
 }
@@ -42,4 +44,5 @@ void exec_continue_background_work(struct exec *exec)
         exec_start_reading_expired_keys(es);
     }
     exec_evict_in_background(exec);
+    exec_continue_big_key_search(exec);
 }

@@ -36,7 +36,8 @@ struct background {
     struct shard_background *shards;
     struct defragmentation defragmentation;
     struct kept_value kept;
-    uint64_t reserved_memory; /* see exec_reserve_memory */
+    struct big_key_search *big_keys; /* NULL: nobody requests them */
+    uint64_t reserved_memory;        /* see exec_reserve_memory */
     bool expires_actively;
 };
 

@@ -17,6 +17,7 @@ void server_commands_add(struct command_table *table, struct config_context *con
     command_table_add(table, config_commands, config);
     command_table_add(table, slowlog_commands, logs);
     command_table_add(table, latency_commands, logs);
+    command_table_add(table, hotkeys_commands, NULL);
     command_table_add(table, function_commands, NULL);
     command_table_add(table, script_commands, NULL);
     command_table_add(table, server_commands, NULL);

@@ -8,6 +8,7 @@ struct config_context;
 struct server_owner;
 
 /* The tables whose files have no header of their own. */
+extern const struct command hotkeys_commands[];
 extern const struct command latency_commands[];
 extern const struct command once_commands[];
 extern const struct command readonly_commands[];

@@ -8,6 +8,7 @@
 #include "commands/call.h"
 #include "forward/report.h"
 #include "server/push/monitor.h"
+#include "server/request/key_uses.h"
 #include "server/request/requests.h"
 
 /* With these numbers of characters, a command fits into a line of the log. */
@@ -260,6 +261,8 @@ uint32_t command_stats_slow_us(const struct requests *requests)
 
 bool command_stats_needs_arguments(struct requests *requests, const struct request_record *record)
 {
+    if (requests->hot_keys.is_recording && hot_keys_need_arguments(&requests->hot_keys))
+        return true;
     return monitors_exist(requests->monitors) || reaches(slow_limit(requests), record->busy_us) ||
            reaches(request_limit(requests), record->request_size) ||
            reaches(reply_limit(requests), record->reply_size);
@@ -293,6 +296,8 @@ void command_stats_record(struct session *session, const struct request_record *
                                               .argv = record->argv,
                                               .argc = record->argc,
                                               .database = record->database});
+    if (requests->hot_keys.is_recording)
+        key_uses_record_request(session, record);
     record_execution(session, record->stats, record->argv, record->argc, record->busy_us);
     log_if_above(session, request_limit(requests), command, record->argv, record->argc,
                  record->request_size);
@@ -404,9 +409,12 @@ void command_stats_record_inner(const struct exec_inner *inner)
     if (is_shown_to_monitors(requests, inner->command))
         show_to_monitors(inner);
     record_execution(inner->session, entry, inner->argv, inner->argc, inner->busy_us);
-    if (!inner->in_script)
-        log_if_above(inner->session, request_limit(requests), inner->command, inner->argv,
-                     inner->argc, size_of_arguments(inner->argv, inner->argc));
+    if (inner->in_script)
+        return;
+    log_if_above(inner->session, request_limit(requests), inner->command, inner->argv, inner->argc,
+                 size_of_arguments(inner->argv, inner->argc));
+    if (requests->hot_keys.is_recording)
+        key_uses_record_queued(inner);
 }
 
 void command_stats_show_script(const struct exec_inner *inner)

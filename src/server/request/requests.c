@@ -60,6 +60,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
                                   .find_tls_port = options->find_tls_port,
                                   .context = options->context,
                                   .stopwatch = {.measure_us = options->measure_us}};
+    hot_keys_init(&requests->hot_keys, options->seed);
     pause_init(&requests->pause, options->sessions->exec, &options->sessions->waits);
     script_kills_init(&requests->script_kills, options->sessions->exec, options->rpc);
     struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
@@ -79,6 +80,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
 
 void requests_fini(struct requests *requests)
 {
+    hot_keys_fini(&requests->hot_keys);
     buf_free(&requests->denial_text);
 }
 
@@ -87,6 +89,8 @@ void requests_fini(struct requests *requests)
 void requests_begin_turn(struct requests *requests)
 {
     requests->gated_in_turn = 0;
+    if (requests->hot_keys.is_recording)
+        hot_keys_update(&requests->hot_keys, requests->sessions->now);
     (void)stopwatch_lap_us(&requests->stopwatch); /* the first command starts now */
     pause_update(&requests->pause, requests->sessions->now,
                  requests->logins->stale_users.are_stale);

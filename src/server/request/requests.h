@@ -13,6 +13,7 @@
 #include "server/request/script_kill.h"
 #include "server/session/session.h"
 #include "server/stats/command_logs.h"
+#include "server/stats/hot_keys.h"
 
 /* Returns the port on which clients with TLS connect to the leader of a shard; 0: unknown. */
 typedef uint16_t tls_port_fn(void *context, uint32_t shard);
@@ -29,6 +30,7 @@ struct requests_options {
     uint64_t (*measure_us)(void); /* NULL: all durations are 0 */
     tls_port_fn *find_tls_port;   /* may be NULL */
     void *context;                /* of find_tls_port */
+    uint64_t seed;
 };
 
 struct requests {
@@ -41,6 +43,7 @@ struct requests {
     tls_port_fn *find_tls_port;
     void *context;
     struct stopwatch stopwatch; /* measures the duration of commands */
+    struct hot_keys hot_keys;
     struct pause pause;
     struct forwarding forwarding;
     struct script_kills script_kills;

@@ -1,0 +1,308 @@
+/* A pass reads the K rows of each database of each shard, one slice at a time. A K row contains the
+ * size of its value, so no value is loaded, and no key counts as used. With memory-only there are
+ * no rows, and the pass examines the objects instead.
+ *
+ * A pass reads at most 100,000 keys or 20 MB per second. Then the search rests nine times as long
+ * as the pass has taken, so that a page that stays open costs little. */
+#include "exec/background/big_keys.h"
+
+#include "base/mem.h"
+#include "codec/row_key.h"
+#include "exec/background/background.h"
+#include "exec/state/row_scan.h"
+#include "exec/state/state.h"
+#include "keyspace/head_row.h"
+#include "store/kv/kv.h"
+#include "types/all/types.h"
+
+enum {
+    SLICE_ROWS = 1024,
+    SLICE_SIZE = 256 << 10,
+    KEY_US = 10,
+    BYTES_PER_US = 20,
+    CREDIT_MAX_US = 100 * 1000, /* An idle loop sleeps this long, and then catches up. */
+    REST_FACTOR = 9,
+    REST_MIN_US = 1000 * 1000,
+    RETRY_US = 1000 * 1000,
+    LEASE_US = 60 * 1000 * 1000,
+};
+
+struct big_key_search {
+    struct row_scan rows; /* rows.from is empty before the first slice of a database */
+    uint64_t cursor;      /* with memory-only: the position in the table */
+    uint32_t shard;
+    int database;
+    uint32_t ksid; /* the keyspace of the database when its first slice was read */
+    bool is_resting;
+    bool has_gap; /* This pass has skipped damaged rows. */
+    uint64_t pass_start_us, due_us, lease_end_us;
+    struct big_key_list current, last; /* last.start_wall_us is 0 until a pass has ended */
+};
+
+/* ---- the list ---- */
+
+static void clear_list(struct big_key_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        buf_free(&list->keys[i].name);
+    *list = (struct big_key_list){0};
+}
+
+/* Inserts a key. Returns NULL if it is too small; otherwise the caller sets the other fields. */
+static struct big_key *insert_key(struct big_key_search *search, struct bytes name, uint64_t size)
+{
+    struct big_key_list *list = &search->current;
+    if (list->count == BIG_KEYS_MAX && size <= list->keys[BIG_KEYS_MAX - 1].size)
+        return NULL;
+    if (list->count == BIG_KEYS_MAX)
+        buf_free(&list->keys[--list->count].name);
+    size_t at = list->count++;
+    for (; at > 0 && list->keys[at - 1].size < size; at--)
+        list->keys[at] = list->keys[at - 1];
+    list->keys[at] = (struct big_key){.database = search->database, .size = size};
+    buf_append(&list->keys[at].name, name);
+    return &list->keys[at];
+}
+
+/* ---- the order of a pass ---- */
+
+static void begin_pass(struct big_key_search *search, struct turn_time now)
+{
+    search->is_resting = false;
+    search->has_gap = false;
+    search->pass_start_us = now.boot_us;
+    search->current.start_wall_us = now.wall_us;
+}
+
+static void end_pass(struct big_key_search *search, uint64_t now_us)
+{
+    clear_list(&search->last);
+    search->last = search->current;
+    search->last.is_complete = !search->has_gap;
+    search->current = (struct big_key_list){0};
+    search->shard = 0;
+    search->is_resting = true;
+    uint64_t end_us = search->due_us > now_us ? search->due_us : now_us;
+    search->due_us = end_us + REST_MIN_US + (end_us - search->pass_start_us) * REST_FACTOR;
+}
+
+static void advance_database(struct big_key_search *search, const struct exec *exec)
+{
+    buf_clear(&search->rows.from);
+    search->cursor = 0;
+    if (++search->database < HOT_DATABASES)
+        return;
+    search->database = 0;
+    if (++search->shard == exec->shard_count)
+        end_pass(search, exec->now.boot_us);
+}
+
+static void delay_next_slice(struct big_key_search *search, uint64_t now_us, size_t key_count,
+                             size_t size)
+{
+    if (search->due_us + CREDIT_MAX_US < now_us)
+        search->due_us = now_us - CREDIT_MAX_US;
+    uint64_t for_keys = key_count * KEY_US, for_size = size / BYTES_PER_US;
+    search->due_us += for_keys > for_size ? for_keys : for_size;
+}
+
+/* ---- rows ---- */
+
+static uint64_t count_elements(const struct head *head)
+{
+    if (head->type == TYPE_STRING)
+        return 0;
+    struct type_env env = type_env_default(0);
+    struct value *value = value_decode(head->type, head->object_id, head->inlined, &env);
+    uint64_t count = value == NULL ? 0 : value->count;
+    value_free(value);
+    return count;
+}
+
+/* Decodes a K row of which only the beginning was read, because the rest is in a value file. Its
+ * size stands for that of the value, which such a row contains unless it has an object id. */
+static bool decode_cut_row(struct bytes value, uint32_t value_size, struct head *head)
+{
+    if (value.size < 2 || (value.data[0] != TYPE_STRING && type_of(value.data[0]) == NULL))
+        return false;
+    uint8_t flags = value.data[1] & ROW_VALUE_HAS_EXPIRE;
+    uint8_t as_string[KV_HEAD_SIZE] = {TYPE_STRING, flags};
+    size_t size = value.size < sizeof(as_string) ? value.size : sizeof(as_string);
+    memcpy(as_string + 2, value.data + 2, size - 2);
+    if (!head_row_decode(bytes_of(as_string, size), head))
+        return false;
+    head->type = value.data[0];
+    head->size += value_size - size;
+    return true;
+}
+
+/* Ignores a row that cannot be decoded (L11). */
+static void examine_row(struct big_key_search *search, const struct row *row, uint32_t value_size)
+{
+    struct row_key key;
+    struct head head;
+    bool is_cut = row->value.size < value_size;
+    if (!row_key_decode(row->key, &key) || !(is_cut ? decode_cut_row(row->value, value_size, &head)
+                                                    : head_row_decode(row->value, &head)))
+        return;
+    if (head.expire_ms != 0 && (uint64_t)head.expire_ms < search->rows.es->exec->now.wall_us / 1000)
+        return;
+    struct big_key *big =
+        insert_key(search, key.name, head_row_recorded_size(key.name.size, &head));
+    if (big == NULL)
+        return;
+    big->type = head.type;
+    big->element_count = is_cut ? 0 : count_elements(&head);
+}
+
+static void examine_rows(struct big_key_search *search, const struct store_read *read)
+{
+    ASSERT(read->value_sizes.size == read->row_count * sizeof(uint32_t));
+    struct bytes rest = buf_bytes(&read->rows);
+    struct row row;
+    for (size_t at = 0; rows_next(&rest, &row) == ROWS_OK; at += sizeof(uint32_t)) {
+        uint32_t value_size;
+        memcpy(&value_size, read->value_sizes.data + at, sizeof(value_size));
+        examine_row(search, &row, value_size);
+    }
+}
+
+static void handle_slice(struct row_scan *rows, enum store_err err)
+{
+    struct big_key_search *search = CONTAINER_OF(rows, struct big_key_search, rows);
+    const struct exec *exec = rows->es->exec;
+    if (err == STORE_DAMAGED) {
+        search->has_gap = true;
+        advance_database(search, exec);
+    } else if (err != STORE_OK) {
+        search->due_us = exec->now.boot_us + RETRY_US;
+    } else {
+        examine_rows(search, &rows->read);
+        delay_next_slice(search, exec->now.boot_us, rows->read.row_count, rows->read.rows.size);
+        row_scan_advance(rows);
+        if (rows->read.complete)
+            advance_database(search, exec);
+    }
+}
+
+static const struct row_scan_kind key_rows = {
+    .on_slice = handle_slice, .slice_size_max = SLICE_SIZE, .heads_only = true};
+
+static void start_read(struct big_key_search *search, struct exec_shard *es)
+{
+    if (search->rows.from.size == 0) {
+        row_scan_fini(&search->rows);
+        row_scan_init(&search->rows, &key_rows, es);
+        row_key_append_key_prefix(&search->rows.from, search->ksid);
+        row_key_append_key_prefix(&search->rows.to, search->ksid);
+        row_key_advance_past_prefix(&search->rows.to);
+    }
+    (void)row_scan_read(&search->rows, SLICE_ROWS);
+}
+
+/* ---- objects ---- */
+
+static void examine_object(struct big_key_search *search, const struct object *object)
+{
+    struct big_key *big = insert_key(search, object_key(object), hot_recorded_size(object));
+    if (big == NULL)
+        return;
+    big->type = object->type;
+    if (object->type != TYPE_STRING)
+        big->element_count = ((const struct value *)object_tail_pointer(object))->count;
+}
+
+static void examine_objects(struct big_key_search *search, const struct exec *exec,
+                            const struct keyspace *keyspace)
+{
+    struct buf objects = {0};
+    bool has_more = table_read_slice(&keyspace->table, &search->cursor, SLICE_ROWS, &objects);
+    size_t count = objects.size / sizeof(struct object *);
+    for (size_t i = 0; i < count; i++) {
+        const struct object *object;
+        memcpy(&object, objects.data + i * sizeof(struct object *), sizeof(struct object *));
+        if (object_is_present(object) &&
+            !object_is_expired(object, (int64_t)(exec->now.wall_us / 1000)))
+            examine_object(search, object);
+    }
+    buf_free(&objects);
+    delay_next_slice(search, exec->now.boot_us, count, 0);
+    if (!has_more)
+        advance_database(search, exec);
+}
+
+/* ---- the search ---- */
+
+/* Returns the keyspace of the current database. Returns NULL if it is empty, or if the database was
+ * flushed or swapped since its first slice. */
+static const struct keyspace *find_keyspace(struct big_key_search *search, const struct hot *hot)
+{
+    const struct keyspace *keyspace = hot->databases[search->database];
+    if (search->rows.from.size == 0 && search->cursor == 0)
+        search->ksid = keyspace->id;
+    return keyspace->id == search->ksid && keyspace->keys > 0 ? keyspace : NULL;
+}
+
+/* Skips empty databases, and reads one slice. */
+static void continue_pass(struct big_key_search *search, struct exec *exec)
+{
+    while (!search->is_resting) {
+        struct exec_shard *es = &exec->shards[search->shard];
+        /* A flush or swap must not be shown before it is applied (L1), and the objects of a
+         * suspended run may be half changed. */
+        if (exec_is_lent(es) || es->hot->map_index > es->hot->released ||
+            (es->hot->is_only_copy && es->holder != NULL))
+            return;
+        const struct keyspace *keyspace = find_keyspace(search, es->hot);
+        if (keyspace == NULL) {
+            advance_database(search, exec);
+            continue;
+        }
+        if (es->hot->is_only_copy)
+            examine_objects(search, exec, keyspace);
+        else
+            start_read(search, es);
+        return;
+    }
+}
+
+void exec_continue_big_key_search(struct exec *exec)
+{
+    struct big_key_search *search = exec->parts.background->big_keys;
+    if (search == NULL || search->rows.is_running)
+        return;
+    if (exec->now.boot_us >= search->lease_end_us) {
+        exec_free_big_key_search(exec);
+        return;
+    }
+    if (exec->now.boot_us < search->due_us)
+        return;
+    if (search->is_resting)
+        begin_pass(search, exec->now);
+    continue_pass(search, exec);
+}
+
+const struct big_key_list *exec_request_big_keys(struct exec *exec)
+{
+    struct background *background = exec->parts.background;
+    if (background->big_keys == NULL) {
+        background->big_keys = mem_zero(sizeof(*background->big_keys));
+        background->big_keys->due_us = exec->now.boot_us;
+        begin_pass(background->big_keys, exec->now);
+    }
+    struct big_key_search *search = background->big_keys;
+    search->lease_end_us = exec->now.boot_us + LEASE_US;
+    return search->last.start_wall_us != 0 ? &search->last : &search->current;
+}
+
+void exec_free_big_key_search(struct exec *exec)
+{
+    struct big_key_search *search = exec->parts.background->big_keys;
+    if (search == NULL)
+        return;
+    row_scan_fini(&search->rows);
+    clear_list(&search->current);
+    clear_list(&search->last);
+    mem_free(search);
+    exec->parts.background->big_keys = NULL;
+}

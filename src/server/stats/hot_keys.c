@@ -1,0 +1,105 @@
+#include "server/stats/hot_keys.h"
+
+#include "commands/command.h"
+#include "server/stats/key_capture.h"
+#include "server/stats/key_sampler.h"
+
+void hot_keys_init(struct hot_keys *hot_keys, uint64_t seed)
+{
+    *hot_keys = (struct hot_keys){.prng = prng_init(seed)};
+}
+
+void hot_keys_fini(struct hot_keys *hot_keys)
+{
+    key_capture_free(hot_keys->capture);
+    key_sampler_free(hot_keys->sampler);
+}
+
+static void update_flags(struct hot_keys *hot_keys)
+{
+    hot_keys->is_capturing = hot_keys->capture != NULL && hot_keys->capture->is_active;
+    hot_keys->is_recording = hot_keys->is_capturing || key_sampler_is_active(hot_keys->sampler);
+}
+
+void hot_keys_replace_capture(struct hot_keys *hot_keys, const struct capture_options *options,
+                              struct turn_time now)
+{
+    ASSERT(!hot_keys->is_capturing);
+    key_capture_free(hot_keys->capture);
+    hot_keys->capture =
+        options == NULL ? NULL : key_capture_new(options, now, prng_next(&hot_keys->prng));
+    update_flags(hot_keys);
+}
+
+void hot_keys_stop_capture(struct hot_keys *hot_keys, struct turn_time now)
+{
+    key_capture_stop(hot_keys->capture, now);
+    update_flags(hot_keys);
+}
+
+const struct key_sampler *hot_keys_keep_sampling(struct hot_keys *hot_keys, struct turn_time now)
+{
+    if (hot_keys->sampler == NULL)
+        hot_keys->sampler = key_sampler_new(prng_next(&hot_keys->prng));
+    key_sampler_renew(hot_keys->sampler, now);
+    update_flags(hot_keys);
+    return hot_keys->sampler;
+}
+
+void hot_keys_update(struct hot_keys *hot_keys, struct turn_time now)
+{
+    if (hot_keys->is_capturing)
+        key_capture_update(hot_keys->capture, now);
+    if (key_sampler_is_active(hot_keys->sampler))
+        key_sampler_update(hot_keys->sampler, now);
+    update_flags(hot_keys);
+}
+
+bool hot_keys_need_arguments(const struct hot_keys *hot_keys)
+{
+    ASSERT(hot_keys->is_recording);
+    return hot_keys->is_capturing || hot_keys->sampler->countdown == 1;
+}
+
+/* Finds the keys of a command, without channels. The count is never negative. */
+static void find_keys(const struct key_use *use, struct command_key_list *list)
+{
+    if (use->argc == 0 || !command_arity_fits(use->command, use->argc)) {
+        list->keys = list->few;
+        list->count = 0;
+        return;
+    }
+    command_key_list_init(list, use->command, use->argv, use->argc);
+    int count = 0;
+    for (int i = 0; i < list->count; i++) {
+        if ((list->keys[i].flags & KEY_NOT_KEY) == 0)
+            list->keys[count++] = list->keys[i];
+    }
+    list->count = count;
+}
+
+static void pass_keys(struct hot_keys *hot_keys, const struct key_use *use, bool is_sample)
+{
+    struct command_key_list keys;
+    find_keys(use, &keys);
+    const uint64_t amounts[] = {[CAPTURE_CPU] = use->busy_us, [CAPTURE_NET] = use->net_size};
+    if (hot_keys->is_capturing && keys.count > 0)
+        key_capture_add(hot_keys->capture, use->argv, &keys, amounts);
+    if (is_sample)
+        key_sampler_add(hot_keys->sampler, use->database, use->argv, &keys);
+    command_key_list_fini(&keys);
+}
+
+void hot_keys_record(struct hot_keys *hot_keys, const struct key_use *use)
+{
+    bool is_sample =
+        key_sampler_is_active(hot_keys->sampler) && key_sampler_selects(hot_keys->sampler);
+    if (is_sample || hot_keys->is_capturing)
+        pass_keys(hot_keys, use, is_sample);
+}
+
+void hot_keys_add_costs(struct hot_keys *hot_keys, const struct key_use *use)
+{
+    ASSERT(hot_keys->is_capturing);
+    pass_keys(hot_keys, use, false);
+}
