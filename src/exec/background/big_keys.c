@@ -12,7 +12,6 @@
 #include "exec/state/row_scan.h"
 #include "exec/state/state.h"
 #include "keyspace/head_row.h"
-#include "store/kv/kv.h"
 #include "types/all/types.h"
 
 enum {
@@ -119,32 +118,15 @@ static uint64_t count_elements(const struct head *head)
     return count;
 }
 
-/* Decodes a K row of which only the beginning was read, because the rest is in a value file. Its
- * size stands for that of the value, which such a row contains unless it has an object id. */
-static bool decode_cut_row(struct bytes value, uint32_t value_size, struct head *head)
-{
-    if (value.size < 2 || (value.data[0] != TYPE_STRING && type_of(value.data[0]) == NULL))
-        return false;
-    uint8_t flags = value.data[1] & ROW_VALUE_HAS_EXPIRE;
-    uint8_t as_string[KV_HEAD_SIZE] = {TYPE_STRING, flags};
-    size_t size = value.size < sizeof(as_string) ? value.size : sizeof(as_string);
-    memcpy(as_string + 2, value.data + 2, size - 2);
-    if (!head_row_decode(bytes_of(as_string, size), head))
-        return false;
-    head->type = value.data[0];
-    head->size += value_size - size;
-    return true;
-}
-
 /* Ignores a row that cannot be decoded (L11). */
 static void examine_row(struct big_key_search *search, const struct row *row, uint32_t value_size)
 {
     struct row_key key;
     struct head head;
-    bool is_cut = row->value.size < value_size;
-    if (!row_key_decode(row->key, &key) || !(is_cut ? decode_cut_row(row->value, value_size, &head)
-                                                    : head_row_decode(row->value, &head)))
+    if (!row_key_decode(row->key, &key) || !head_row_decode(row->value, &head))
         return;
+    /* If a string is in a value file, only its beginning was read. */
+    head.size += value_size > row->value.size ? value_size - row->value.size : 0;
     if (head.expire_ms != 0 && (uint64_t)head.expire_ms < search->rows.es->exec->now.wall_us / 1000)
         return;
     struct big_key *big =
@@ -152,7 +134,7 @@ static void examine_row(struct big_key_search *search, const struct row *row, ui
     if (big == NULL)
         return;
     big->type = head.type;
-    big->element_count = is_cut ? 0 : count_elements(&head);
+    big->element_count = count_elements(&head);
 }
 
 static void examine_rows(struct big_key_search *search, const struct store_read *read)

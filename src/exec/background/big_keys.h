@@ -13,7 +13,7 @@ struct big_key {
     int database;
     uint8_t type;           /* enum object_type */
     uint64_t size;          /* as hot_recorded_size */
-    uint64_t element_count; /* 0: a string, or unknown */
+    uint64_t element_count; /* 0: a string */
 };
 
 /* The result of a pass over all keys. */
