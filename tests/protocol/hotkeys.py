@@ -228,7 +228,7 @@ def big_keys_are_found_without_loading_them(_):
         wait_for_big_keys(server, expected[1:])
 
 
-@test(only="quoin")
+@test(only="quoin", single_node="The memory-only mode")
 def big_keys_are_found_without_a_disk(_):
     with Server(memory_only="yes") as server, server.client() as r:
         wait_for_big_keys(server, fill(r))

@@ -21,11 +21,11 @@ static size_t size_in_resp(const struct queued *queued)
     return size;
 }
 
-/* The network bytes of queued commands are known only when the reply of EXEC is complete. */
-static void add_sizes_of_transaction(struct hot_keys *hot_keys, struct session *session)
+void key_uses_add_sizes_of_transaction(struct session *session)
 {
+    struct hot_keys *hot_keys = &requests_of(session)->hot_keys;
     const struct request *request = session->request;
-    if (request->queue == NULL || session->is_closed)
+    if (!hot_keys->is_capturing || request->queue == NULL || session->is_closed)
         return;
     struct bytes rest = output_get_unfinished_reply(&session->output);
     size_t count, size = resp_array_head_size(rest, &count);
@@ -50,8 +50,8 @@ void key_uses_record_request(struct session *session, const struct request_recor
                           .busy_us = record->busy_us,
                           .net_size = record->request_size + record->reply_size};
     /* A session always waits for its EXEC, so EXEC is the current request. */
-    if (hot_keys->is_capturing && (use.command->runs & RUN_QUEUE) != 0)
-        add_sizes_of_transaction(hot_keys, session);
+    if ((use.command->runs & RUN_QUEUE) != 0)
+        key_uses_add_sizes_of_transaction(session);
     hot_keys_record(hot_keys, &use);
 }
 

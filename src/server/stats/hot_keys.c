@@ -61,33 +61,28 @@ bool hot_keys_need_arguments(const struct hot_keys *hot_keys)
     return hot_keys->is_capturing || hot_keys->sampler->countdown == 1;
 }
 
-/* Finds the keys of a command, without channels. The count is never negative. */
-static void find_keys(const struct key_use *use, struct command_key_list *list)
+/* Returns 0 for invalid arguments, and for the channels of commands such as SPUBLISH. */
+static int count_keys(const struct command_key_list *list)
 {
-    if (use->argc == 0 || !command_arity_fits(use->command, use->argc)) {
-        list->keys = list->few;
-        list->count = 0;
-        return;
-    }
-    command_key_list_init(list, use->command, use->argv, use->argc);
-    int count = 0;
-    for (int i = 0; i < list->count; i++) {
-        if ((list->keys[i].flags & KEY_NOT_KEY) == 0)
-            list->keys[count++] = list->keys[i];
-    }
-    list->count = count;
+    return list->count > 0 && (list->keys[0].flags & KEY_NOT_KEY) == 0 ? list->count : 0;
 }
 
 static void pass_keys(struct hot_keys *hot_keys, const struct key_use *use, bool is_sample)
 {
-    struct command_key_list keys;
-    find_keys(use, &keys);
+    if (use->argc == 0 || !command_arity_fits(use->command, use->argc)) {
+        if (is_sample)
+            key_sampler_add(hot_keys->sampler, use->database, NULL, NULL, 0);
+        return;
+    }
+    struct command_key_list list;
+    command_key_list_init(&list, use->command, use->argv, use->argc);
+    int count = count_keys(&list);
     const uint64_t amounts[] = {[CAPTURE_CPU] = use->busy_us, [CAPTURE_NET] = use->net_size};
-    if (hot_keys->is_capturing && keys.count > 0)
-        key_capture_add(hot_keys->capture, use->argv, &keys, amounts);
+    if (hot_keys->is_capturing && count > 0)
+        key_capture_add(hot_keys->capture, use->argv, list.keys, count, amounts);
     if (is_sample)
-        key_sampler_add(hot_keys->sampler, use->database, use->argv, &keys);
-    command_key_list_fini(&keys);
+        key_sampler_add(hot_keys->sampler, use->database, use->argv, list.keys, count);
+    command_key_list_fini(&list);
 }
 
 void hot_keys_record(struct hot_keys *hot_keys, const struct key_use *use)

@@ -57,22 +57,22 @@ void key_capture_update(struct key_capture *capture, struct turn_time now)
 }
 
 static void divide_among_keys(struct top_keys *top, const struct bytes *argv,
-                              const struct command_key_list *keys, uint64_t amount)
+                              const struct command_key *keys, int key_count, uint64_t amount)
 {
-    uint64_t part = amount * CAPTURE_WEIGHT_UNIT / (uint64_t)keys->count;
-    for (int i = 0; i < keys->count && part > 0; i++)
-        top_keys_add(top, 0, argv[keys->keys[i].position], part);
+    uint64_t part = amount * CAPTURE_WEIGHT_UNIT / (uint64_t)key_count;
+    for (int i = 0; i < key_count && part > 0; i++)
+        top_keys_add(top, 0, argv[keys[i].position], part);
 }
 
 void key_capture_add(struct key_capture *capture, const struct bytes *argv,
-                     const struct command_key_list *keys,
+                     const struct command_key *keys, int key_count,
                      const uint64_t amounts[static CAPTURE_METRICS])
 {
-    ASSERT(capture->is_active && keys->count > 0);
+    ASSERT(capture->is_active && key_count > 0);
     const struct capture_options *options = &capture->options;
     /* Slots are only selected in cluster mode, where all keys of a command have the same slot. */
-    bool is_selected = !options->selects_slots ||
-                       capture_has_slot(options, slot_of_key(argv[keys->keys[0].position]));
+    bool is_selected =
+        !options->selects_slots || capture_has_slot(options, slot_of_key(argv[keys[0].position]));
     bool is_sampled = is_selected && (options->sample_ratio == 1 ||
                                       prng_below(&capture->prng, options->sample_ratio) == 0);
     for (int metric = 0; metric < CAPTURE_METRICS; metric++) {
@@ -81,7 +81,7 @@ void key_capture_add(struct key_capture *capture, const struct bytes *argv,
         totals->selected += is_selected ? amounts[metric] : 0;
         totals->sampled += is_sampled ? amounts[metric] : 0;
         if (is_sampled && capture->top[metric] != NULL)
-            divide_among_keys(capture->top[metric], argv, keys, amounts[metric]);
+            divide_among_keys(capture->top[metric], argv, keys, key_count, amounts[metric]);
     }
 }
 

@@ -7,7 +7,7 @@
 #include "keyspace/slot.h"
 #include "server/stats/top_keys.h"
 
-struct command_key_list;
+struct command_key;
 
 enum capture_metric { CAPTURE_CPU, CAPTURE_NET, CAPTURE_METRICS };
 
@@ -59,7 +59,7 @@ void key_capture_update(struct key_capture *capture, struct turn_time now);
 
 /* Records a command. REQUIRES: it has at least one key. */
 void key_capture_add(struct key_capture *capture, const struct bytes *argv,
-                     const struct command_key_list *keys,
+                     const struct command_key *keys, int key_count,
                      const uint64_t amounts[static CAPTURE_METRICS]);
 
 /* Returns the times from the start until the stop, or until now. */

@@ -95,11 +95,11 @@ void key_sampler_update(struct key_sampler *sampler, struct turn_time now)
 }
 
 void key_sampler_add(struct key_sampler *sampler, int database, const struct bytes *argv,
-                     const struct command_key_list *keys)
+                     const struct command_key *keys, int key_count)
 {
     ASSERT(sampler->top != NULL && sampler->countdown == 0);
-    for (int i = 0; i < keys->count; i++) {
-        struct bytes key = argv[keys->keys[i].position];
+    for (int i = 0; i < key_count; i++) {
+        struct bytes key = argv[keys[i].position];
         top_keys_add(sampler->top, database, key, sampler->ratio);
         sampler->open_row.accesses[slot_of_key(key) / SAMPLER_RANGE_SLOTS] += sampler->ratio;
         sampler->accesses += sampler->ratio;

@@ -11,7 +11,7 @@
 #include "keyspace/slot.h"
 #include "server/stats/top_keys.h"
 
-struct command_key_list;
+struct command_key;
 
 enum {
     SAMPLER_LEASE_US = 60 * 1000 * 1000,
@@ -70,4 +70,4 @@ static inline bool key_sampler_selects(struct key_sampler *sampler)
 }
 
 void key_sampler_add(struct key_sampler *sampler, int database, const struct bytes *argv,
-                     const struct command_key_list *keys);
+                     const struct command_key *keys, int key_count);
