@@ -100,7 +100,7 @@ endef
 $(call compile,$(BUILD))
 
 # Debian has llhttp only as sources. Without its strict mode, a lone CR would end a header.
-LLHTTP       := $(if $(wildcard /usr/share/llhttp/llhttp.c),,deps/unpacked)/usr/share/llhttp
+LLHTTP       := $(if $(wildcard /usr/share/llhttp/llhttp.c),,/usr/local/src/quoin)/usr/share/llhttp
 LLHTTP_FLAGS := -DLLHTTP_STRICT_MODE=1 -isystem $(LLHTTP)/../include
 LLHTTP_SRC   := $(addprefix $(LLHTTP)/,llhttp.c api.c http.c)
 %/src/http/parser.o: private CFLAGS_ALL += $(LLHTTP_FLAGS)
