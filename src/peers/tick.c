@@ -164,6 +164,11 @@ static void store_resolved_address(struct peers *peers, const struct resolution 
                   "Node %llu: the host name %.200s cannot be resolved",
                   (unsigned long long)peer->member.node, peer->member.host);
     claims_note_failed_dial(peers, peer);
+    /* The name of a container may be missing for a long time, so lookups back off like dials. */
+    for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
+        if (peer->channels[channel].link == NULL)
+            peers_schedule_dial(peers, peer, &peer->channels[channel]);
+    }
 }
 
 static void end_resolution(struct job *job)
