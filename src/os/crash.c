@@ -20,6 +20,7 @@
 enum {
     HANDLER_STACK_SIZE = 256 * 1024,
     REPORT_MAX_S = 10,
+    EXIT_BY_SIGNAL = 128, /* A shell adds this to the number of a signal that ends a process. */
     THREAD_NAME_SIZE = 16,
     MAPS_LINE_MAX = 512,
 };
@@ -187,6 +188,8 @@ static void handle_signal(int number, siginfo_t *info, void *context)
         crash.earlier[at].sa_sigaction(number, info, context);
     (void)signal(number, SIG_DFL);
     (void)raise(number);
+    /* The kernel ignores this signal if the server is the first process of a container. */
+    _exit(EXIT_BY_SIGNAL + number);
 }
 
 static void handle_sanitizer_error(void)
