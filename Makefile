@@ -13,7 +13,6 @@ NO_REP  := $(shell $(CC) -Werror -mstringop-strategy=libcall -E - </dev/null >/d
 OPT     ?= -O2 $(NO_REP)
 MALLOC  ?= -ljemalloc
 HTTP_PORT ?= 6390
-PREFIX  ?= /usr/local
 WARN    := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Wswitch-enum -Werror
 CFLAGS_ALL := -std=c11 -D_GNU_SOURCE -Isrc -Itests/lib -g $(OPT) $(WARN) -fno-omit-frame-pointer -pthread $(SANITIZE) $(CFLAGS)
 # Lua is linked statically, so that lua_wrappers.c and table_growth.c can replace some of its functions.
@@ -34,7 +33,7 @@ endif
 MAKEFLAGS += --no-builtin-rules --no-print-directory
 .DELETE_ON_ERROR:
 
-.PHONY: all run install clean help deps-build .FORCE
+.PHONY: all run clean help deps-build .FORCE
 all: $(SERVER) $(ADMIN) ## build src/quoin-server and utils/quoin-admin
 
 run: deps-build ## build and start a server on port 6379 with its data in ./data
@@ -42,10 +41,6 @@ run: deps-build ## build and start a server on port 6379 with its data in ./data
 	@echo "quoin-server on 127.0.0.1:6379, data in ./data; connect with: redis-cli -p 6379 (Ctrl-C stops)"
 	@[ $(HTTP_PORT) = 0 ] || echo "its web page: http://127.0.0.1:$(HTTP_PORT)/ (another port: make run HTTP_PORT=N; 0: none)"
 	@exec $(SERVER) conf/quoin.conf --http-port $(HTTP_PORT)
-
-install: all ## copy both programs and a sample configuration to PREFIX=/usr/local, below DESTDIR
-	install -D -m 755 -t "$(DESTDIR)$(PREFIX)/bin" $(SERVER) $(ADMIN)
-	install -D -m 644 -t "$(DESTDIR)$(PREFIX)/share/quoin" conf/quoin.conf
 
 clean: ## remove what was built
 	rm -rf $(BUILD) $(SERVER) $(ADMIN)

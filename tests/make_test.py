@@ -45,15 +45,25 @@ def a_deleted_source_leaves_the_library():
 
 
 @test
-def install_copies_the_programs_and_the_configuration_below_destdir():
+def install_puts_all_files_below_destdir_and_uninstall_keeps_the_configuration():
+    def files():
+        return sorted(os.path.join(folder, name).removeprefix(root)
+                      for folder, _, names in os.walk(root) for name in names)
     with tempfile.TemporaryDirectory() as root:
         # Other tests run these programs meanwhile, so they must not be built again.
-        make("--old-file=src/quoin-server", "--old-file=utils/quoin-admin", "install",
-             f"DESTDIR={root}", "PREFIX=/opt")
-        same(sorted(os.path.join(folder, name).removeprefix(root)
-                    for folder, _, names in os.walk(root) for name in names),
-             ["/opt/bin/quoin-admin", "/opt/bin/quoin-server", "/opt/share/quoin/quoin.conf"])
+        make("--old-file=all", "install", f"DESTDIR={root}", "PREFIX=/opt")
+        configuration = ["/opt/etc/logrotate.d/quoin", "/opt/etc/quoin/quoin.conf"]
+        same([path for path in files() if not path.startswith("/opt/share/doc/quoin/")],
+             ["/opt/bin/quoin-admin", "/opt/bin/quoin-server", *configuration,
+              "/opt/lib/systemd/system/quoin.service", "/opt/share/man/man1/quoin-admin.1",
+              "/opt/share/man/man1/quoin-server.1"])
+        for name in ("quoin.conf", "CHANGELOG.md", "guide/README.md", "containers/compose.yaml"):
+            assert f"/opt/share/doc/quoin/{name}" in files(), name
         assert os.access(f"{root}/opt/bin/quoin-server", os.X_OK)
+        with open(f"{root}/opt/lib/systemd/system/quoin.service") as unit:
+            assert "\nExecStart=/opt/bin/quoin-server /opt/etc/quoin/quoin.conf " in unit.read()
+        make("uninstall", f"DESTDIR={root}", "PREFIX=/opt")
+        same(files(), configuration)
 
 
 main()

@@ -220,6 +220,7 @@ upgrade-test: deps-test ## build the previous release from the history, and upgr
 
 soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, `make follower` and `make upgrade-test`
 	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM) $(BUILD)/unit/exec_changes_test
+	@$(MAKE) -s lintian
 	@$(MAKE) -s upgrade-test
 	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(OR_NAME)
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) $(MATRIX_RUN) tests/protocol/churn.py \

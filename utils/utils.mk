@@ -21,3 +21,27 @@ deps-bench: ## install the packages that `make bench` needs; it does without tho
 
 format: ## lay the sources out with clang-format
 	@clang-format -i $(C_FILES) $(OR_NAME)
+
+# --- Installing (conf/guide/installing.md) -----------------------------------------------------
+
+PREFIX     ?= /usr/local
+SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:%/=%)),,$(PREFIX))/etc
+VERSION    := $(shell sed -n 's/^.define QUOIN_VERSION "\([^"]*\)".*/\1/p' src/codec/redis_version.h 2>/dev/null)
+DEB        ?= $(BUILD)/quoin_$(VERSION)-1_$(shell dpkg --print-architecture).deb
+PROGRAMS   := VERSION=$(VERSION) SERVER=$(SERVER) ADMIN=$(ADMIN)
+INSTALL    := $(PROGRAMS) PREFIX="$(PREFIX)" SYSCONFDIR="$(SYSCONFDIR)" DESTDIR="$(DESTDIR)" utils/package/install
+
+.PHONY: install uninstall deb lintian
+install: all ## install programs, manuals and the service in PREFIX=/usr/local and /etc, below DESTDIR
+	$(call show,INSTALL $(DESTDIR)$(PREFIX))$(INSTALL)
+
+uninstall: ## remove them again, but keep the configuration and the data
+	$(call show,UNINSTALL $(DESTDIR)$(PREFIX))$(INSTALL) --remove
+
+deb: all ## pack the same files as a Debian package in build/
+	@deps/install --dry-run deb
+	$(call show,DEB $(DEB))$(PROGRAMS) utils/package/deb "$(DEB)"
+
+lintian: deb ## check this package with lintian
+	@deps/install lintian
+	lintian --fail-on error --tag-display-limit 0 "$(DEB)"

@@ -1,0 +1,124 @@
+"""Copies of this machine, in which a test may install packages and create users.
+
+    isolate()                         # first: the program runs itself anew, in its own namespaces
+    with Machine() as machine:
+        machine.run("dpkg", "--install", machine.add(package()))
+
+A copy is an overlay of the root file system. Its changes are kept in memory, and its mounts exist
+only in the namespace of the program. So nothing remains, even if the program is killed.
+"""
+
+import functools
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+
+from quoin import ROOT, program
+
+INSIDE = "QUOIN_TEST_INSIDE_NAMESPACE"
+MEMORY = "/run"  # a tmpfs of this program; `ip netns` also has its files there
+ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
+COMMAND_SECONDS = 120
+
+
+def isolate():
+    """A user namespace would not do: the packages need a second user, and an overlay of /."""
+    if os.geteuid() != 0:
+        sys.exit(f"1..1\nnot ok 1 - {os.path.basename(sys.argv[0])} needs root, for namespaces")
+    if INSIDE not in os.environ:
+        os.environ[INSIDE] = "1"
+        os.execvp("unshare", ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child",
+                              "--mount-proc", sys.executable, *sys.argv])
+    assert os.getpid() == 1, "the namespaces are missing"
+    os.environ["PATH"] += ":/usr/sbin:/sbin"
+    os.umask(0o022)
+    run("mount", "-t", "tmpfs", "-o", "size=1g,mode=755", "tmpfs", MEMORY)
+    run("ip", "link", "set", "lo", "up")
+
+
+def run(*words, code=0, **how):
+    """The output and the errors of a command, which must end with this exit code."""
+    done = subprocess.run(list(map(str, words)), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=COMMAND_SECONDS, **how)
+    assert code in (None, done.returncode), f"{words}: exit code {done.returncode}\n{done.stdout}"
+    return done.stdout
+
+
+def make_words(*words):
+    """Other tests run the programs meanwhile, so they must not be built again."""
+    server = os.path.relpath(program("quoin"), ROOT)
+    admin = os.environ.get("QUOIN_ADMIN", "utils/quoin-admin")
+    return ["make", "--old-file=all", f"SERVER={server}", f"ADMIN={admin}", *words]
+
+
+@functools.cache
+def package():
+    """The path of the result of `make deb`. Compression would only take time."""
+    path = f"{MEMORY}/quoin.deb"
+    run(*make_words("deb", f"DEB={path}"), cwd=ROOT,
+        env={"PATH": os.environ["PATH"], "DPKG_DEB_COMPRESSOR_TYPE": "none"})
+    return path
+
+
+def read(path):
+    with open(path, errors="replace") as file:
+        return file.read()
+
+
+def write(path, text, mode=None):
+    """An existing file keeps its inode, so mounts of the file show the new text."""
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, "w") as file:
+        file.write(text)
+    if mode is not None:
+        os.chmod(path, mode)
+
+
+class Machine:
+    def __init__(self):
+        self.directory = tempfile.mkdtemp(dir=MEMORY)
+        self.root = f"{self.directory}/root"
+        os.mkdir(self.root)
+        for number, lower in enumerate(filter(os.path.ismount, ("/", "/etc", "/usr", "/var"))):
+            upper, work = f"{self.directory}/upper{number}", f"{self.directory}/work{number}"
+            os.mkdir(upper)
+            os.mkdir(work)
+            run("mount", "-t", "overlay", "-o", f"lowerdir={lower},upperdir={upper},workdir={work}",
+                "overlay", self.path(lower))
+        for path in ("/proc", "/dev"):
+            run("mount", "--bind", path, self.path(path))
+        for path, mode in (("/run", "755"), ("/tmp", "1777")):
+            run("mount", "-t", "tmpfs", "-o", f"mode={mode}", "tmpfs", self.path(path))
+        self.forget_local_setup()
+
+    def forget_local_setup(self):
+        """Removes an installed Quoin, rules against services and documents, and slow triggers."""
+        if os.path.exists(self.path("/var/lib/dpkg/info/quoin.list")):
+            self.run("dpkg", "--purge", "quoin")
+        self.run("sh", "-c", "rm -rf /etc/quoin /var/lib/quoin /var/log/quoin /usr/local/*/quoin* "
+                 "/usr/local/share/doc/quoin /etc/logrotate.d/quoin /usr/sbin/policy-rc.d "
+                 "/etc/dpkg/dpkg.cfg.d/* /var/lib/man-db/auto-update; "
+                 "userdel quoin; groupdel quoin", code=None)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        run("umount", "--lazy", self.root)
+        shutil.rmtree(self.directory)
+
+    def path(self, path):
+        return self.root + path
+
+    def has(self, path):
+        return os.path.lexists(self.path(path))
+
+    def add(self, source, target="/tmp/quoin.deb"):
+        """Copies a file into the machine, and returns its path there."""
+        shutil.copy(source, self.path(target))
+        return target
+
+    def run(self, *words, **how):
+        return run("chroot", self.root, *words, env=ENVIRONMENT, **how)
