@@ -221,7 +221,6 @@ upgrade-test: deps-test ## build the previous release from the history, and upgr
 soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, `make follower` and `make upgrade-test`
 	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM) $(BUILD)/unit/exec_changes_test
 	@$(MAKE) -s lintian
-	@$(MAKE) -s upgrade-test
 	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(OR_NAME)
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) $(MATRIX_RUN) tests/protocol/churn.py \
 	    "tests/protocol/differential.py --commands $(COMMANDS)" \
@@ -229,6 +228,7 @@ soak: deps-clients ## the fault tests at full size, more seeds, a long compariso
 	    "tests/protocol/connections_differential.py --cases $(CASES)" \
 	    "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace 3:40" "tla/trace Forwarding $(FORWARD_TRACE) 7:200" \
 	    $(foreach program,$(SIM),"$(program) --seeds 1:20000") $(OR_NAME)
+	@$(MAKE) -s upgrade-test
 
 # --- Targets in whole variants: each has a second target that runs inside the variant -----------
 

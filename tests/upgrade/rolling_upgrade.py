@@ -10,9 +10,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import previous  # noqa: E402
 import releases  # noqa: E402
-from nodes import Nodes  # noqa: E402
+from nodes import Nodes, shard_line  # noqa: E402
 from observing import wait_for_finding  # noqa: E402
-from quoin import Server, StartFailed, main, program, same, test, wait_for  # noqa: E402
+from quoin import Server, StartFailed, flush, main, program, same, test, wait_for  # noqa: E402
 from rolling import Load, wait_for_upgrade, wait_until_caught_up  # noqa: E402
 
 
@@ -70,9 +70,7 @@ def expect_refusal(server):
 
 
 def upgrade_go_back_and_upgrade(order, **directives):
-    """Returns how many snapshots the restarted nodes have received."""
     first, second, last = order
-    snapshots = 0
     with form(OLD, OLD, OLD, **directives) as nodes:
         fill(nodes[1])
         with Load(nodes, workers=6, rounds=100) as load:
@@ -80,7 +78,6 @@ def upgrade_go_back_and_upgrade(order, **directives):
                                  (second, NEW), (first, NEW)):
                 load.restart(number, path)
                 check(nodes[number])
-                snapshots += int(nodes[number].info()["snapshots_received"])
             if OLD_VERSION != NEW_VERSION:
                 wait_for_upgrade([nodes[first], nodes[second]], OLD_VERSION, "old-node", last)
                 wait_for_finding(nodes[first], "mixed-versions", last)
@@ -90,7 +87,6 @@ def upgrade_go_back_and_upgrade(order, **directives):
         check(*nodes.servers.values())
         for number in order:
             same(nodes.raft(number)["links_frames_refused"], "0")
-    return snapshots
 
 
 @test
@@ -99,8 +95,31 @@ def a_cluster_is_upgraded_under_load_and_goes_back_halfway():
 
 
 @test
-def the_same_works_with_several_shards_and_snapshots_between_the_releases():
-    assert upgrade_go_back_and_upgrade((3, 2, 1), shards=4, flush_bytes="64kb", log_tail="16kb") > 0
+def the_same_works_with_several_shards():
+    upgrade_go_back_and_upgrade((3, 2, 1), shards=4, flush_bytes="64kb", log_tail="16kb")
+
+
+@test
+def each_release_installs_the_snapshots_of_the_other():
+    for sender, receiver in ((OLD, NEW), (NEW, OLD)):
+        with form(sender, sender, receiver, log_tail=0) as nodes:
+            same(nodes[3].stop(), 0)
+            fill(nodes[1])
+            missed = int(shard_line(nodes.raft(nodes.leader()))["applied"])
+
+            def has_compacted(number):
+                with nodes[number].client() as client:
+                    client("SET", "a", 1)
+                    flush(client)
+                return int(shard_line(nodes.raft(number))["base"]) > missed
+
+            wait_for(lambda: has_compacted(1) and has_compacted(2), 120, "compacted logs")
+            nodes[3].start()
+            wait_for(lambda: nodes[3].info()["snapshots_received"] != "0", 120, "a snapshot")
+            wait_until_caught_up(nodes, 3)
+            wait_for(lambda: nodes.leader() == 3 or not nodes.on_leader("RAFT", "TRANSFER", 3),
+                     120, "node 3 as the leader")
+            check(nodes[3])
 
 
 @test_of_formats
