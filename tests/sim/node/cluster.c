@@ -765,7 +765,7 @@ static void fini(struct cluster *cluster)
     }
     cluster_forget_facts(cluster);
     wires_fini(&cluster->wires);
-    history_free(&cluster->history);
+    history_fini(&cluster->history);
 }
 
 void cluster_run(uint64_t seed, bool is_traced, bool is_storm, enum mode mode)

@@ -12,7 +12,7 @@ enum {
     NOT_HAPPENED = -1, /* the `caller` of an operation that was refused */
 };
 
-void history_free(struct history *history)
+void history_fini(struct history *history)
 {
     for (size_t i = 0; i < history->count; i++) {
         for (size_t j = 0; j < history->things[i].count; j++)

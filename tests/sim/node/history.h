@@ -42,7 +42,7 @@ struct history {
     bool has_evictions; /* any key may be deleted between two operations */
 };
 
-void history_free(struct history *history);
+void history_fini(struct history *history);
 
 size_t history_new_thing(struct history *history, struct prng *prng); /* returns its position */
 
