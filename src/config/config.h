@@ -125,6 +125,15 @@ struct config {
     bool http_tls;
     struct config_list http_hosts;
 
+    /* Sentinel */
+    int64_t sentinel_port; /* 0: none */
+    bool sentinel_tls;
+    char *sentinel_master_name;
+    char *sentinel_password;             /* "": none */
+    char *sentinel_announce_ip;          /* "": the host of this node in the cluster */
+    int64_t sentinel_announce_port;      /* 0: sentinel_port */
+    int64_t sentinel_announce_data_port; /* 0: the port of this node in the cluster */
+
     /* TLS, for clients and for links between nodes */
     int64_t tls_port;    /* 0: none */
     char *tls_cert_file; /* "": none, as for all strings of this group */

@@ -57,6 +57,7 @@ uint16_t rpc_kind_version(enum rpc_kind kind)
     case RPC_WATERMARK:
         return VERSION_0_1;
     case RPC_VERSION:
+    case RPC_SENTINEL:
     case RPC_OBSERVE:
         return VERSION_0_2;
     }

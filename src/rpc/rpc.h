@@ -29,6 +29,7 @@ enum rpc_kind {
     RPC_KILL = 12,      /* server/request/script_kill.h */
     RPC_WATERMARK = 13, /* sync/cut/watermarks.h */
     RPC_OBSERVE = 14,   /* observe/queries.h */
+    RPC_SENTINEL = 15,  /* sentinel/monitor.h */
 };
 
 /* Identifies a request. Its answer has the same id. */

@@ -40,6 +40,8 @@ struct cluster_state {
     const struct health *health;
     const struct peers *peers; /* NULL: this node has no links */
     const struct home *home;   /* NULL: this node has no links */
+    /* The other node that sentinel-port names as the master; host "": none. May be NULL. */
+    const struct member *named_master;
 };
 
 /* Returns the members of shard 0, which are the members of the cluster. */

@@ -46,6 +46,9 @@ struct session_peer {
     bool has_unix_socket;
     bool has_tls;
     bool is_batch; /* The session ends with one HTTP request (server/resp/batch.h). */
+    /* The client is connected to sentinel-port, which has its own commands, channels and password
+     * (server/request/requests.h). */
+    bool uses_sentinel_port;
 };
 
 /* The error of commands whose output does not end, for a session with is_batch. */

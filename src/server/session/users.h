@@ -52,6 +52,8 @@ struct users {
     struct user **all; /* sorted by name */
     size_t count;
     struct user *standard; /* the user "default", which new connections have */
+    /* The user of all clients of sentinel-port. It is not in `all`, so no ACL command finds it. */
+    struct user sentinel;
     struct acl_log *log;
     struct buf password; /* the value of requirepass that was applied last */
     uint64_t denied_commands, denied_keys, denied_channels;
