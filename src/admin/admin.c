@@ -117,5 +117,6 @@ struct shutdown_request admin_shutdown_request(const struct admin *admin)
 
 bool admin_is_replica(const struct admin *admin)
 {
-    return role_has_upstream(&admin->cluster) || role_is_replica(&admin->cluster);
+    return role_has_upstream(&admin->cluster) || role_is_replica(&admin->cluster) ||
+           role_names_other_master(&admin->cluster);
 }

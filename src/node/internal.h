@@ -17,6 +17,7 @@
 #include "node/workers.h"
 #include "observe/observe.h"
 #include "peers/peers.h"
+#include "sentinel/sentinel.h"
 #include "sync/in/upstream.h"
 #include "sync/cut/cut.h"
 #include "sync/save/saves.h"
@@ -52,8 +53,9 @@ struct watchdog {
     atomic_bool must_send_crash;
 };
 
-/* What earlier turns have measured. */
+/* What the start and earlier turns have measured. */
 struct node_timings {
+    uint64_t start_us; /* when the process started, in microseconds since the machine started */
     /* Processor time of the event loop thread at the end of the last turn. */
     uint64_t cpu_us;
     /* Until this time, the event loop thread does not write to the log itself. Microseconds since
@@ -95,6 +97,7 @@ struct node {
     struct server *server;
     struct admin *admin;
     struct observe *observe;
+    struct sentinel *sentinel; /* NULL: there is no sentinel-port */
     struct upstream *upstream;
     struct metrics *metrics;
     struct web *web; /* NULL: there is no http-port */
@@ -117,7 +120,6 @@ struct node {
 
     struct turn_time now;
     struct node_timings timings;
-    uint64_t start_us; /* when the process started, in microseconds since the machine started */
     struct startup *startup;
     struct stopping *stopping;
     char failure[512]; /* why the log cannot be written; "": it can */

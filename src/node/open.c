@@ -213,7 +213,7 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, struct
         .shards = node->shards,
         .shard_count = node->shard_count,
         .node_id = node_id(node),
-        .start_us = node->start_us,
+        .start_us = node->timings.start_us,
     });
     for (uint32_t id = 0; id < node->shard_count; id++) {
         if (!open_shard(node, recovery, id, error))
@@ -546,6 +546,7 @@ static void open_stopping(struct node *node)
         .wal = node->wal,
         .exec = node->exec,
         .server = node->server,
+        .sentinel = node->sentinel,
         .health = node->health,
         .node_id = node_id(node),
         .has_links = node->peers != NULL,
@@ -561,7 +562,7 @@ static bool open_admin(struct node *node, struct buf *error)
         .log = node->log,
         .identity = &node->directory.identity,
         .now = &node->now,
-        .start_us = node->start_us,
+        .start_us = node->timings.start_us,
         .shards = node->shards,
         .shard_count = node->shard_count,
         .wal = node->wal,
@@ -576,6 +577,9 @@ static bool open_admin(struct node *node, struct buf *error)
         .peers = node->peers,
         .home = node->home,
     };
+    node->sentinel =
+        sentinel_new(&cluster, node->server, peers_rpc(node->peers), node->options.seed);
+    cluster.named_master = sentinel_named_master(node->sentinel);
     admin_open(node->admin, &cluster, node->server, node->options.seed);
     observe_open(node->observe, &(struct observe_options){.cluster = &cluster,
                                                           .server = node->server,
@@ -609,7 +613,7 @@ static void add_metrics(struct node *node)
  * durable before it is sent. */
 static bool open_components(struct node *node, struct buf *error)
 {
-    if (!create_command_table(node, error) ||
+    if (!sentinel_check_config(node->config, error) || !create_command_table(node, error) ||
         !directory_open(&node->directory, &node->options, error))
         return false;
     limits_init(&node->limits, node->config, node->directory.disk_size);
@@ -639,9 +643,9 @@ static bool open_components(struct node *node, struct buf *error)
     open_saves(node);
     node_open_watchdog(node);
     node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);
-    open_stopping(node);
     if (!open_admin(node, error))
         return false;
+    open_stopping(node);
     add_metrics(node);
     return true;
 }
@@ -659,7 +663,7 @@ static bool try_open(struct node **out, const struct node_options *options, stru
     node->web = web;
     node->shard_count = (uint32_t)options->config->shards;
     node->now = options->read_clocks(options->clock_context);
-    node->start_us = node->now.boot_us;
+    node->timings.start_us = node->now.boot_us;
     if (!open_components(node, error)) {
         *rejoins = directory_prepare_rejoin(&node->directory, error);
         node->web = NULL; /* continues to answer during the next attempt */
@@ -754,6 +758,7 @@ void node_close(struct node *node)
     health_free(node->health);
     peers_close(node->peers);
     read_index_free(node->read_index);
+    sentinel_free(node->sentinel);
     observe_free(node->observe);
     admin_free(node->admin);
     saves_free(node->saves);

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "exec/executor.h"
 #include "exec/run/culprits.h"
+#include "sentinel/sentinel.h"
 
 enum {
     /* A stopping node waits at most this long for commands in progress. */
@@ -125,6 +126,8 @@ static bool final_flush_timed_out(const struct stopping *stopping)
 static bool settle(struct stopping *stopping)
 {
     if (stopping->settling_since_us == 0) {
+        if (!sentinel_has_handed_over(stopping->options.sentinel))
+            return false;
         stopping->settling_since_us = stopping->now_us;
         exec_begin_stopping(stopping->options.exec);
     }

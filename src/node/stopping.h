@@ -11,6 +11,7 @@
 #include "server/server.h"
 
 struct exec;
+struct sentinel;
 
 enum stopping_phase {
     STOPPING_NOT_YET,
@@ -26,6 +27,7 @@ struct stopping_options { /* all pointers are borrowed */
     struct wal *wal;
     struct exec *exec;
     struct server *server;
+    const struct sentinel *sentinel; /* may be NULL */
     const struct health *health;
     uint64_t node_id;
     bool has_links;

@@ -293,6 +293,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_begin_turn(node->exec, node->now);
     exec_apply_entries(node->exec);
     node_confirm_users(node);
+    sentinel_update(node->sentinel, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     server_execute(node->server, node->now);
     node_continue_upgrade(node);
     observe_update(node->observe);

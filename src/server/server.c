@@ -303,7 +303,7 @@ uint64_t server_clients_memory(const struct server *server)
 
 struct session *server_client_new(struct server *server)
 {
-    return connection_new(&server->connections, NULL)->session;
+    return connection_new(&server->connections, NULL, false)->session;
 }
 
 struct batch *server_begin_batch(struct server *server, const struct batch_options *options)

@@ -135,7 +135,7 @@ def a_cluster_is_restored_from_the_directories_of_all_nodes_but_not_of_one(_):
 
 
 @test
-def there_is_no_sentinel(r, server):
+def the_data_port_is_no_sentinel_and_reports_version_7_2(r, server):
     ask(r, "SENTINEL get-master-addr-by-name mymaster", E("ERR unknown command…"))
     assert server.info("server")["redis_version"].startswith("7.2.")
 

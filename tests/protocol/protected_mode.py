@@ -16,7 +16,9 @@ if INSIDE not in os.environ:
     os.environ[INSIDE] = "1"
     os.execvp("unshare", ["unshare", "--net", "--map-root-user", sys.executable] + sys.argv)
 
-from quoin import E, Server, ask, asks, is_error, main, same, test  # noqa: E402
+from quoin import (E, Server, ask, asks, builds_cluster, free_port, is_error,  # noqa: E402
+                   main, same, test)
+from resp import Client  # noqa: E402
 from web import WebServer, get, post, resp  # noqa: E402
 
 REMOTE = "192.0.2.1"
@@ -49,6 +51,21 @@ def requirepass_does_not_count_when_the_default_user_needs_no_password(_):
         ask(r, "CONFIG SET protected-mode no", "OK")
         with server.client(host=REMOTE) as client:
             ask(client, "PING", "PONG")
+
+
+@test(only="quoin")
+def the_sentinel_port_refuses_other_machines_like_the_data_port(_):
+    builds_cluster()  # With companions, the node would have other members.
+    port = free_port()
+    with Server(bind=BIND, sentinel_port=port) as server, server.client() as r:
+        with Client(port, host=REMOTE) as client:
+            is_error(client.read(), "DENIED …")
+        ask(r, "CONFIG SET requirepass pw", "OK")
+        with Client(port, host=REMOTE) as client:
+            asks(client, ("PING", "PONG"), ("SENTINEL FAILOVER mymaster", E("NOPERM …")))
+        ask(r, "CONFIG SET sentinel-password watch", "OK")
+        with Client(port, host=REMOTE) as client:
+            asks(client, ("AUTH watch", "OK"), ("SENTINEL FAILOVER mymaster", E("NOGOODSLAVE …")))
 
 
 @test(only="quoin")

@@ -14,6 +14,7 @@ from nodes import Nodes, shard_line  # noqa: E402
 from observing import wait_for_finding  # noqa: E402
 from quoin import Server, StartFailed, flush, main, program, same, test, wait_for  # noqa: E402
 from rolling import Load, wait_for_upgrade, wait_until_caught_up  # noqa: E402
+from sentinels import SentinelNodes  # noqa: E402
 
 
 def version_of(path):
@@ -139,6 +140,18 @@ def a_held_cluster_goes_back_after_all_nodes_were_upgraded():
             wait_for_upgrade(nodes.servers.values(), NEW_VERSION, "complete")
             load.wait_for_progress()
         check(*nodes.servers.values())
+
+
+@test
+def sentinel_names_a_master_beside_a_node_with_the_old_program():
+    with SentinelNodes(3, start=False) as nodes:
+        del use(nodes[2], OLD).directives["sentinel-port"]
+        nodes.start(*nodes.formed)
+        master = nodes.master([1, 3])
+        same(len(nodes.flags(1, "SENTINELS")), 1)
+        same(nodes[master].stop(), 0)
+        nodes.master([4 - master])
+        same(nodes.raft(2)["links_frames_refused"], "0")
 
 
 @test_of_formats

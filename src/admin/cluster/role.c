@@ -9,6 +9,9 @@
  * exception is a node that has had no contact to the leader of a shard for several seconds. It
  * reports that it is a replica whose master is down, so that load balancers avoid it.
  *
+ * With sentinel-port, only the node that this port names is a master, and the others are its
+ * replicas. Some clients of Sentinel refuse a replica that reports another role.
+ *
  * After REPLICAOF, every node is a replica of that Redis server. */
 #include "admin/cluster/role.h"
 
@@ -201,6 +204,18 @@ bool role_is_replica(const struct cluster_state *cluster)
     return !is_alone && !leads_any_shard(cluster) && !forwards_all_requests(cluster);
 }
 
+bool role_names_other_master(const struct cluster_state *cluster)
+{
+    return cluster->named_master != NULL && cluster->named_master->host[0] != 0;
+}
+
+static void describe_named_master(const struct cluster_state *cluster, struct replication *out)
+{
+    describe_replica(cluster, out);
+    describe_peer(cluster, cluster->named_master, &out->master);
+    add_redis_replicas(cluster, out);
+}
+
 bool role_has_upstream(const struct cluster_state *cluster)
 {
     struct upstream_target target;
@@ -246,6 +261,8 @@ void role_describe(const struct cluster_state *cluster, struct replication *out)
         describe_upstream(cluster, out);
     else if (role_is_replica(cluster))
         describe_replica(cluster, out);
+    else if (role_names_other_master(cluster))
+        describe_named_master(cluster, out);
     else
         describe_master(cluster, out);
 }

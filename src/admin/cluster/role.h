@@ -24,7 +24,7 @@ struct replication {
     struct replication_peer master; /* set only if this node is a replica */
     bool has_upstream;              /* The master is the Redis server of REPLICAOF. */
     uint64_t read_offset;           /* of a replica: what it has received */
-    uint32_t replica_count;         /* number of replicas; 0 if this node is a replica */
+    uint32_t replica_count;         /* number of replicas */
     uint32_t member_count;          /* the first replicas, which are members */
     struct replication_peer replicas[MEMBERS_MAX + REDIS_REPLICAS_MAX];
 };
@@ -32,5 +32,8 @@ struct replication {
 void role_describe(const struct cluster_state *cluster, struct replication *out);
 bool role_has_upstream(const struct cluster_state *cluster);
 bool role_is_replica(const struct cluster_state *cluster);
+/* Returns whether sentinel-port names another node. This node is then described as a replica,
+ * although it executes all requests. */
+bool role_names_other_master(const struct cluster_state *cluster);
 
 void role_command(struct call *c); /* ROLE; the context is the struct cluster_state */

@@ -75,7 +75,7 @@ struct master_values {
 #define AT(member) METRIC_AT(struct master_values, member)
 static const struct metric master_rows[] = {
     {"master_host", METRIC_TEXT, UNIT_NONE, AT(host),
-     "The host of the leader of the first shard, or that of REPLICAOF."},
+     "The host of the leader of the first shard, or that of REPLICAOF or of sentinel-port."},
     {"master_port", METRIC_GAUGE, UNIT_NONE, AT(port), "The port of this master."},
     {"master_link_status", METRIC_TEXT, UNIT_NONE, AT(link),
      "Whether this replica receives entries: up or down."},

@@ -1,5 +1,6 @@
 #include "server/access/login.h"
 
+#include "codec/hmac.h"
 #include "exec/records/owner.h"
 #include "server/access/protected_mode.h"
 #include "server/push/monitor.h"
@@ -9,12 +10,38 @@
 void login_begin(struct logins *logins, struct session *session)
 {
     struct users *users = &logins->sessions->users;
+    if (session->peer.uses_sentinel_port) {
+        session_set_login(session,
+                          (struct login){&users->sentinel, !login_is_required(session), false});
+        return;
+    }
     struct login login = {
         .user = users->standard,
         .is_authenticated = !logins->stale_users.are_stale && users_is_login_optional(users),
         .is_unconfirmed = stale_users_doubt_login(logins),
     };
     session_set_login(session, login);
+}
+
+bool login_is_required(const struct session *session)
+{
+    const struct sessions *sessions = session->sessions;
+    return session->peer.uses_sentinel_port ? sessions->config->sentinel_password[0] != 0
+                                            : !users_is_login_optional(&sessions->users);
+}
+
+/* Hashes are compared, so that the duration does not depend on the correct password. */
+bool login_accept_sentinel_password(struct session *session, struct bytes password)
+{
+    ASSERT(session->peer.uses_sentinel_port);
+    const struct bytes key = BYTES_LITERAL("sentinel-password");
+    uint8_t expected[HMAC_SIZE], found[HMAC_SIZE];
+    hmac_sha256(key, bytes_of_string(session->sessions->config->sentinel_password), expected);
+    hmac_sha256(key, password, found);
+    if (login_is_required(session) && !hmac_equal(expected, found))
+        return false;
+    session_set_login(session, (struct login){session->login.user, true, false});
+    return true;
 }
 
 static bool has_forbidden_monitor(const struct session *session)

@@ -20,6 +20,12 @@ void logins_init(struct logins *logins, struct sessions *sessions, struct pubsub
  * needs no password. While the users are stale (stale_users.h), this is decided later. */
 void login_begin(struct logins *logins, struct session *session);
 
+/* Returns whether a connection that is not logged in must send a password. */
+bool login_is_required(const struct session *session);
+
+/* Logs a client of sentinel-port in. Returns false if sentinel-password is another one. */
+MUST_USE bool login_accept_sentinel_password(struct session *session, struct bytes password);
+
 /* Logs the client in as a user whose password it has sent. Ends MONITOR and the subscriptions that
  * this user is not permitted. */
 void login_accept(struct logins *logins, struct session *session, struct user *user);

@@ -62,16 +62,24 @@ void connection_reset(struct call *c)
     reply_simple(&c->reply, "RESET");
 }
 
+#define WRONG_PASSWORD "WRONGPASS invalid username-password pair or user is disabled."
+
 static bool authenticate(struct call *c, struct bytes name, struct bytes password)
 {
     struct session *session = c->session;
+    if (session->peer.uses_sentinel_port) {
+        bool is_accepted = login_accept_sentinel_password(session, password);
+        if (!is_accepted)
+            call_error(c, WRONG_PASSWORD);
+        return is_accepted;
+    }
     if (stale_users_prevent_login(requests_of(session)->logins, name)) {
         call_error(c, STALE_USERS_ERROR);
         return false;
     }
     struct user *user = denials_check_password(session, name, password);
     if (user == NULL) {
-        call_error(c, "WRONGPASS invalid username-password pair or user is disabled.");
+        call_error(c, WRONG_PASSWORD);
         return false;
     }
     login_accept(requests_of(session)->logins, session, user);
@@ -84,7 +92,10 @@ static void connection_auth(struct call *c)
         call_error_syntax(c);
         return;
     }
-    if (c->argc == 2 && c->session->sessions->users.standard->permissions.has_no_password) {
+    bool has_no_password = c->session->peer.uses_sentinel_port
+                               ? !login_is_required(c->session)
+                               : c->session->sessions->users.standard->permissions.has_no_password;
+    if (c->argc == 2 && has_no_password) {
         call_error(c, "ERR AUTH <password> called without any password configured for the default "
                       "user. Are you sure your configuration is correct?");
         return;
@@ -135,11 +146,21 @@ static bool parse_hello(struct call *c, struct hello_options *options)
     return parse_hello_options(c, options);
 }
 
-static void reply_hello(struct call *c)
+static void reply_mode_and_role(struct call *c)
 {
     const struct server_owner *owner = call_context(c);
     bool is_replica = owner->is_replica != NULL && owner->is_replica(owner->context);
-    reply_map(&c->reply, 7);
+    reply_bulk_string(&c->reply,
+                      c->session->sessions->config->cluster_enabled ? "cluster" : "standalone");
+    reply_bulk_string(&c->reply, "role");
+    reply_bulk_string(&c->reply, is_replica ? "replica" : "master");
+}
+
+/* A sentinel has no role. */
+static void reply_hello(struct call *c)
+{
+    bool is_sentinel = c->session->peer.uses_sentinel_port;
+    reply_map(&c->reply, is_sentinel ? 6 : 7);
     reply_bulk_string(&c->reply, "server");
     reply_bulk_string(&c->reply, "redis");
     reply_bulk_string(&c->reply, "version");
@@ -149,10 +170,10 @@ static void reply_hello(struct call *c)
     reply_bulk_string(&c->reply, "id");
     reply_int(&c->reply, (int64_t)c->session->id);
     reply_bulk_string(&c->reply, "mode");
-    reply_bulk_string(&c->reply,
-                      c->session->sessions->config->cluster_enabled ? "cluster" : "standalone");
-    reply_bulk_string(&c->reply, "role");
-    reply_bulk_string(&c->reply, is_replica ? "replica" : "master");
+    if (is_sentinel)
+        reply_bulk_string(&c->reply, "sentinel");
+    else
+        reply_mode_and_role(c);
     reply_bulk_string(&c->reply, "modules");
     reply_array(&c->reply, 0);
 }
@@ -166,7 +187,7 @@ static void connection_hello(struct call *c)
     if (options.auth_at > 0 &&
         !authenticate(c, c->argv[options.auth_at], c->argv[options.auth_at + 1]))
         return;
-    if (!session->login.is_authenticated && !users_is_login_optional(&session->sessions->users)) {
+    if (!session->login.is_authenticated && login_is_required(session)) {
         call_error(c,
                    "NOAUTH HELLO must be called with the client already authenticated, otherwise "
                    "the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the "

@@ -10,11 +10,6 @@
 #include "server/request/finish.h"
 #include "server/request/requests.h"
 
-static struct pubsub *pubsub_of(const struct session *session)
-{
-    return requests_of(session)->pubsub;
-}
-
 /* ---- SUBSCRIBE and UNSUBSCRIBE ---- */
 
 /* Activates the subscriptions that the request has created. */

@@ -19,7 +19,7 @@ struct session *session_open(struct requests *requests, struct front_end *front_
 
 void session_stop_pushes(struct session *session)
 {
-    pubsub_unsubscribe_all(requests_of(session)->pubsub, session);
+    pubsub_unsubscribe_all(pubsub_of(session), session);
     tracking_stop(session);
     monitor_stop(session);
 }

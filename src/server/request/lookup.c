@@ -26,9 +26,9 @@ void lookup_command(struct session *session, const struct bytes *argv, int argc,
     parsed->stats = cache->stats;
     if (name.size == cache->name_size && memcmp(name.data, cache->name, name.size) == 0)
         return;
-    parsed->command = command_table_resolve(sessions->table, argv, argc, &parsed->container);
+    parsed->command = command_table_resolve(table_of(session), argv, argc, &parsed->container);
     parsed->stats = NULL;
-    if (parsed->command == NULL)
+    if (parsed->command == NULL || session->peer.uses_sentinel_port)
         return;
     parsed->stats = stats_find_or_add_command(sessions->stats, parsed->command, parsed->container);
     if (parsed->container == NULL && parsed->command->subcommands == NULL && name.size > 0 &&

@@ -28,7 +28,7 @@ static bool may_use_debug(const struct session *session)
 static bool lacks_login(const struct session *session, const struct command *command)
 {
     return !session->login.is_authenticated && (command->flags & CMD_NO_AUTH) == 0 &&
-           !users_is_login_optional(&session->sessions->users);
+           login_is_required(session);
 }
 
 static bool is_denied(struct refusal *refusal, const struct session *session,
@@ -152,6 +152,22 @@ static bool is_permitted_while_loading(const struct command *command)
            command_flushes(command);
 }
 
+static bool is_refused_while_subscribed(const struct session *session,
+                                        const struct command *command)
+{
+    return session_is_subscribed(session) && session->protocol == 2 &&
+           !command_has_trait(command, TRAIT_WHILE_SUBSCRIBED);
+}
+
+/* Clients need sentinel-port most when the data or the users of this node are not available. */
+static enum refusal_reason find_sentinel_refusal(const struct session *session,
+                                                 const struct command *command)
+{
+    if (lacks_login(session, command))
+        return REFUSAL_AUTH;
+    return is_refused_while_subscribed(session, command) ? REFUSAL_SUBSCRIBED : REFUSAL_NONE;
+}
+
 static enum refusal_reason find_refusal_reason(struct refusal *refusal,
                                                const struct session *session)
 {
@@ -160,6 +176,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return refusal->container != NULL ? REFUSAL_UNKNOWN_SUBCOMMAND : REFUSAL_UNKNOWN_COMMAND;
     if (!command_arity_fits(command, session->request->argc) || command->function == NULL)
         return REFUSAL_ARITY;
+    if (__builtin_expect(session->peer.uses_sentinel_port, 0))
+        return find_sentinel_refusal(session, command);
     if ((command->flags & CMD_PROTECTED) != 0 && !may_use_debug(session))
         return REFUSAL_DEBUG;
     const struct logins *logins = requests_of(session)->logins;
@@ -183,8 +201,7 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
     if (pipeline_of(session)->parsed->has_large_argument &&
         call_has_long_key(command, session->request->argv, session->request->argc))
         return REFUSAL_LONG_KEY;
-    if (session_is_subscribed(session) && session->protocol == 2 &&
-        !command_has_trait(command, TRAIT_WHILE_SUBSCRIBED))
+    if (is_refused_while_subscribed(session, command))
         return REFUSAL_SUBSCRIBED;
     if (is_blocked_by_script(refusal, session))
         return REFUSAL_BUSY;

@@ -33,6 +33,13 @@ struct requests_options {
     uint64_t seed;
 };
 
+/* What the clients of sentinel-port use instead of the commands and channels of the data. Their
+ * requests are not forwarded, paused, counted or shown by MONITOR. */
+struct sentinel_port {
+    const struct command_table *table; /* has only commands with RUN_LOCAL */
+    struct pubsub *pubsub;
+};
+
 struct requests {
     struct sessions *sessions;
     struct logins *logins;
@@ -47,8 +54,9 @@ struct requests {
     struct pause pause;
     struct forwarding forwarding;
     struct script_kills script_kills;
-    const char *loading_error; /* see requests_set_loading_error */
-    struct buf denial_text;    /* the last error that permissions.h has passed to exec */
+    struct sentinel_port sentinel_port; /* all NULL without sentinel-port */
+    const char *loading_error;          /* see requests_set_loading_error */
+    struct buf denial_text;             /* the last error that permissions.h has passed to exec */
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */
     uint64_t other_work_us;
@@ -77,6 +85,19 @@ static inline struct pipeline *pipeline_of(const struct session *session)
 static inline struct requests *requests_of(const struct session *session)
 {
     return pipeline_of(session)->requests;
+}
+
+/* Return the commands and the channels that the client can use. */
+static inline const struct command_table *table_of(const struct session *session)
+{
+    return session->peer.uses_sentinel_port ? requests_of(session)->sentinel_port.table
+                                            : session->sessions->table;
+}
+
+static inline struct pubsub *pubsub_of(const struct session *session)
+{
+    const struct requests *requests = requests_of(session);
+    return session->peer.uses_sentinel_port ? requests->sentinel_port.pubsub : requests->pubsub;
 }
 
 /* Returns whether requests for which the session does not wait are unanswered at other nodes. */
@@ -118,6 +139,14 @@ void requests_fini(struct requests *requests);
 static inline void requests_set_loading_error(struct requests *requests, const char *error)
 {
     requests->loading_error = error;
+}
+
+/* To be called before the first client of sentinel-port is accepted. Borrows both arguments. */
+static inline void requests_set_sentinel_port(struct requests *requests,
+                                              const struct command_table *table,
+                                              struct pubsub *pubsub)
+{
+    requests->sentinel_port = (struct sentinel_port){table, pubsub};
 }
 
 /* To be called in each turn, after records were applied and before any request is executed. */

@@ -28,7 +28,7 @@ static void execute_without_shard(struct session *session, const struct command 
         .argv = session->request->argv,
         .argc = session->request->argc,
         .command = command,
-        .table = sessions->table,
+        .table = table_of(session),
         .reply = session_begin_reply(session),
         .database = session->database,
         .now_us = sessions->now.wall_us,
@@ -206,7 +206,8 @@ static void execute_local_command(struct session *session, const struct command 
 static void execute_command(struct session *session, const struct command *command)
 {
     const struct pause *pause = &requests_of(session)->pause;
-    if (pause_is_active(pause) && pause_delay_if_needed(pause, session, command))
+    if (pause_is_active(pause) && !session->peer.uses_sentinel_port &&
+        pause_delay_if_needed(pause, session, command))
         return;
     if (session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0) {
         queue_request(session, command);

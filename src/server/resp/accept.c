@@ -33,17 +33,17 @@ static bool has_too_many_clients(const struct acceptor *acceptor)
            (size_t)acceptor->sessions->config->maxclients;
 }
 
-static void add_plain_connection(struct acceptor *acceptor, int fd)
+static void add_plain_connection(struct acceptor *acceptor, int fd, bool uses_sentinel_port)
 {
     struct conn conn;
     conn_init(&conn, fd, SOURCE_CLIENT, (uint32_t)acceptor->sessions->config->tcp_keepalive);
-    acceptor_add_connection(acceptor, &conn);
+    acceptor_add_connection(acceptor, &conn, uses_sentinel_port);
 }
 
-static void begin_tls_connection(struct acceptor *acceptor, int fd)
+static void begin_tls_connection(struct acceptor *acceptor, int fd, bool uses_sentinel_port)
 {
     if (!has_too_many_clients(acceptor)) {
-        handshakes_begin(acceptor, fd);
+        handshakes_begin(acceptor, fd, uses_sentinel_port);
         return;
     }
     struct conn conn;
@@ -52,7 +52,7 @@ static void begin_tls_connection(struct acceptor *acceptor, int fd)
     sessions_report_refused_connection(acceptor->sessions, full_reason);
 }
 
-void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn)
+void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn, bool uses_sentinel_port)
 {
     ASSERT(acceptor->loop != NULL && conn->source.kind == SOURCE_CLIENT);
     if (has_too_many_clients(acceptor)) {
@@ -63,7 +63,7 @@ void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn)
         refuse_connection(acceptor, conn, protected_mode_error, protected_mode_reason);
         return;
     }
-    if (connection_new(acceptor->connections, conn) == NULL)
+    if (connection_new(acceptor->connections, conn, uses_sentinel_port) == NULL)
         sessions_report_refused_connection(acceptor->sessions,
                                            "epoll cannot register another file descriptor");
 }
@@ -83,6 +83,7 @@ void acceptor_close(struct acceptor *acceptor)
         return;
     close_listeners(acceptor, &acceptor->listeners);
     close_listeners(acceptor, &acceptor->tls_listeners);
+    close_listeners(acceptor, &acceptor->sentinel_listeners);
     acceptor->is_listening = false;
 }
 
@@ -118,6 +119,9 @@ bool acceptor_listen(struct acceptor *acceptor, const char **error)
     tls_options.port = (uint16_t)config->tls_port;
     tls_options.unix_path = NULL;
     tls_options.kind = SOURCE_TLS_LISTENER;
+    struct listen_options sentinel_options = tls_options;
+    sentinel_options.port = (uint16_t)config->sentinel_port;
+    sentinel_options.kind = SOURCE_SENTINEL_LISTENER;
     ASSERT(config->tls_port == 0 || acceptor->tls != NULL);
     if (config->port == 0 && config->tls_port == 0 && config->unixsocket[0] == '\0') {
         *error = "port, tls-port and unixsocket are not set, so no client could connect";
@@ -126,10 +130,10 @@ bool acceptor_listen(struct acceptor *acceptor, const char **error)
     if (!connections_start_io_threads(acceptor->connections, error) ||
         !open_listeners(acceptor, &acceptor->listeners, &options, error))
         return false;
-    acceptor->is_listening =
-        open_listeners(acceptor, &acceptor->tls_listeners, &tls_options, error);
-    if (!acceptor->is_listening)
-        close_listeners(acceptor, &acceptor->listeners);
+    acceptor->is_listening = true;
+    if (!open_listeners(acceptor, &acceptor->tls_listeners, &tls_options, error) ||
+        !open_listeners(acceptor, &acceptor->sentinel_listeners, &sentinel_options, error))
+        acceptor_close(acceptor);
     return acceptor->is_listening;
 }
 
@@ -147,21 +151,36 @@ static bool accept_connection(struct acceptor *acceptor, struct listeners *liste
 
 static void accept_connections(struct acceptor *acceptor, struct listener *listener)
 {
+    bool is_sentinel = listener->source.kind == SOURCE_SENTINEL_LISTENER;
+    struct listeners *group = is_sentinel ? &acceptor->sentinel_listeners : &acceptor->listeners;
     int fd;
-    for (int i = 0;
-         i < ACCEPTS_PER_TURN && accept_connection(acceptor, &acceptor->listeners, listener, &fd);
-         i++)
-        add_plain_connection(acceptor, fd);
+    for (int i = 0; i < ACCEPTS_PER_TURN && accept_connection(acceptor, group, listener, &fd); i++)
+        add_plain_connection(acceptor, fd, is_sentinel);
 }
 
 static void accept_tls_connections(struct acceptor *acceptor, struct listener *listener)
 {
+    bool is_sentinel = listener->source.kind == SOURCE_SENTINEL_LISTENER;
+    struct listeners *group =
+        is_sentinel ? &acceptor->sentinel_listeners : &acceptor->tls_listeners;
     int fd;
     int limit = handshakes_accept_limit(acceptor);
-    for (int i = 0;
-         i < limit && accept_connection(acceptor, &acceptor->tls_listeners, listener, &fd); i++)
-        begin_tls_connection(acceptor, fd);
+    for (int i = 0; i < limit && accept_connection(acceptor, group, listener, &fd); i++)
+        begin_tls_connection(acceptor, fd, is_sentinel);
     handshakes_update_listeners(acceptor);
+}
+
+static bool is_listener(const struct net_source *source)
+{
+    return source->kind == SOURCE_LISTENER || source->kind == SOURCE_TLS_LISTENER ||
+           source->kind == SOURCE_SENTINEL_LISTENER;
+}
+
+static bool uses_tls(const struct acceptor *acceptor, const struct listener *listener)
+{
+    return listener->source.kind == SOURCE_TLS_LISTENER ||
+           (listener->source.kind == SOURCE_SENTINEL_LISTENER &&
+            acceptor->sessions->config->sentinel_tls);
 }
 
 /* Reads from the clients, frees closed clients, and then accepts new connections. In this order,
@@ -170,7 +189,7 @@ static void accept_tls_connections(struct acceptor *acceptor, struct listener *l
  * that. */
 void acceptor_receive(struct acceptor *acceptor, struct net_events events)
 {
-    struct listener *callers[2 * LISTENERS_MAX];
+    struct listener *callers[3 * LISTENERS_MAX];
     size_t caller_count = 0;
     bool has_reports = false;
     for (size_t i = 0; i < events.count; i++) {
@@ -182,7 +201,7 @@ void acceptor_receive(struct acceptor *acceptor, struct net_events events)
             handshakes_handle_event(acceptor, source);
         else if (source->kind == SOURCE_IO_THREADS)
             has_reports = true;
-        else if (source->kind == SOURCE_LISTENER || source->kind == SOURCE_TLS_LISTENER)
+        else if (is_listener(source))
             callers[caller_count++] = CONTAINER_OF(source, struct listener, source);
     }
     if (has_reports)
@@ -190,7 +209,7 @@ void acceptor_receive(struct acceptor *acceptor, struct net_events events)
     handshakes_continue(acceptor);
     connections_close_marked(acceptor->connections);
     for (size_t i = 0; i < caller_count; i++) {
-        if (callers[i]->source.kind == SOURCE_TLS_LISTENER)
+        if (uses_tls(acceptor, callers[i]))
             accept_tls_connections(acceptor, callers[i]);
         else
             accept_connections(acceptor, callers[i]);
@@ -207,6 +226,7 @@ void acceptor_init(struct acceptor *acceptor, struct connections *connections,
                                   .owner = owner};
     listeners_init_empty(&acceptor->listeners);
     listeners_init_empty(&acceptor->tls_listeners);
+    listeners_init_empty(&acceptor->sentinel_listeners);
     list_init(&acceptor->handshakes.all);
     list_init(&acceptor->handshakes.ready_to_begin);
     list_init(&acceptor->handshakes.ready_to_continue);

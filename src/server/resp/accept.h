@@ -15,8 +15,9 @@ struct acceptor {
     const struct server_owner *owner;
     struct listeners listeners;     /* for plain connections and the Unix socket */
     struct listeners tls_listeners; /* for connections with TLS */
+    struct listeners sentinel_listeners;
     bool is_listening;
-    struct tls *tls; /* certificates and settings of tls-port; NULL: tls-port was always 0 */
+    struct tls *tls; /* certificates and settings of both ports with TLS; NULL: none was set */
     struct handshakes handshakes;
     uint64_t stopping_us; /* the first acceptor_stop_clients, in microseconds since boot; 0: none */
 };
@@ -36,7 +37,7 @@ void acceptor_receive(struct acceptor *acceptor, struct net_events events);
 
 /* Creates a client, or sends an error and closes the connection. Copies *conn, and takes its socket
  * and its TLS session. REQUIRES: the loop does not watch the connection. */
-void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn);
+void acceptor_add_connection(struct acceptor *acceptor, struct conn *conn, bool uses_sentinel_port);
 
 /* For server_close_connections (stopping.c). The caller then writes the output. */
 bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait);

@@ -518,13 +518,15 @@ static bool attach_socket(struct connection *connection, struct conn *conn)
 
 /* conn NULL: the client has no socket. */
 static struct connection *create_connection(struct connections *connections,
-                                            const struct conn *conn, struct batch *batch)
+                                            const struct conn *conn, struct batch *batch,
+                                            bool uses_sentinel_port)
 {
     struct connection *connection = mem_zero(sizeof(*connection));
     struct session_peer peer = {.is_on_this_machine = conn == NULL || conn->is_loopback,
                                 .has_unix_socket = conn != NULL && conn->is_unix,
                                 .has_tls = conn != NULL && conn->session != NULL,
-                                .is_batch = batch != NULL};
+                                .is_batch = batch != NULL,
+                                .uses_sentinel_port = uses_sentinel_port};
     connection->connections = connections;
     conn_init_closed(&connection->conn);
     connection->is_owned = conn == NULL;
@@ -533,20 +535,21 @@ static struct connection *create_connection(struct connections *connections,
     list_init(&connection->soft_link);
     connection->session =
         session_open(connections->requests, &connections->front_end, connection, peer);
-    forwarding_enable(connection->session, true);
+    forwarding_enable(connection->session, !uses_sentinel_port);
     session_make_runnable(connection->session);
     return connection;
 }
 
-struct connection *connection_new(struct connections *connections, struct conn *conn)
+struct connection *connection_new(struct connections *connections, struct conn *conn,
+                                  bool uses_sentinel_port)
 {
-    struct connection *connection = create_connection(connections, conn, NULL);
+    struct connection *connection = create_connection(connections, conn, NULL, uses_sentinel_port);
     return conn == NULL || attach_socket(connection, conn) ? connection : NULL;
 }
 
 struct connection *connection_new_for_batch(struct connections *connections, struct batch *batch)
 {
-    return create_connection(connections, batch_socket(batch), batch);
+    return create_connection(connections, batch_socket(batch), batch, false);
 }
 
 /* The request of an orphan still uses its arguments, so the input is freed only after it. */

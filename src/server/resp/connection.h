@@ -23,6 +23,7 @@ enum connection_source_kind {
     SOURCE_TLS_LISTENER = 3,
     SOURCE_HANDSHAKE = 4, /* a client whose TLS handshake is not complete */
     SOURCE_IO_THREADS = 5,
+    SOURCE_SENTINEL_LISTENER = 6,
 };
 
 struct connection {
@@ -106,7 +107,8 @@ void connections_apply_keepalive(struct connections *connections);
 
 /* Creates a connection with its session. It takes *conn; NULL: there is no socket, and the caller
  * owns the connection. Returns NULL if the loop cannot watch the socket, which is then closed. */
-struct connection *connection_new(struct connections *connections, struct conn *conn);
+struct connection *connection_new(struct connections *connections, struct conn *conn,
+                                  bool uses_sentinel_port);
 struct connection *connection_new_for_batch(struct connections *connections, struct batch *batch);
 
 /* Disconnects an owned connection, and frees it as soon as its request is complete. */

@@ -11,6 +11,7 @@ struct handshake {
     struct list link;       /* on acceptor->handshakes.all */
     struct list ready_link; /* on one of the lists of ready handshakes */
     bool has_begun;
+    bool uses_sentinel_port;
     uint64_t begun_us; /* time of the first turn, in microseconds since boot; 0: not set yet */
 };
 
@@ -32,11 +33,18 @@ static bool has_room_for_handshake(const struct acceptor *acceptor)
     return acceptor->handshakes.count < HANDSHAKES_MAX;
 }
 
+static void update_listeners(struct acceptor *acceptor, struct listeners *listeners)
+{
+    for (size_t i = 0; i < listeners->count; i++)
+        loop_change_events(acceptor->loop, &listeners->all[i].source,
+                           has_room_for_handshake(acceptor) ? NET_READABLE : 0);
+}
+
 void handshakes_update_listeners(struct acceptor *acceptor)
 {
-    for (size_t i = 0; i < acceptor->tls_listeners.count; i++)
-        loop_change_events(acceptor->loop, &acceptor->tls_listeners.all[i].source,
-                           has_room_for_handshake(acceptor) ? NET_READABLE : 0);
+    update_listeners(acceptor, &acceptor->tls_listeners);
+    if (acceptor->sessions->config->sentinel_tls)
+        update_listeners(acceptor, &acceptor->sentinel_listeners);
 }
 
 /* Frees the handshake without closing its connection. */
@@ -76,11 +84,12 @@ static void abort_handshake(struct acceptor *acceptor, struct handshake *handsha
     free_handshake(acceptor, handshake);
 }
 
-void handshakes_begin(struct acceptor *acceptor, int fd)
+void handshakes_begin(struct acceptor *acceptor, int fd, bool uses_sentinel_port)
 {
     ASSERT(acceptor->tls != NULL && has_room_for_handshake(acceptor));
     struct handshake *handshake = mem_zero(sizeof(*handshake));
     struct conn *conn = &handshake->conn;
+    handshake->uses_sentinel_port = uses_sentinel_port;
     conn_init(conn, fd, SOURCE_HANDSHAKE, (uint32_t)acceptor->sessions->config->tcp_keepalive);
     tls_begin(acceptor->tls, conn, false);
     if (!conn_watch(conn, acceptor->loop, NET_READABLE)) {
@@ -98,11 +107,12 @@ void handshakes_begin(struct acceptor *acceptor, int fd)
 static void complete_handshake(struct acceptor *acceptor, struct handshake *handshake)
 {
     struct conn conn = handshake->conn;
+    bool uses_sentinel_port = handshake->uses_sentinel_port;
     loop_remove(acceptor->loop, &handshake->conn.source);
     free_handshake(acceptor, handshake);
     conn.source.kind = SOURCE_CLIENT;
     conn.source.what = 0;
-    acceptor_add_connection(acceptor, &conn);
+    acceptor_add_connection(acceptor, &conn, uses_sentinel_port);
 }
 
 static void fail_handshake(struct acceptor *acceptor, struct handshake *handshake, bool has_ended)

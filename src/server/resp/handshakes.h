@@ -44,7 +44,7 @@ struct handshakes {
 int handshakes_accept_limit(const struct acceptor *acceptor);
 
 /* Begins the handshake of a connection. Takes ownership of fd. REQUIRES: the limit is not 0. */
-void handshakes_begin(struct acceptor *acceptor, int fd);
+void handshakes_begin(struct acceptor *acceptor, int fd, bool uses_sentinel_port);
 
 /* To be called after connections were accepted. If the limit is 0, the loop stops watching the
  * listening sockets of tls-port until a handshake has ended. Otherwise it would report the waiting

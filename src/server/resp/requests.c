@@ -22,9 +22,11 @@ enum {
 static enum input_err parse_input(struct connection *connection)
 {
     const struct session *session = connection->session;
-    struct input_rules rules = {.limits = RESP_LIMITS_DEFAULT,
-                                .is_trusted = session->login.is_authenticated ||
-                                              users_is_login_optional(&session->sessions->users)};
+    /* sentinel-port needs no large requests, and often has no password. */
+    struct input_rules rules = {
+        .limits = RESP_LIMITS_DEFAULT,
+        .is_trusted = !session->peer.uses_sentinel_port &&
+                      (session->login.is_authenticated || !login_is_required(session))};
     rules.limits.bulk_max = session->sessions->config->proto_max_bulk_len;
     return input_parse(&connection->input, &rules);
 }

@@ -46,8 +46,9 @@ struct tls_options tls_settings_for_clients(const struct config *config)
 bool tls_settings_load(struct acceptor *acceptor, bool with_links, struct buf *error)
 {
     struct tls *tls = NULL;
-    if (acceptor->sessions->config->tls_port != 0) {
-        struct tls_options options = tls_settings_for_clients(acceptor->sessions->config);
+    const struct config *config = acceptor->sessions->config;
+    if (config->tls_port != 0 || (config->sentinel_port != 0 && config->sentinel_tls)) {
+        struct tls_options options = tls_settings_for_clients(config);
         tls = tls_new_for_clients(&options, error);
         if (tls == NULL)
             return false;

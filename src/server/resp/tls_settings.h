@@ -14,6 +14,6 @@ struct tls_options tls_settings_for_clients(const struct config *config);
 /* Loads all certificates again, also if the names of their files are the same as before. New
  * connections of clients, and new links to other nodes if with_links is true, use the new
  * certificates and settings. On failure returns false with the reason in error, and the old ones
- * remain in use. Files that are not needed, because tls-port is 0 and tls-cluster is no, are not
+ * remain in use. Files that are not needed, because no port and no link uses TLS, are not
  * read. Blocks on file I/O. */
 MUST_USE bool tls_settings_load(struct acceptor *acceptor, bool with_links, struct buf *error);

@@ -290,6 +290,8 @@ void users_init(struct users *users, const struct sessions *sessions)
     bool is_good = add_configured_user(users, DEFAULT_NAME, bytes_of_string(DEFAULT_RULES), &error);
     ASSERT(is_good);
     users->standard = users_find(users, DEFAULT_NAME);
+    users->sentinel = (struct user){.exists = true, .is_unrestricted = true};
+    buf_append_string(&users->sentinel.name, "(sentinel)");
 }
 
 void users_fini(struct users *users)
@@ -298,6 +300,7 @@ void users_fini(struct users *users)
         user_free(users->all[i]);
     mem_free(users->all);
     buf_free(&users->password);
+    buf_free(&users->sentinel.name);
     acl_log_free(users->log);
     acl_catalogue_free(users->catalogue);
 }
