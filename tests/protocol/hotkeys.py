@@ -6,10 +6,12 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from exposition import scrape  # noqa: E402
 from observing import PATIENCE, observe, plain  # noqa: E402
 from quoin import E, Server, ask, asks, flush, main, parse_info, same, test, wait_for  # noqa: E402
 from references import newest  # noqa: E402
 from resp import Error, encode  # noqa: E402
+from web import WebServer  # noqa: E402
 
 
 def pairs(flat):
@@ -133,13 +135,14 @@ def the_slowest_key_is_first(r):
 
 @test(only="quoin", waits=True)
 def duration_sample_and_count_limit_a_recording(_):
-    with Server() as server, server.client() as r:
+    with WebServer() as server, server.client() as r:
         start(r, "METRICS 1 NET SAMPLE 10 COUNT 2")
         r.pipeline(*[("GET", f"key{i % 3}") for i in range(3000)])
         found = results(r)
         same(len(found["by-net-bytes"]), 4)
         assert 5 < found["net-bytes-all-commands-all-slots"] / found["total-net-bytes"] < 20, found
         same(server.info("hotkeys")["hotkeys-tracking-active"], "1")
+        same(scrape(server)["quoin_hotkeys_tracking_active"], 1)
         start(r, "METRICS 1 NET DURATION 1")
         wait_for(lambda: results(r)["tracking-active"] == 0, PATIENCE)
         r("GET", "late")

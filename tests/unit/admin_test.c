@@ -178,14 +178,18 @@ static int count_rows(const struct metrics *metrics, const struct metric_table *
 }
 
 /* Returns what is wrong with the row, or NULL. */
-static const char *find_defect(const struct metric *row)
+static const char *find_defect(const struct metric_table *table, const struct metric *row)
 {
     enum metric_storage storage = row->place.storage;
     bool is_text = storage == METRIC_STRING || storage == METRIC_LITERAL;
     size_t size = row->help == NULL ? 0 : strlen(row->help);
     if (size < 8 || row->help[0] < 'A' || row->help[0] > 'Z' || row->help[size - 1] != '.')
         return "its help is not a sentence";
-    if (row->name[strspn(row->name, "abcdefghijklmnopqrstuvwxyz0123456789_")] != 0)
+    /* Redis writes the fields of one section with hyphens. */
+    const char *characters = table->section == SECTION_HOTKEYS
+                                 ? "abcdefghijklmnopqrstuvwxyz-"
+                                 : "abcdefghijklmnopqrstuvwxyz0123456789_";
+    if (row->name[strspn(row->name, characters)] != 0)
         return "its name has an invalid character";
     if (is_text != (row->type == METRIC_TEXT || row->type == METRIC_FIXED))
         return "its type does not fit its value";
@@ -200,8 +204,8 @@ static void each_metric_has_help_and_a_unique_name(void **state)
     for (size_t i = 0; i < metrics_table_count(metrics); i++) {
         const struct metric_table *table = metrics_table_at(metrics, i);
         for (const struct metric *row = table->rows; row->name != NULL; row++) {
-            if (find_defect(row) != NULL)
-                fail_msg("metric %s: %s", row->name, find_defect(row));
+            if (find_defect(table, row) != NULL)
+                fail_msg("metric %s: %s", row->name, find_defect(table, row));
             if (count_rows(metrics, table, row->name) != 1)
                 fail_msg("metric %s: another row has the same name", row->name);
         }

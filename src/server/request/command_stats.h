@@ -1,6 +1,6 @@
 /* Records each executed command in the statistics of INFO (commandstats, latencystats, errorstats),
- * in SLOWLOG, COMMANDLOG and LATENCY, and shows it to MONITOR. This includes the commands inside
- * transactions and scripts.
+ * in SLOWLOG, COMMANDLOG, LATENCY and the hot keys, and shows it to MONITOR. This includes the
+ * commands inside transactions and scripts.
  *
  * Only the home of a request records it. If the session represents a client of another node, these
  * functions write to the report of the request instead, and results.h calls them at the home:
@@ -33,6 +33,10 @@ void command_stats_record(struct session *session, const struct request_record *
 /* Records the session's current request, which is complete. Must be called before
  * output_finish_reply. */
 void command_stats_record_request(struct session *session);
+
+/* Adds the network bytes of the queued commands to HOTKEYS, after the reply of EXEC was written. To
+ * be called if the queue is discarded before EXEC is recorded. */
+void command_stats_add_queue_sizes(struct session *session);
 
 /* To be called instead if the request is refused. The request then does not count as executed. */
 void command_stats_record_refusal(struct session *session);

@@ -4,9 +4,9 @@
 #include "base/mutants.h"
 #include "exec/records/owner.h"
 #include "forward/home.h"
+#include "server/request/command_stats.h"
 #include "server/request/finish.h"
 #include "server/request/refusal.h"
-#include "server/request/key_uses.h"
 #include "server/request/requests.h"
 #include "server/request/results.h"
 
@@ -590,7 +590,7 @@ static void complete_request(struct session *session, const struct home_answer *
     if (answer->result == HOME_ANSWERED && (request->command->runs & RUN_LOCAL) == 0)
         session_set_database(session, (int)answer->database);
     if (request->queue != NULL) {
-        key_uses_add_sizes_of_transaction(session);
+        command_stats_add_queue_sizes(session);
         pipeline_end_transaction(session);
         request->queue = NULL;
     } else if (is_watch(request->command) && !answer->has_failed && forwarded->watch == 0) {
