@@ -8,10 +8,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from exposition import scrape  # noqa: E402
 from observing import PATIENCE, observe, plain  # noqa: E402
-from quoin import E, Server, ask, asks, flush, main, parse_info, same, test, wait_for  # noqa: E402
+from quoin import (E, Server, ask, asks, flush, free_port, main, parse_info, same,  # noqa: E402
+                   test, wait_for)
 from references import newest  # noqa: E402
 from resp import Error, encode  # noqa: E402
-from web import WebServer  # noqa: E402
 
 
 def pairs(flat):
@@ -135,7 +135,7 @@ def the_slowest_key_is_first(r):
 
 @test(only="quoin", waits=True)
 def duration_sample_and_count_limit_a_recording(_):
-    with WebServer() as server, server.client() as r:
+    with Server(http_port=free_port()) as server, server.client() as r:
         start(r, "METRICS 1 NET SAMPLE 10 COUNT 2")
         r.pipeline(*[("GET", f"key{i % 3}") for i in range(3000)])
         found = results(r)
@@ -253,8 +253,9 @@ def names_need_the_permission_to_read_the_key(_):
             return {key["key"] for key in plain(client("OBSERVE", report))["keys"]}
 
         def shows_all_keys(report):
-            for key in ("own:x", "written", "foreign", long_name):
-                r("SET", key, 1)
+            # The counts are halved every five seconds, so a single access could vanish.
+            keys = ("own:x", "written", "foreign", long_name)
+            r.pipeline(*[("SET", key, 1) for key in keys] * 200)
             return len(observe(server, report)["keys"]) == 4
         for report in ("HOTKEYS", "BIGKEYS"):
             wait_for(lambda: shows_all_keys(report), PATIENCE, report)
