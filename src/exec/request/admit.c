@@ -328,14 +328,14 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
 /* For a server that forwards requests: the caller sends the request to the leader of each shard. */
 static struct admission redirect_to_all_leaders(struct exec_shard *es, struct request *request)
 {
-    ASSERT(es->exec->has_forwarding || request_only_shard(request) != SHARD_ALL);
+    ASSERT(exec_can_forward(es->exec, request) || request_only_shard(request) != SHARD_ALL);
     return redirect_request(request, exec_get_redirect_to_all(es, request));
 }
 
 static struct admission redirect_replica_reads(struct exec_shard *es, struct request *request)
 {
-    return es->exec->has_forwarding ? redirect_to_all_leaders(es, request)
-                                    : redirect_to_leader(es, request);
+    return exec_can_forward(es->exec, request) ? redirect_to_all_leaders(es, request)
+                                               : redirect_to_leader(es, request);
 }
 
 /* For a node that leads no shard: admits a READONLY request for all shards if all replicas can be
@@ -373,16 +373,18 @@ static struct exec_shard *find_foreign_shard(struct exec *exec, const struct req
 static struct admission admit_for_all_shards(struct exec *exec, struct request *request)
 {
     ASSERT(request->queue == NULL && (request->command->runs & RUN_ALL_SHARDS) != 0);
-    struct exec_shard *foreign = exec->has_forwarding || request_only_shard(request) != SHARD_ALL
-                                     ? find_foreign_shard(exec, request)
-                                     : NULL;
+    struct exec_shard *foreign =
+        exec_can_forward(exec, request) || request_only_shard(request) != SHARD_ALL
+            ? find_foreign_shard(exec, request)
+            : NULL;
     bool reads_replicas = request->accepts_stale && exec_leads_no_shard(exec);
     if (foreign != NULL && !reads_replicas)
         return redirect_to_all_leaders(foreign, request);
     /* The leader of all shards also forwards the request for each shard, to itself. Otherwise the
      * request could not be repeated when only some of these leaderships are lost. */
-    if (foreign == NULL && exec->has_forwarding && request_only_shard(request) == SHARD_ALL &&
-        exec->shard_count > 1 && !exec_is_single_node(exec))
+    if (foreign == NULL && exec_can_forward(exec, request) &&
+        request_only_shard(request) == SHARD_ALL && exec->shard_count > 1 &&
+        !exec_is_single_node(exec))
         return redirect_to_all_leaders(&exec->shards[0], request);
     if (exec_leads_no_shard(exec))
         return admit_replica_reads(exec, request);

@@ -134,12 +134,18 @@ struct exec_redirect exec_get_leader_redirect(const struct exec_shard *es, int s
                                   .leader = es->leadership.leader};
 }
 
+bool exec_can_forward(const struct exec *exec, const struct request *request)
+{
+    return exec->has_forwarding || request->can_be_forwarded;
+}
+
 struct exec_redirect exec_get_redirect_to_all(const struct exec_shard *es,
                                               const struct request *request)
 {
     const struct exec *exec = es->exec;
     struct exec_redirect to = exec_get_leader_redirect(es, -1);
-    if (exec->has_forwarding && request_only_shard(request) == SHARD_ALL && exec->shard_count > 1)
+    if (exec_can_forward(exec, request) && request_only_shard(request) == SHARD_ALL &&
+        exec->shard_count > 1)
         to.shard = SHARD_ALL;
     return to;
 }

@@ -60,6 +60,9 @@ struct exec_redirect exec_get_leader_redirect(const struct exec_shard *es, int s
 struct exec_redirect exec_get_redirect_to_all(const struct exec_shard *es,
                                               const struct request *request);
 
+/* Returns whether the caller can send the request to the leaders of other shards. */
+bool exec_can_forward(const struct exec *exec, const struct request *request);
+
 /* Returns whether this node leads no shard. O(shards). */
 bool exec_leads_no_shard(const struct exec *exec);
 

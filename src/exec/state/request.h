@@ -114,7 +114,7 @@ struct exec_redirect {
     enum exec_redirect_reason reason;
     uint16_t slot; /* slot of the requested key */
     /* SHARD_ALL: the command uses several shards, of which this node does not lead all. Only with
-     * exec_enable_forwarding. */
+     * exec_enable_forwarding or can_be_forwarded. */
     uint32_t shard;
     /* "host:port" of the shard's leader, or "" if none is known. Borrowed from exec:
      * exec_set_leader changes the text. NULL unless the reason is EXEC_REDIRECT_LEADER. */
@@ -188,6 +188,9 @@ struct request {
     /* The watched keys of an EXEC: if one of them has changed, EXEC fails; NULL: none. */
     struct watch_set *watches;
     bool accepts_stale; /* The client has sent READONLY, so a replica may answer reads. */
+    /* The caller forwards this request even without exec_enable_forwarding. So a command for all
+     * shards is not limited to those that this node leads. */
+    bool can_be_forwarded;
     const struct exec_origin *origin; /* NULL: the client is connected to this node */
     /* How long the client has waited for this request at other leaders, in microseconds. The
      * timeout of a blocking command begins that much earlier. */

@@ -143,6 +143,7 @@ static void pass_to_exec(struct session *session, const struct command *command)
     request->database = session->database;
     request->accepts_stale =
         session_has_option(session, SESSION_READONLY) && may_read_replicas(session);
+    request->can_be_forwarded = session_is_forwarded(session);
     request->reply = session_begin_reply(session);
     session_wait_for(session, &exec_wait);
     enum exec_result result = exec_run(session->sessions->exec, request);
