@@ -12,8 +12,9 @@ import base64
 import collections
 import http.client
 
+from nodes import Nodes
 from quoin import Server, StartFailed, free_port, wait_for
-from resp import Client, encode
+from resp import Client, Error, encode
 
 RESP_TYPE = "application/x-resp"
 SECONDS = 60
@@ -46,6 +47,24 @@ class WebServer(Server):
                 raise
         self.http_port = free_port()  # another test has taken the port meanwhile
         return super().start(wait)
+
+
+class WebNodes(Nodes):
+    """Nodes that each have http-port."""
+
+    def make(self, number, listed, **directives):
+        return super().make(number, listed, http_port=free_port(), **directives)
+
+    def http_port(self, number):
+        return self[number].directives["http-port"]
+
+    def url(self, number):
+        return f"http://127.0.0.1:{self.http_port(number)}"
+
+    def execute(self, *commands):
+        """Executes commands with any keys, through /resp. None of them may fail."""
+        replies = resp(self.http_port(self.running()[0]), *commands)
+        assert not any(isinstance(reply, Error) for reply in replies), replies
 
 
 def basic(user, password):

@@ -1,0 +1,151 @@
+// The key browser: a search with SCAN on the left, and the value of one key on the right.
+import { parsePattern, parseShown } from "./bytes.js";
+import { h, patch, replace } from "./dom.js";
+import { count, counted, duration } from "./format.js";
+import { choice, errorNote, keyAddress, keyName, muted, note, typeBadge } from "./parts.js";
+import { isError } from "./resp.js";
+import { queryAll, read, readAll } from "./server.js";
+import { TYPES, valuePanel } from "./value.js";
+
+const DATABASES = Array.from({ length: 16 }, (_, database) => database);
+const PAGE_KEYS = 100;
+// A search for a rare name stops after this many calls of SCAN, until the user continues it.
+const SCANS_MAX = 50;
+const SPARSE_COUNT = 1000;
+// Only a user who may read all keys is likely to have a pattern that matches this name.
+const PROBE_KEY = "\x00any key\x00";
+
+// Returns { keys, cursor } with the next keys of a search.
+async function scan({ database, pattern, type, cursor, seen }, isCurrent) {
+  const options = [...(pattern ? ["MATCH", pattern] : []), ...(type ? ["TYPE", type] : [])];
+  const keys = new Set();
+  for (let calls = 0; calls < SCANS_MAX && keys.size < PAGE_KEYS && isCurrent(); calls++) {
+    const isSparse = calls > 0 && options.length > 0 && keys.size < calls * PAGE_KEYS / 10;
+    const [next, found] = await read(database, "SCAN", cursor, "COUNT", isSparse ? SPARSE_COUNT : PAGE_KEYS, ...options);
+    for (const key of found) if (!seen.has(key)) keys.add(key);
+    cursor = next;
+    if (cursor === "0") break;
+  }
+  return { keys: [...keys].sort(), cursor };
+}
+
+// Returns { key, type, ttl } for each key. SCAN also lists keys that the user may not read, and
+// each denial would be an entry of ACL LOG. So such a user gets only the names.
+async function describe(database, keys) {
+  const probes = await queryAll([["TYPE", PROBE_KEY], ["PTTL", PROBE_KEY]]);
+  if (keys.length === 0 || probes.some(isError)) return keys.map((key) => ({ key }));
+  const values = await readAll(database, keys.flatMap((key) => [["TYPE", key], ["PTTL", key]]));
+  return keys.map((key, index) => ({ key, type: values[2 * index], ttl: values[2 * index + 1] }))
+    .filter(({ type }) => type !== "none");
+}
+
+// Returns the number of keys in each database, or [] if it is not available.
+async function countKeys() {
+  if ((await queryAll([["SELECT", 0], ["DBSIZE"]])).some(isError)) return [];
+  const values = await readAll(0, DATABASES.flatMap((database) => [["SELECT", database], ["DBSIZE"]]));
+  return values.some(isError) ? [] : values.filter((_, index) => index % 2 === 1);
+}
+
+// The list is one stop for Tab; the arrow keys move within it.
+const keyItem = (database, { key, type, ttl }) =>
+  h("li", h("a", { href: keyAddress(database, key), tabindex: -1 },
+    typeof type === "string" && typeBadge(type), h("span.data", keyName(key)), ttl > 0 && muted(duration(ttl))));
+
+export function keysView() {
+  let search = null;
+  let address = null; // of the open key
+
+  const database = choice("Database", DATABASES.map((number) => [number, number]), start);
+  const type = choice("Type", [["", "All"], ...Object.keys(TYPES).map((name) => [name, name])], start);
+  const pattern = h("input", { placeholder: "All keys, or for example user:*", autocapitalize: "off", spellcheck: "false" });
+  const list = h("ul.keys", { onkeydown: moveFocus });
+  const state = h("div", { role: "status" });
+  const progress = muted();
+  const more = h("button", { hidden: true, onclick: () => !search.isRunning && continueSearch() }, "Find more");
+  const detail = h("div", h("section.panel", note("Choose a key to see its value.")));
+
+  async function start(event) {
+    event?.preventDefault();
+    search = { database: Number(database.control.value), pattern: parsePattern(pattern.value),
+      type: type.control.value, cursor: "0", seen: new Set(), isRunning: false };
+    replace(list);
+    replace(progress);
+    more.hidden = true;
+    if (!(await continueSearch())) return;
+    const counts = await countKeys().catch(() => []);
+    counts.forEach((keys, number) =>
+      patch(database.control.options[number], keys > 0 ? `${number} (${counted(keys, "key")})` : number));
+  }
+
+  // Returns whether the search has succeeded and is still the current one.
+  async function continueSearch() {
+    const own = search;
+    own.isRunning = true;
+    replace(state, note("Searching…"));
+    try {
+      const { keys, cursor } = await scan(own, () => own === search);
+      const rows = await describe(own.database, keys);
+      if (own !== search) return false;
+      own.cursor = cursor;
+      for (const { key } of rows) own.seen.add(key);
+      list.append(...rows.map((row) => keyItem(own.database, row)));
+      drawProgress();
+      return true;
+    } catch (error) {
+      if (own === search) replace(state, errorNote(error));
+      return false;
+    } finally {
+      own.isRunning = false;
+    }
+  }
+
+  function drawProgress() {
+    const isComplete = search.cursor === "0";
+    const found = search.seen.size;
+    const nothing = search.pattern || search.type ? "No key matches." : "This database is empty.";
+    replace(state, found === 0 && note(isComplete ? nothing : "No key has matched so far."));
+    replace(progress, isComplete ? `${count(found)} found` : `${count(found)} so far`);
+    if (isComplete && document.activeElement === more) list.lastChild?.firstChild.focus();
+    more.hidden = isComplete;
+    markOpenKey();
+  }
+
+  function markOpenKey() {
+    const links = [...list.querySelectorAll("a")];
+    const current = links.find((link) => link.getAttribute("href") === address);
+    for (const link of links) {
+      link.ariaCurrent = link === current ? "true" : null;
+      link.tabIndex = link === (current ?? links[0]) ? 0 : -1;
+    }
+  }
+
+  function moveFocus(event) {
+    const sibling = { ArrowUp: "previousSibling", ArrowDown: "nextSibling" }[event.key];
+    if (!sibling) return;
+    event.preventDefault();
+    event.target.closest("li")?.[sibling]?.firstChild.focus();
+  }
+
+  function open(parameters) {
+    const number = DATABASES.find((candidate) => `${candidate}` === parameters.get("db")) ?? 0;
+    if (parameters.has("key")) {
+      const key = parseShown(parameters.get("key"));
+      address = keyAddress(number, key);
+      database.control.value = number;
+      replace(detail, valuePanel(number, key));
+      detail.scrollIntoView({ block: "nearest" });
+      markOpenKey();
+    }
+    if (search?.database !== Number(database.control.value)) start();
+  }
+
+  return {
+    element: h("div.stack",
+      h("form.toolbar", { onsubmit: start }, database, type, h("label.grow", "Pattern", pattern), h("button.primary", "Search")),
+      h("div.browser",
+        h("section.panel", { "aria-label": "Found keys" },
+          h("div.head", h("h2", "Keys"), progress, h("span.tools", more)), list, state),
+        detail)),
+    open,
+  };
+}
