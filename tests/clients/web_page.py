@@ -25,7 +25,7 @@ SHARDS = 4
 
 # Records the requests and the pending timers of the page, and shortens its pauses.
 SPY = """
-window.spy = { bodies: [], open: 0, timers: new Set() };
+window.spy = { bodies: [], open: 0, timers: new Set(), speed: 8 };
 const [realFetch, realSet, realClear] = [fetch, setTimeout, clearTimeout];
 window.fetch = (url, options) => {
   spy.bodies.push(new TextDecoder().decode(options.body).replace(/[*$]\\d+\\r\\n/g, "")
@@ -34,7 +34,7 @@ window.fetch = (url, options) => {
   return realFetch(url, options).finally(() => spy.open--);
 };
 window.setTimeout = (action, ms) => {
-  const timer = realSet(() => { spy.timers.delete(timer); action(); }, ms / 8);
+  const timer = realSet(() => { spy.timers.delete(timer); action(); }, ms / spy.speed);
   spy.timers.add(timer);
   return timer;
 };
@@ -176,7 +176,7 @@ def clients_and_slow_commands_of_all_nodes_are_listed(_):
 def the_key_browser_and_the_console_reach_all_shards(_):
     builds_cluster()
     names = sorted(f"spread:{number}" for number in range(250))
-    cluster().execute(*[("SET", name, f"value of {name}") for name in names])
+    cluster().execute(("FLUSHALL",), *[("SET", name, f"value of {name}") for name in names])
     with cluster_tab("keys") as tab:
         same(search(tab, "spread:*"), names)
         for name in names[-6:]:
@@ -186,6 +186,8 @@ def the_key_browser_and_the_console_reach_all_shards(_):
         same(enter(tab, "KEYS spread:*").count("spread:"), len(names))
         for name in names[:6]:
             same(enter(tab, f"GET {name}"), f'"value of {name}"')
+        same([enter(tab, line) for line in ("DBSIZE", "FLUSHALL", "DBSIZE")],
+             ["(integer) 250", "OK", "(integer) 0"])
 
 
 @test
@@ -238,6 +240,7 @@ def only_the_visible_view_polls_and_a_hidden_or_paused_page_does_not(_):
     builds_cluster()
     is_idle = "spy.timers.size === 0 && spy.open === 0"
     with cluster_tab("hot") as tab:
+        tab.run("spy.speed = 100")
         wait_for_rounds(tab, 1, "OBSERVE HOTKEYS")
         go(tab, "clients")
         wait_for_rounds(tab, 2)
@@ -508,7 +511,7 @@ def a_login_is_needed_and_a_user_with_few_rights_sees_notes(_):
             tab.wait_for_text(".detail .denied", "may not see this")
 
             go(tab, "overview")
-            tab.run("spy.bodies.length = 0; window.rounds = new Set()")
+            tab.run("spy.speed = 20; window.rounds = new Set()")
             tab.wait("spy.timers.forEach((timer) => rounds.add(timer)); rounds.size >= 2")
             tab.run("spy.bodies.length = 0; rounds.clear()")
             tab.wait("spy.timers.forEach((timer) => rounds.add(timer)); rounds.size >= 3")

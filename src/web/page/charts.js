@@ -15,7 +15,7 @@ const MINUTE_MS = 60 * 1000;
 // `combined` explains the lines of the whole cluster. The first line is the one that compares nodes.
 export const THROUGHPUT = { title: "Throughput", combined: "all nodes", format: rate,
   lines: { Commands: sum("commands_per_s"), Errors: sum("errors_per_s") }, unit: "/s" };
-export const LATENCY = { title: "Latency", combined: "slowest node", format: micros,
+export const LATENCY = { title: "Latency", combined: "execution, slowest node", format: micros,
   lines: { p99: highest("latency_p99_us"), "p99.9": highest("latency_p999_us"), p50: highest("latency_p50_us") } };
 const CHARTS = [
   THROUGHPUT,
