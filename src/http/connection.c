@@ -375,19 +375,23 @@ static struct http_connection *connection_at(struct list *link)
     return CONTAINER_OF(link, struct http_connection, link);
 }
 
-/* Closes a connection, so that clients which send nothing cannot keep out the others. A response is
- * cut off only if no connection waits for input. */
+/* Closes the oldest connection of the larger group: those that wait for input, or those that write.
+ * So idle clients cannot cut off a response, and clients that do not read cannot make each new
+ * connection replace the one before it. */
 static bool make_room(struct http_connections *connections)
 {
-    struct http_connection *victim = NULL;
+    struct group {
+        struct http_connection *oldest;
+        size_t count;
+    } readers = {0}, writers = {0};
     for (struct list *at = connections->open.next; at != &connections->open; at = at->next) {
-        enum state state = connection_at(at)->state;
-        if (state == HANDLING || (state == WRITING && victim != NULL))
-            continue;
-        victim = connection_at(at);
-        if (state != WRITING)
-            break;
+        struct http_connection *connection = connection_at(at);
+        struct group *group = connection->state == WRITING ? &writers : &readers;
+        if (connection->state != HANDLING && group->count++ == 0)
+            group->oldest = connection;
     }
+    struct http_connection *victim =
+        writers.count > readers.count ? writers.oldest : readers.oldest;
     if (victim != NULL)
         drop_connection(victim);
     return victim != NULL;

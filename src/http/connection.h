@@ -74,8 +74,8 @@ struct http_connections {
     struct http_counters counters;
 };
 
-/* Takes fd. At connections_max, closes the connection that has waited longest
- * for its client. If all connections wait for handlers, closes the new one. */
+/* Takes fd. At connections_max, closes a connection that has waited long for its client.
+ * If all connections wait for handlers, closes the new one. */
 void http_connections_add(struct http_connections *connections, int fd);
 
 void http_connection_handle_event(struct net_source *source, uint32_t what);

@@ -18,7 +18,8 @@ struct progress {
     enum phase phase;
     bool has_begun, has_method, has_target;
     size_t head_size;
-    size_t framed_size; /* bytes after the head, with the framing of chunks */
+    size_t framed_size;  /* bytes after the head, with the framing of chunks */
+    uint32_t framed_end; /* the last four of these bytes; the very last is the lowest */
     struct bytes target;
     struct http_header header; /* the one that is being parsed */
     struct buf body;
@@ -234,6 +235,9 @@ static bool check_framing(struct http_parser *parser)
 {
     struct bytes coding = http_request_header(&parser->now.request, "transfer-encoding");
     struct bytes expectation = http_request_header(&parser->now.request, "expect");
+    /* llhttp would take the body of CONNECT for the next request. */
+    if (parser->llhttp.method == HTTP_CONNECT)
+        return refuse(parser, 501, "This server is no proxy, so it does not have CONNECT.");
     if (coding.data != NULL && parser->llhttp.http_minor == 0)
         return refuse(parser, 400, "HTTP/1.0 has no Transfer-Encoding.");
     if (coding.data != NULL &&
@@ -310,6 +314,15 @@ static bool parse_head(struct http_parser *parser, struct bytes input, size_t *u
                   "The request line and the headers are larger than %d bytes.", HTTP_HEAD_MAX);
 }
 
+/* llhttp also accepts a lone line feed after the last chunk or trailer. */
+static bool check_end_of_chunks(struct http_parser *parser)
+{
+    enum { CR_LF_CR_LF = 0x0d0a0d0a };
+    return http_request_header(&parser->now.request, "transfer-encoding").data == NULL ||
+           parser->now.framed_end == CR_LF_CR_LF ||
+           refuse(parser, 400, "The last line of the chunks does not end with CR LF.");
+}
+
 static bool parse_body(struct http_parser *parser, struct bytes input, size_t *used)
 {
     struct progress *now = &parser->now;
@@ -317,9 +330,12 @@ static bool parse_body(struct http_parser *parser, struct bytes input, size_t *u
     if (!run_llhttp(parser, bytes_of(input.data, input.size < room ? input.size : room), used))
         return false;
     now->framed_size += *used;
+    for (size_t i = *used < sizeof(uint32_t) ? 0 : *used - sizeof(uint32_t); i < *used; i++)
+        now->framed_end = now->framed_end << 8 | input.data[i];
     now->request.body = buf_bytes(&now->body);
-    return now->phase == PHASE_COMPLETE || *used < room ||
-           refuse(parser, 413, "The chunks of the request have too much framing.");
+    if (now->phase == PHASE_COMPLETE)
+        return check_end_of_chunks(parser);
+    return *used < room || refuse(parser, 413, "The chunks of the request have too much framing.");
 }
 
 static bool expects_continue(const struct http_parser *parser)

@@ -278,6 +278,8 @@ static void bad_requests_get_a_status_and_a_reason(void **state)
         {"GET /get HTTP/2.0\r\nHost: h\r\n\r\n", 505, "only HTTP/1.0"},
         {"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 505, "only HTTP/1.0"},
         {"CONNECT h:1 HTTP/1.1\r\nHost: h\r\n\r\n", 400, "not a path"},
+        {"CONNECT /get HTTP/1.1\r\nHost: h\r\nContent-Length: 30\r\n\r\n" GET("/get"), 501,
+         "no proxy"},
         {"GET /get HTTP/1.1\nHost: h\r\n\r\n", 400, ""},
         {POST "Host: i\r\n\r\n", 400, "several headers Host"},
         {POST "A: b\rC: d\r\n\r\n", 400, ""},
@@ -293,6 +295,8 @@ static void bad_requests_get_a_status_and_a_reason(void **state)
         {"POST /echo HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400, "HTTP/1.0"},
         {CHUNKED "x\r\n", 400, "chunk size"},
         {CHUNKED "1\r\nabc0\r\n\r\n", 400, "not valid HTTP"},
+        {CHUNKED "0\r\n\n" GET("/get"), 400, "CR LF"},
+        {CHUNKED "0\r\nA: b\r\n\n" GET("/get"), 400, "CR LF"},
         {POST "Expect: more\r\n\r\n", 417, "100-continue"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++)
@@ -443,6 +447,24 @@ static void at_the_limit_the_connection_that_has_waited_longest_is_closed(void *
         (void)close(fds[i]);
 }
 
+static void clients_that_do_not_read_cannot_make_new_connections_close_each_other(void **state)
+{
+    struct bench *bench = *state;
+    int fds[CONNECTIONS_MAX + 1];
+    for (size_t i = 0; i < CONNECTIONS_MAX - 1; i++) {
+        fds[i] = connect_and_send(bench, GET("/big"));
+        serve_until(bench, &counters(bench)->requests, i + 1);
+    }
+    int probe = fds[CONNECTIONS_MAX - 1] = connect_and_send(bench, "");
+    serve_until(bench, &counters(bench)->connections, CONNECTIONS_MAX);
+    fds[CONNECTIONS_MAX] = connect_and_send(bench, "");
+    serve_until(bench, &counters(bench)->dropped, 1);
+    send_text(probe, GET("/get"));
+    (void)receive(bench, probe, "[h||]");
+    for (size_t i = 0; i < COUNT_OF(fds); i++)
+        (void)close(fds[i]);
+}
+
 static void requests_that_wait_for_handlers_are_never_closed(void **state)
 {
     struct bench *bench = *state;
@@ -495,6 +517,7 @@ int main(void)
         TEST(an_idle_connection_is_closed_and_then_the_server_has_no_work),
         TEST(a_response_is_cut_off_only_if_the_client_does_not_read),
         TEST(at_the_limit_the_connection_that_has_waited_longest_is_closed),
+        TEST(clients_that_do_not_read_cannot_make_new_connections_close_each_other),
         TEST(requests_that_wait_for_handlers_are_never_closed),
         TEST(a_handler_is_notified_once_of_a_hangup_and_still_responds),
     };
