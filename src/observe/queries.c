@@ -214,12 +214,15 @@ static struct received_query *first_received(const struct queries *queries)
 
 void queries_serve(struct queries *queries)
 {
+    size_t results_size = 0;
     while (queries->received_count > 0) {
         struct received_query *received = first_received(queries);
         struct buf answer = {0};
         put_u64(&answer, received->number);
-        if (!queries->serve(queries->context, buf_bytes(&received->question), &answer))
+        if (results_size < QUERIES_RESULTS_SIZE_MAX &&
+            !queries->serve(queries->context, buf_bytes(&received->question), &answer))
             answer.size = sizeof(received->number);
+        results_size += answer.size - sizeof(received->number);
         rpc_answer(queries->rpc, &received->message, buf_bytes(&answer));
         buf_free(&answer);
         free_received(queries, received);

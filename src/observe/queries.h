@@ -11,6 +11,9 @@ enum {
     QUERY_WAIT_US = 1000 * 1000,
     QUERIES_OPEN_MAX = 64,      /* queries of this node; further ones are not sent */
     QUERIES_RECEIVED_MAX = 256, /* queries of other nodes in one turn; further ones get no result */
+    /* After results of this size in one turn, further queries get none. Otherwise a few clients
+     * could block the loop, and overflow the link that also carries the forwarded requests. */
+    QUERIES_RESULTS_SIZE_MAX = 8 << 20,
 };
 
 struct query;

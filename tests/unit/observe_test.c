@@ -262,6 +262,37 @@ static void each_received_query_gets_one_answer(void **state)
     rpc_box_fini(&box);
 }
 
+static bool answer_with_a_mebibyte(void *context, struct bytes question, struct buf *out)
+{
+    (void)question;
+    ++*(int *)context;
+    memset(buf_extend(out, 1 << 20), 'x', 1 << 20);
+    return true;
+}
+
+static void the_results_of_one_turn_have_a_limited_size(void **state)
+{
+    (void)state;
+    enum { FITTING = QUERIES_RESULTS_SIZE_MAX >> 20 };
+    struct rpc_box box;
+    struct queries queries;
+    int served;
+    rpc_box_init(&box);
+    queries_init(&queries, box.rpc, answer_with_a_mebibyte, &served);
+    for (int count = FITTING + 1; count >= FITTING - 1; count--) {
+        served = 0;
+        box.answer_count = 0;
+        for (int i = 0; i < count; i++)
+            assert_int_equal(receive(&box, BYTES_LITERAL("12345678?")), RPC_DEFERRED);
+        queries_serve(&queries);
+        assert_int_equal(box.answer_count, count);
+        assert_int_equal(served, count > FITTING ? FITTING : count);
+        assert_int_equal(box.answer.size, count > FITTING ? 8 : 8 + (1 << 20));
+    }
+    queries_fini(&queries);
+    rpc_box_fini(&box);
+}
+
 static void note_states(void *context, const struct query *query, struct reply *reply)
 {
     enum query_state *states = context;
@@ -333,6 +364,7 @@ int main(void)
         JOURNAL_TEST(a_line_that_repeats_is_limited_like_in_the_log),
         JOURNAL_TEST(the_oldest_events_are_dropped),
         cmocka_unit_test(each_received_query_gets_one_answer),
+        cmocka_unit_test(the_results_of_one_turn_have_a_limited_size),
         cmocka_unit_test(no_query_is_sent_to_an_older_version_or_waits_without_a_link),
         cmocka_unit_test(a_malformed_command_of_another_node_is_refused),
     };
