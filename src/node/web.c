@@ -1,5 +1,5 @@
-/* Connects http-port to the node, and decides what /ready reports. The reasons are those of
- * `quoin-admin status --ready`. Anyone may read them, so they name no address, path or key. */
+/* Connects http-port to the node, and decides what /ready reports. The reasons include those
+ * of `quoin-admin status --ready`. Anyone may read them, so they name no address, path or key. */
 #include "web/web.h"
 
 #include "node/internal.h"
@@ -18,6 +18,8 @@ static void explain_unreadiness(void *context, struct buf *out)
     observe_explain_unreadiness(node->observe, out);
     if (out->size == 0 && !startup_is_ready(node->startup))
         buf_append_string(out, "this node is replaying its log\n");
+    if (server_has_stale_users(node->server)) /* AUTH and many other commands get CLUSTERDOWN. */
+        buf_append_string(out, "this node cannot confirm that its users are up to date\n");
 }
 
 void node_attach_web(struct node *node)

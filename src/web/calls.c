@@ -13,7 +13,7 @@
 struct web_call {
     struct web *web;
     struct http_connection *connection;
-    bool is_for_metrics;
+    bool is_for_metrics, is_from_browser;
     struct buf credentials, commands;
     struct batch *batch;
 };
@@ -28,11 +28,11 @@ static void free_call(struct web_call *call)
 
 /* ---- responses ---- */
 
-/* /resp sends no challenge, because browsers would then store the password and send it by
- * themselves. */
+/* A browser gets no challenge. It would store the password, and send it by itself to all paths,
+ * also to /resp after the user has logged out of the page. */
 static struct http_response refusal(const struct web_call *call, int status)
 {
-    bool has_challenge = status == 401 && call->is_for_metrics;
+    bool has_challenge = status == 401 && call->is_for_metrics && !call->is_from_browser;
     return (struct http_response){.status = status,
                                   .headers = has_challenge ? WEB_NO_STORE
                                                  "WWW-Authenticate: Basic realm=\"Quoin\"\r\n"
@@ -140,6 +140,8 @@ static bool read_login(struct web_call *call, const struct http_request *request
                        struct batch_options *options)
 {
     struct bytes header = http_request_header(request, "authorization");
+    call->is_from_browser =
+        bytes_start_with(http_request_header(request, "user-agent"), BYTES_LITERAL("Mozilla/"));
     options->has_login = header.data != NULL;
     if (!options->has_login)
         return users_is_login_optional(&sessions_of(call->web)->users) ||

@@ -27,6 +27,7 @@ from web import (RESP_TYPE, SECONDS, Response, WebServer, get, post, replies_of,
 
 HTTP = free_port()  # of the shared server
 MIB = 1 << 20
+STALE_USERS = "this node cannot confirm that its users are up to date"
 
 
 def expect(response, status, text=""):
@@ -165,6 +166,27 @@ def blocked_and_idle_clients_cannot_keep_out_the_probes(r):
             expect(finish(connection), 200, "list")
 
 
+@test
+def maxclients_refuses_no_request_and_a_pause_delays_no_probe(_):
+    builds_cluster()  # Companions would need connections.
+    with WebServer() as server, server.client() as r:
+        port = server.http_port
+        wait_until_ready(port)
+        ask(r, "CONFIG SET maxclients 1", "OK")
+        expect(get(port, "/metrics"), 200)
+        with begun(port, ("BLPOP", "list", 0)):
+            wait_for_blocked(r, 1)
+            wait_for(lambda: info(r, "connected_clients") == 2, SECONDS, "two clients")
+        ask(r, "CLIENT PAUSE 1000000 ALL", "OK")
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as scrape:
+            scrape.request("GET", "/metrics")
+            expect(get(port, "/health"), 200)
+            expect(get(port, "/ready"), 200)
+            server.process.terminate()
+            expect(finish(scrape), 503)
+        same(server.wait_until_ended(), 0)
+
+
 # --- Logins -------------------------------------------------------------------------------------
 
 @test
@@ -183,6 +205,9 @@ def logins_and_permissions_are_those_of_the_redis_protocol(_):
         for auth in (None, ("default", "wrong")):
             response = expect(get(port, "/metrics", auth=auth), 401)
             assert response.headers["WWW-Authenticate"].startswith("Basic ")
+        # A browser would store the password, and send it to /resp, too.
+        response = get(port, "/metrics", headers={"User-Agent": "Mozilla/5.0 (X11; Linux x86_64)"})
+        assert "WWW-Authenticate" not in expect(response, 401).headers
         expect(get(port, "/metrics", auth=reader), 403, "'info'")
         entries = [dict(zip(entry[::2], entry[1::2])) for entry in r("ACL", "LOG")]
         same(sorted((entry[b"reason"], entry[b"object"], entry[b"count"]) for entry in entries),
@@ -436,6 +461,34 @@ def ready_follows_the_cluster_and_every_node_executes_commands(_):
         for number in (2, 3):
             nodes[number].process.send_signal(signal.SIGCONT)
         wait_until_ready(ports[1])
+        nodes.wait_until_stored()
+        for number in ports:
+            nodes[number].kill()
+        nodes[1].start(wait=False)
+        wait_for_reason(ports[1], STALE_USERS)
 
+
+def a_follower_with_stale_users_is_not_ready(_):
+    builds_cluster()
+    with Nodes(3, start=False) as nodes:
+        ports = {number: free_port() for number in nodes.servers}
+        for number, port in ports.items():
+            nodes[number].directives["http-port"] = port
+        nodes.start(*ports)
+        for port in ports.values():
+            wait_until_ready(port)
+        follower = nodes.leader() % 3 + 1
+        with nodes[follower].client() as script, nodes[follower].client() as r:
+            ask(script, "READONLY", "OK")
+            script.send("EVAL_RO", "while true do end", 1, "k")  # No entry is applied meanwhile.
+            wait_for(lambda: b"cmd=eval_ro" in r("CLIENT", "LIST"), SECONDS, "the script")
+            nodes.on_leader("SET", "k", 1)
+            wait_for_reason(ports[follower], STALE_USERS)
+            ask(r, "SCRIPT KILL", "OK")
+            wait_until_ready(ports[follower])
+
+
+if os.environ.get("QUOIN_SOAK"):  # The script uses a processor for five seconds.
+    test(a_follower_with_stale_users_is_not_ready)
 
 main(http_port=HTTP)
