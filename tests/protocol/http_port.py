@@ -22,8 +22,8 @@ from nodes import Nodes  # noqa: E402
 from quoin import (ROOT, E, StartFailed, ask, asks, builds_cluster, free_port,  # noqa: E402
                    is_error, main, parse_info, same, test, wait_for)
 from resp import encode  # noqa: E402
-from web import (RESP_TYPE, SECONDS, Response, WebServer, get, post, replies_of,  # noqa: E402
-                 request, resp, try_get, wait_until_ready)
+from web import (RESP_TYPE, SECONDS, Response, WebNodes, WebServer, get, post,  # noqa: E402
+                 replies_of, request, resp, try_get, wait_until_ready)
 
 HTTP = free_port()  # of the shared server
 MIB = 1 << 20
@@ -470,11 +470,8 @@ def ready_follows_the_cluster_and_every_node_executes_commands(_):
 
 def a_follower_with_stale_users_is_not_ready(_):
     builds_cluster()
-    with Nodes(3, start=False) as nodes:
-        ports = {number: free_port() for number in nodes.servers}
-        for number, port in ports.items():
-            nodes[number].directives["http-port"] = port
-        nodes.start(*ports)
+    with WebNodes(3) as nodes:
+        ports = {number: nodes.http_port(number) for number in nodes.servers}
         for port in ports.values():
             wait_until_ready(port)
         follower = nodes.leader() % 3 + 1
