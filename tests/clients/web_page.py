@@ -479,6 +479,8 @@ def the_console_keeps_the_database_and_the_transaction_and_cancels(_):
         replies = [enter(tab, line) for line in ("SELECT 3", "MULTI", "INCR n", "GET", "EXEC")]
         assert replies[-1].startswith("(error) EXECABORT"), replies
         same([enter(tab, line) for line in ("MULTI", "INCR n", "DISCARD", "GET n")][-1], '"1"')
+        same([enter(tab, line) for line in ("MULTI", "INCR n", "ONCE token EXEC")][-1],
+             "1) (integer) 2")
         tab.type("BLPOP jobs 0", "Enter")
         wait_for(lambda: count_blocked(server) == 1, SECONDS, "a blocked client")
         tab.press("Escape")

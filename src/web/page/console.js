@@ -47,7 +47,7 @@ class Session {
   // A command is checked in a transaction that ends without EXEC. A refused command is queued too,
   // so that EXEC fails as it does on a connection.
   async #continueTransaction(words, signal) {
-    const name = nameOf(words);
+    const name = nameOf(words) === "ONCE" && /^exec$/i.test(words[2]) ? "EXEC" : nameOf(words);
     const { queue } = this;
     const setup = [...this.#selection(), ["MULTI"]];
     if (name !== "EXEC" && name !== "DISCARD") {
