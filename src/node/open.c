@@ -96,6 +96,12 @@ static bool is_replica(void *context)
     return admin_is_replica(node->admin);
 }
 
+static uint16_t cluster_version(void *context)
+{
+    const struct node *node = context;
+    return node->directory.identity.version.used;
+}
+
 /* ---- recovery ---- */
 
 /* Opens and reads the write-ahead log. If the log is damaged, the start fails. A torn tail is cut
@@ -454,7 +460,8 @@ static bool open_server(struct node *node, struct buf *error)
                   .is_replica = is_replica,
                   .apply_config = apply_changed_config,
                   .load_certificates = load_certificates,
-                  .find_tls_port = find_tls_port_of_leader},
+                  .find_tls_port = find_tls_port_of_leader,
+                  .cluster_version = cluster_version},
     };
     server_open(node->server, &options);
     if (!server_load_users(node->server, error) || !server_load_certificates(node->server, error))

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import releases  # noqa: E402
 from nodes import SECRET, Nodes  # noqa: E402
 from observing import wait_for_finding  # noqa: E402
-from quoin import ROOT, Server, flush, main, same, test, wait_for  # noqa: E402
+from quoin import ROOT, E, Server, ask, asks, flush, main, same, test, wait_for  # noqa: E402
 from rolling import Load, wait_for_upgrade  # noqa: E402
 
 ADMIN = os.path.join(ROOT, os.environ.get("QUOIN_ADMIN", "utils/quoin-admin"))
@@ -90,6 +90,25 @@ def a_held_directory_keeps_its_identity():
         wait_for_upgrade([server], NEWEST, "complete", 0)
         assert f"the cluster has version {NEWEST}" in server.log()
         wait_for_upgrade([server.restart(hard=True)], NEWEST, "complete")  # It never falls.
+
+
+@test
+def no_stored_user_names_a_new_command_until_the_version_rises():
+    refusal = E("ERR The rules of user 'u' name the command …")
+    with Server(start=False, cluster_version_max=OLDEST) as server:
+        path = server.directives["aclfile"] = os.path.join(server.directory, "users.acl")
+        with open(path, "w") as file:
+            file.write("user kept on\n")
+        with server.start().client() as client:
+            for rules in ("+@all -observe -flushall", "+OBSERVE|health", "+get (~* +hotkeys|get)"):
+                ask(client, f"ACL SETUSER u {rules}", refusal)
+            with open(path, "w") as file:
+                file.write("user first on\nuser u +hotkeys\n")
+            asks(client, ("ACL LOAD", refusal), ("ACL USERS", [b"default", b"kept"]),
+                 ("ACL SETUSER u ~observe +@admin +select|observe", "OK"),
+                 ("CONFIG SET cluster-version-max newest", "OK"))
+            wait_for_upgrade([server], NEWEST, "complete")
+            asks(client, ("ACL SETUSER u +observe|health", "OK"), ("ACL LOAD", "OK"))
 
 
 @test

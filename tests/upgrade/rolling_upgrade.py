@@ -176,6 +176,16 @@ def the_old_program_is_refused_after_the_upgrade():
 
 
 @test_of_formats
+def no_stored_user_names_a_command_that_the_old_program_lacks():
+    with use(Server(start=False), OLD).start() as old, old.client() as old_client, \
+            Server(cluster_version_max=OLD_VERSION) as new, new.client() as client:
+        known = set(old_client("COMMAND", "LIST"))
+        for name in client("COMMAND", "LIST"):
+            reply = client("ACL", "SETUSER", "u", "reset", "+@all", b"-" + name)
+            assert reply == b"OK" if name in known else b"cluster_version" in reply, (name, reply)
+
+
+@test_of_formats
 def a_single_node_goes_back_only_if_it_was_held():
     with use(Server(start=False), OLD).start() as server:
         fill(server)

@@ -3,12 +3,43 @@
 #include <errno.h>
 
 #include "acl/file.h"
+#include "acl/versions.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "commands/call.h"
 #include "keyspace/records.h"
 #include "os/text_file.h"
 #include "server/commands/acl_commands.h"
+#include "server/session/server_owner.h"
 #include "server/session/session.h"
+
+/* ---- records ---- */
+
+/* Returns whether all programs that the cluster accepts can read the rules of the user. If not,
+ * writes the error reply. */
+static bool check_version(struct call *c, struct bytes name, const struct acl_user *user)
+{
+    const struct server_owner *owner = call_context(c);
+    uint16_t version =
+        owner->cluster_version == NULL ? VERSION_NEWEST : owner->cluster_version(owner->context);
+    const struct acl_new_command *command = acl_find_newer_command(user, version);
+    if (command != NULL)
+        call_error(c,
+                   "ERR The rules of user '%.*s' name the command '%s', which needs "
+                   "cluster_version " VERSION_FORMAT ". Complete the upgrade first; see INFO raft",
+                   (int)name.size, (const char *)name.data, command->name,
+                   VERSION_PARTS(command->version));
+    return command == NULL;
+}
+
+static void write_user_record(struct call *c, struct bytes name, const struct acl_user *user)
+{
+    ASSERT(!c->has_failed);
+    struct buf rules = {0};
+    acl_user_append_rules(user, true, &rules);
+    (void)call_put_record(c, RECORD_USER, name, buf_bytes(&rules));
+    buf_free(&rules);
+}
 
 /* ---- SETUSER ---- */
 
@@ -89,21 +120,16 @@ static void load_newest_rules(const struct sessions *sessions, struct bytes name
 void acl_setuser(struct call *c)
 {
     struct acl_user user;
-    struct buf rules = {0};
     if (!is_valid_user_name(c->argv[2])) {
         call_error(c, "ERR Usernames can't contain spaces or null characters");
         return;
     }
     load_newest_rules(c->session->sessions, c->argv[2], &user);
-    bool is_good = apply_rules(c, &user);
-    if (is_good) {
-        acl_user_append_rules(&user, true, &rules);
-        is_good = call_put_record(c, RECORD_USER, c->argv[2], buf_bytes(&rules));
-    }
-    if (is_good)
+    if (apply_rules(c, &user) && check_version(c, c->argv[2], &user))
+        write_user_record(c, c->argv[2], &user);
+    if (!c->has_failed)
         reply_ok(&c->reply);
     acl_user_fini(&user);
-    buf_free(&rules);
 }
 
 /* ---- DELUSER ---- */
@@ -355,20 +381,15 @@ static bool parse_acl_file(const struct sessions *sessions, struct bytes text,
     return true;
 }
 
-static void write_user_record(struct call *c, struct bytes name, const struct acl_user *user)
-{
-    ASSERT(!c->has_failed);
-    struct buf rules = {0};
-    acl_user_append_rules(user, true, &rules);
-    (void)call_put_record(c, RECORD_USER, name, buf_bytes(&rules));
-    buf_free(&rules);
-}
-
 /* Replaces the users of the cluster by those of the file. If the file does not contain the default
  * user, this user gets its initial rules. */
 static void replace_all_users(struct call *c, const struct file_users *found)
 {
     const struct users *users = &c->session->sessions->users;
+    for (size_t i = 0; i < found->count; i++) {
+        if (!check_version(c, found->all[i].name, &found->all[i].user))
+            return;
+    }
     for (size_t i = 0; i < users->count && !c->has_failed; i++) {
         const struct user *user = users->all[i];
         if (user != users->standard && !is_user_in_file(found, buf_bytes(&user->name)))

@@ -22,6 +22,6 @@ void server_commands_add(struct command_table *table, struct config_context *con
     command_table_add(table, script_commands, NULL);
     command_table_add(table, server_commands, NULL);
     command_table_add(table, pubsub_commands, NULL);
-    command_table_add(table, acl_commands, NULL);
+    command_table_add(table, acl_commands, owner);
     command_table_add(table, readonly_commands, NULL);
 }
