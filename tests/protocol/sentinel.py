@@ -109,6 +109,8 @@ def the_port_has_no_other_command_and_no_channel_of_the_data(_):
         for name in names - permitted:
             is_error(s(*name.split("|"), "key"), "ERR unknown …")
         wait_for_address(s, "127.0.0.1", server.port)
+        ask(r, ["CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", s("CLIENT", "ID")],
+            E("ERR The client ID you want redirect to does not exist"))
         asks(s, ("PSUBSCRIBE *", [b"psubscribe", b"*", 1]),
              ("SENTINEL MASTERS", E("ERR Can't execute…")))
         asks(r, ("PUBLISH +switch-master false", 0), ("PUBSUB NUMPAT", 0))

@@ -6,7 +6,9 @@
 struct session *invalidation_find_receiver(const struct sessions *sessions, uint64_t id)
 {
     struct session *session = session_find(sessions, id);
-    return session == NULL || session->is_closing ? NULL : session;
+    if (session == NULL || session->is_closing || session->peer.uses_sentinel_port)
+        return NULL;
+    return session;
 }
 
 void invalidation_push(struct session *session, struct bytes message)

@@ -3,7 +3,8 @@
 
 #include "server/session/session.h"
 
-/* Returns the client with this id, or NULL if it does not exist or is being closed. */
+/* Returns the client with this id, or NULL if it does not exist or is being closed. A client of
+ * sentinel-port is not found either: it may have no login, and must not receive names of keys. */
 struct session *invalidation_find_receiver(const struct sessions *sessions, uint64_t id);
 
 /* Returns whether an invalidation message for the client may contain the name of the key. The user
