@@ -259,6 +259,15 @@ def passwords_are_not_in_the_log(r):
 
 
 @test(only="quoin")
+def the_secrets_of_the_cluster_are_not_in_the_log(r):
+    log_everything(r)
+    for name in ("cluster-secret", "cluster-secret-other"):
+        r("CONFIG", "SET", name, "hunter2")
+        assert f"CONFIG SET {name} (redacted)" in logged(r), logged(r)
+    log_slow_ones(r)
+
+
+@test(only="quoin")
 def passwords_in_invalid_requests_are_not_in_the_log(r):
     log_everything(r)
     for request in ("HELLO AUTH joe hunter2", "MIGRATE 127.0.0.1 1 0 50 AUTH hunter2",

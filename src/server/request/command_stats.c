@@ -19,9 +19,9 @@ enum { FORMATTED_ARGUMENT_MAX = 200, FORMATTED_COMMAND_MAX = 600 };
 static bool is_secret_setting(struct bytes name)
 {
     static const char *const names[] = {
-        "requirepass",   "sentinel-password", "masterauth",        "masteruser",
-        "primaryauth",   "primaryuser",       "tls-key-file-pass", "tls-client-key-file-pass",
-        "cluster-secret"};
+        "requirepass",    "sentinel-password",   "masterauth",        "masteruser",
+        "primaryauth",    "primaryuser",         "tls-key-file-pass", "tls-client-key-file-pass",
+        "cluster-secret", "cluster-secret-other"};
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (bytes_is_word(name, names[i]))
             return true;
