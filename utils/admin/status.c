@@ -139,9 +139,15 @@ static void print_json(const struct status *status)
 /* A probe must not wait for other nodes, which have no say in the readiness of this one. */
 static bool query(struct client *client, struct status *status, struct buf *error)
 {
-    if (client_connect(client, NULL, error) != CLIENT_OK ||
-        client_call_text(client, &status->health, error, "OBSERVE HEALTH%s",
-                         status->is_for_readiness ? " LOCAL" : "") != CLIENT_OK)
+    if (client_connect(client, NULL, error) != CLIENT_OK)
+        return false;
+    enum client_err err = client_call_text(client, &status->health, error, "OBSERVE HEALTH%s",
+                                           status->is_for_readiness ? " LOCAL" : "");
+    if (err == CLIENT_REFUSED &&
+        bytes_start_with(status->health->text, BYTES_LITERAL("ERR unknown command")))
+        buf_append_string(error, "(status needs a node with version 0.2.0 or later: name one with "
+                                 "-u, or use the older quoin-admin)");
+    if (err != CLIENT_OK)
         return false;
     status->findings = client_field(status->health, "findings");
     status->nodes = client_field(status->health, "nodes");
