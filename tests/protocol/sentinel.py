@@ -279,6 +279,18 @@ def a_frozen_master_is_replaced_and_failover_names_another_node(_):
 
 
 @test(only="quoin", waits=True)
+def a_blocked_node_is_not_named_after_busy_max(_):
+    def find_blocked():
+        return next((number for number in nodes.formed
+                     if "(debug) has blocked the event loop" in nodes[number].log()), None)
+
+    with SentinelNodes(3, busy_max=500) as nodes, nodes[nodes.master()].client() as client:
+        client.send_raw(b"DEBUG FAULT hang\r\n")  # It runs on the leader, the preferred master.
+        blocked = wait_for(find_blocked, SECONDS, "a blocked node")
+        nodes.master([number for number in nodes.formed if number != blocked])
+
+
+@test(only="quoin", waits=True)
 def a_node_that_is_cut_off_names_nobody_and_closes_its_clients(_):
     with SentinelNodes(3, has_links=True) as nodes:
         old = nodes.master()
