@@ -21,6 +21,8 @@ enum input {
     INPUT_EVICTIONS,
     INPUT_SYNCS,
     INPUT_SYNC_US,
+    INPUT_COMMITS,
+    INPUT_COMMIT_US,
     INPUT_CLIENTS,
     INPUT_MEMORY,
     INPUT_DATA_SIZE,
@@ -29,7 +31,9 @@ enum input {
     INPUT_COUNT,
 };
 
-/* The names of the metrics, which are all in these sections. */
+/* The names of the metrics, which are all in these sections. The inputs without a name are the
+ * count and the sum of the histogram COMMITS_NAME. */
+static const char COMMITS_NAME[] = "commit_duration";
 static const char *const INPUT_NAMES[INPUT_COUNT] = {
     [INPUT_COMMANDS] = "total_commands_processed",
     [INPUT_ERRORS] = "total_error_replies",
@@ -48,7 +52,7 @@ static const char *const INPUT_NAMES[INPUT_COUNT] = {
     [INPUT_DISK_FREE] = "disk_free",
 };
 static const enum metric_section SECTIONS[] = {SECTION_CLIENTS, SECTION_MEMORY, SECTION_PERSISTENCE,
-                                               SECTION_STATS};
+                                               SECTION_STATS, SECTION_HISTOGRAMS};
 
 enum formula {
     FORMULA_GAUGE,      /* `input` at the end of the interval */
@@ -56,6 +60,7 @@ enum formula {
     FORMULA_SHARE,      /* the growth of `input`, divided by that of `input` and `other` */
     FORMULA_MEAN,       /* the growth of `input`, divided by that of `other` */
     FORMULA_PERCENTILE, /* of the durations of the commands */
+    FORMULA_COMMIT_PERCENTILE,
 };
 
 static const struct series {
@@ -72,6 +77,8 @@ static const struct series {
     {"latency_p50_us", FORMULA_PERCENTILE, .percent = 50},
     {"latency_p99_us", FORMULA_PERCENTILE, .percent = 99},
     {"latency_p999_us", FORMULA_PERCENTILE, .percent = 99.9},
+    {"commit_mean_us", FORMULA_MEAN, .input = INPUT_COMMIT_US, .other = INPUT_COMMITS},
+    {"commit_p99_us", FORMULA_COMMIT_PERCENTILE, .percent = 99},
     {"log_sync_us", FORMULA_MEAN, .input = INPUT_SYNC_US, .other = INPUT_SYNCS},
     {"input_bytes_per_s", FORMULA_RATE, .input = INPUT_BYTES_IN},
     {"output_bytes_per_s", FORMULA_RATE, .input = INPUT_BYTES_OUT},
@@ -88,6 +95,7 @@ struct reading {
     uint64_t boot_us;
     double inputs[INPUT_COUNT]; /* NAN: the metric has no value */
     struct latency durations;
+    struct histogram commits;
 };
 
 struct sample {
@@ -131,14 +139,26 @@ static double number_of(struct metric_value value)
                                             : NAN;
 }
 
+static void read_commits(struct reading *reading, const struct histogram *commits)
+{
+    uint64_t count = 0;
+    for (int i = 0; i < HISTOGRAM_BUCKETS; i++)
+        count += commits->buckets[i];
+    reading->commits = *commits;
+    reading->inputs[INPUT_COMMITS] = (double)count;
+    reading->inputs[INPUT_COMMIT_US] = (double)commits->sum_us;
+}
+
 static void read_table(void *context, const struct metric_sample *sample)
 {
     struct reading *reading = context;
     if (sample->table->object != NULL)
         return;
     for (const struct metric *row = sample->table->rows; row->name != NULL; row++) {
+        if (strcmp(row->name, COMMITS_NAME) == 0)
+            read_commits(reading, metric_read_histogram(row, sample->values));
         for (size_t i = 0; i < INPUT_COUNT; i++) {
-            if (strcmp(row->name, INPUT_NAMES[i]) == 0)
+            if (INPUT_NAMES[i] != NULL && strcmp(row->name, INPUT_NAMES[i]) == 0)
                 reading->inputs[i] = number_of(metric_read(row, sample->values));
         }
     }
@@ -182,6 +202,32 @@ static double divide(double dividend, double divisor)
     return divisor > 0 ? dividend / divisor : NAN;
 }
 
+/* Interpolates within a bucket, like histogram_quantile of Prometheus, so that the page and the
+ * dashboard agree. */
+static double estimate_percentile(const struct histogram *before, const struct histogram *now,
+                                  double percent)
+{
+    struct histogram added = *now;
+    double count = 0;
+    for (int i = 0; i < HISTOGRAM_BUCKETS; i++) {
+        if (now->buckets[i] < before->buckets[i])
+            return NAN; /* CONFIG RESETSTAT */
+        added.buckets[i] -= before->buckets[i];
+        count += (double)added.buckets[i];
+    }
+    if (count == 0)
+        return NAN;
+    double rank = count * percent / 100, low_us = 0;
+    for (int i = 0; i < HISTOGRAM_BUCKETS - 1; i++) {
+        double high_us = (double)histogram_bound_us(i), in_bucket = (double)added.buckets[i];
+        if (rank <= in_bucket)
+            return low_us + (high_us - low_us) * rank / in_bucket;
+        rank -= in_bucket;
+        low_us = high_us;
+    }
+    return low_us; /* the last bucket has no upper bound */
+}
+
 static double compute_value(const struct series *series, const struct reading *before,
                             const struct reading *now, const struct latency *durations)
 {
@@ -197,6 +243,8 @@ static double compute_value(const struct series *series, const struct reading *b
         return divide(growth, growth_of(before, now, series->other));
     case FORMULA_PERCENTILE:
         return durations->count > 0 ? (double)latency_percentile(durations, series->percent) : NAN;
+    case FORMULA_COMMIT_PERCENTILE:
+        return round(estimate_percentile(&before->commits, &now->commits, series->percent));
     }
     UNREACHABLE();
 }

@@ -220,7 +220,14 @@ def charts_show_the_cluster_and_each_node(_):
     with cluster_tab("charts") as tab:
         tab.wait_for_text(memory, "Used", "MiB")
         tab.wait("all('.plot:has(canvas) .dygraph-axis-label-y', 'MiB').length > 0")
-        tab.wait("all('.plot:has(canvas)').length === 12")
+        tab.wait("all('.plot:has(canvas)').length === 13")
+
+        def shows_commits():
+            cluster().execute(("INCR", "committed"))
+            wait_for_rounds(tab, 1)
+            values = tab.texts(f"{panel('Wait for commit')} .legend strong")
+            return [value[-1] for value in values] == ["s", "s"]
+        wait_for(shows_commits, SECONDS, "the durations of commits")
         tab.choose("Show", "each")
         tab.wait_for_text(memory, "Node 1", "Node 2", "Node 3", "MiB")
         tab.choose("Show", "3")

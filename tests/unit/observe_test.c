@@ -39,19 +39,27 @@ static const struct command get = {.name = "get"}, container = {.name = "observe
 
 struct past {
     struct stats stats;
+    struct histogram commits;
     struct metrics *metrics;
     struct history *history;
     struct turn_time now;
     struct buf reply;
 };
 
+static const struct metric commit_rows[] = {
+    {"commit_duration", METRIC_HISTOGRAM, UNIT_MICROSECONDS, METRIC_AT(struct past, commits), ""},
+    {0},
+};
+
 static int open_past(void **state)
 {
     static const struct metric_table table = {.section = SECTION_STATS, .rows = stats_metric_rows};
+    static const struct metric_table commits = {.section = SECTION_HISTOGRAMS, .rows = commit_rows};
     struct past *p = *state = test_calloc(1, sizeof(*p));
     stats_init(&p->stats);
     p->metrics = metrics_new();
     metrics_add(p->metrics, &table, &p->stats);
+    metrics_add(p->metrics, &commits, p);
     p->history = history_new(p->metrics, &p->stats, &container);
     p->now = (struct turn_time){.boot_us = 1, .wall_us = 100 * 1000 * 1000};
     history_update(p->history, p->now);
@@ -123,6 +131,28 @@ static void a_reset_of_the_statistics_gives_no_negative_rate(void **state)
     pass_ms(p, 5000);
     HAS(history_since(p, 0), "commands_per_s *2 ,20 ,1 ");
     HAS(history_since(p, 0), "latency_p50_us *2 ,3 ,9 ");
+}
+
+static void commit(struct past *p, int count, uint64_t us)
+{
+    for (int i = 0; i < count; i++)
+        histogram_add(&p->commits, us);
+}
+
+static void commits_have_an_exact_mean_and_an_estimated_percentile(void **state)
+{
+    struct past *p = *state;
+    commit(p, 98, 1000);
+    commit(p, 2, 6000); /* the 99th is the middle of the bucket from 4096 to 8192 */
+    pass_ms(p, 5000);
+    pass_ms(p, 5000);
+    commit(p, 1, 60000000);
+    pass_ms(p, 5000);
+    p->commits = (struct histogram){0};
+    commit(p, 1, 500);
+    pass_ms(p, 5000);
+    HAS(history_since(p, 0), "commit_mean_us *4 ,1100 _ ,60000000 ,500 ");
+    HAS(history_since(p, 0), "commit_p99_us *4 ,6144 _ ,16777216 _ ");
 }
 
 static void the_history_has_one_hour(void **state)
@@ -358,6 +388,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         PAST_TEST(a_sample_describes_only_its_own_interval),
         PAST_TEST(a_reset_of_the_statistics_gives_no_negative_rate),
+        PAST_TEST(commits_have_an_exact_mean_and_an_estimated_percentile),
         PAST_TEST(the_history_has_one_hour),
         PAST_TEST(the_times_rise_after_the_clock_was_set_back),
         JOURNAL_TEST(only_lines_about_the_cluster_are_events),

@@ -15,11 +15,15 @@ const MINUTE_MS = 60 * 1000;
 // `combined` explains the lines of the whole cluster. The first line is the one that compares nodes.
 export const THROUGHPUT = { title: "Throughput", combined: "all nodes", format: rate,
   lines: { Commands: sum("commands_per_s"), Errors: sum("errors_per_s") }, unit: "/s" };
-export const LATENCY = { title: "Latency", combined: "execution, slowest node", format: micros,
+// Neither of these is the whole latency that a client sees, so the titles avoid this word.
+export const COMMITS = { title: "Wait for commit", combined: "slowest leader", format: micros,
+  lines: { "p99 (estimate)": highest("commit_p99_us"), Mean: highest("commit_mean_us") } };
+export const EXECUTION = { title: "Execution time", combined: "slowest node", format: micros,
   lines: { p99: highest("latency_p99_us"), "p99.9": highest("latency_p999_us"), p50: highest("latency_p50_us") } };
 const CHARTS = [
   THROUGHPUT,
-  LATENCY,
+  COMMITS,
+  EXECUTION,
   { title: "Hit ratio", combined: "all nodes", format: percent, top: 1.04, lines: { Hits: hitRatio } },
   { title: "Clients", combined: "all nodes", format: rate, lines: { Connected: sum("clients") } },
   { title: "Network", combined: "all nodes", format: size, unit: "/s",

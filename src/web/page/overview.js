@@ -1,6 +1,6 @@
 // The first view: is all well, and if not, what to do?
 import { showProse } from "./bytes.js";
-import { Chart, LATENCY, THROUGHPUT } from "./charts.js";
+import { Chart, COMMITS, EXECUTION, THROUGHPUT } from "./charts.js";
 import { health, healthIfKnown } from "./cluster.js";
 import { h, patch, svg } from "./dom.js";
 import { EVENT_COLUMNS, fetchEvents } from "./events.js";
@@ -19,9 +19,9 @@ const SPAN_MS = 10 * 60 * 1000;
 const EVENTS_SHOWN = 6;
 const FIGURES = [
   { title: "Commands per second", scope: "all nodes", measure: sum("commands_per_s"), format: format.rate },
-  { title: "Latency, p99", scope: "slowest node", measure: highest("latency_p99_us"), format: format.micros },
+  { title: "Wait for commit, mean", scope: "writes, slowest leader", measure: highest("commit_mean_us"), format: format.micros },
+  { title: "Execution time, p99", scope: "slowest node", measure: highest("latency_p99_us"), format: format.micros },
   { title: "Hit ratio", scope: "all nodes", measure: hitRatio, format: format.percent },
-  { title: "Clients", scope: "all nodes", measure: sum("clients"), format: format.count },
   { title: "Memory", scope: "fullest node", measure: highest("memory"), format: format.size },
   { title: "Free disk", scope: "fullest node", measure: lowest("disk_free"), format: format.size },
 ];
@@ -69,7 +69,7 @@ export function overviewView() {
   const figures = new Panel("Key figures");
   const nodes = new Panel("Nodes", { tools: h("a", { href: "#/nodes" }, "Shards and lag") });
   const events = new Panel("Recent events", { tools: h("a", { href: "#/events" }, "All events") });
-  const charts = [new Chart(THROUGHPUT), new Chart(LATENCY)];
+  const charts = [THROUGHPUT, COMMITS, EXECUTION].map((definition) => new Chart(definition));
   for (const panel of [state, figures]) panel.element.classList.add("untitled");
 
   function refresh() {
