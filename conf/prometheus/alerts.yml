@@ -10,7 +10,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node of {{ $labels.job }} can be scraped."
-          description: Start the nodes. If they run, check http-port and the login of Prometheus.
+          description: >
+            Start the nodes. If they run, check /ready, http-port and the login of Prometheus.
 
       - alert: QuoinNodeDown
         expr: up{job=~"quoin.*"} == 0 and on (job) up == 1

@@ -14,7 +14,9 @@ scrape_configs:
     static_configs:
       - targets: ["10.0.0.1:6390", "10.0.0.2:6390", "10.0.0.3:6390"]
     # Targets with host names need a login or the directive http-hosts.
-    # If the server requires a login, create a user: ACL SETUSER prometheus on >PASSWORD +info
+    # If the server requires a login, add this line to the configuration of each node:
+    #   user prometheus on >PASSWORD +info
+    # Do not use ACL SETUSER: a node without a majority refuses such a user.
     # basic_auth:
     #   username: prometheus
     #   password_file: /etc/prometheus/quoin.password

@@ -444,6 +444,7 @@ def ready_follows_the_cluster_and_every_node_executes_commands(_):
         ports = {number: free_port() for number in nodes.servers}
         for number, port in ports.items():
             nodes[number].directives["http-port"] = port
+            nodes[number].words += ["--user", "prometheus", "on", ">word", "+info"]
         nodes[1].start(wait=False)
         wait_for_reason(ports[1], "this node is waiting for its cluster")
         nodes.start(2, 3)
@@ -452,6 +453,8 @@ def ready_follows_the_cluster_and_every_node_executes_commands(_):
             wait_for(lambda: resp(port, ("SET", "k", number), ("GET", "k"))
                      == [b"OK", b"%d" % number], SECONDS, "a write")
         wait_for(lambda: is_ready_for_admin(nodes, 1), SECONDS, "the status 'ready'")
+        wait_for(lambda: resp(ports[1], ("ACL", "SETUSER", "stored", "on", ">word", "+info"))
+                 == [b"OK"], SECONDS, "a stored user")
         for number in (2, 3):
             nodes[number].process.send_signal(signal.SIGSTOP)
         wait_for_reason(ports[1], "node 1 has no majority")
@@ -466,6 +469,9 @@ def ready_follows_the_cluster_and_every_node_executes_commands(_):
             nodes[number].kill()
         nodes[1].start(wait=False)
         wait_for_reason(ports[1], STALE_USERS)
+        wait_for_reason(ports[1], "node 1 has no majority")
+        expect(get(ports[1], "/metrics", auth=("prometheus", "word")), 200, "quoin_has_majority 0")
+        expect(get(ports[1], "/metrics", auth=("stored", "word")), 503, "CLUSTERDOWN")
 
 
 def a_follower_with_stale_users_is_not_ready(_):
