@@ -14,7 +14,9 @@ import threading
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from admin import admin, url  # noqa: E402
 from browser import SECONDS, Browser  # noqa: E402
+from following import FakeMaster, full_sync, string_item  # noqa: E402
 from quoin import builds_cluster, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 from web import WebNodes, WebServer  # noqa: E402
@@ -22,6 +24,7 @@ from web import WebNodes, WebServer  # noqa: E402
 VIEWS = ["overview", "nodes", "charts", "events", "hot", "slow", "clients", "keys", "console"]
 HOSTILE = "<img/src=x/onerror=window.harmed=1><b>&amp;\"'"
 SHARDS = 4
+VIEWER_RULES = ["+observe", "+slowlog|get", "+client|list"]  # as in conf/guide/web.md
 
 # Records the requests and the pending timers of the page, and shortens its pauses.
 SPY = """
@@ -55,8 +58,8 @@ def cluster():
     return RESOURCES.enter_context(WebNodes(3, shards=SHARDS, slowlog_log_slower_than=0))
 
 
-def open_tab(url, view="overview", **how):
-    return browser().tab(f"{url}/#/{view}", script=SPY, **how)
+def open_tab(origin, view="overview", **how):
+    return browser().tab(f"{origin}/#/{view}", script=SPY, **how)
 
 
 def cluster_tab(view="overview", **how):
@@ -341,26 +344,42 @@ def the_colors_follow_the_system_or_the_choice_and_are_readable(_):
 
 
 @test
-def snapshots_imports_and_backups_are_drawn_from_the_report(_):
-    """These states last only moments in a small cluster, so this test edits the real report."""
+def a_snapshot_is_drawn_from_the_report(_):
+    """A snapshot lasts only a moment in a small cluster, so this test edits the real report."""
     builds_cluster()
     with cluster_tab("nodes") as tab:
         tab.wait_for_text(panel("Snapshots"), "No snapshot")
-        text = tab.run("""
+        text, is_cut_off = tab.run("""
           import("./cluster.js").then(async (cluster) => {
             const view = (await import("./nodes.js")).nodesView();
-            Object.assign(cluster.health(), {
-              snapshots: [{ shard: 0, from: 1, to: 3, bytes: 2 ** 20, expected_bytes: 5 * 2 ** 20,
-                            elapsed_ms: 800 }],
-              import: { source: "10.0.0.9:6379", state: "loading", link: "up", keys: 120000,
-                        offset: 5000, read_offset: 5200, error: given[0] },
-              backup: { time: 1798270000000, age_s: 1467, in_progress: 0 } });
+            cluster.health().snapshots = [{ shard: 0, from: 1, to: 3, bytes: 2 ** 20,
+                                            expected_bytes: 5 * 2 ** 20, elapsed_ms: 800 }];
             await view.refresh();
-            return view.element.textContent;
-          })""", HOSTILE)
-    for words in ("1 → 3", "1 MiB of about 5 MiB", "10.0.0.9:6379", "120,000", "200 B", HOSTILE,
-                  "Age24 min"):
-        assert words in text, (words, text)
+            find("#views").append(view.element);
+            const table = view.element.querySelector(".scroll[aria-label=Snapshots]");
+            return [table.textContent, table.scrollWidth > table.clientWidth];
+          })""")
+    assert "1 → 3" in text and "1 MiB of about 5 MiB" in text and not is_cut_off, text
+
+
+def check_viewer(tab, nodes):
+    """The user of the guide sees all figures, until its node cannot confirm the users."""
+    nodes.execute(("ACL", "SETUSER", "viewer", "on", ">word", *VIEWER_RULES))
+    nodes.wait_until_alike()
+    tab.click("#account", "Log in")
+    log_in(tab, "viewer", "word")
+    tab.wait_for_text("#account", "Log out viewer")
+    for view in VIEWS[:7]:
+        go(tab, view)
+        assert "NOPERM" not in tab.texts("main")[0], view
+    nodes.wait_until_stored()
+    for number in (1, 2, 3):
+        nodes[number].kill()
+    nodes[2].directives["forward-timeout"] = 200
+    nodes[2].start(wait=False)
+    tab.wait_for_text("#banner", "cannot check your login", "node 2 has no majority",
+                      "a user of the configuration")
+    tab.wait_for_text("#verdict", "Not available")
 
 
 @test
@@ -386,11 +405,42 @@ def lost_nodes_a_lost_majority_and_a_lost_connection_are_explained(_):
         nodes.start(1, 2, 3)
         tab.wait_for_text(".verdict", "3 of 3 nodes up")
         tab.wait("!find('.stale') && document.querySelector('#banner').textContent === ''")
+        tab.wait_for_text("#verdict", "Healthy")
+        check_viewer(tab, nodes)
     cluster.cache_clear()
     nodes.delete()
 
 
 # --- One server ---
+
+@test
+def an_import_and_a_backup_are_shown_in_each_state(_):
+    builds_cluster()
+    offer = full_sync(string_item(b"a", b"1"), string_item(b"b", b"2"))
+    with WebServer() as server, server.client() as r, open_tab(server.url, "nodes") as tab:
+        with server.client() as copier:
+            execute(copier, ("BACKUP", "BEGIN"))
+            tab.wait_for_text(panel("Last backup"), "The first backup is running")
+        admin("backup", "-u", url(server), os.path.join(server.directory, "backup"), code=0)
+        tab.wait_for_text(panel("Last backup"), "Age", "Has the writes up to20")
+
+        with FakeMaster(offer[:-12]) as master:
+            execute(r, ("REPLICAOF", "127.0.0.1", master.port))
+            tab.wait_for_text(panel("Import"), f"127.0.0.1:{master.port}", "Copying", "Keys so far")
+            assert "offset" not in tab.texts(panel("Import"))[0]
+            master.offer = offer
+            master.send(offer[-12:])
+            tab.wait_for_text(panel("Import"), "Following", "Keys2", "Applied up to offset100")
+            go(tab, "overview")
+            tab.wait_for_text(".verdict", f"read-only: imports from 127.0.0.1:{master.port}")
+            go(tab, "nodes")
+        tab.wait_for_text(panel("Import"), "Interrupted", "Linkdown", "Error")
+
+        with FakeMaster(b"-ERR " + HOSTILE.encode() + b"\r\n") as master:
+            execute(r, ("REPLICAOF", "127.0.0.1", master.port))
+            tab.wait_for_text(f"{panel('Import')} .error", HOSTILE)
+        assert tab.run("!window.harmed && !document.querySelector('main img, main b')")
+
 
 @test
 def values_of_all_types_are_shown_a_page_at_a_time(_):

@@ -151,7 +151,7 @@ class Tab:
             self.problems.append(event["args"])
         elif method == "Log.entryAdded" and event["entry"]["level"] == "error":
             # Chromium logs each response such as 401, which the page expects and handles.
-            if not event["entry"].get("url", "").endswith("/resp"):
+            if not event["entry"].get("url", "").endswith(("/resp", "/ready")):
                 self.problems.append(event["entry"])
         elif method == "Network.requestWillBeSent":
             url = urllib.parse.urlsplit(event["request"]["url"])

@@ -14,6 +14,8 @@ from quoin import ask, wait_for
 from resp import ConnectionClosed
 
 SECONDS = 30
+ID = "1" * 40
+OFFER = f"+FULLRESYNC {ID} 100\r\n".encode()
 
 
 def master_of(reference, **directives):
@@ -122,6 +124,19 @@ class Traffic(Writing):
     def __init__(self, master, seed=1):
         super().__init__(lambda: [master.port], seed)
         self.writes = CrossWrites(seed)
+
+
+def rdb_file(*items):
+    """Version 6, as of Redis 2.8, without a checksum."""
+    return b"REDIS0006\xfe\x00" + b"".join(items) + b"\xff" + bytes(8)
+
+
+def string_item(key, value):
+    return b"\x00" + bytes([len(key)]) + key + bytes([len(value)]) + value
+
+
+def full_sync(*items):
+    return OFFER + b"\n\n$%d\r\n" % len(rdb_file(*items)) + rdb_file(*items)
 
 
 class FakeMaster:

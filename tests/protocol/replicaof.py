@@ -10,8 +10,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from admin import admin, url  # noqa: E402
 from all_types import FAR_MS, fill  # noqa: E402
 from certificates import Certificates  # noqa: E402
-from following import (CrossWrites, FakeMaster, catch_up, check_copy, encoded, follow,  # noqa: E402
-                       full_syncs, master_of, replication, wait_for_link, wait_for_problem)
+from following import (ID, OFFER, CrossWrites, FakeMaster, catch_up, check_copy,  # noqa: E402
+                       encoded, follow, full_sync, full_syncs, master_of, rdb_file, replication,
+                       string_item, wait_for_link, wait_for_problem)
 from observing import wait_for_finding, wait_for_health  # noqa: E402
 from quoin import (E, Server, StartFailed, ask, asks, builds_cluster, free_port,  # noqa: E402
                    main, same, test, wait_for)
@@ -20,8 +21,6 @@ from resp import Client  # noqa: E402
 
 READ_ONLY = E("READONLY You can't write against a read only replica.")
 LOADING = E("LOADING Redis is loading the dataset in memory")
-ID = "1" * 40
-OFFER = f"+FULLRESYNC {ID} 100\r\n".encode()
 
 # Commands that a master sends in another form. Each version refuses some of them.
 REWRITTEN = """\
@@ -48,19 +47,6 @@ GEORADIUS {a}geo 1 1 5 km STORE {b}geo
 GEOSEARCHSTORE {c}geo {a}geo FROMLONLAT 1 1 BYRADIUS 5 km STOREDIST|SADD {a}s 1 2 3 4|SPOP {a}s 2
 SINTERSTORE {b}s {a}s {a}s|UNLINK {a}s {c}z|SPUBLISH c m|MOVE g 1|EXPIRE g2 1000 NX
 FUNCTION FLUSH|SCRIPT FLUSH"""
-
-
-def rdb_file(*items):
-    """Version 6, as of Redis 2.8, without a checksum."""
-    return b"REDIS0006\xfe\x00" + b"".join(items) + b"\xff" + bytes(8)
-
-
-def string_item(key, value):
-    return b"\x00" + bytes([len(key)]) + key + bytes([len(value)]) + value
-
-
-def full_sync(*items):
-    return OFFER + b"\n\n$%d\r\n" % len(rdb_file(*items)) + rdb_file(*items)
 
 
 def quoin(**directives):

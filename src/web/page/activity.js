@@ -29,7 +29,7 @@ export const slowView = () => listingView("Slow commands", {
   columns: [
     { title: "Time", cell: ({ time }) => muted(dateTime(time)), order: ({ time }) => time },
     NODE_COLUMN,
-    numberColumn("Duration", "us", micros),
+    numberColumn("Execution time", "us", micros),
     { title: "Command", kind: "wide", cell: ({ command }) => h("span.data", command), order: ({ command }) => command },
     textColumn("Client", "client"),
   ],

@@ -63,12 +63,13 @@ async function update() {
 function drawState(failure) {
   const report = healthIfKnown();
   const critical = report?.findings.find(({ severity }) => severity === "critical");
-  const verdict = failure ? status("critical", "No connection")
+  const verdict = failure ? status("critical", failure.status === 0 ? "No connection" : "Not available")
     : report && status(report.verdict, VERDICTS[report.verdict].word);
   patch($("#verdict"), verdict);
   patch($("#place"), report && `Cluster ${report.cluster.slice(0, 8)}, seen from node ${report.node}`);
   document.title = `${verdict && !verdict.matches(".ok") ? `${verdict.textContent} · ` : ""}${route.title} · Quoin`;
   $("#views").classList.toggle("stale", failure !== null);
+  $("#views").hidden = failure !== null && updatedAt === null; // The panels would only show "Loading".
   if (failure)
     patch($("#banner"), h("strong", showProse(failure.message)), !isPaused && " The page keeps trying.",
       updatedAt && ` What you see is from ${clock(updatedAt)}.`);

@@ -64,29 +64,39 @@ function snapshotTable({ snapshots }) {
     { title: "Nodes", cell: ({ from, to }) => `${from} → ${to}` },
     { title: "Sent", cell: ({ bytes, expected_bytes }) =>
       [bar(bytes / (expected_bytes || 1)), size(bytes), muted(` of about ${size(expected_bytes)}`)] },
-    { title: "Time", kind: "number", cell: ({ elapsed_ms }) => duration(elapsed_ms) },
+    { title: "Running for", kind: "number", cell: ({ elapsed_ms }) => duration(elapsed_ms) },
   ], snapshots);
 }
 
+function importState({ state, link, error }) {
+  if (state === "abandoned") return status("critical", "Abandoned");
+  if (error) return status("warning", "Interrupted");
+  if (state === "loading") return status("warning", "Copying");
+  return link === "up" ? status("ok", "Following") : status("warning", "Connecting");
+}
+
+// The offset of the master is not known here. So the panel shows no lag, which would be 0 while
+// the link is down or slow, and could make an operator end the import too early.
 function importFacts({ import: running }) {
   if (running === null) return note("The cluster does not import from Redis.");
-  const level = { following: "ok", abandoned: "critical" }[running.state] ?? "warning";
+  const isComplete = running.state === "following";
   return facts([
-    ["Source", showProse(running.source)],
-    ["State", status(level, capital(running.state))],
-    ["Link", running.link ?? "–"],
-    ["Keys so far", count(running.keys)],
-    ["Not applied yet", size(Math.max(running.read_offset - running.offset, 0))],
+    running.source && ["Source", showProse(running.source)],
+    ["State", importState(running)],
+    ["Link", running.link],
+    [isComplete ? "Keys" : "Keys so far", count(running.keys)],
+    isComplete && ["Applied up to offset", count(running.offset)],
     running.error && ["Error", h("span.error", showProse(running.error))],
   ]);
 }
 
-function backupFacts({ backup }) {
-  if (backup.time === null && !backup.in_progress) return note("The cluster has no backup.");
+function backupFacts({ backup: { time, age_s, in_progress } }) {
+  if (time === null)
+    return note(in_progress > 0 ? "The first backup is running." : "The cluster has no backup.");
   return facts([
-    ["Age", duration(backup.age_s && backup.age_s * 1000)],
-    ["Reaches", dateTime(backup.time)],
-    ["In progress", count(backup.in_progress)],
+    ["Age", duration(age_s * 1000)],
+    ["Has the writes up to", dateTime(time)],
+    in_progress > 0 && ["Running now", counted(in_progress, "backup")],
   ]);
 }
 
@@ -94,9 +104,9 @@ export function nodesView() {
   const parts = [["Nodes", nodeTable], ["Shards", shardTable], ["Snapshots", snapshotTable],
     ["Import", importFacts], ["Last backup", backupFacts]]
     .map(([title, draw]) => ({ panel: new Panel(title), draw }));
-  const [nodes, shards, ...small] = parts.map(({ panel }) => panel.element);
+  const [nodes, shards, snapshots, ...small] = parts.map(({ panel }) => panel.element);
   return {
-    element: h("div.stack", nodes, shards, h("div.grid", small)),
+    element: h("div.stack", nodes, shards, snapshots, h("div.grid", small)),
     refresh: () => Promise.all(parts.map(({ panel, draw }) => panel.load((body) => patch(body, draw(health()))))),
   };
 }

@@ -26,14 +26,15 @@ const FIGURES = [
   { title: "Free disk", scope: "fullest node", measure: lowest("disk_free"), format: format.size },
 ];
 
-function summary({ nodes, shards, backup }) {
+function summary({ nodes, shards, backup, import: running }) {
   const up = nodes.filter(({ state }) => state === "up").length;
   const led = shards.filter(({ leader }) => leader !== null).length;
   return [
     `${up} of ${format.counted(nodes.length, "node")} up`,
     `${led} of ${format.counted(shards.length, "shard")} with a leader`,
     backup.time === null ? "no backup" : `last backup ${format.duration(backup.age_s * 1000)} ago`,
-  ].map((part, index) => [index > 0 && " · ", h("span", part)]);
+    running?.source && `read-only: imports from ${showProse(running.source)}`,
+  ].filter(Boolean).map((part, index) => [index > 0 && " · ", h("span", part)]);
 }
 
 const finding = ({ severity, problem, advice, guide }) =>

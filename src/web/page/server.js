@@ -44,7 +44,18 @@ export async function send(commands, signal = AbortSignal.timeout(TIMEOUT_MS)) {
   if (response.ok) return decode(body);
   if (response.status === 401)
     serverEvents.dispatchEvent(new CustomEvent("unauthorized", { detail: body.trim() }));
-  throw new RequestError(response.status, body.trim().slice(0, 500));
+  const isLoginStale = response.status === 503 && body.startsWith("CLUSTERDOWN");
+  throw new RequestError(response.status,
+    isLoginStale ? await explainStaleLogin(signal) : body.trim().slice(0, 500));
+}
+
+// A node that is cut off refuses most logins, just when the operator needs the page. /ready needs
+// no login, and has the reasons.
+async function explainStaleLogin(signal) {
+  const text = await fetch("ready", { signal }).then((response) => response.text()).catch(() => "");
+  const reasons = text.split("\n").slice(0, -2).join("; "); // The last line is the result.
+  return `This node cannot check your login${reasons && `: ${reasons}`}. Use the page of another ` +
+    "node, or log in as a user of the configuration file.";
 }
 
 export function orThrow(value) {
