@@ -41,6 +41,7 @@ static const struct {
     {"Formation: ", LOG_LEVEL_NOTICE},
     {"Membership: ", LOG_LEVEL_NOTICE},
     {"Upgrade: ", LOG_LEVEL_NOTICE},
+    {"Sentinel: ", LOG_LEVEL_NOTICE},
     {"Health: ", LOG_LEVEL_NOTICE},
     {"ACL: ", LOG_LEVEL_NOTICE},
     {"Disk space: ", LOG_LEVEL_NOTICE},

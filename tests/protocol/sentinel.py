@@ -12,6 +12,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from certificates import Certificates  # noqa: E402
+from observing import observe  # noqa: E402
 from quoin import (E, Server, StartFailed, ask, asks, builds_cluster, free_port,  # noqa: E402
                    is_error, main, parse_info, same, test, wait_for)
 from resp import NULL_ARRAY, Client, ConnectionClosed  # noqa: E402
@@ -170,6 +171,9 @@ def with_tls_the_tls_port_is_named(_):
                 ask(s, "GET key", E("ERR unknown command…"))
         with Single(**tls) as server, server.sentinel(tls=files.context("node")) as s:
             wait_for_address(s, "127.0.0.1", server.port)
+        with Single(tls_port=tls_port, **tls | {"sentinel_tls": "no"}) as server:
+            with server.sentinel() as s:
+                wait_for_address(s, "127.0.0.1", server.port)
 
 
 @test(only="quoin")
@@ -275,6 +279,9 @@ def a_frozen_master_is_replaced_and_failover_names_another_node(_):
             wait_for(lambda: nodes.ask_sentinel(1, "FAILOVER", NAME) == b"OK", SECONDS)
             read_switch_from(s, nodes.port(old))
         assert epoch(nodes, old) > before
+        switch = f"Sentinel: +switch-master {NAME} 127.0.0.1 {nodes.port(old)} "
+        events = observe(nodes[old], "EVENTS")["events"]
+        assert any(event["text"].startswith(switch) for event in events), events
         wait_for(lambda: have_expected_roles(nodes), SECONDS, "one master and two replicas")
 
 
