@@ -1,6 +1,6 @@
 /* A stored user must not name a command that another node may not know (UPGRADES.md). That node
- * would ignore the rule and all later ones: with "+@all -observe -flushall", it would permit
- * FLUSHALL. */
+ * would give the user no permissions. Release 0.1.0 even ignores the rule and all later ones: with
+ * "+@all -observe -flushall", it would permit FLUSHALL. */
 #pragma once
 
 #include "acl/user.h"

@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "commands/call.h"
+#include "keyspace/records.h"
 #include "kv_memory.h"
 #include "node/internal.h"
 #include "server/resp/connection.h"
@@ -412,12 +414,45 @@ static void cluster_mode_has_slots_and_connection_modes(void **state)
 
 #define NODE_TEST(name) cmocka_unit_test_setup_teardown(name, open_fixture, close_fixture)
 
+/* Stores the rules of a user without a check, as the leader of a later release could. */
+static void put_user(struct call *c)
+{
+    if (call_put_record(c, RECORD_USER, c->argv[1], c->argv[2]))
+        reply_ok(&c->reply);
+}
+
+static void a_user_with_an_unknown_rule_has_no_permissions(void **state)
+{
+    static const struct command rows[] = {{.name = "putuser",
+                                           .group = GROUP_SERVER,
+                                           .arity = 3,
+                                           .runs = RUN_CHANGES_RECORDS,
+                                           .function = put_user},
+                                          {0}};
+    struct fixture *f = *state;
+    command_table_add(f->node->table, rows, NULL);
+    EXPECT(f, "putuser a 'on nopass ~* &* +@all -later -flushall'\r\n", "+OK\r\n");
+    EXPECT(f, "putuser b 'on nopass ~* &* +@all (~* +get) (~* +later)'\r\n", "+OK\r\n");
+    struct session *client = server_client_new(node_server(f->node));
+    HAS(ask(f, client, "auth a x\r\n"), "+OK");
+    HAS(ask(f, client, "flushall\r\n"), "-NOPERM");
+    HAS(ask(f, client, "auth b x\r\n"), "+OK");
+    HAS(ask(f, client, "get k\r\n"), "-NOPERM");
+
+    /* A change must not store a part of the rules for all nodes. */
+    HAS(ask(f, f->client, "acl setuser b >word\r\n"), "-ERR The user has the rule '(~* +later)'");
+    EXPECT(f, "acl setuser b RESET on nopass ~* +get\r\n", "+OK\r\n");
+    HAS(ask(f, client, "get k\r\n"), "$-1");
+    server_client_free(client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         NODE_TEST(info_has_the_fields_that_tools_read),
         NODE_TEST(each_metric_has_help_and_a_unique_name),
         NODE_TEST(each_field_of_info_has_a_row),
+        NODE_TEST(a_user_with_an_unknown_rule_has_no_permissions),
         NODE_TEST(raft_info_selects_the_lines_of_one_shard),
         NODE_TEST(a_single_node_is_a_master_without_replicas),
         NODE_TEST(an_idle_shard_gets_at_most_one_empty_entry_in_each_pause),

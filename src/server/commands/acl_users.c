@@ -98,23 +98,27 @@ static bool is_valid_user_name(struct bytes name)
 
 /* Sets *user to the newest rules of this user in the log, even if they are not applied yet. So if a
  * client sends several ACL SETUSER commands at once, all their rules take effect. If the user does
- * not exist, *user becomes a new user. */
-static void load_newest_rules(const struct sessions *sessions, struct bytes name,
-                              struct acl_user *user)
+ * not exist, *user becomes a new user. If this program does not know one of the rules, writes the
+ * error reply and returns false, unless the command replaces all rules. */
+static bool load_newest_rules(struct call *c, struct acl_user *user)
 {
+    const struct sessions *sessions = c->session->sessions;
     struct buf rules = {0};
     struct bytes bad;
     enum acl_err err;
+    bool exists = users_append_newest_rules(&sessions->users, c->argv[2], &rules);
     acl_user_init(user, sessions->users.catalogue,
-                  sessions->config->acl_pubsub_default == CONFIG_CHANNELS_ALL);
-    if (users_append_newest_rules(&sessions->users, name, &rules)) {
-        acl_user_fini(user);
-        acl_user_init(user, sessions->users.catalogue, false);
-        bool is_good = acl_user_apply_rules(user, sessions->users.catalogue, buf_bytes(&rules),
-                                            false, &bad, &err);
-        (void)is_good; /* Unknown rules are omitted. */
-    }
+                  !exists && sessions->config->acl_pubsub_default == CONFIG_CHANNELS_ALL);
+    bool is_good = acl_user_apply_rules(user, sessions->users.catalogue, buf_bytes(&rules), false,
+                                        &bad, &err) ||
+                   (c->argc > 3 && call_is_word(c, 3, "reset"));
+    if (!is_good)
+        call_error(c,
+                   "ERR The user has the rule '%.*s', which this node does not know. Upgrade the "
+                   "node, or begin the rules with 'reset'",
+                   (int)bad.size, (const char *)bad.data);
     buf_free(&rules);
+    return is_good;
 }
 
 void acl_setuser(struct call *c)
@@ -124,8 +128,7 @@ void acl_setuser(struct call *c)
         call_error(c, "ERR Usernames can't contain spaces or null characters");
         return;
     }
-    load_newest_rules(c->session->sessions, c->argv[2], &user);
-    if (apply_rules(c, &user) && check_version(c, c->argv[2], &user))
+    if (load_newest_rules(c, &user) && apply_rules(c, &user) && check_version(c, c->argv[2], &user))
         write_user_record(c, c->argv[2], &user);
     if (!c->has_failed)
         reply_ok(&c->reply);

@@ -12,8 +12,9 @@
 
 const char users_deleted[] = "deleted";
 
-#define DEFAULT_NAME  BYTES_LITERAL("default")
-#define DEFAULT_RULES "on nopass ~* &* +@all"
+#define DEFAULT_NAME   BYTES_LITERAL("default")
+#define DEFAULT_RULES  "on nopass ~* &* +@all"
+#define NO_PERMISSIONS "-@all resetkeys resetchannels clearselectors"
 
 /* ---- users ---- */
 
@@ -110,8 +111,8 @@ static void replace_user(struct user *user, struct acl_user *permissions)
         user->digest = user->is_unrestricted ? 0 : hash_permissions(permissions);
 }
 
-/* Sets the rules of a user. If a record contains a rule that this version does not know, that rule
- * and all later ones are omitted. */
+/* Sets the rules of a user. A rule that this program does not know may forbid something, and so may
+ * the rules after it. Such a user keeps only its login. */
 static void set_user_rules(struct users *users, struct user *user, struct bytes rules)
 {
     struct acl_user permissions;
@@ -120,9 +121,13 @@ static void set_user_rules(struct users *users, struct user *user, struct bytes 
     acl_user_init(&permissions, users->catalogue, false);
     if (!acl_user_apply_rules(&permissions, users->catalogue, rules, false, &bad, &err)) {
         log_write(users->server_log, LOG_LEVEL_WARNING,
-                  "ACL user %.*s: rule '%.*s' and all rules after it are ignored: %s",
+                  "ACL user %.*s has no permissions on this node, because of the rule '%.*s': %s. "
+                  "Upgrade this node, or define the user again with ACL SETUSER and 'reset'",
                   (int)user->name.size, (const char *)user->name.data, (int)bad.size,
                   (const char *)bad.data, acl_err_text(err));
+        bool is_good = acl_user_apply_rules(&permissions, users->catalogue,
+                                            BYTES_LITERAL(NO_PERMISSIONS), false, &bad, &err);
+        ASSERT(is_good);
     }
     replace_user(user, &permissions);
 }
