@@ -18,8 +18,6 @@ static void explain_unreadiness(void *context, struct buf *out)
     observe_explain_unreadiness(node->observe, out);
     if (out->size == 0 && !startup_is_ready(node->startup))
         buf_append_string(out, "this node is replaying its log\n");
-    if (server_has_stale_users(node->server)) /* AUTH and many other commands get CLUSTERDOWN. */
-        buf_append_string(out, "this node cannot confirm that its users are up to date\n");
 }
 
 void node_attach_web(struct node *node)

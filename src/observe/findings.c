@@ -28,6 +28,10 @@ static const struct kind NO_LEADER = {
 static const struct kind WRITES_STALLED = {
     "writes-stalled", SEVERITY_CRITICAL, "failures.md",
     "Check the disks of this node and of its followers, and the network between them."};
+static const struct kind STALE_USERS = {"stale-users", SEVERITY_CRITICAL, "security.md",
+                                        "This ends when the node has caught up with the leader of "
+                                        "shard 0. If it lasts, check the links "
+                                        "of the node, and whether it runs a long script."};
 static const struct kind NO_SPACE = {
     "disk-full", SEVERITY_WARNING, "durability.md",
     "Free disk space, enlarge the disk, or delete keys. The node then accepts writes by itself."};
@@ -319,6 +323,19 @@ static void judge_files(struct judge *judge, const struct survey_node *node)
         add(judge, &MEMORY_ONLY, node, "keeps its data only in memory");
 }
 
+/* Each start begins in the state "waiting", in which clients get no errors yet. */
+static void judge_users(struct judge *judge, const struct survey_node *node)
+{
+    bool is_waiting = bytes_is_word(node->info.users_state, "waiting");
+    if (!is_waiting && !bytes_is_word(node->info.users_state, "stale"))
+        return;
+    struct finding *finding =
+        add(judge, &STALE_USERS, node, "cannot confirm that its users are up to date");
+    finding->prevents_ready = node == judge->survey->self;
+    if (is_waiting)
+        finding->severity = SEVERITY_NOTE;
+}
+
 static void judge_node(struct judge *judge, const struct survey_node *node)
 {
     bool is_self = node == judge->survey->self;
@@ -331,6 +348,7 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
             ->prevents_ready = is_self;
     if (rows.count > 0)
         add(judge, &ROWS_LOST, node, "has damaged or lost rows of %s", rows.text);
+    judge_users(judge, node);
     judge_disk(judge, node);
     judge_sickness(judge, node, rows.count > 0);
     judge_files(judge, node);

@@ -6,7 +6,7 @@
 #include "observe/survey.h"
 
 enum severity {
-    SEVERITY_NOTE,     /* a risk that the operator has probably chosen */
+    SEVERITY_NOTE,     /* a risk that the operator has probably chosen, or a short wait */
     SEVERITY_WARNING,  /* needs an operator, unless it ends by itself */
     SEVERITY_CRITICAL, /* clients get errors */
 };

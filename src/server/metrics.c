@@ -407,6 +407,28 @@ static void collect_hotkeys(void *context, struct metric_output *out)
 
 static const struct metric_table hotkeys_table = {
     .section = SECTION_HOTKEYS, .rows = hotkeys_rows, .collect = collect_hotkeys};
+
+struct trust_values {
+    const char *state;
+};
+
+static const struct metric trust_rows[] = {
+    {"users_state", METRIC_TEXT, UNIT_NONE, METRIC_AT(struct trust_values, state),
+     "Whether the ACL users are up to date: current, waiting (logins wait) or stale (they fail)."},
+    {0},
+};
+
+static void collect_trust(void *context, struct metric_output *out)
+{
+    const struct stale_users *stale = context;
+    struct trust_values values = {!stale->are_stale  ? "current"
+                                  : stale->is_logged ? "stale"
+                                                     : "waiting"};
+    metrics_put(out, &values);
+}
+
+static const struct metric_table trust_table = {
+    .section = SECTION_RAFT, .rows = trust_rows, .collect = collect_trust};
 static const struct metric_table pubsub_table = {.section = SECTION_STATS, .rows = pubsub_rows};
 static const struct metric_table denial_table = {.section = SECTION_STATS, .rows = denial_rows};
 static const struct metric_table tracking_table = {.section = SECTION_STATS, .rows = tracking_rows};
@@ -418,6 +440,7 @@ void server_metrics_add(struct metrics *metrics, struct connections *connections
     metrics_add_all(metrics, stats_tables, COUNT_OF(stats_tables), sessions->stats);
     metrics_add(metrics, &pubsub_table, connections->requests->pubsub);
     metrics_add(metrics, &hotkeys_table, &connections->requests->hot_keys);
+    metrics_add(metrics, &trust_table, &connections->requests->logins->stale_users);
     metrics_add(metrics, &denial_table, &sessions->users);
     metrics_add(metrics, &tracking_table, connections->requests->tracking);
 }

@@ -279,11 +279,6 @@ bool server_has_old_users(const struct server *server)
     return stale_users_are_old(&server->logins);
 }
 
-bool server_has_stale_users(const struct server *server)
-{
-    return server->logins.stale_users.are_stale;
-}
-
 void server_record_turn(struct server *server, uint64_t duration_us, uint64_t cpu_us)
 {
     stats_record_turn(&server->stats, duration_us, cpu_us);

@@ -83,7 +83,6 @@ void server_confirm_users(struct server *server, uint64_t time_us, bool has_lead
 
 /* Returns whether the users are stale, or will be in a few seconds unless they are confirmed. */
 bool server_has_old_users(const struct server *server);
-bool server_has_stale_users(const struct server *server);
 
 /* Loads the certificates for tls-port. If a file is invalid, returns false, and *error has its name
  * and the reason. Called once, before server_listen. */

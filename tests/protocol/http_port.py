@@ -19,6 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from certificates import Certificates  # noqa: E402
 from nodes import Nodes  # noqa: E402
+from observing import wait_for_health  # noqa: E402
 from quoin import (ROOT, E, StartFailed, ask, asks, builds_cluster, free_port,  # noqa: E402
                    is_error, main, parse_info, same, test, wait_for)
 from resp import encode  # noqa: E402
@@ -27,7 +28,7 @@ from web import (RESP_TYPE, SECONDS, Response, WebNodes, WebServer, get, post,  
 
 HTTP = free_port()  # of the shared server
 MIB = 1 << 20
-STALE_USERS = "this node cannot confirm that its users are up to date"
+STALE_USERS = "cannot confirm that its users are up to date"
 
 
 def expect(response, status, text=""):
@@ -468,10 +469,13 @@ def ready_follows_the_cluster_and_every_node_executes_commands(_):
         for number in ports:
             nodes[number].kill()
         nodes[1].start(wait=False)
-        wait_for_reason(ports[1], STALE_USERS)
+        wait_for_reason(ports[1], f"node 1 {STALE_USERS}")
         wait_for_reason(ports[1], "node 1 has no majority")
         expect(get(ports[1], "/metrics", auth=("prometheus", "word")), 200, "quoin_has_majority 0")
         expect(get(ports[1], "/metrics", auth=("stored", "word")), 503, "CLUSTERDOWN")
+        wait_for_health(nodes[1], lambda health: any(
+            (finding["code"], finding["severity"]) == ("stale-users", "critical")
+            for finding in health["findings"]), "stale users for forward-timeout")
 
 
 def a_follower_with_stale_users_is_not_ready(_):
@@ -487,6 +491,7 @@ def a_follower_with_stale_users_is_not_ready(_):
             wait_for(lambda: b"cmd=eval_ro" in r("CLIENT", "LIST"), SECONDS, "the script")
             nodes.on_leader("SET", "k", 1)
             wait_for_reason(ports[follower], STALE_USERS)
+            assert not is_ready_for_admin(nodes, follower)
             ask(r, "SCRIPT KILL", "OK")
             wait_until_ready(ports[follower])
 

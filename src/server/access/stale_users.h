@@ -27,7 +27,7 @@ struct logins;
 /* All zero: the users never become stale, as in tests without a node. */
 struct stale_users {
     bool are_stale;
-    bool is_logged;  /* The log has a warning about the present time of stale users. */
+    bool is_logged;  /* They have been stale for forward-timeout, and the log has a warning. */
     bool has_leader; /* This node knows the leader of the first shard. */
     /* When the users were last known to be up to date, in microseconds since boot; 0: never. */
     uint64_t confirmed_us;
