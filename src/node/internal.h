@@ -62,7 +62,7 @@ struct node_timings {
      * the machine started. */
     uint64_t log_slow_until_us;
     uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
-    /* How often the Raft output was handled. This decides which shard comes first. */
+    /* The calls of node_flush_links. The count selects the shard whose Raft output comes first. */
     uint32_t collect_count;
 };
 

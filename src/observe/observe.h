@@ -4,6 +4,7 @@
 
 #include "commands/command.h"
 
+struct buf;
 struct cluster_state;
 struct log;
 struct metrics;
@@ -36,5 +37,4 @@ void observe_update(struct observe *observe);
 
 /* Appends a line for each finding that keeps this node from serving or voting. Anyone may read
  * these lines, because they name only the numbers of nodes and shards. O(shards). */
-struct buf;
 void observe_explain_unreadiness(const struct observe *observe, struct buf *out);
