@@ -128,6 +128,11 @@ def scripts(n):
     return [["SCRIPT", "LOAD", f"return {i}"] for i in range(n)]
 
 
+def then_flush_scripts(requests):
+    """A script that is stored already costs less, and FLUSHALL deletes none."""
+    return lambda n: [*requests(n), ["SCRIPT", "FLUSH"]]
+
+
 def ids(n):
     return [f"1-{i}" for i in range(n)]
 
@@ -438,9 +443,12 @@ TRANSACTIONS = [
     ("eval: reads", strings,
      lambda n: [["EVAL", "for i = 1, #KEYS do redis.call('GET', KEYS[i]) end", *counted(n)]]),
     ("eval_ro", strings, lambda n: [["EVAL_RO", "return #KEYS", *counted(n)]]),
-    ("eval: scripts", nothing, lambda n: [["EVAL", f"return {i}", 0] for i in range(n)]),
+    ("eval: scripts", nothing,
+     then_flush_scripts(lambda n: [["EVAL", f"return {i}", 0] for i in range(n)])),
     ("script|exists", nothing, lambda n: [["SCRIPT", "EXISTS", *names("s", n)]]),
-    ("script|load", nothing, scripts),
+    # Outside of a transaction, each SCRIPT LOAD waits for a sync of the log. So only few are there.
+    ("script|load", nothing, then_flush_scripts(
+        lambda n: [["MULTI"], *scripts(n)[n // 100:], ["EXEC"], *scripts(n // 100)])),
     ("script|flush", lambda n: strings(1) + [["MULTI"], *scripts(n), ["EXEC"]],
      one("SCRIPT FLUSH")),
 ]

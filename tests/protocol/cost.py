@@ -142,6 +142,7 @@ def large_tables_cost_no_more_than_linear(server):
     meter = Meter(server)
     for name, items, is_cold in (("watch", 25 * ITEMS, False),
                                  ("mget: each key twice", 5 * COLD_ITEMS, True),
+                                 ("script|load", SCRIPTS, False),
                                  ("script|flush", SCRIPTS, False)):
         cases = [case for case in cost_cases.ALL if case[0] == name]
         check(meter, cases, items, is_cold, grows)
@@ -170,4 +171,5 @@ def many_clients_cost_no_more_than_linear(server):
         assert not failure, f"{name}: {failure}"
 
 
-main(counting=True, client_query_buffer_limit="1gb")
+# SCRIPT FLUSH waits until thousands of earlier scripts are stored.
+main(counting=True, client_query_buffer_limit="1gb", forward_timeout=120000)
