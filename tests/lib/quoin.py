@@ -341,24 +341,29 @@ def die_with_parent(signum=signal.SIGKILL):
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signum)
 
 
+PORTS = range(12000, 22000)
 PORT_CLAIMS = collections.deque(maxlen=64)  # The socket of an older claim is closed.
 
 
 def free_port():
     """Below the ephemeral range, so that no outgoing connection takes it meanwhile; also the port
-    for links between nodes, which is 10000 higher. A server may bind its port late, or be stopped
-    for a while. So an abstract socket with the number keeps other test programs from choosing it.
-    """
-    while True:
-        port = random.randrange(12000, 22000)
-        with socket.socket() as probe, socket.socket(socket.AF_UNIX) as claim:
-            try:
-                claim.bind(f"\0quoin-test-port-{port}")
-                probe.bind(("127.0.0.1", port))
-                PORT_CLAIMS.append(claim.dup())
-                return port
-            except OSError:
-                continue
+    for links between nodes, which is 10000 higher."""
+    while not claim_port(port := random.choice(PORTS)):
+        pass
+    return port
+
+
+def claim_port(port):
+    """Returns False if the port is taken. A server may bind its port late, or be stopped for a
+    while. So an abstract socket with the number keeps other test programs from choosing it."""
+    with socket.socket() as probe, socket.socket(socket.AF_UNIX) as claim:
+        try:
+            claim.bind(f"\0quoin-test-port-{port}")
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+        PORT_CLAIMS.append(claim.dup())
+        return True
 
 
 def kill_servers():

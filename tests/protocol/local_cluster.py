@@ -12,7 +12,8 @@ import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import ROOT, builds_cluster, free_port, main, program, same, test  # noqa: E402
+from quoin import (PORTS, ROOT, builds_cluster, claim_port, free_port, main,  # noqa: E402
+                   program, same, test)
 from resp import Client  # noqa: E402
 from web import get  # noqa: E402
 
@@ -66,11 +67,12 @@ class Bench:
 
 
 def consecutive_ports(count):
-    """The first of `count` ports that are free, with those of their links."""
+    """The first of `count` ports that are free, with their HTTP ports and those of their links."""
     while True:
         first = free_port()
-        if all(is_free(first + at + offset) for at in range(count)
-               for offset in (0, 1100, 10000)):
+        ports = [first + at + offset for offset in (0, 1100) for at in range(count)]
+        if ports[-1] in PORTS and all(map(claim_port, ports[1:])) and \
+                all(is_free(port + 10000) for port in ports[:count]):
             return first
 
 
