@@ -141,7 +141,7 @@ def a_minority_serves_nobody(_):
         client = Follower(cluster, timeout=1, patience=10)
         same(client("SET", "k", "v"), b"OK")
         client.close()  # it may be connected to a node that is killed now
-        leader = cluster.leader()
+        leader = cluster.wait_for_leader()
         for number in cluster.followers(leader):
             cluster.kill9(number)
         wait_for(lambda: cluster.leader() is None, what="the end of its leadership")
@@ -214,7 +214,7 @@ def a_thawed_leader_that_is_cut_off_sends_no_stale_reply(_):
 
 
 def answer_after_thaw(cluster, is_cut_off):
-    leader = cluster.leader()
+    leader = cluster.wait_for_leader()
     writer = Follower(cluster, timeout=1)
     same(writer("SET", "k", "old"), b"OK")
     same(writer("SET", "gone", "old"), b"OK")
@@ -396,13 +396,13 @@ def write_seconds(cluster, count=150):
 def lagging(what, fault):
     with Cluster(3) as cluster:
         before, _ = write_seconds(cluster)
-        leader = cluster.leader()
+        leader = cluster.wait_for_leader()
         fault(cluster, leader, cluster.followers(leader)[0])
         median, worst = write_seconds(cluster)
         print(f"# {what}: a write takes {median * 1000:.2f} ms, at worst {worst * 1000:.0f} ms, "
               f"before {before * 1000:.2f} ms")
         assert median < max(LATENCY_SECONDS_MAX, 5 * before), f"{median * 1000:.0f} ms"
-        same(cluster.leader(), leader)
+        same(cluster.wait_for_leader(), leader)
         cluster.mend()
         cluster.wait_until_equal()
 
@@ -429,7 +429,7 @@ def a_follower_behind_slow_links_slows_nobody(_):
 def a_large_log_entry_is_sent_only_once_over_slow_links(_):
     """Its last parts need longer than the leader usually waits before it sends an entry again."""
     with Cluster(3) as cluster:
-        leader = cluster.leader()
+        leader = cluster.wait_for_leader()
         with cluster.client(leader, timeout=60) as client:
             for bytes_per_s, count in (10_000_000, 200), (2_500_000, 50):
                 for follower in cluster.followers(leader):
@@ -451,7 +451,7 @@ def followers_apply_entries_after_maxmemory_was_raised(_):
         for number in cluster.nodes:
             with cluster.client(number) as client:
                 same(client("CONFIG", "SET", "maxmemory", "2gb"), b"OK")
-        with cluster.client(cluster.leader(), timeout=20) as client:
+        with cluster.client(cluster.wait_for_leader(), timeout=20) as client:
             for number in range(30):
                 same(client("SET", f"k{number}", "x" * 1_000_000), b"OK")
         cluster.wait_until_equal(timeout=20)
@@ -461,7 +461,7 @@ def followers_apply_entries_after_maxmemory_was_raised(_):
 def a_follower_that_missed_much_catches_up(_):
     """More than one frame's worth, so that it is sent in pieces, and then equal rows."""
     with Cluster(3) as cluster:
-        leader = cluster.leader()
+        leader = cluster.wait_for_leader()
         follower = cluster.followers(leader)[0]
         cluster.kill9(follower)
         with cluster.client(leader) as client:
@@ -489,7 +489,7 @@ def outrun(cluster, number):
             replies = client.pipeline(*[("SET", f"bulk:{key}", os.urandom(2000))
                                         for key in range(100)])
             same(set(replies), {b"OK"})
-            return int(cluster.shard(cluster.leader())["base"]) > last
+            return int(cluster.shard(cluster.wait_for_leader())["base"]) > last
         wait_for(is_outrun, 60, "a log that begins behind it")
 
 
@@ -554,26 +554,26 @@ def bulk(cluster):
 def a_long_command_on_the_leader_causes_no_election(_):
     """The pulse says that the leader lives while its loop does not turn."""
     with Cluster(3) as cluster:
-        leader, term = cluster.leader(), cluster.term()
+        leader, term = cluster.wait_for_leader(), cluster.term()
         with cluster.client(leader, timeout=20) as client:
             begin = time.monotonic()
             same(client("DEBUG", "SLEEP", "3"), b"OK")
             assert time.monotonic() - begin >= 3
             reply = client("SET", "k", "v")
         same(reply, b"OK")
-        same((cluster.leader(), cluster.term()), (leader, term))
+        same((cluster.wait_for_leader(), cluster.term()), (leader, term))
 
 
 @test
 def while_a_leader_runs_a_long_command_others_wait_and_lose_nothing(_):
     with Cluster(3) as cluster:
-        leader = cluster.leader()
+        leader = cluster.wait_for_leader()
         work = Workload(cluster, clients=4, timeout=10)
         sleeper = threading.Thread(target=sleep_on, args=(cluster, leader, 2))
         sleeper.start()
         sleeper.join()
         work.wait_for_service(time.monotonic())
-        same(cluster.leader(), leader)
+        same(cluster.wait_for_leader(), leader)
         tell(work)
 
 

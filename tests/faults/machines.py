@@ -53,7 +53,7 @@ def a_follower_with_a_stalled_disk_does_not_delay_writes(_):
                 same(client("SET", f"k{number}", number), b"OK")
                 took.append(time.monotonic() - began)
         assert sorted(took)[100] < 0.25, f"median {sorted(took)[100]:.3f} s"
-        same(cluster.leader(), leader)
+        same(cluster.wait_for_leader(), leader)
         os.remove(rules[stuck])
         cluster.wait_until_caught_up(stuck)
         cluster.wait_until_equal()
@@ -323,7 +323,7 @@ def fourth_node(cluster):
 
 def roles(cluster):
     """node -> voter, learner …, as the leader of the first shard tells; {} while it does not."""
-    leader = cluster.leader()
+    leader = cluster.wait_for_leader()
     if leader is None:
         return {}
     with cluster.client(leader) as client:
@@ -336,7 +336,7 @@ def ask_until(cluster, done, what, *words):
     def ask():
         if done():
             return True
-        leader = cluster.leader()
+        leader = cluster.wait_for_leader()
         if leader is not None:
             with contextlib.suppress(OSError), cluster.client(leader) as client:
                 client(*words)

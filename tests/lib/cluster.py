@@ -27,7 +27,8 @@ from quoin import Server, free_port, parse_info, wait_for
 from resp import NULL_ARRAY, Client, ConnectionClosed, Error, ProtocolError
 
 LEADER_SECONDS = 30
-ASK_SECONDS = 1
+ANSWER_SECONDS = 20
+SEARCH_SECONDS = 1  # for each node, if all are queried: one of them may be blocked on purpose
 BROKEN = (OSError, ConnectionClosed, ProtocolError)
 
 # Refusals: what they answer did not happen and will not.
@@ -145,20 +146,20 @@ class Cluster:
     def client(self, number, **how):
         return Client(self.nodes[number].port, **how)
 
-    def info(self, number, section="everything"):
+    def info(self, number, section="everything", seconds=ANSWER_SECONDS):
         """field -> text; None when it does not answer."""
         if not self.runs(number) or number in self.paused:
             return None
         try:
-            with self.client(number, timeout=ASK_SECONDS) as client:
+            with self.client(number, timeout=seconds) as client:
                 reply = client("INFO", section)
                 return None if isinstance(reply, Error) else parse_info(reply)
         except BROKEN:
             return None
 
-    def shard(self, number, shard=0):
+    def shard(self, number, shard=0, seconds=ANSWER_SECONDS):
         """What a node says about a shard: role, term, applied … ; None when it says nothing."""
-        info = self.info(number, "raft")
+        info = self.info(number, "raft", seconds)
         if info is None or f"shard{shard}" not in info:
             return None
         return dict(part.split("=", 1) for part in info[f"shard{shard}"].split(","))
@@ -167,14 +168,15 @@ class Cluster:
         """Of those that say they lead, the one with the highest term: another may not have heard
         yet that its time is over. None when nobody does."""
         said = [(int(facts["term"]), number) for number in self.nodes
-                for facts in [self.shard(number, shard)] if facts and facts["role"] == "leader"]
+                for facts in [self.shard(number, shard, SEARCH_SECONDS)]
+                if facts and facts["role"] == "leader"]
         return max(said)[1] if said else None
 
     def leaders(self, shards):
         """The leader of each shard, or None while a shard has none. One INFO of each node."""
         leaders = {}
         for number in self.nodes:
-            for field, facts in (self.info(number, "raft") or {}).items():
+            for field, facts in (self.info(number, "raft", SEARCH_SECONDS) or {}).items():
                 if "role=leader" in facts:
                     term = int(facts.split("term=")[1].split(",")[0])
                     leaders[field] = max(leaders.get(field, (0, 0)), (term, number))

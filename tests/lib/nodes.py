@@ -97,14 +97,24 @@ class Nodes:
         self.servers[number]._wait_until_it_answers(self.port(number))
 
     def add(self, number, others):
-        """Starts an empty node that waits, and takes it in as a voter."""
+        """Starts an empty node that waits, and takes it in as a voter. An election may drop the
+        request, so it is repeated in each new term."""
         self.make(number, [*others, number]).start(wait=False)
         address = f"{self.address(number)}@{self.peer_port(number)}"
-        while (reply := self.ask_leader("RAFT", "ADD", number, address)) != b"OK":
-            # The leader may not have seen the members of the other shards yet.
-            assert reply.endswith(b"try again"), reply
-            time.sleep(0.05)
-        self.wait_for_role(number, b"voter")
+        terms = set()  # in which the request was accepted
+
+        def is_voter():
+            term = shard_line(self.raft(self.leader()))["term"]
+            if terms and (member := self.members().get(number)):
+                return member["role"] == b"voter"
+            if term not in terms:
+                reply = self.ask_leader("RAFT", "ADD", number, address)
+                if reply == b"OK" or reply.startswith(b"INDETERMINATE"):
+                    terms.add(term)
+                else:  # The leader may not have seen the members of the other shards yet.
+                    assert reply.endswith(b"try again") or reply.startswith(AWAY) or terms, reply
+            return False
+        wait_for(is_voter, 60, f"node {number} as voter")
         self.wait_until_it_answers(number)
 
     # --- Asking them ---
@@ -127,16 +137,17 @@ class Nodes:
                 if line["role"] == "leader" and line["lease"] == "1":
                     return number
             return None
-        return wait_for(look, what=f"a leader of shard {shard}")
+        return wait_for(look, 30, f"a leader of shard {shard}")
 
     def wait_for_leaders(self):
         """Until every running node knows who leads each shard."""
         shards = int(self.directives.get("shards", 1))
         for shard in range(shards):
-            leader = self.leader(shard)
-            for number in self.running():
-                wait_for(lambda: shard_line(self.raft(number), shard)["leader"] == str(leader),
-                         what=f"node {number} to follow node {leader}")
+            def all_follow():
+                leader = str(self.leader(shard))  # It may change meanwhile.
+                return all(shard_line(self.raft(number), shard)["leader"] == leader
+                           for number in self.running())
+            wait_for(all_follow, 30, f"all nodes to follow the leader of shard {shard}")
 
     def ask_leader(self, *words):
         with Client(self.port(self.leader())) as client:
