@@ -178,9 +178,9 @@ def a_key_that_a_command_reads_is_a_hit_or_a_miss(r):
 
 @test
 def info_reports_blocked_clients_and_their_keys(server, r):
-    requests = ("BLPOP q q2 0", "BLPOP q 10", "XREAD BLOCK 0 STREAMS s $",
-                "XREADGROUP GROUP g c BLOCK 0 STREAMS st >", "WAIT 1 10000",
-                "BLMOVE q3 q4 LEFT LEFT 5", "BLPOP q 0")
+    requests = ("BLPOP q q2 0", "BLPOP q 600", "XREAD BLOCK 0 STREAMS s $",
+                "XREADGROUP GROUP g c BLOCK 0 STREAMS st >", "WAIT 9 600000",
+                "BLMOVE q3 q4 LEFT LEFT 600", "BLPOP q 0")
     ask(r, "XGROUP CREATE st g $ MKSTREAM", "OK")
     clients = [server.client() for _ in requests]
     for client, request in zip(clients, requests):
