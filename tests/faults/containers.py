@@ -26,7 +26,7 @@ import readme  # noqa: E402
 from machine import ENVIRONMENT, MEMORY, Machine, isolate, package, read, run, write  # noqa: E402
 from quoin import LAST_WORDS, ROOT, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Client  # noqa: E402
-from web import try_get  # noqa: E402
+from web import get  # noqa: E402
 
 FILES = f"{ROOT}/conf/containers"
 SECONDS = 60
@@ -145,8 +145,8 @@ class Container:
 
     def status(self, port, path):
         assert self.process.poll() is None, f"{self.host_name} has ended"
-        response = try_get(port, path, host=self.address)
-        return response and response.status
+        with contextlib.suppress(OSError):  # A new link may not forward packets yet.
+            return get(port, path, host=self.address).status
 
     def call(self, *words):
         with Client(6379, host=self.address, timeout=SECONDS) as client:

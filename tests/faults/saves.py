@@ -177,12 +177,18 @@ def a_full_disk_fails_the_save_and_keeps_the_server_running(_):
 
 @test
 def a_save_leaves_the_disk_reserve_to_the_writes(_):
+    def try_with_reserve(sixteenths):
+        """Returns None if other programs have changed the free space meanwhile."""
+        free = shutil.disk_usage(server.data).free
+        ask(client, ("CONFIG", "SET", "disk-reserve", int(free * sixteenths / 16)), "OK")
+        replies = client("SAVE"), client("SET", "a", 1)
+        return replies if abs(shutil.disk_usage(server.data).free - free) < free / 64 else None
+
     with Server() as server, server.client() as client:
         for sixteenths in (15, 13.5):  # With the second reserve, the archive would delete files.
-            reserve = int(shutil.disk_usage(server.data).free * sixteenths / 16)
-            ask(client, ("CONFIG", "SET", "disk-reserve", reserve), "OK")
-            assert b"the disk is too full" in client("SAVE")
-        ask(client, "SET a 1", "OK")
+            saved, written = wait_for(lambda: try_with_reserve(sixteenths), 60, "a quiet disk")
+            assert b"the disk is too full" in saved, saved
+        same(written, b"OK")
 
 
 @test

@@ -128,6 +128,7 @@ def the_version_waits_for_each_member_and_reaches_new_ones():
         nodes.directives["cluster-version-max"] = OLDEST
         nodes.add(4, nodes.formed)
         wait_for_upgrade([nodes[4]], NEWEST, "complete")
+        nodes.wait_until_stored()
         nodes[4].kill()
         admin("recover", "--dir", nodes[4].data, "--force")
         assert "\nused " in identity(nodes[4])
@@ -160,7 +161,8 @@ def a_new_cluster_begins_with_the_newest_version_that_is_allowed():
 
 @test
 def the_secret_is_replaced_under_load():
-    with Nodes(3, **PLAIN) as nodes:
+    """Any error fails the test, so requests must outlast the elections of a slow machine."""
+    with Nodes(3, forward_timeout=60000, **PLAIN) as nodes:
         with Load(nodes, rounds=3) as load:
             for secret, other in ((SECRET, "new"), ("new", SECRET), ("new", "")):
                 for number in nodes.formed:

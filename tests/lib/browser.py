@@ -150,8 +150,11 @@ class Tab:
         elif method == "Runtime.consoleAPICalled":
             self.problems.append(event["args"])
         elif method == "Log.entryAdded" and event["entry"]["level"] == "error":
-            # Chromium logs each response such as 401, which the page expects and handles.
-            if not event["entry"].get("url", "").endswith(("/resp", "/ready")):
+            # Chromium logs each response such as 401, which the page expects and handles. It also
+            # requests the icon at times of its own choice, at which the server may be stopped.
+            url, text = event["entry"].get("url", ""), event["entry"]["text"]
+            is_lost_icon = url.endswith("/icon.svg") and "net::" in text
+            if not url.endswith(("/resp", "/ready")) and not is_lost_icon:
                 self.problems.append(event["entry"])
         elif method == "Network.requestWillBeSent":
             url = urllib.parse.urlsplit(event["request"]["url"])
