@@ -176,7 +176,7 @@ def a_node_that_lost_its_log_does_not_start_as_the_same_member(_):
 def starts_as_new_member(cluster, number):
     def store_id(*folders):
         with open(os.path.join(data_of(cluster, number), *folders, "quoin.id")) as file:
-            return file.read().splitlines()[1]
+            return next(line for line in file if line.startswith("store "))
     before = store_id()
     node = cluster.nodes[number]
     node.may_quarantine = True
