@@ -299,6 +299,14 @@ def appendonly_chooses_between_the_files(_):
 
 
 @test
+def an_empty_name_is_no_file(_):
+    with importing({"dump.rdb": rdb_file(key("k"))}, appendfilename="") as (_, client):
+        ask(client, "GET k", b"v")
+    with importing({"appendonly.aof": rdb_file(key("k"))}, dbfilename="") as (_, client):
+        ask(client, "GET k", b"v")
+
+
+@test
 def a_broken_manifest_stops_the_start(_):
     base = b"file base seq 1 type b\n"
     cases = [(base + b"file ../x seq 1 type i\n", "line 2 does not name a file"),

@@ -115,7 +115,8 @@ bool redis_files_find(struct disk *disk, const struct config *config, struct red
     buf_printf(&rdb, "%s/%s%c", config->dir, config->dbfilename, 0);
     bool has_manifest = exists(disk, &manifest),
          has_rdb = config->dbfilename[0] != 0 && exists(disk, &rdb);
-    bool has_aof = has_manifest || exists(disk, &aof), is_ok = true;
+    bool has_aof = has_manifest || (config->appendfilename[0] != 0 && exists(disk, &aof));
+    bool is_ok = true;
     *files = (struct redis_files){.is_aof = has_aof && (!has_rdb || prefers_aof(config)),
                                   .has_unchosen = has_aof && has_rdb};
     if (files->is_aof && has_manifest)
