@@ -56,6 +56,8 @@ def configuration(random, directives, given):
                if one.has_effect and one.name not in {*drawn, *NOT_AT_THE_START, "memory-only"}]
     for directive in random.sample(further, FURTHER_DIRECTIVES):
         drawn[directive.name] = value(random, directive)
+    if drawn.get("save") == "0 100":  # A period of 0 seconds is invalid, and would stop the start.
+        drawn["save"] = "1 100"
     if drawn["nodes"] > 1 and os.environ.get("QUOIN_SANITIZED"):
         # At the end one node must lead all shards, and the balancer is faster than such a server.
         drawn["shards"] = min(drawn["shards"], 4)
