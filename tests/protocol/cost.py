@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import cost_cases  # noqa: E402
 import work  # noqa: E402
-from quoin import IS_SANITIZED, main, test, wait_for  # noqa: E402
+from quoin import IS_SANITIZED, main, parse_info, test, wait_for  # noqa: E402
 from resp import RECEIVE_SIZE  # noqa: E402
 
 SCALE = 5 if os.environ.get("QUOIN_SOAK") else 1
@@ -80,6 +80,9 @@ class Meter:
     def has_paged_out(self):
         return b"in_memory=0" in self.client("INFO", "keyspace")
 
+    def flushes(self):
+        return int(parse_info(self.client("INFO"))["flushes"])
+
     def peak_bytes(self):
         with open(f"/proc/{self.server.pid}/status") as file:
             return next(int(line.split()[1]) * 1024 for line in file if line.startswith("VmHWM"))
@@ -110,16 +113,22 @@ def judge(measure, n):
 def check(meter, cases, items, is_cold, verdict=judge):
     """Ends with the first case that fails: to be sure of each takes long."""
     for name, before, requests in cases:
-        def measure(n):
+        def measure(n, may_repeat=True):
             meter.prepare(before, n, is_cold)
             data = encode(requests(n))
+            flushes = meter.flushes()
             meter.forget_peak()
             resting = meter.peak_bytes()
             cost = meter.cost(data)
             grown = meter.peak_bytes() - resting
-            assert IS_SANITIZED or grown < MEMORY_MAX * n + 4 * len(data), \
-                f"{name}: {n} take {grown >> 20} MiB"
-            return cost
+            if IS_SANITIZED or grown < MEMORY_MAX * n + 4 * len(data):
+                return cost
+            # A flush needs memory for the rows of all earlier cases. Only then is a case repeated.
+            excess = f"{name}: {n} take {grown >> 20} MiB"
+            assert may_repeat, excess
+            wait_for(lambda: meter.flushes() > flushes, 3, f"a flush that explains why {excess}")
+            print(f"# during a flush, {excess}")
+            return measure(n, may_repeat=False)
 
         failure = verdict(measure, items)
         assert not failure, f"{name}: {failure}"
