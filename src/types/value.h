@@ -24,12 +24,14 @@
 
 struct change_writer;
 struct object;
+struct paged_type;
 
 enum {
     VALUE_INLINE_MAX = 512,
     VALUE_ROW_OVERHEAD = 40, /* approximate size of an element row without name and value */
     VALUE_NAME_SHORT_MAX = 1024,
-    VALUE_FORM_HEAD = 0, /* for struct value.form: only the K row is loaded */
+    VALUE_FORM_HEAD = 0,    /* for struct value.form: only the K row is loaded */
+    VALUE_FORM_PAGED = 255, /* only some pages are loaded (paged/paged.h) */
 };
 
 /* The part that the values of all types have in common. The struct of each type, for example struct
@@ -38,9 +40,14 @@ struct value {
     uint64_t object_id; /* prefix of the element rows; 0 if the value is inline and has none */
     uint32_t count;     /* number of elements; valid in every form */
     uint8_t type;       /* enum object_type */
-    uint8_t form;       /* form in memory: VALUE_FORM_HEAD, or a constant of the type */
+    uint8_t form;       /* form in memory: VALUE_FORM_…, or a constant of the type */
     uint16_t flags;     /* each type defines its own flags */
 };
+
+static inline bool value_is_paged(const struct value *value)
+{
+    return value->form == VALUE_FORM_PAGED;
+}
 
 /* Gives an inline value or a new head the object id of its element rows. */
 static inline void value_set_object_id(struct value *value, uint64_t object_id)
@@ -185,6 +192,8 @@ struct type {
 
     /* Asserts every invariant of the value. O(n). */
     void (*check)(const struct value *value);
+
+    const struct paged_type *paged; /* NULL if values of this type are always loaded completely */
 };
 
 /* Declares list_type and the other implementations of struct type. */
