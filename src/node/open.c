@@ -43,7 +43,7 @@ void node_apply_config(struct node *node)
     if (node->home != NULL)
         home_set_timeout(node->home, (uint64_t)node->config->forward_timeout_ms * 1000);
     announce_address(node);
-    limits_update(&node->limits);
+    limits_update(&node->limits, node->directory.identity.version.used);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
     for (uint32_t id = 0; id < node->shard_count; id++)
         shard_set_apply_backlog_max(node->shards[id], node->limits.backlog_max);
@@ -623,7 +623,8 @@ static bool open_components(struct node *node, struct buf *error)
     if (!sentinel_check_config(node->config, error) || !create_command_table(node, error) ||
         !directory_open(&node->directory, &node->options, error))
         return false;
-    limits_init(&node->limits, node->config, node->directory.disk_size);
+    limits_init(&node->limits, node->config, node->directory.disk_size,
+                node->directory.identity.version.used);
     if (!node_import_if_alone(node, error))
         return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
