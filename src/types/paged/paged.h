@@ -75,6 +75,9 @@ void paged_report_damage(struct paged *paged);
 /* Returns the number of rows of an order. O(1), without a page fault. */
 uint64_t paged_count(const struct paged *paged, int order);
 
+/* Returns the bytes of all keys and values of an order, also if the value has failed. O(1). */
+uint64_t paged_size(const struct paged *paged, int order);
+
 /* Reads the value of a key. Returns false if there is no such row. */
 bool paged_get(struct paged *paged, int order, struct bytes key, struct bytes *value);
 
@@ -96,6 +99,8 @@ struct paged_cursor {
     uint64_t rank; /* number of rows before the position */
     struct page *page;
     uint32_t at;
+    uint32_t page_count; /* pages that it has entered; it reads ahead as many */
+    uint64_t version;    /* of the value, when `page` was found */
 };
 
 /* These functions return the position before the first row whose key is not below `key`, and the
