@@ -33,9 +33,10 @@ static bool read_group(struct rdb_reader *reader, struct stream_state *state, st
 static bool read_pending(struct rdb_reader *reader, struct stream_state *state, struct edit *edit)
 {
     struct stream_id id;
+    struct stream_pending known;
     uint64_t delivered_ms, times;
     if (!rdb_read_id(&reader->rest, &id) || !rdb_read_le64(&reader->rest, &delivered_ms) ||
-        !rdb_read_size(&reader->rest, &times) || stream_pending_find(state->group, id) != NULL)
+        !rdb_read_size(&reader->rest, &times) || stream_pending_find(state->group, id, &known))
         return false;
     stream_pending_put(edit, state->group, NULL, id, (int64_t)delivered_ms, times);
     state->ids_left--;
@@ -68,12 +69,12 @@ static bool read_consumer(struct rdb_reader *reader, struct stream_state *state,
 static bool read_owned(struct rdb_reader *reader, struct stream_state *state, struct edit *edit)
 {
     struct stream_id id;
-    const struct stream_pending *pending =
-        rdb_read_id(&reader->rest, &id) ? stream_pending_find(state->group, id) : NULL;
-    if (pending == NULL || pending->consumer != 0 || state->unowned_count == 0)
+    struct stream_pending pending;
+    if (!rdb_read_id(&reader->rest, &id) || !stream_pending_find(state->group, id, &pending) ||
+        pending.consumer != 0 || state->unowned_count == 0)
         return false;
-    stream_pending_put(edit, state->group, state->consumer, id, pending->delivered_ms,
-                       pending->times);
+    stream_pending_put(edit, state->group, state->consumer, id, pending.delivered_ms,
+                       pending.times);
     state->unowned_count--;
     state->ids_left--;
     return true;

@@ -86,30 +86,31 @@ static void add_entry(struct rdb_writer *writer, struct stream_entry *entry, str
 
 /* ---- groups ---- */
 
-static void put_released_ids(const struct stream_group *group, struct buf *out)
+/* Writes the ids of the pending entries of a consumer; NULL: those of the released entries. */
+static void put_pending_ids(const struct stream_group *group,
+                            const struct stream_consumer *consumer, struct buf *out)
 {
-    struct id_cursor cursor = id_map_first(&group->pending);
-    for (const struct stream_pending *pending;
-         (pending = id_map_at(&group->pending, cursor)) != NULL;
-         id_map_next(&group->pending, &cursor)) {
-        if (pending->consumer == 0)
-            put_id(out, pending->id);
+    struct stream_pending_walk walk =
+        stream_pending_walk_begin(group, consumer, (struct stream_id){0});
+    for (struct stream_pending pending; stream_pending_next(&walk, &pending);) {
+        if (consumer != NULL || pending.consumer == 0)
+            put_id(out, pending.id);
     }
 }
 
-/* Writes a consumer with its pending entries, and with `released` more that have no consumer. */
+/* Writes a consumer with its pending entries, and with `released` more that have no consumer. If
+ * consumer is NULL, writes one with an empty name and only the released entries. */
 static void put_consumer(const struct stream_group *group, const struct stream_consumer *consumer,
                          uint64_t released, struct buf *out)
 {
-    rdb_put_string(out, buf_bytes(&consumer->name));
-    put_le64(buf_extend(out, 8), (uint64_t)consumer->seen_ms);
-    rdb_put_size(out, consumer->pending.count + released);
-    struct id_cursor cursor = id_map_first(&consumer->pending);
-    for (const struct stream_id *id; (id = id_map_at(&consumer->pending, cursor)) != NULL;
-         id_map_next(&consumer->pending, &cursor))
-        put_id(out, *id);
+    bool exists = consumer != NULL;
+    rdb_put_string(out, exists ? buf_bytes(&consumer->name) : bytes_of(NULL, 0));
+    put_le64(buf_extend(out, 8), exists ? (uint64_t)consumer->seen_ms : 0);
+    rdb_put_size(out, (exists ? stream_pending_count(group, consumer) : 0) + released);
+    if (exists)
+        put_pending_ids(group, consumer, out);
     if (released > 0)
-        put_released_ids(group, out);
+        put_pending_ids(group, NULL, out);
 }
 
 /* In this format, each pending entry has a consumer. So the entries that XNACK has released are
@@ -118,12 +119,11 @@ static void put_consumer(const struct stream_group *group, const struct stream_c
 static void put_consumers(const struct stream_group *group, struct buf *out)
 {
     const struct stream_consumer *nameless = stream_consumer_find(group, bytes_of(NULL, 0));
-    const struct stream_consumer nobody = {0};
     uint64_t released = stream_count_released(group);
     bool needs_nobody = released > 0 && nameless == NULL;
     rdb_put_size(out, group->consumer_count + needs_nobody);
     if (needs_nobody)
-        put_consumer(group, &nobody, released, out);
+        put_consumer(group, NULL, released, out);
     for (uint32_t i = 0; i < group->consumer_count; i++)
         put_consumer(group, group->consumers[i], group->consumers[i] == nameless ? released : 0,
                      out);
@@ -134,14 +134,12 @@ static void put_group(const struct stream_group *group, struct buf *out)
     rdb_put_string(out, buf_bytes(&group->name));
     put_id_as_sizes(out, group->last_id);
     rdb_put_size(out, (uint64_t)group->entries_read);
-    rdb_put_size(out, group->pending.count);
-    struct id_cursor cursor = id_map_first(&group->pending);
-    for (const struct stream_pending *pending;
-         (pending = id_map_at(&group->pending, cursor)) != NULL;
-         id_map_next(&group->pending, &cursor)) {
-        put_id(out, pending->id);
-        put_le64(buf_extend(out, 8), (uint64_t)pending->delivered_ms);
-        rdb_put_size(out, pending->times);
+    rdb_put_size(out, stream_pending_count(group, NULL));
+    struct stream_pending_walk walk = stream_pending_walk_begin(group, NULL, (struct stream_id){0});
+    for (struct stream_pending pending; stream_pending_next(&walk, &pending);) {
+        put_id(out, pending.id);
+        put_le64(buf_extend(out, 8), (uint64_t)pending.delivered_ms);
+        rdb_put_size(out, pending.times);
     }
     put_consumers(group, out);
 }

@@ -181,15 +181,14 @@ static void print_group(const struct value *stream, const struct stream_group *g
     print_id(out, group->last_id);
     for (uint32_t i = 0; i < group->consumer_count; i++)
         buf_append(out, buf_bytes(&group->consumers[i]->name));
-    struct id_cursor at = id_map_first(&group->pending);
-    for (const struct stream_pending *pending; (pending = id_map_at(&group->pending, at)) != NULL;
-         id_map_next(&group->pending, &at)) {
-        const struct stream_consumer *owner = stream_consumer_by_number(group, pending->consumer);
+    struct stream_pending_walk walk = stream_pending_walk_begin(group, NULL, (struct stream_id){0});
+    for (struct stream_pending pending; stream_pending_next(&walk, &pending);) {
+        const struct stream_consumer *owner = stream_consumer_by_number(group, pending.consumer);
         struct bytes name = owner == NULL ? bytes_of(NULL, 0) : buf_bytes(&owner->name);
-        if (name.size == 0 && !stream_has_entry(stream, pending->id))
+        if (name.size == 0 && !stream_has_entry(stream, pending.id))
             continue;
-        print_id(out, pending->id);
-        buf_printf(out, " %llu times ", (unsigned long long)pending->times);
+        print_id(out, pending.id);
+        buf_printf(out, " %llu times ", (unsigned long long)pending.times);
         buf_append(out, name);
     }
 }

@@ -238,10 +238,11 @@ static void claim(struct world *world, int number)
         return;
     struct edit edit = type_box_begin(&world->box);
     struct pending *expected = find_longest_idle(world, group);
-    const struct stream_pending *found = stream_find_longest_idle(&edit, group_of(world, number));
-    assert_int_equal(found != NULL, expected != NULL);
-    if (found != NULL) {
-        assert_true(is_same(found->id, expected->id));
+    struct stream_pending found;
+    assert_int_equal(stream_find_longest_idle(&edit, group_of(world, number), &found),
+                     expected != NULL);
+    if (expected != NULL) {
+        assert_true(is_same(found.id, expected->id));
         stream_skip_longest_idle(group_of(world, number));
         stream_pending_put(&edit, group_of(world, number), NULL, expected->id, world->now_ms, 1);
         expected->consumer = -1;
@@ -446,6 +447,48 @@ static void check_walk(const struct world *world, struct stream_id from, struct 
     assert_false(stream_next(&walk, &found));
 }
 
+/* Checks the iterator and the count of one consumer; -1: of the whole group. */
+static void check_pending_walk(struct world *world, int number, int consumer)
+{
+    char text[32];
+    const struct group *group = &world->groups[number];
+    const struct stream_group *its = group_of(world, number);
+    const struct stream_consumer *owner =
+        consumer < 0 ? NULL : stream_consumer_find(its, name_of("consumer", consumer, text));
+    struct stream_id from = draw_id(world), last = from;
+    uint32_t all = 0, left = 0, at;
+    for (uint32_t i = 0; i < group->count; i++) {
+        bool is_counted = consumer < 0 || group->pending[i].consumer == consumer;
+        all += is_counted;
+        left += is_counted && stream_id_compare(group->pending[i].id, from) >= 0;
+    }
+    assert_int_equal(stream_pending_count(its, owner), all);
+    struct stream_pending_walk walk = stream_pending_walk_begin(its, owner, from);
+    for (struct stream_pending pending; stream_pending_next(&walk, &pending); left--) {
+        assert_true(stream_id_compare(pending.id, last) >= 0);
+        assert_true(find_pending(group, pending.id, &at));
+        assert_true(consumer < 0 || group->pending[at].consumer == consumer);
+        assert_int_equal(pending.times, group->pending[at].times);
+        assert_int_equal(pending.delivered_ms, group->pending[at].delivered_ms);
+        last = pending.id;
+        assert_true(stream_id_increment(&last));
+    }
+    assert_int_equal(left, 0);
+}
+
+static void check_pending_bounds(const struct group *group, const struct stream_group *its)
+{
+    struct stream_id first, last;
+    uint32_t at;
+    assert_int_equal(stream_pending_bounds(its, &first, &last), group->count > 0);
+    assert_true(group->count == 0 ||
+                (find_pending(group, first, &at) && find_pending(group, last, &at)));
+    for (uint32_t i = 0; i < group->count; i++) {
+        assert_true(stream_id_compare(first, group->pending[i].id) <= 0);
+        assert_true(stream_id_compare(last, group->pending[i].id) >= 0);
+    }
+}
+
 static void check_group(struct world *world, int number)
 {
     char text[32];
@@ -455,13 +498,13 @@ static void check_group(struct world *world, int number)
     if (its == NULL)
         return;
     assert_true(is_same(its->last_id, group->last));
-    assert_int_equal(its->pending.count, group->count);
+    assert_int_equal(stream_pending_count(its, NULL), group->count);
     uint64_t released = 0;
     for (uint32_t i = 0; i < group->count; i++) {
-        const struct stream_pending *pending = stream_pending_find(its, group->pending[i].id);
-        assert_non_null(pending);
-        assert_int_equal(pending->times, group->pending[i].times);
-        const struct stream_consumer *consumer = stream_consumer_by_number(its, pending->consumer);
+        struct stream_pending pending;
+        assert_true(stream_pending_find(its, group->pending[i].id, &pending));
+        assert_int_equal(pending.times, group->pending[i].times);
+        const struct stream_consumer *consumer = stream_consumer_by_number(its, pending.consumer);
         assert_int_equal(consumer == NULL, group->pending[i].consumer < 0);
         released += consumer == NULL;
         if (consumer != NULL)
@@ -469,6 +512,11 @@ static void check_group(struct world *world, int number)
                                     name_of("consumer", group->pending[i].consumer, text)));
     }
     assert_int_equal(stream_count_released(its), released);
+    check_pending_bounds(group, its);
+    for (int consumer = -1; consumer < CONSUMERS; consumer++) {
+        if (consumer < 0 || group->has_consumer[consumer])
+            check_pending_walk(world, number, consumer);
+    }
 }
 
 static void check_production(const struct world *world)

@@ -103,17 +103,16 @@ static bool parse_xclaim(struct call *c, struct xclaim *xclaim)
 static bool claim_entry(struct call *c, struct edit *edit, struct stream_group *group,
                         const struct xclaim *xclaim, struct stream_id id)
 {
-    const struct stream_pending *pending = stream_pending_find(group, id);
+    /* With FORCE, an entry that is not pending is treated as if it had been delivered once. */
+    struct stream_pending pending = {.times = 1};
+    bool is_pending = stream_pending_find(group, id, &pending);
     if (!stream_has_entry(edit->value, id)) {
         (void)stream_pending_remove(edit, group, id);
         return false;
     }
-    if (pending == NULL && !xclaim->is_forced)
+    if (is_pending ? !is_idle(c, &pending, xclaim->min_idle_ms) : !xclaim->is_forced)
         return false;
-    if (pending != NULL && !is_idle(c, pending, xclaim->min_idle_ms))
-        return false;
-    /* With FORCE, an entry that is not pending is treated as if it had been delivered once. */
-    uint64_t times = pending == NULL ? 1 : pending->times;
+    uint64_t times = pending.times;
     if (xclaim->times >= 0)
         times = (uint64_t)xclaim->times;
     else if (!xclaim->id_only)
@@ -188,10 +187,10 @@ static bool parse_xautoclaim(struct call *c, struct xautoclaim *xautoclaim)
     return true;
 }
 
-/* The result of one step of XAUTOCLAIM: the ids of entries to transfer, and the ids of pending
- * entries that were deleted from the stream. */
+/* The result of one step of XAUTOCLAIM: the pending entries to transfer, and the pending entries
+ * that were deleted from the stream. */
 struct found {
-    struct buf claimed, deleted;
+    struct buf claimed, deleted; /* arrays of struct stream_pending */
     struct stream_id next;
 };
 
@@ -200,40 +199,37 @@ static void find_claimable_entries(struct call *c, const struct value *stream,
                                    const struct xautoclaim *xautoclaim, struct found *found)
 {
     int64_t attempts = xautoclaim->count * 10, left = xautoclaim->count;
-    struct id_cursor cursor = id_map_seek_at_or_after(&group->pending, xautoclaim->start);
-    const struct stream_pending *pending;
-    for (; (pending = id_map_at(&group->pending, cursor)) != NULL && attempts > 0 && left > 0;
-         attempts--, id_map_next(&group->pending, &cursor)) {
-        struct bytes id = bytes_of(&pending->id, sizeof(pending->id));
-        if (!stream_has_entry(stream, pending->id)) {
-            buf_append(&found->deleted, id);
+    struct stream_pending_walk walk = stream_pending_walk_begin(group, NULL, xautoclaim->start);
+    struct stream_pending pending;
+    for (; attempts > 0 && left > 0 && stream_pending_next(&walk, &pending); attempts--) {
+        if (!stream_has_entry(stream, pending.id)) {
+            buf_append(&found->deleted, bytes_of(&pending, sizeof(pending)));
             left--;
-        } else if (is_idle(c, pending, xautoclaim->min_idle_ms)) {
-            buf_append(&found->claimed, id);
+        } else if (is_idle(c, &pending, xautoclaim->min_idle_ms)) {
+            buf_append(&found->claimed, bytes_of(&pending, sizeof(pending)));
             left--;
         }
     }
-    found->next = pending == NULL ? (struct stream_id){0} : pending->id;
+    found->next = stream_pending_next(&walk, &pending) ? pending.id : (struct stream_id){0};
 }
 
-static struct stream_id id_at_index(const struct buf *ids, size_t index)
+static struct stream_pending pending_at(const struct buf *array, size_t index)
 {
-    struct stream_id id;
-    memcpy(&id, ids->data + index * sizeof(id), sizeof(id));
-    return id;
+    struct stream_pending pending;
+    memcpy(&pending, array->data + index * sizeof(pending), sizeof(pending));
+    return pending;
 }
 
 static void claim_found_entries(struct call *c, struct edit *edit, struct stream_group *group,
                                 struct stream_consumer *consumer, const struct found *found,
                                 bool id_only)
 {
-    size_t count = found->claimed.size / sizeof(struct stream_id);
+    size_t count = found->claimed.size / sizeof(struct stream_pending);
     reply_array(&c->reply, count);
     for (size_t i = 0; i < count; i++) {
-        struct stream_id id = id_at_index(&found->claimed, i);
-        uint64_t times = stream_pending_find(group, id)->times + (id_only ? 0 : 1);
-        stream_pending_put(edit, group, consumer, id, c->now_ms, times);
-        reply_claimed_entry(c, edit->value, id, id_only);
+        struct stream_pending old = pending_at(&found->claimed, i);
+        stream_pending_put(edit, group, consumer, old.id, c->now_ms, old.times + (id_only ? 0 : 1));
+        reply_claimed_entry(c, edit->value, old.id, id_only);
     }
     if (count > 0)
         stream_consumer_set_active(consumer, c->now_ms);
@@ -255,11 +251,11 @@ void stream_xautoclaim(struct call *c)
     reply_array(&c->reply, 3);
     stream_reply_id(c, found.next);
     claim_found_entries(c, &edit, group, consumer, &found, xautoclaim.id_only);
-    size_t deleted = found.deleted.size / sizeof(struct stream_id);
+    size_t deleted = found.deleted.size / sizeof(struct stream_pending);
     reply_array(&c->reply, deleted);
     for (size_t i = 0; i < deleted; i++) {
-        (void)stream_pending_remove(&edit, group, id_at_index(&found.deleted, i));
-        stream_reply_id(c, id_at_index(&found.deleted, i));
+        (void)stream_pending_remove(&edit, group, pending_at(&found.deleted, i).id);
+        stream_reply_id(c, pending_at(&found.deleted, i).id);
     }
     stream_consumer_write_row(&edit, group, consumer);
     edit.signals = EDIT_SIGNALS_NOBODY;
@@ -352,11 +348,11 @@ static uint64_t times_after_nack(const struct xnack *xnack, uint64_t times)
 static bool release_entry(struct edit *edit, struct stream_group *group, const struct xnack *xnack,
                           struct stream_id id)
 {
-    const struct stream_pending *pending = stream_pending_find(group, id);
-    if (pending == NULL && (!xnack->is_forced || !stream_has_entry(edit->value, id)))
+    struct stream_pending pending = {.times = 0};
+    if (!stream_pending_find(group, id, &pending) &&
+        (!xnack->is_forced || !stream_has_entry(edit->value, id)))
         return false;
-    uint64_t times = times_after_nack(xnack, pending == NULL ? 0 : pending->times);
-    stream_pending_put(edit, group, NULL, id, 0, times);
+    stream_pending_put(edit, group, NULL, id, 0, times_after_nack(xnack, pending.times));
     return true;
 }
 

@@ -168,7 +168,7 @@ void stream_xgroup_delconsumer(struct call *c)
     struct stream_group *group = stream_group_find(edit.value, c->argv[3]);
     struct stream_consumer *consumer = stream_consumer_find(group, c->argv[4]);
     bool existed = consumer != NULL;
-    int64_t pending = existed ? (int64_t)consumer->pending.count : 0;
+    int64_t pending = existed ? (int64_t)stream_pending_count(group, consumer) : 0;
     if (existed)
         stream_consumer_remove(&edit, group, consumer);
     edit.signals = EDIT_SIGNALS_NOBODY;
@@ -229,34 +229,28 @@ void stream_xack(struct call *c)
 
 /* ---- XPENDING ---- */
 
-static struct stream_id id_at_cursor(const struct id_map *map, struct id_cursor cursor)
-{
-    struct stream_id id;
-    memcpy(&id, id_map_at(map, cursor), sizeof(id));
-    return id;
-}
-
 static void reply_summary(struct call *c, const struct stream_group *group)
 {
-    const struct id_map *pending = &group->pending;
+    struct stream_id first, last;
     reply_array(&c->reply, 4);
-    reply_int(&c->reply, (int64_t)pending->count);
-    if (pending->count == 0) {
+    reply_int(&c->reply, (int64_t)stream_pending_count(group, NULL));
+    if (!stream_pending_bounds(group, &first, &last)) {
         reply_null(&c->reply);
         reply_null(&c->reply);
         reply_null_array(&c->reply);
         return;
     }
-    stream_reply_id(c, id_at_cursor(pending, id_map_first(pending)));
-    stream_reply_id(c, id_at_cursor(pending, id_map_last(pending)));
+    stream_reply_id(c, first);
+    stream_reply_id(c, last);
     size_t mark = reply_defer(&c->reply), count = 0;
     for (uint32_t i = 0; i < group->consumer_count; i++) {
         const struct stream_consumer *consumer = group->consumers[i];
-        if (consumer->pending.count == 0)
+        uint64_t pending = stream_pending_count(group, consumer);
+        if (pending == 0)
             continue;
         reply_array(&c->reply, 2);
         reply_bulk(&c->reply, buf_bytes(&consumer->name));
-        reply_bulk_int(&c->reply, (int64_t)consumer->pending.count);
+        reply_bulk_int(&c->reply, (int64_t)pending);
         count++;
     }
     reply_defer_array(&c->reply, mark, count);
@@ -319,18 +313,14 @@ static void reply_pending_list(struct call *c, const struct stream_group *group,
             return;
         }
     }
-    const struct id_map *map = consumer != NULL ? &consumer->pending : &group->pending;
     size_t mark = reply_defer(&c->reply), count = 0;
-    struct id_cursor cursor = id_map_seek_at_or_after(map, xpending->from);
-    for (; count < (size_t)xpending->count && id_map_at(map, cursor) != NULL;
-         id_map_next(map, &cursor)) {
-        const struct stream_pending *pending =
-            stream_pending_find(group, id_at_cursor(map, cursor));
-        if (stream_id_compare(pending->id, xpending->to) > 0)
-            break;
-        if (c->now_ms - pending->delivered_ms < xpending->min_idle_ms)
+    struct stream_pending_walk walk = stream_pending_walk_begin(group, consumer, xpending->from);
+    struct stream_pending pending;
+    while (count < (size_t)xpending->count && stream_pending_next(&walk, &pending) &&
+           stream_id_compare(pending.id, xpending->to) <= 0) {
+        if (c->now_ms - pending.delivered_ms < xpending->min_idle_ms)
             continue;
-        reply_pending_entry(c, group, pending);
+        reply_pending_entry(c, group, &pending);
         count++;
     }
     reply_defer_array(&c->reply, mark, count);

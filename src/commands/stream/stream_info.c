@@ -94,19 +94,17 @@ static void reply_first_or_last_entry(struct call *c, const struct value *stream
 static void reply_pending_entries(struct call *c, const struct stream_group *group,
                                   const struct stream_consumer *consumer, int64_t most)
 {
-    const struct id_map *map = consumer == NULL ? &group->pending : &consumer->pending;
-    struct id_cursor cursor = id_map_first(map);
+    struct stream_pending_walk walk =
+        stream_pending_walk_begin(group, consumer, (struct stream_id){0});
+    struct stream_pending pending;
     size_t mark = reply_defer(&c->reply), count = 0;
-    const struct stream_id *id;
-    for (; (id = id_map_at(map, cursor)) != NULL && (most == 0 || count < (size_t)most);
-         id_map_next(map, &cursor), count++) {
-        const struct stream_pending *pending = stream_pending_find(group, *id);
+    for (; (most == 0 || count < (size_t)most) && stream_pending_next(&walk, &pending); count++) {
         reply_array(&c->reply, consumer == NULL ? 4 : 3);
-        stream_reply_id(c, pending->id);
+        stream_reply_id(c, pending.id);
         if (consumer == NULL)
-            stream_reply_consumer_name(c, group, pending);
-        reply_int(&c->reply, pending->delivered_ms);
-        reply_int(&c->reply, (int64_t)pending->times);
+            stream_reply_consumer_name(c, group, &pending);
+        reply_int(&c->reply, pending.delivered_ms);
+        reply_int(&c->reply, (int64_t)pending.times);
     }
     reply_defer_array(&c->reply, mark, count);
 }
@@ -119,7 +117,7 @@ static void reply_consumer_full(struct call *c, const struct stream_group *group
     reply_bulk(&c->reply, buf_bytes(&consumer->name));
     write_int_field(c, "seen-time", consumer->seen_ms);
     write_int_field(c, "active-time", consumer->active_ms);
-    write_int_field(c, "pel-count", (int64_t)consumer->pending.count);
+    write_int_field(c, "pel-count", (int64_t)stream_pending_count(group, consumer));
     write_field_name(c, "pending");
     reply_pending_entries(c, group, consumer, most);
 }
@@ -132,7 +130,7 @@ static void reply_group_full(struct call *c, const struct value *stream,
     reply_bulk(&c->reply, buf_bytes(&group->name));
     write_id_field(c, "last-delivered-id", group->last_id);
     reply_lag(c, stream, group);
-    write_int_field(c, "pel-count", (int64_t)group->pending.count);
+    write_int_field(c, "pel-count", (int64_t)stream_pending_count(group, NULL));
     write_field_name(c, "pending");
     reply_pending_entries(c, group, NULL, most);
     write_field_name(c, "consumers");
@@ -201,7 +199,7 @@ void stream_xinfo_groups(struct call *c)
         write_field_name(c, "name");
         reply_bulk(&c->reply, buf_bytes(&group->name));
         write_int_field(c, "consumers", group->consumer_count);
-        write_int_field(c, "pending", (int64_t)group->pending.count);
+        write_int_field(c, "pending", (int64_t)stream_pending_count(group, NULL));
         write_id_field(c, "last-delivered-id", group->last_id);
         reply_lag(c, stream, group);
     }
@@ -229,7 +227,7 @@ void stream_xinfo_consumers(struct call *c)
         reply_map(&c->reply, 4);
         write_field_name(c, "name");
         reply_bulk(&c->reply, buf_bytes(&consumer->name));
-        write_int_field(c, "pending", (int64_t)consumer->pending.count);
+        write_int_field(c, "pending", (int64_t)stream_pending_count(group, consumer));
         write_int_field(c, "idle", elapsed_ms(c, consumer->seen_ms));
         write_int_field(c, "inactive",
                         consumer->active_ms < 0 ? -1 : elapsed_ms(c, consumer->active_ms));

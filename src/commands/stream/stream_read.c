@@ -256,8 +256,9 @@ static int64_t find_claimable_entries_of_stream(struct call *c, const struct rea
     if (!read->sources[index].is_new || !call_edit_begin(c, key, TYPE_STREAM, &edit))
         return wait_ms;
     struct stream_group *group = stream_group_find(edit.value, read->group);
-    const struct stream_pending *oldest = stream_find_longest_idle(&edit, group);
-    int64_t idle_ms = oldest == NULL ? -1 : c->now_ms - oldest->delivered_ms;
+    struct stream_pending oldest;
+    int64_t idle_ms =
+        stream_find_longest_idle(&edit, group, &oldest) ? c->now_ms - oldest.delivered_ms : -1;
     read->sources[index].has_claims = idle_ms >= read->min_idle_ms;
     call_edit_end(c, key, &edit, false);
     bool is_sooner = idle_ms >= 0 && read->min_idle_ms - idle_ms < wait_ms;
@@ -326,22 +327,29 @@ static void add_delivery(struct buf *deliveries, struct stream_id id, uint64_t t
     buf_append(deliveries, bytes_of(&delivery, sizeof(delivery)));
 }
 
+static struct stream_pending delivery_at(const struct buf *deliveries, size_t index)
+{
+    struct stream_pending delivery;
+    memcpy(&delivery, deliveries->data + index * sizeof(delivery), sizeof(delivery));
+    return delivery;
+}
+
 /* Replies the pending entries that were idle for long enough, those first that were idle for
  * longest. Adds them to `deliveries`. */
 static size_t reply_claimable_entries(struct call *c, struct edit *edit, struct stream_group *group,
                                       const struct read *read, struct buf *deliveries)
 {
-    const struct stream_pending *pending;
+    struct stream_pending pending;
     size_t given = 0;
     while ((read->count == 0 || given < (size_t)read->count) &&
-           (pending = stream_find_longest_idle(edit, group)) != NULL &&
-           c->now_ms - pending->delivered_ms >= read->min_idle_ms) {
-        struct stream_walk walk = stream_walk_begin(edit->value, pending->id, pending->id, false);
+           stream_find_longest_idle(edit, group, &pending) &&
+           c->now_ms - pending.delivered_ms >= read->min_idle_ms) {
+        struct stream_walk walk = stream_walk_begin(edit->value, pending.id, pending.id, false);
         struct stream_entry entry;
         bool exists = stream_next(&walk, &entry);
         ASSERT(exists);
-        stream_reply_delivery(c, &entry, c->now_ms - pending->delivered_ms, pending->times);
-        add_delivery(deliveries, pending->id, pending->times + 1);
+        stream_reply_delivery(c, &entry, c->now_ms - pending.delivered_ms, pending.times);
+        add_delivery(deliveries, pending.id, pending.times + 1);
         stream_skip_longest_idle(group);
         given++;
     }
@@ -383,8 +391,7 @@ static void reply_new_entries(struct call *c, struct edit *edit, struct stream_g
                                  read->count == 0 ? 0 : (size_t)read->count - claimed, &deliveries);
     reply_defer_array(&c->reply, mark, claimed + unread);
     for (size_t i = 0; i < claimed + unread; i++) {
-        struct stream_pending delivery;
-        memcpy(&delivery, deliveries.data + i * sizeof(delivery), sizeof(delivery));
+        struct stream_pending delivery = delivery_at(&deliveries, i);
         if (i >= claimed)
             advance_group(edit->value, group, delivery.id);
         if (i < claimed || !read->no_ack)
@@ -403,25 +410,30 @@ static void reply_pending_entries(struct call *c, struct edit *edit, struct stre
                                   struct stream_consumer *consumer, struct stream_id from,
                                   const struct read *read)
 {
-    struct id_cursor cursor = id_map_seek_at_or_after(&consumer->pending, from);
+    struct stream_pending_walk of_consumer = stream_pending_walk_begin(group, consumer, from);
+    struct stream_pending pending;
+    struct buf deliveries = {0};
     size_t mark = reply_defer(&c->reply), given = 0;
-    for (const struct stream_id *at; (at = id_map_at(&consumer->pending, cursor)) != NULL &&
-                                     (read->count == 0 || given < (size_t)read->count);
-         id_map_next(&consumer->pending, &cursor), given++) {
-        struct stream_id id = *at;
-        struct stream_walk walk = stream_walk_begin(edit->value, id, id, false);
+    for (; (read->count == 0 || given < (size_t)read->count) &&
+           stream_pending_next(&of_consumer, &pending);
+         given++) {
+        struct stream_walk walk = stream_walk_begin(edit->value, pending.id, pending.id, false);
         struct stream_entry entry;
         if (stream_next(&walk, &entry)) {
-            const struct stream_pending *pending = stream_pending_find(group, id);
             stream_reply_entry(c, &entry);
-            stream_pending_put(edit, group, consumer, id, c->now_ms, pending->times + 1);
+            add_delivery(&deliveries, pending.id, pending.times + 1);
         } else {
             reply_array(&c->reply, 2);
-            stream_reply_id(c, id);
+            stream_reply_id(c, pending.id);
             reply_null_array(&c->reply);
         }
     }
     reply_defer_array(&c->reply, mark, given);
+    for (size_t i = 0; i < deliveries.size / sizeof(pending); i++) {
+        pending = delivery_at(&deliveries, i);
+        stream_pending_put(edit, group, consumer, pending.id, c->now_ms, pending.times);
+    }
+    buf_free(&deliveries);
 }
 
 static void reply_group_entries(struct call *c, const struct read *read, int index)

@@ -65,16 +65,13 @@ static void add_group(struct edit *edit, const struct stream_group *from)
         stream_consumer_set_active(consumer, old->active_ms);
         stream_consumer_write_row(edit, group, consumer);
     }
-    struct id_cursor cursor = id_map_first(&from->pending);
-    for (const struct stream_pending *pending;
-         (pending = id_map_at(&from->pending, cursor)) != NULL;
-         id_map_next(&from->pending, &cursor)) {
+    struct stream_pending_walk walk = stream_pending_walk_begin(from, NULL, (struct stream_id){0});
+    for (struct stream_pending pending; stream_pending_next(&walk, &pending);) {
         struct stream_consumer *consumer = NULL;
-        if (pending->consumer != 0)
+        if (pending.consumer != 0)
             consumer = stream_consumer_find(
-                group, buf_bytes(&stream_consumer_by_number(from, pending->consumer)->name));
-        stream_pending_put(edit, group, consumer, pending->id, pending->delivered_ms,
-                           pending->times);
+                group, buf_bytes(&stream_consumer_by_number(from, pending.consumer)->name));
+        stream_pending_put(edit, group, consumer, pending.id, pending.delivered_ms, pending.times);
     }
 }
 

@@ -133,8 +133,7 @@ int64_t stream_entries_read_after(const struct value *value, struct stream_id la
 
 /* ---- groups ---- */
 
-/* An entry that a consumer has received, but not acknowledged yet. This struct is a record in the
- * map stream_group.pending. */
+/* An entry that a consumer has received, but not acknowledged yet. */
 struct stream_pending {
     struct stream_id id;
     uint32_t consumer; /* number of the consumer; 0: released by XNACK */
@@ -148,7 +147,9 @@ struct stream_consumer {
     uint32_t number;
     struct buf name;
     int64_t seen_ms, active_ms; /* active_ms is -1 if the consumer never got an entry */
-    struct id_map pending;      /* records: struct stream_id */
+
+    /* Only this folder uses the other fields. */
+    struct id_map pending; /* records: struct stream_id */
 };
 
 struct stream_group {
@@ -156,10 +157,13 @@ struct stream_group {
     struct buf name;
     struct stream_id last_id;
     int64_t entries_read;
-    struct id_map pending;              /* records: struct stream_pending */
-    struct idle_heap *idle;             /* the same entries; NULL until CLAIM is used */
     struct stream_consumer **consumers; /* sorted by name */
-    uint32_t consumer_count, consumer_capacity;
+    uint32_t consumer_count;
+
+    /* Only this folder uses the other fields. */
+    uint32_t consumer_capacity;
+    struct id_map pending;  /* records: struct stream_pending */
+    struct idle_heap *idle; /* the same entries; NULL until CLAIM is used */
 };
 
 /* stream_group_at returns the group at an index; groups are sorted by name. stream_group_find
@@ -196,22 +200,48 @@ void stream_consumer_set_active(struct stream_consumer *consumer, int64_t active
 void stream_consumer_write_row(struct edit *edit, struct stream_group *group,
                                struct stream_consumer *consumer);
 
-/* stream_pending_find returns NULL if the entry is not pending. stream_pending_put adds a pending
- * entry, or transfers it to this consumer if the entry is already pending. If consumer is NULL, the
- * entry is released: it stays pending, but belongs to no consumer until one claims it. */
-struct stream_pending *stream_pending_find(const struct stream_group *group, struct stream_id id);
+/* ---- pending entries ---- */
+
+/* Reads a pending entry. Returns false if the entry is not pending. */
+bool stream_pending_find(const struct stream_group *group, struct stream_id id,
+                         struct stream_pending *pending);
+
+/* Counts the pending entries of a consumer, or of the whole group if consumer is NULL. */
+uint64_t stream_pending_count(const struct stream_group *group,
+                              const struct stream_consumer *consumer);
+
+/* Reads the lowest and the highest pending id. Returns false if no entry is pending. */
+bool stream_pending_bounds(const struct stream_group *group, struct stream_id *first,
+                           struct stream_id *last);
+
+/* An iterator over the pending entries of a consumer, or of the whole group if consumer is NULL, in
+ * the order of their ids from `from` on. It is valid until the next change of the stream. */
+struct stream_pending_walk {
+    const struct stream_group *group;
+    const struct stream_consumer *consumer;
+    struct id_cursor record;
+};
+
+struct stream_pending_walk stream_pending_walk_begin(const struct stream_group *group,
+                                                     const struct stream_consumer *consumer,
+                                                     struct stream_id from);
+bool stream_pending_next(struct stream_pending_walk *walk, struct stream_pending *pending);
+
+/* Adds a pending entry, or transfers it to this consumer if the entry is already pending. If
+ * consumer is NULL, the entry is released: it stays pending, but belongs to no consumer until one
+ * claims it. */
 void stream_pending_put(struct edit *edit, struct stream_group *group,
                         struct stream_consumer *consumer, struct stream_id id, int64_t delivered_ms,
                         uint64_t times);
 bool stream_pending_remove(struct edit *edit, struct stream_group *group, struct stream_id id);
 
-/* Returns the pending entry with the earliest time of delivery, or NULL if there is none. Entries
- * that were deleted from the stream are left out. The first call for a group is O(n log n), and all
- * others are O(log n) on average. stream_skip_longest_idle makes the next call return the entry
- * after this one. The entry is left out until it is delivered again, so the caller must deliver
- * it. */
-const struct stream_pending *stream_find_longest_idle(struct edit *edit,
-                                                      struct stream_group *group);
+/* Reads the pending entry with the earliest time of delivery. Returns false if there is none.
+ * Entries that were deleted from the stream are left out. The first call for a group is O(n log n),
+ * and all others are O(log n) on average. stream_skip_longest_idle makes the next call return the
+ * entry after this one. The entry is left out until it is delivered again, so the caller must
+ * deliver it. */
+bool stream_find_longest_idle(struct edit *edit, struct stream_group *group,
+                              struct stream_pending *pending);
 void stream_skip_longest_idle(struct stream_group *group);
 
 /* Counts the pending entries that belong to no consumer. O(number of consumers). */

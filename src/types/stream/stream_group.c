@@ -1,7 +1,4 @@
-/* Consumer groups of streams, their consumers and their pending entries. Groups and consumers are
- * in arrays sorted by name. A pending entry is in the map of its group and in the map of its
- * consumer, if it has one. stream_pending_insert and stream_pending_remove keep both maps
- * consistent. */
+/* Consumer groups of streams and their consumers. Both are in arrays sorted by name. */
 #include "base/mem.h"
 #include "types/stream/stream_changes.h"
 #include "types/stream/stream_internal.h"
@@ -115,20 +112,8 @@ static size_t consumer_memory(const struct stream_consumer *consumer)
     return mem_size(consumer) + mem_size(consumer->name.data);
 }
 
-static bool remove_pending(struct edit *edit, struct stream_group *group, struct stream_id id);
 static void remove_consumer(struct edit *edit, struct stream_group *group,
                             struct stream_consumer *consumer);
-
-/* Removes the pending entries of the group that are in the map. */
-static void remove_all_pending(struct edit *edit, struct stream_group *group,
-                               const struct id_map *map)
-{
-    while (map->count > 0) {
-        struct stream_id id;
-        memcpy(&id, id_map_at(map, id_map_last(map)), sizeof(id));
-        (void)remove_pending(edit, group, id);
-    }
-}
 
 /* ---- groups ---- */
 
@@ -177,7 +162,7 @@ void stream_group_remove(struct edit *edit, struct stream_group *group)
         stream_describe_membership(edit, "DESTROY", group, NULL);
     while (group->consumer_count > 0)
         remove_consumer(edit, group, group->consumers[group->consumer_count - 1]);
-    remove_all_pending(edit, group, &group->pending);
+    stream_pending_remove_all(edit, group, NULL);
     stream_delete_group(edit, group);
     bool exists;
     uint32_t at = group_index(stream, buf_bytes(&group->name), &exists);
@@ -256,7 +241,7 @@ static void remove_consumer(struct edit *edit, struct stream_group *group,
                             struct stream_consumer *consumer)
 {
     struct stream *stream = as_stream(edit->value);
-    remove_all_pending(edit, group, &consumer->pending);
+    stream_pending_remove_all(edit, group, consumer);
     stream_delete_consumer(edit, group, consumer);
     bool exists;
     uint32_t at = consumer_index(group, buf_bytes(&consumer->name), &exists);
@@ -284,136 +269,10 @@ void stream_consumer_write_row(struct edit *edit, struct stream_group *group,
     stream_put_consumer(edit, group, consumer);
 }
 
-/* ---- pending entries ---- */
-
-struct stream_pending *stream_pending_find(const struct stream_group *group, struct stream_id id)
-{
-    return id_map_find(&group->pending, id);
-}
-
-/* Does nothing if the number is 0, because released entries are in no map of a consumer. */
-static void remove_from_consumer(struct stream *stream, const struct stream_group *group,
-                                 uint32_t number, struct stream_id id)
-{
-    if (number == 0)
-        return;
-    struct stream_consumer *consumer = stream_consumer_by_number(group, number);
-    stream->maps_memory -= consumer->pending.memory;
-    bool existed = id_map_remove(&consumer->pending, id);
-    ASSERT(existed);
-    stream->maps_memory += consumer->pending.memory;
-}
-
-static void add_to_consumer(struct stream *stream, struct stream_consumer *consumer,
-                            struct stream_id id)
-{
-    bool is_new;
-    stream->maps_memory -= consumer->pending.memory;
-    (void)id_map_put(&consumer->pending, id, &is_new);
-    ASSERT(is_new);
-    stream->maps_memory += consumer->pending.memory;
-}
-
-/* Adds a pending entry, or transfers it to this consumer, without writing its row. Returns true if
- * the entry was not pending in this group before. */
-bool stream_pending_insert(struct stream *stream, struct stream_group *group,
-                           struct stream_consumer *consumer, struct stream_id id,
-                           int64_t delivered_ms, uint64_t times)
-{
-    ASSERT(consumer == NULL || consumer->number != 0);
-    uint32_t number = consumer == NULL ? 0 : consumer->number;
-    bool is_new;
-    stream->maps_memory -= group->pending.memory;
-    struct stream_pending *pending = id_map_put(&group->pending, id, &is_new);
-    stream->maps_memory += group->pending.memory;
-    if (!is_new && pending->consumer != number)
-        remove_from_consumer(stream, group, pending->consumer, id);
-    if (consumer != NULL && (is_new || pending->consumer != number))
-        add_to_consumer(stream, consumer, id);
-    pending->consumer = number;
-    pending->delivered_ms = delivered_ms;
-    pending->times = times < STREAM_TIMES_MAX ? times : STREAM_TIMES_MAX;
-    stream_idle_add(stream, group, pending);
-    return is_new;
-}
-
-void stream_pending_put(struct edit *edit, struct stream_group *group,
-                        struct stream_consumer *consumer, struct stream_id id, int64_t delivered_ms,
-                        uint64_t times)
-{
-    struct stream *stream = as_stream(edit->value);
-    (void)stream_pending_insert(stream, group, consumer, id, delivered_ms, times);
-    const struct stream_pending *pending = stream_pending_find(group, id);
-    stream_put_pending(edit, group, pending);
-    if (edit->changes != NULL)
-        stream_describe_pending(edit, group, consumer, pending);
-}
-
-bool stream_pending_remove(struct edit *edit, struct stream_group *group, struct stream_id id)
-{
-    bool existed = remove_pending(edit, group, id);
-    if (existed && edit->changes != NULL)
-        stream_describe_acknowledgement(edit, group, id);
-    return existed;
-}
-
-static bool remove_pending(struct edit *edit, struct stream_group *group, struct stream_id id)
-{
-    struct stream *stream = as_stream(edit->value);
-    const struct stream_pending *pending = stream_pending_find(group, id);
-    if (pending == NULL)
-        return false;
-    remove_from_consumer(stream, group, pending->consumer, id);
-    stream->maps_memory -= group->pending.memory;
-    (void)id_map_remove(&group->pending, id);
-    stream->maps_memory += group->pending.memory;
-    stream_delete_pending(edit, group, id);
-    return true;
-}
-
-bool stream_entry_is_acked(const struct value *value, struct stream_id id)
-{
-    const struct stream *stream = as_stream(value);
-    for (uint32_t i = 0; i < stream->group_count; i++) {
-        const struct stream_group *group = stream->groups[i];
-        if (stream_id_compare(group->last_id, id) < 0 || stream_pending_find(group, id) != NULL)
-            return false;
-    }
-    return true;
-}
-
-uint32_t stream_remove_references(struct edit *edit, struct stream_id id)
-{
-    const struct stream *stream = as_stream(edit->value);
-    uint32_t dropped = 0;
-    for (uint32_t i = 0; i < stream->group_count; i++)
-        dropped += stream_pending_remove(edit, stream->groups[i], id);
-    return dropped;
-}
-
-/* ---- counts ---- */
-
 uint32_t stream_count_consumers(const struct stream *stream)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < stream->group_count; i++)
         count += stream->groups[i]->consumer_count;
-    return count;
-}
-
-uint64_t stream_count_pending(const struct stream *stream)
-{
-    uint64_t count = 0;
-    for (uint32_t i = 0; i < stream->group_count; i++)
-        count += stream->groups[i]->pending.count;
-    return count;
-}
-
-uint64_t stream_count_released(const struct stream_group *group)
-{
-    uint64_t count = group->pending.count;
-    for (uint32_t i = 0; i < group->consumer_count; i++)
-        count -= group->consumers[i]->pending.count;
-    ASSERT(count <= group->pending.count);
     return count;
 }

@@ -52,17 +52,15 @@ void stream_idle_free(struct stream_group *group)
 
 /* An entry that was deleted from the stream cannot be claimed. Its item is dropped, because ids are
  * not used again. */
-static const struct stream_pending *find_valid(const struct value *value,
-                                               const struct stream_group *group,
-                                               const struct idle_item *item)
+static bool find_valid(const struct value *value, const struct stream_group *group,
+                       const struct idle_item *item, struct stream_pending *pending)
 {
-    const struct stream_pending *pending = stream_pending_find(group, item->id);
-    bool is_valid = pending != NULL && pending->delivered_ms == item->delivered_ms &&
-                    stream_has_entry(value, item->id);
-    return is_valid ? pending : NULL;
+    return stream_pending_find(group, item->id, pending) &&
+           pending->delivered_ms == item->delivered_ms && stream_has_entry(value, item->id);
 }
 
-const struct stream_pending *stream_find_longest_idle(struct edit *edit, struct stream_group *group)
+bool stream_find_longest_idle(struct edit *edit, struct stream_group *group,
+                              struct stream_pending *pending)
 {
     struct stream *stream = as_stream(edit->value);
     if (group->idle == NULL) {
@@ -71,13 +69,11 @@ const struct stream_pending *stream_find_longest_idle(struct edit *edit, struct 
         build_heap(stream, group);
     }
     while (group->idle->count > 0) {
-        const struct stream_pending *pending =
-            find_valid(edit->value, group, &group->idle->items[0]);
-        if (pending != NULL)
-            return pending;
+        if (find_valid(edit->value, group, &group->idle->items[0], pending))
+            return true;
         idle_heap_pop(group->idle);
     }
-    return NULL;
+    return false;
 }
 
 void stream_skip_longest_idle(struct stream_group *group)

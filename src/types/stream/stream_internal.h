@@ -1,5 +1,5 @@
 /* Declarations that the files of the stream type share: stream.c (entries), stream_group.c
- * (consumer groups) and stream_rows.c (rows). */
+ * (consumer groups), stream_pending.c (pending entries) and stream_rows.c (rows). */
 #pragma once
 
 #include "types/stream/stream.h"
@@ -73,10 +73,17 @@ struct stream_group *stream_group_insert(struct stream *stream, uint32_t number,
 struct stream_consumer *stream_consumer_insert(struct stream *stream, struct stream_group *group,
                                                uint32_t number, struct bytes name);
 struct stream_group *stream_group_by_number(const struct stream *stream, uint32_t number);
+uint32_t stream_count_consumers(const struct stream *stream);
+
+/* Defined in stream_pending.c. stream_pending_insert adds a pending entry or transfers it, without
+ * writing its row. It returns true if the entry was not pending in this group before.
+ * stream_pending_remove_all removes the entries of a consumer, or of the whole group if consumer is
+ * NULL, and does not describe this change. */
 bool stream_pending_insert(struct stream *stream, struct stream_group *group,
                            struct stream_consumer *consumer, struct stream_id id,
                            int64_t delivered_ms, uint64_t times);
-uint32_t stream_count_consumers(const struct stream *stream);
+void stream_pending_remove_all(struct edit *edit, struct stream_group *group,
+                               const struct stream_consumer *consumer);
 uint64_t stream_count_pending(const struct stream *stream);
 
 /* Defined in stream_idle.c. stream_idle_add must be called for each delivery of a pending entry. */

@@ -501,17 +501,15 @@ static uint64_t digest_id(struct stream_id id, uint64_t hash)
     return hash_bytes(bytes_of(&id, sizeof(id)), hash);
 }
 
-/* Adds the pending entries of one consumer to the digest; consumer 0: the released entries. The map
- * contains these entries, and may contain others. */
-static uint64_t digest_pending(const struct stream_group *group, uint32_t consumer,
-                               const struct id_map *map, uint64_t hash)
+/* Adds the pending entries of one consumer to the digest; NULL: the released entries. */
+static uint64_t digest_pending(const struct stream_group *group,
+                               const struct stream_consumer *consumer, uint64_t hash)
 {
-    struct id_cursor cursor = id_map_first(map);
-    for (const struct stream_id *id; (id = id_map_at(map, cursor)) != NULL;
-         id_map_next(map, &cursor)) {
-        const struct stream_pending *pending = stream_pending_find(group, *id);
-        if (pending->consumer == consumer)
-            hash = digest_id(*id, hash ^ (uint64_t)pending->delivered_ms ^ pending->times);
+    struct stream_pending_walk walk =
+        stream_pending_walk_begin(group, consumer, (struct stream_id){0});
+    for (struct stream_pending pending; stream_pending_next(&walk, &pending);) {
+        if (consumer != NULL || pending.consumer == 0)
+            hash = digest_id(pending.id, hash ^ (uint64_t)pending.delivered_ms ^ pending.times);
     }
     return hash;
 }
@@ -523,10 +521,10 @@ static uint64_t digest_group(const struct stream_group *group, uint64_t hash)
         const struct stream_consumer *consumer = group->consumers[i];
         hash = hash_bytes(buf_bytes(&consumer->name), hash ^ (uint64_t)consumer->seen_ms);
         hash = hash_bytes(bytes_of(&consumer->active_ms, sizeof(consumer->active_ms)), hash);
-        hash = digest_pending(group, consumer->number, &consumer->pending, hash);
+        hash = digest_pending(group, consumer, hash);
     }
     if (stream_count_released(group) > 0)
-        hash = digest_pending(group, 0, &group->pending, hash);
+        hash = digest_pending(group, NULL, hash);
     return hash ^ (uint64_t)group->entries_read;
 }
 
