@@ -19,7 +19,7 @@ CFLAGS_ALL := -std=c11 -D_GNU_SOURCE -Isrc -Itests/lib -g $(OPT) $(WARN) -fno-om
 LUA     := -l:liblua5.1.a -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_next \
            -Wl,--wrap=luaL_checknumber,--wrap=luaL_checkinteger \
            -Wl,--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaH_resizearray
-LIBS    := -lleveldb -lxxhash -lzstd -lssl -lcrypto $(LUA) $(MALLOC) -lm -pthread
+LIBS    := -lleveldb -lxxhash -lzstd -ljson-c -lssl -lcrypto $(LUA) $(MALLOC) -lm -pthread
 
 SRC     := $(filter-out src/node/main.c,$(wildcard src/*/*.c src/*/*/*.c))
 SERVER  := src/quoin-server
