@@ -470,12 +470,22 @@ static int find_denied_key(const struct acl_selector *selector, const struct acl
     command_key_list_init(&list, request->command, request->argv, request->argc);
     for (int i = 0; i < list.count && denied == 0; i++) {
         const struct command_key *key = &list.keys[i];
-        if ((key->flags & KEY_NOT_KEY) == 0 && !permits_key(selector, request->argv[key->position],
-                                                            needed_key_permissions(key->flags)))
+        bool is_checked = (key->flags & KEY_NOT_KEY) == 0 || command_uses_queues(request->command);
+        if (is_checked && !permits_key(selector, request->argv[key->position],
+                                       needed_key_permissions(key->flags)))
             denied = key->position;
     }
     command_key_list_fini(&list);
     return denied;
+}
+
+bool acl_selector_permits_key(const struct acl_selector *selector,
+                              const struct acl_catalogue *catalogue, const struct command *command,
+                              struct bytes key, uint32_t key_flags)
+{
+    return permits_command(selector, catalogue, &(struct acl_request){.command = command}) &&
+           (selector->has_all_keys ||
+            permits_key(selector, key, needed_key_permissions(key_flags)));
 }
 
 bool acl_selector_permits_reading(const struct acl_selector *selector, struct bytes key)

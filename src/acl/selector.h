@@ -108,6 +108,11 @@ bool acl_selector_permits_all_keys(const struct acl_selector *selector, uint8_t 
 
 bool acl_selector_permits_reading(const struct acl_selector *selector, struct bytes key);
 
+/* Returns whether the selector permits the command, and this use of the key (enum key_flag). */
+bool acl_selector_permits_key(const struct acl_selector *selector,
+                              const struct acl_catalogue *catalogue, const struct command *command,
+                              struct bytes key, uint32_t key_flags);
+
 /* Returns whether the selector permits a subscription to this channel or pattern. */
 bool acl_selector_permits_channel(const struct acl_selector *selector, struct bytes name,
                                   bool is_pattern);

@@ -271,6 +271,16 @@ bool acl_user_accepts_logins_of(const struct acl_user *user, const struct acl_us
     return accepts_all;
 }
 
+bool acl_user_permits_key(const struct acl_user *user, const struct acl_catalogue *catalogue,
+                          const struct command *command, struct bytes key, uint32_t key_flags)
+{
+    for (size_t i = 0; i < user->selector_count; i++) {
+        if (acl_selector_permits_key(&user->selectors[i], catalogue, command, key, key_flags))
+            return true;
+    }
+    return false;
+}
+
 bool acl_user_permits_reading(const struct acl_user *user, struct bytes key)
 {
     for (size_t i = 0; i < user->selector_count; i++) {

@@ -56,6 +56,10 @@ bool acl_user_accepts_logins_of(const struct acl_user *user, const struct acl_us
 bool acl_user_permits_reading(const struct acl_user *user, struct bytes key);
 bool acl_user_permits_channel(const struct acl_user *user, struct bytes name, bool is_pattern);
 
+/* Returns whether one selector permits both the command and this use of the key (enum key_flag). */
+bool acl_user_permits_key(const struct acl_user *user, const struct acl_catalogue *catalogue,
+                          const struct command *command, struct bytes key, uint32_t key_flags);
+
 void acl_hash_password(struct bytes password, char out[static ACL_HASH_SIZE]);
 
 /* Checks a request. If no selector permits the request, returns the denial that Redis reports. */

@@ -6,7 +6,7 @@
 #include "acl/user.h"
 
 struct acl_new_command {
-    const char *name; /* as in a rule, such as "observe" or "client|list" */
+    const char *name; /* as in a rule, such as "observe", "client|list" or "@sqs" */
     uint16_t version; /* that has introduced it (base/version.h) */
 };
 

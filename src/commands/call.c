@@ -5,7 +5,6 @@
 #include "commands/call_run.h"
 #include "keyspace/hot.h"
 #include "keyspace/records.h"
-#include "keyspace/slot.h"
 #include "types/all/types.h"
 
 enum {
@@ -31,7 +30,7 @@ void call_use_database(struct call *c, int database)
 {
     ASSERT(database >= 0 && database < HOT_DATABASES);
     c->database = database;
-    c->shard.keyspace = c->shard.hot == NULL ? NULL : c->shard.hot->databases[database];
+    c->shard.keyspace = c->shard.hot == NULL ? NULL : call_choose_keyspace(c, c->shard.hot);
     call_clear_lookups(c); /* the same argument names another key in the new database */
 }
 
@@ -91,7 +90,7 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
     }
     struct bytes key = object_key(object);
     c->env->notify(c, 'x', "expired", key);
-    c->counts.expired_keys++;
+    c->counts.expired_keys += !keyspace_is_internal(c->shard.keyspace);
     uint64_t order = object->order;
     uint8_t name[256];
     size_t name_size = key.size;
@@ -174,8 +173,9 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
     }
     bool is_hashed =
         c->lookups.hashed_key.data == key.data && c->lookups.hashed_key.size == key.size;
-    *order =
-        is_hashed ? c->lookups.hashed_order : hot_key_order(c->shard.hot, slot_of_key(key), key);
+    *order = is_hashed
+                 ? c->lookups.hashed_order
+                 : hot_key_order(c->shard.hot, keyspace_slot_of_key(c->shard.keyspace, key), key);
     if (!find_in_memory(c, key, needs_value, *order, object))
         return false;
     *object = c->is_replica ? hide_expired(c, *object)
@@ -220,7 +220,7 @@ static struct object *find_object(struct call *c, struct bytes key, bool needs_v
 
 static void count_result(struct call *c, bool exists)
 {
-    if (c->is_aborted)
+    if (c->is_aborted || command_uses_queues(c->command))
         return;
     c->counts.hits += exists;
     c->counts.misses += !exists;
@@ -566,6 +566,12 @@ void call_delete_record(struct call *c, int kind, struct bytes name)
         hot_describe_deleted_library(c->shard.hot, name);
     records_delete(c->shard.hot->records, c->shard.hot->open_index, (enum record_kind)kind, name);
     call_note_record_changes(c, name.size);
+}
+
+bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_flags)
+{
+    ASSERT(command_uses_queues(c->command) && !c->has_moved);
+    return c->env->permits_key(c, name, key_flags);
 }
 
 /* Commands report their events without checking whether the change was made. */

@@ -48,7 +48,7 @@ struct call_lookups {
 /* The shard whose keys the command uses. */
 struct call_shard {
     struct hot *hot;           /* NULL for RUN_LOCAL and RUN_ALL_SHARDS */
-    struct keyspace *keyspace; /* the keyspace of call.database */
+    struct keyspace *keyspace; /* the keyspace of call.database, or that of the queues */
     /* Log index of the newest unapplied change that the reply depends on; see hot.h. */
     uint64_t gate;
     uint64_t entry_size_max; /* maximum size of the log entry, checked by call_check_entry_size */
@@ -113,6 +113,7 @@ struct call_env {
     enum call_thread (*begin_long_work)(struct call *c);
     void (*end_long_work)(struct call *c);
     void (*notify)(struct call *c, char event_class, const char *event, struct bytes key);
+    bool (*permits_key)(const struct call *c, struct bytes key, uint32_t key_flags);
     void *context;          /* the run, if it can be suspended; otherwise NULL */
     uint64_t long_work_min; /* see call_expect_work; usually CALL_LONG_WORK */
     int databases;          /* number of databases that clients can use */
@@ -409,6 +410,11 @@ bool call_put_library(struct call *c, struct bytes name, struct bytes data, stru
 void call_delete_record(struct call *c, int kind, struct bytes name);
 /* For a command that has changed the records itself, and so added `size` bytes to the entry. */
 void call_note_record_changes(struct call *c, size_t size);
+
+/* For RUN_SQS commands: returns whether the client's user may run this command with a queue that
+ * its key specs do not name. key_flags (enum key_flag) say what the command does with the queue; 0:
+ * any pattern of the user that matches the name is enough. */
+bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_flags);
 
 /* Reports a keyspace event. A command calls this once for each event that it causes. event_class is
  * one of the letters "g$lshzxetmdn" of the directive notify-keyspace-events. */

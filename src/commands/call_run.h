@@ -66,12 +66,18 @@ static inline void call_init(struct call *c, const struct call_setup *setup)
     c->lookups.hashed_order = setup->hashed_order;
 }
 
+/* Returns the keyspace that the present command of the call uses in this hot memory. */
+static inline struct keyspace *call_choose_keyspace(const struct call *c, const struct hot *hot)
+{
+    return hot->databases[command_uses_queues(c->command) ? HOT_QUEUES : c->database];
+}
+
 /* Gives a new call the hot memory of the shard that owns its keys. */
 static inline void call_use_shard(struct call *c, struct hot *hot)
 {
     c->types = &hot->env;
     c->shard.hot = hot;
-    c->shard.keyspace = hot->databases[c->database];
+    c->shard.keyspace = call_choose_keyspace(c, hot);
 }
 
 /* Returns true if a key among the arguments is longer than OBJECT_KEY_MAX. keyspace/ asserts this

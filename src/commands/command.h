@@ -62,6 +62,9 @@ enum command_run {
     RUN_CHANGES_RECORDS = 1 << 12, /* changes records of the cluster, like ACL SETUSER */
     RUN_WRAPS = 1 << 13,           /* ONCE: another command begins after ONCE_ARGUMENTS arguments */
     RUN_FUNCTION = 1 << 14,        /* with RUN_SCRIPT: argv[1] is the name of a function (FCALL) */
+    /* Uses the keyspace of the queues, in the first shard, instead of a database. Its key specs
+     * have KEY_NOT_KEY, and name queues, which ACL checks like keys. */
+    RUN_SQS = 1 << 15,
     /* With RUN_LOCAL: affects only its own connection, and need not wait for its earlier writes. */
     RUN_UNORDERED = 1 << 20,
     RUN_EXTERNAL = 1 << 21, /* changes other servers, like MIGRATE */
@@ -98,6 +101,7 @@ enum command_trait {
     TRAIT_USES_APPLIED = 1 << 18, /* RUN_LOCAL, and uses what this node has applied (INFO, SAVE) */
     /* RUN_LOCAL, only shows the state of this node, and never waits. OBSERVE NODE may run it. */
     TRAIT_REPORTS = 1 << 19,
+    TRAIT_LISTS_QUEUES = 1 << 20, /* its reply depends on call_permits_queue (SQS LISTQUEUES) */
 };
 
 /* Which arguments may be passwords or user names. SLOWLOG, MONITOR and the log hide them. */
@@ -262,6 +266,11 @@ static inline bool command_has_trait(const struct command *command, uint32_t tra
     return (command->traits & traits) != 0;
 }
 
+static inline bool command_uses_queues(const struct command *command)
+{
+    return (command->runs & RUN_SQS) != 0;
+}
+
 /* Returns whether this is PUBLISH or SPUBLISH. */
 static inline bool command_publishes(const struct command *command)
 {
@@ -279,7 +288,7 @@ static inline bool command_flushes(const struct command *command)
 /* Returns whether the command is executed if an upstream sends it (codec/upstream.h). */
 static inline bool command_is_importable(const struct command *command)
 {
-    if (command->function == NULL || (command->runs & (RUN_LOCAL | RUN_EXTERNAL)) != 0)
+    if (command->function == NULL || (command->runs & (RUN_LOCAL | RUN_EXTERNAL | RUN_SQS)) != 0)
         return command_publishes(command);
     return (command->flags & CMD_WRITE) != 0 || (command->runs & RUN_SCRIPT) != 0 ||
            ((command->flags & CMD_READONLY) != 0 && (command->runs & RUN_ALL_SHARDS) == 0);

@@ -479,6 +479,8 @@ static const struct config_directive table[] = {
               INT64_MAX, "5000", "ms until other clients of a script's shard get BUSY"),
     INT("once-ttl", CLUSTER, once_ttl_s, 1, 31536000, "3600",
         "seconds for which the reply of a request with ONCE is stored"),
+    INT("sqs-once-ttl", CLUSTER, sqs_once_ttl_s, 1, 31536000, "300",
+        "seconds for which a repeated request of SQS gets the first reply"),
     INT("once-max", CLUSTER, once_max, 0, INT64_MAX, "10000000",
         "maximum number of replies of ONCE that a shard stores"),
     INT_ALIAS("slowlog-log-slower-than", "commandlog-execution-slower-than", NODE,

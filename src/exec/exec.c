@@ -23,10 +23,17 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
 {
     ASSERT(event_class != 0);
     struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
-    if (exec->limits.events[0] == 0)
+    if (exec->limits.events[0] == 0 || command_uses_queues(c->command))
         return;
     uint32_t shard = router_shard_of_slot(exec->shard_count, slot_of_key(key));
     exec_record_event(&exec->shards[shard], c->database, event_class, event, key);
+}
+
+static bool permits_key(const struct call *c, struct bytes key, uint32_t key_flags)
+{
+    const struct exec_callbacks *callbacks = &CONTAINER_OF(c->env, struct exec, env)->callbacks;
+    return callbacks->permits_key == NULL ||
+           callbacks->permits_key(c->session, c->command, key, key_flags);
 }
 
 /* ---- reading databases, key counts and records from LevelDB ---- */
@@ -153,7 +160,8 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
     struct call_env env = {.load_cold_key = exec_load_cold_key,
                            .begin_long_work = exec_move_command_to_helper,
                            .end_long_work = exec_return_command_to_loop,
-                           .notify = record_keyspace_event};
+                           .notify = record_keyspace_event,
+                           .permits_key = permits_key};
     struct exec *exec = exec_state_new(options, env);
     create_parts(exec);
     *out = exec;

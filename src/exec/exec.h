@@ -62,6 +62,10 @@ struct exec_callbacks {
      * denial and writes the error to `reply`, unless `reply` is NULL. NULL: all are permitted. */
     bool (*refuse_queued)(void *context, struct session *session, const struct queued *queued,
                           struct reply *reply);
+    /* Returns whether the client's user may run the command with this key (call_permits_queue).
+     * NULL: all keys are permitted. */
+    bool (*permits_key)(const struct session *session, const struct command *command,
+                        struct bytes key, uint32_t key_flags);
     /* Returns a hash of the permissions of the client's user, which is the same on all nodes; 0:
      * the user may do everything. NULL: always 0. */
     uint64_t (*permissions_digest)(void *context, const struct session *session);
@@ -106,6 +110,11 @@ enum exec_result {
  * not be RUN_LOCAL. The caller has already checked the command's name and arity, the permissions
  * and the connection state. */
 enum exec_result exec_run(struct exec *exec, struct request *request);
+
+/* Returns whether the cluster version permits RUN_SQS commands. If not, the caller refuses them. */
+bool exec_has_queues(const struct exec *exec);
+#define EXEC_NO_QUEUES                                                                             \
+    "ERR SQS needs cluster_version 0.3. Complete the upgrade first; see INFO raft"
 
 /* Finds the command that a transaction or script is executing now. Returns false if there is none.
  * For the report of a crash: any thread that executes the request may call this function. */

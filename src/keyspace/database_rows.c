@@ -9,7 +9,7 @@ bool database_decode_map(struct bytes value, uint32_t *next_id, uint32_t ids[sta
     if (value.size != DATABASE_MAP_SIZE)
         return false;
     for (int i = 0; i < HOT_DATABASES; i++) {
-        if (get_le32(value.data + 4 + 4 * i) == HOT_TOKENS_ID)
+        if (hot_is_internal_id(get_le32(value.data + 4 + 4 * i)))
             return false;
     }
     *next_id = get_le32(value.data);

@@ -11,9 +11,12 @@ enum {
     DATABASE_COUNTS_SIZE = 24,
 };
 
-/* Returns the keyspace id that a database, or HOT_TOKENS, has while the shard has no M row. */
+/* Returns the id that a database has while the shard has no M row, or that an internal keyspace
+ * always has. */
 static inline uint32_t database_initial_keyspace_id(int database)
 {
+    if (database == HOT_QUEUES)
+        return HOT_QUEUES_ID;
     return database == HOT_TOKENS ? HOT_TOKENS_ID : (uint32_t)database + 1;
 }
 

@@ -18,7 +18,7 @@
 struct keyspace *hot_keyspace_new(uint32_t id, int database)
 {
     ASSERT(database >= 0 && database < HOT_KEYSPACES);
-    ASSERT((database == HOT_TOKENS) == (id == HOT_TOKENS_ID));
+    ASSERT((database >= HOT_DATABASES) == hot_is_internal_id(id));
     struct keyspace *keyspace = mem_zero(sizeof(*keyspace));
     keyspace->id = id;
     keyspace->database = database;

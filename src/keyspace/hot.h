@@ -30,6 +30,7 @@
 #include "keyspace/key_filter.h"
 #include "keyspace/object.h"
 #include "keyspace/signals/signals.h"
+#include "keyspace/slot.h"
 #include "keyspace/table.h"
 #include "keyspace/use.h"
 #include "types/string/string.h"
@@ -37,14 +38,25 @@
 
 enum {
     HOT_DATABASES = 16, /* databases that clients can select */
-    /* The keyspace with the tokens of ONCE (exec/request/once.h) is stored like a database, but no
-     * client can select, flush or swap it. HOT_TOKENS is its position in hot->databases. */
-    HOT_TOKENS = HOT_DATABASES,
+    /* An *internal* keyspace is stored like a database, but no client can select, flush, swap, scan
+     * or watch it. Its keys are never evicted, and cause no events and no C rows. These are the
+     * positions in hot->databases. */
+    HOT_TOKENS = HOT_DATABASES, /* the tokens of ONCE (exec/request/once.h) */
+    HOT_QUEUES,                 /* the queues of SQS (commands/queue/README.md) */
     HOT_KEYSPACES,
-    HOT_TOKENS_ID = 0, /* the keyspace id, which no database ever gets */
+    HOT_QUEUES_SLOT = 0, /* of all keys in HOT_QUEUES, so that they belong to the first shard */
     /* Buffers and values with at least this many bytes are freed by a helper thread. */
     HOT_GARBAGE_SIZE = 1 << 20,
 };
+
+/* The ids of the internal keyspaces, which no database ever gets. */
+#define HOT_TOKENS_ID UINT32_C(0)
+#define HOT_QUEUES_ID UINT32_MAX
+
+static inline bool hot_is_internal_id(uint32_t id)
+{
+    return id == HOT_TOKENS_ID || id == HOT_QUEUES_ID;
+}
 
 /* Name of the M row that contains the keyspace id of each database. */
 #define HOT_MAP_NAME BYTES_LITERAL("databases")
@@ -80,6 +92,17 @@ struct keyspace {
     struct key_filter filter;      /* contains the hashes of its applied K rows */
     struct keyspace *next;         /* next keyspace in hot->garbage */
 };
+
+static inline bool keyspace_is_internal(const struct keyspace *keyspace)
+{
+    return keyspace->database >= HOT_DATABASES;
+}
+
+/* Returns the slot of a key. Not for HOT_TOKENS, whose keys have the first slot of their shard. */
+static inline uint16_t keyspace_slot_of_key(const struct keyspace *keyspace, struct bytes key)
+{
+    return keyspace->database == HOT_QUEUES ? HOT_QUEUES_SLOT : slot_of_key(key);
+}
 
 /* A keyspace that FLUSHDB or FLUSHALL has replaced by an entry that is not applied yet. If
  * leadership is lost and the entry is never committed, the keyspace is restored with these
@@ -520,10 +543,11 @@ uint64_t hot_token_memory(const struct hot *hot);
  * the value is in memory. Returns 0 for a tombstone. */
 uint64_t hot_recorded_size(const struct object *object);
 
-/* Returns the bytes of all keys and values of the shard, in memory or not. */
+/* Returns the bytes of all keys and values of the shard, in memory or not. Queues are included,
+ * and the tokens of ONCE are not. */
 uint64_t hot_data_size(const struct hot *hot);
 
-/* Numbers of keys in all databases, without the tokens of ONCE. */
+/* Numbers of keys in all databases, without the internal keyspaces. */
 struct hot_key_counts {
     int64_t all;       /* in memory or not */
     int64_t in_memory; /* includes tombstones */

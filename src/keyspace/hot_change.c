@@ -478,7 +478,7 @@ static bool is_keyspace_id_in_use(const struct hot *hot, uint32_t id)
         if (hot->databases[i]->id == id || hot->applied_ids[i] == id)
             return true;
     }
-    return id == 0;
+    return hot_is_internal_id(id);
 }
 
 /* Returns a new keyspace id for a database whose old id is `old`. After four billion flushes the

@@ -11,7 +11,7 @@
 /* The tokens of ONCE are not part of the stream. */
 static inline bool hot_describes(const struct hot *hot, const struct keyspace *keyspace)
 {
-    return hot->changes != NULL && keyspace->database != HOT_TOKENS;
+    return hot->changes != NULL && !keyspace_is_internal(keyspace);
 }
 
 void hot_describe_string(struct hot *hot, const struct keyspace *keyspace, struct bytes key,

@@ -396,7 +396,7 @@ static void mark_keyspace_incomplete(struct keyspace *keyspace)
  * exist, but its objects were dropped. */
 static struct keyspace *restore_keyspace(const struct hot *hot, int database)
 {
-    ASSERT(database >= 0 && database < HOT_DATABASES); /* The tokens are never flushed. */
+    ASSERT(database >= 0 && database < HOT_DATABASES); /* Only databases are flushed. */
     struct keyspace *keyspace = hot_keyspace_new(hot->applied_ids[database], database);
     const struct hot_flushed *flushed = find_flushed_keyspace(hot, keyspace->id);
     /* The filter may lack keys that were added to the filter of the earlier struct. */

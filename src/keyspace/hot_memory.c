@@ -50,7 +50,7 @@ uint64_t hot_recorded_size(const struct object *object)
 
 uint64_t hot_data_size(const struct hot *hot)
 {
-    uint64_t size = 0;
+    uint64_t size = (uint64_t)hot->databases[HOT_QUEUES]->size;
     for (int i = 0; i < HOT_DATABASES; i++)
         size += (uint64_t)hot->databases[i]->size;
     return size;
@@ -106,7 +106,7 @@ static bool may_drop_object(const struct hot *hot, const struct object *object)
 }
 
 /* Chooses one of the first `count` keyspaces at random, weighted by its number of objects in
- * memory. Returns NULL if there are none. With HOT_DATABASES, the tokens of ONCE are not chosen. */
+ * memory. Returns NULL if there are none. With HOT_DATABASES, no internal keyspace is chosen. */
 static struct keyspace *choose_random_keyspace(const struct hot *hot, int count, struct prng *prng)
 {
     uint64_t total = 0;
@@ -138,8 +138,7 @@ static void page_out_object(struct hot *hot, struct keyspace *keyspace, struct o
     ASSERT(can_reload_object(hot, object));
     if (object->state != OBJECT_ABSENT)
         keyspace->is_complete = false;
-    if (hot->cold_uses != NULL && object->state != OBJECT_ABSENT &&
-        keyspace->database != HOT_TOKENS)
+    if (hot->cold_uses != NULL && object->state != OBJECT_ABSENT && !keyspace_is_internal(keyspace))
         cold_uses_record(hot->cold_uses, &hot->policy, hot->clock, object->order,
                          (uint64_t)keyspace->keys, object->access);
     hot_object_drop(hot, keyspace, object);

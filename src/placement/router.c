@@ -2,6 +2,7 @@
 #include "placement/router.h"
 
 #include "base/assert.h"
+#include "keyspace/hot.h"
 #include "keyspace/slot.h"
 
 uint32_t router_shard_of_slot(uint32_t shard_count, uint16_t slot)
@@ -16,18 +17,25 @@ uint16_t router_first_slot(uint32_t shard_count, uint32_t shard)
     return (uint16_t)((shard * SLOT_COUNT + shard_count - 1) / shard_count);
 }
 
-bool router_find_common_shard(uint32_t shard_count, struct bytes key, uint32_t *shard)
+static bool add_slot(uint32_t shard_count, uint16_t slot, uint32_t *shard)
 {
-    uint32_t at = router_shard_of_slot(shard_count, slot_of_key(key));
+    uint32_t at = router_shard_of_slot(shard_count, slot);
     if (*shard != ROUTER_NONE && *shard != at)
         return false;
     *shard = at;
     return true;
 }
 
+bool router_find_common_shard(uint32_t shard_count, struct bytes key, uint32_t *shard)
+{
+    return add_slot(shard_count, slot_of_key(key), shard);
+}
+
 bool router_find_shard_of_command(uint32_t shard_count, const struct command *command,
                                   const struct bytes *argv, int argc, uint32_t *shard)
 {
+    if (command_uses_queues(command))
+        return add_slot(shard_count, HOT_QUEUES_SLOT, shard);
     struct command_key_list list;
     command_key_list_init(&list, command, argv, argc);
     bool is_one = true;

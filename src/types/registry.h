@@ -48,7 +48,10 @@
                                                                                                    \
     VALUE(TYPE_STREAM, 6, stream_type, stream_codec)                                               \
     GROUP(GROUP_STREAM, "stream", ACL_STREAM, "stream")                                            \
-    COMMANDS(stream_commands)
+    COMMANDS(stream_commands)                                                                      \
+                                                                                                   \
+    GROUP(GROUP_SQS, "sqs", ACL_SQS, "sqs")                                                        \
+    COMMANDS(queue_commands)
 /* clang-format on */
 
 /* An argument of DATA_TYPES for a kind of line that a table does not need. */

@@ -563,7 +563,7 @@ EXEMPT = {
         commandlog|get commandlog|help commandlog|len commandlog|reset latency|doctor latency|graph
         latency|help latency|histogram latency|history latency|latest latency|reset
         memory|help module|help module|list object|help raft|help script|help slowlog|get
-        slowlog|help slowlog|len slowlog|reset xgroup|help
+        slowlog|help slowlog|len slowlog|reset sqs|help xgroup|help
         xinfo|help backup|help observe|help observe|events observe|history
         observe|bigkeys observe|hotkeys observe|slots
         hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop""",

@@ -193,7 +193,7 @@ static void count_tombstone(struct exec_shard *es, uint64_t bytes)
 void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object)
 {
     ASSERT(exec_leads(es) && object_is_present(object));
-    ASSERT(keyspace->database != HOT_TOKENS || NODE_MUTANT(tokens_are_evicted)); /* L8 */
+    ASSERT(!keyspace_is_internal(keyspace) || NODE_MUTANT(tokens_are_evicted)); /* L8 */
     counters_of(es->exec)->evicted_keys++;
     exec_open_entry(es);
     struct eviction *eviction = get_eviction(es);

@@ -256,7 +256,7 @@ static bool decode_candidate(const struct victim_search *search, const struct ro
         key.kind != (search->reads_expiries ? ROW_KIND_EXPIRY : ROW_KIND_KEY))
         return false;
     const struct keyspace *keyspace = hot_find_keyspace(hot, key.ksid);
-    if (keyspace == NULL || (key.ksid == HOT_TOKENS_ID && !NODE_MUTANT(tokens_are_evicted)))
+    if (keyspace == NULL || (keyspace_is_internal(keyspace) && !NODE_MUTANT(tokens_are_evicted)))
         return false;
     *candidate = (struct candidate){
         .keyspace = keyspace,

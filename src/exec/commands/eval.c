@@ -108,6 +108,8 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
                                         container, argv, argc, false);
     if (denial != NULL)
         return denial;
+    if (command_uses_queues(command) && !exec_has_queues(exec))
+        return EXEC_NO_QUEUES;
     if (call_has_long_key(command, argv, argc))
         return "ERR a key is too long";
     /* PFCOUNT has the flag CMD_MAY_REPLICATE, because it may store its result in the key. */

@@ -149,14 +149,15 @@ static size_t log_size_of_deletes(const struct request *request)
 
 /* Returns whether the request gets the error for refused writes, for instance on a full disk.
  * Commands that only delete are still admitted, up to a limit of log bytes. So is the end of an
- * import, because no client can delete keys before it. */
+ * import, because no client can delete keys before it. The SDKs of SQS cannot omit their tokens. */
 static bool is_write_refused(struct exec *exec, const struct request *request)
 {
     if (!exec_has_write_command(request))
         return false;
     if (exec_is_end_of_import(exec, request))
         return !exec_take_room_for_deletes(exec, request->argv[2].size);
-    bool makes_room = request->queue == NULL && request->token == NULL &&
+    bool makes_room = request->queue == NULL &&
+                      (request->token == NULL || command_uses_queues(request->command)) &&
                       (request->command->runs & RUN_MAKES_ROOM) != 0;
     return !makes_room || !exec_take_room_for_deletes(exec, log_size_of_deletes(request));
 }

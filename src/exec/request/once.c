@@ -5,7 +5,7 @@
  *
  * The caller checks whether the user may run the command of a repeated request. But the arguments
  * of a script do not show which commands and keys it has used. So the digest of a script also
- * depends on the permissions with which the script ran. */
+ * depends on the permissions with which the script ran. The same holds for lists of queues. */
 #include "exec/request/once.h"
 
 #include "base/endian.h"
@@ -44,12 +44,20 @@ static void digest_command(uint64_t *halves, const struct command *command,
     }
 }
 
+static bool has_revealing_command(const struct request *request)
+{
+    bool has_one = command_has_trait(request->command, TRAIT_LISTS_QUEUES);
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
+        has_one |= command_has_trait(request->queue[i].command, TRAIT_LISTS_QUEUES);
+    return has_one || exec_request_runs_scripts(request);
+}
+
 /* Returns 0 if the reply to the request does not depend on permissions that the caller has not
  * checked. */
 static uint64_t digest_permissions(const struct exec *exec, const struct request *request)
 {
     const struct exec_callbacks *callbacks = &exec->callbacks;
-    if (callbacks->permissions_digest == NULL || !exec_request_runs_scripts(request))
+    if (callbacks->permissions_digest == NULL || !has_revealing_command(request))
         return 0;
     return callbacks->permissions_digest(callbacks->context, request->session);
 }
@@ -89,8 +97,9 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
     } else if (memcmp(value.data, digest, DIGEST_SIZE) != 0 &&
                digest_permissions(exec, request) != 0) {
         reply_error(&request->reply,
-                    "NOPERM The script of the token '%.*s' was executed with other permissions",
-                    (int)token.size, (const char *)token.data);
+                    "NOPERM The %s of the token '%.*s' was executed with other permissions",
+                    exec_request_runs_scripts(request) ? "script" : "command", (int)token.size,
+                    (const char *)token.data);
     } else if (value.data[DIGEST_SIZE] == ONCE_TOO_LARGE) {
         reply_error(&request->reply,
                     "ONCELARGE The command of the token '%.*s' was executed, but its reply was too "
@@ -194,9 +203,11 @@ static bool must_store_reply(const struct request *request, const struct call *c
     return c->changes > 0 || !(c->has_failed || bytes_start_with(reply, BYTES_LITERAL("-")));
 }
 
-static int64_t end_of_token_ms(const struct exec_shard *es)
+static int64_t end_of_token_ms(const struct exec_shard *es, const struct request *request)
 {
-    uint64_t ttl_ms = es->exec->limits.token_ttl_ms;
+    const struct exec_limits *limits = &es->exec->limits;
+    uint64_t ttl_ms =
+        command_uses_queues(request->command) ? limits->queue_token_ttl_ms : limits->token_ttl_ms;
     return (int64_t)(es->now_us / 1000 + (NODE_MUTANT(tokens_expire_early) ? 1000 : ttl_ms));
 }
 
@@ -223,7 +234,7 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
      * run was suspended, hot memory may have forgotten this. */
     ASSERT(found == HOT_MISSING || (found == HOT_COLD && object == NULL));
     (void)hot_set_string(hot, tokens, order, *request->token, object, buf_bytes(&value),
-                         end_of_token_ms(es));
+                         end_of_token_ms(es, request));
     call_set_gate(c, hot->open_index);
     buf_free(&value);
 }

@@ -14,7 +14,7 @@ void exec_prepare_call(struct exec_shard *es, struct call *c, struct request *re
 {
     exec_prepare_call_without_shard(es->exec, c, request, exec_read_time_us(es));
     call_use_shard(c, es->hot);
-    ASSERT(c->shard.keyspace->database == request->database);
+    ASSERT(c->shard.keyspace->database == request->database || command_uses_queues(c->command));
 }
 
 void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct request *request,
@@ -133,8 +133,10 @@ static void preload_queued_command(struct preload *preload, const struct queued 
     int count =
         command_find_keys(queued->command, queued->argv, queued->argc, keys, KEYS_PRELOADED_MAX);
     bool needs_value = call_needs_values(queued->command, queued->argv, queued->argc);
+    call_set_command(&preload->call, queued->command, queued->argv, queued->argc);
+    call_use_database(&preload->call, preload->request->database);
     for (int i = 0; i < count && i < KEYS_PRELOADED_MAX; i++) {
-        if ((keys[i].flags & KEY_NOT_KEY) == 0)
+        if ((keys[i].flags & KEY_NOT_KEY) == 0 || command_uses_queues(queued->command))
             preload_key(preload, queued->argv[keys[i].position], needs_value);
     }
 }

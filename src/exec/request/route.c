@@ -57,6 +57,8 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request)
 
 int exec_slot_of_command(const struct command *command, const struct bytes *argv, int argc)
 {
+    if (command_uses_queues(command))
+        return HOT_QUEUES_SLOT;
     struct command_key key;
     int count = command_find_keys(command, argv, argc, &key, 1);
     return count < 1 ? -1 : slot_of_key(argv[key.position]);

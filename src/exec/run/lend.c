@@ -142,7 +142,7 @@ static void hold_event(struct call *c, char event_class, const char *event, stru
     struct lend *lend = run_of(c)->lend;
     struct held_event held = {
         .event = event, .key_size = key.size, .database = c->database, .event_class = event_class};
-    if (!lend->has_events)
+    if (!lend->has_events || command_uses_queues(c->command))
         return;
     buf_append(&lend->events, bytes_of(&held, sizeof(held)));
     buf_append(&lend->events, key);

@@ -7,7 +7,6 @@
 #include "exec/state/counters.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "keyspace/slot.h"
 #include "os/crash.h"
 
 struct offload {
@@ -80,9 +79,9 @@ static void remove_keys_from_memory(const struct call *c)
     command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = c->argv[list.keys[i].position];
-        counters_of(run_of(c)->exec)->paged_out +=
-            hot_drop_key(c->shard.hot, c->shard.keyspace,
-                         hot_key_order(c->shard.hot, slot_of_key(key), key), key);
+        uint16_t slot = keyspace_slot_of_key(c->shard.keyspace, key);
+        counters_of(run_of(c)->exec)->paged_out += hot_drop_key(
+            c->shard.hot, c->shard.keyspace, hot_key_order(c->shard.hot, slot, key), key);
     }
     command_key_list_fini(&list);
 }

@@ -184,7 +184,7 @@ static void join_queues_of_keys(struct exec_shard *es, struct request *request,
     struct command_key_list list;
     command_key_list_init(&list, request->command, request->argv, request->argc);
     for (int i = 0; i < list.count; i++) {
-        struct awaited awaited = {.database = request->database,
+        struct awaited awaited = {.database = c->shard.keyspace->database,
                                   .key = request->argv[list.keys[i].position],
                                   .type = c->block.awaited_type,
                                   .is_shared =
@@ -281,14 +281,14 @@ void exec_leave_key_queues(struct exec *exec, struct request *request)
 /* ---- waking requests whose key has changed ---- */
 
 /* Returns whether a request that waits for the key might find data now. Also returns true for a
- * cold key, whose type is not known before it is loaded, and for XREADGROUP, which gets a reply
- * even if its group was deleted. */
+ * cold key, whose type is not known before it is loaded, and for XREADGROUP and queues, whose
+ * requests get a reply even if the group or the queue was deleted. */
 static bool may_have_data(struct exec_shard *es, const struct awaited *awaited)
 {
-    ASSERT(awaited->database >= 0 && awaited->database < HOT_DATABASES);
+    ASSERT(awaited->database >= 0 && awaited->database < HOT_KEYSPACES);
     struct object *object;
     bool is_group = awaited->type == TYPE_STREAM && awaited->is_shared;
-    if (is_group)
+    if (is_group || awaited->database == HOT_QUEUES)
         return true;
     uint64_t order = hot_key_order(es->hot, slot_of_key(awaited->key), awaited->key);
     enum hot_found found = hot_find(es->hot, es->hot->databases[awaited->database], order,

@@ -78,8 +78,8 @@ void exec_record_event(struct exec_shard *es, int database, char event_class, co
                        struct bytes key)
 {
     ASSERT(event != NULL && key.size <= OBJECT_KEY_MAX);
-    /* The tokens of ONCE are no keys of clients. */
-    if (database == HOT_TOKENS || !is_event_class_enabled(es->exec, event_class))
+    /* Internal keyspaces have no keys of clients. */
+    if (database >= HOT_DATABASES || !is_event_class_enabled(es->exec, event_class))
         return;
     ASSERT(database >= 0 && database < HOT_DATABASES && (event_class == 'm' || es->hot->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
@@ -228,7 +228,7 @@ void exec_report_changes(const struct exec_shard *es, uint64_t index, struct byt
     while (rows_next(&rows, &row) == ROWS_OK) {
         if (!row_key_decode(row.key, &key))
             continue;
-        if (key.kind == ROW_KIND_KEY && key.ksid != HOT_TOKENS_ID)
+        if (key.kind == ROW_KIND_KEY && !hot_is_internal_id(key.ksid))
             callbacks->changed(callbacks->context, es->id, index, &key.name);
         else if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_MAP_NAME))
             callbacks->changed(callbacks->context, es->id, index, NULL); /* a flush or SWAPDB */

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "base/version.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/large_entry.h"
@@ -150,6 +151,11 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits)
         hot_set_encoding_limits(exec->shards[id].hot, &limits.types);
         hot_set_policy(exec->shards[id].hot, &limits.policy);
     }
+}
+
+bool exec_has_queues(const struct exec *exec)
+{
+    return exec->limits.cluster_version >= VERSION_0_3;
 }
 
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)

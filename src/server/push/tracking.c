@@ -311,7 +311,8 @@ void tracking_repeat_broadcasts(struct session *session, const struct queued *co
     command_key_list_init(&list, command->command, command->argv, command->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = command->argv[list.keys[i].position];
-        if (has_tracked_prefix(session, key) && may_have_changed(session, key, shard, seen))
+        if ((list.keys[i].flags & KEY_NOT_KEY) == 0 && has_tracked_prefix(session, key) &&
+            may_have_changed(session, key, shard, seen))
             send_invalidation_of_key(session, key);
     }
     command_key_list_fini(&list);

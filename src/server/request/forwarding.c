@@ -69,10 +69,20 @@ bool forwarding_unblock_repeated(struct session *session, bool with_error)
            home_unblock(forwarded_of(session)->home, session->id, with_error);
 }
 
+/* Clients of Redis Cluster cannot know that all queues are in the first shard. So a command for
+ * queues is forwarded even if other requests are redirected, unless it is in a transaction. */
+static bool is_forwarded_for_queues(const struct session *session)
+{
+    return forwarded_of(session)->home != NULL && session->transaction == NULL &&
+           command_uses_queues(session->request->command);
+}
+
 bool forwarding_applies(const struct session *session, const struct exec_redirect *redirect)
 {
-    if (!session_is_forwarded(session) || redirect->reason != EXEC_REDIRECT_LEADER)
+    if (redirect->reason != EXEC_REDIRECT_LEADER)
         return false;
+    if (!session_is_forwarded(session))
+        return is_forwarded_for_queues(session);
     return !session_has_option(session, SESSION_FOLLOWS_REDIRECTS) || redirect->leader[0] == 0 ||
            redirect->shard == SHARD_ALL;
 }
@@ -387,7 +397,8 @@ void forwarding_send_returned(struct session *session)
     }
     if (shard == SHARD_ALL)
         begin_gathering(session);
-    else if (request->queue == NULL && is_independent(session, request->command))
+    else if (request->queue == NULL && session_is_forwarded(session) &&
+             is_independent(session, request->command))
         send_without_waiting(session, shard);
     else
         send_and_wait(session, shard);

@@ -70,7 +70,8 @@ void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *ha
                              void *context);
 
 /* Turns forwarding on or off for a session that has no request under way. If this node
- * redirects its clients, only local commands are forwarded (session_is_forwarded is false). */
+ * redirects its clients, only local commands and SQS are forwarded (session_is_forwarded is false).
+ */
 void forwarding_enable(struct session *session, bool is_on);
 
 /* To be called when the node begins to stop. A blocked request that its leader then ends gets no

@@ -191,6 +191,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_NO_MULTI;
     if (is_denied_by_acl(refusal, session))
         return REFUSAL_ACL;
+    if (command_uses_queues(command) && !exec_has_queues(session->sessions->exec))
+        return REFUSAL_VERSION;
     if (requests_of(session)->loading_error != NULL && !is_permitted_while_loading(command))
         return REFUSAL_LOADING;
     if (session->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
@@ -298,6 +300,15 @@ static void append_error_with_code(struct buf *out, const char *error, const cha
     buf_append_string(out, error);
 }
 
+static void append_denial(struct buf *out, const struct refusal *refusal,
+                          const struct session *session, const char **code)
+{
+    if (refusal->denial < ACL_DENIED_SORT_BY)
+        *code = "NOPERM ";
+    users_append_denial_text(buf_bytes(&session->login.user->name), &refusal->denied,
+                             refusal->denial, refusal->position, false, out);
+}
+
 /* Appends the text of the error without its code, and sets *code. */
 static void append_error_text(struct buf *out, const struct refusal *refusal,
                               const struct session *session, const char **code)
@@ -340,10 +351,10 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         buf_printf(out, "key is longer than %d bytes", OBJECT_KEY_MAX);
         break;
     case REFUSAL_ACL:
-        if (refusal->denial < ACL_DENIED_SORT_BY)
-            *code = "NOPERM ";
-        users_append_denial_text(buf_bytes(&session->login.user->name), &refusal->denied,
-                                 refusal->denial, refusal->position, false, out);
+        append_denial(out, refusal, session, code);
+        break;
+    case REFUSAL_VERSION:
+        append_error_with_code(out, EXEC_NO_QUEUES, code);
         break;
     case REFUSAL_LOADING:
         append_error_with_code(out, requests_of(session)->loading_error, code);

@@ -66,6 +66,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
     struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
                                        .check_again = permissions_check_waiting_request,
                                        .refuse_queued = permissions_refuse_queued_command,
+                                       .permits_key = users_may_use_key,
                                        .permissions_digest = permissions_digest,
                                        .event = handle_event,
                                        .message = handle_message,

@@ -343,6 +343,17 @@ enum acl_denial users_check_queued_command(const struct session *session,
     return denial;
 }
 
+bool users_may_use_key(const struct session *session, const struct command *command,
+                       struct bytes key, uint32_t key_flags)
+{
+    const struct user *user = session->login.user;
+    if (user == NULL || user->is_unrestricted)
+        return true;
+    return user->exists &&
+           acl_user_permits_key(&user->permissions, session->sessions->users.catalogue, command,
+                                key, key_flags);
+}
+
 bool users_may_read_key(const struct session *session, struct bytes key)
 {
     const struct user *user = session->login.user;

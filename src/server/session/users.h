@@ -96,6 +96,9 @@ enum acl_denial users_check_queued_command(const struct session *session,
 
 /* Returns whether the client is logged in as a user that may read the key. O(patterns). */
 bool users_may_read_key(const struct session *session, struct bytes key);
+/* Returns whether the user may run the command with this use of the key (enum key_flag). */
+bool users_may_use_key(const struct session *session, const struct command *command,
+                       struct bytes key, uint32_t key_flags);
 
 void users_append_denial_text(struct bytes user, const struct acl_request *request,
                               enum acl_denial denial, int position, bool is_verbose,

@@ -31,6 +31,7 @@ EXCLUDED_DIRECTIVES = {
     "tls-.*|.*-tls": "needs certificates",
     "daemonize|pidfile|logfile|syslog-.*|supervised": "the test needs the process and its log",
     "enable-debug-command|databases": "the checks use DEBUG, and a database of their own",
+    "sqs-once-ttl": "like once-ttl",
     "once-ttl": "audit.py repeats a token at any later time",
 }
 
