@@ -65,6 +65,7 @@ struct paged_type {
 struct paged *paged_new(const struct paged_type *type);
 void paged_free(struct paged *paged);           /* NULL is legal */
 size_t paged_memory(const struct paged *paged); /* allocated bytes; O(1) */
+void paged_check(const struct paged *paged);    /* asserts the invariants of the pages in memory */
 
 bool paged_has_failed(const struct paged *paged);
 /* Fails the value as damaged. For rows that contradict each other or the K row (L11). */

@@ -1,0 +1,272 @@
+/* Searches in a tree, pins, and page faults. See descent.h. */
+#include "types/paged/descent.h"
+
+#include "base/mem.h"
+#include "types/paged/index_rows.h"
+
+enum { READ_AHEAD_SIZE_MAX = 256 * 1024 };
+
+/* ---- faults ---- */
+
+static struct bytes append_copy(uint8_t **at, struct bytes bytes)
+{
+    struct bytes copy = bytes_of(*at, bytes.size);
+    if (bytes.size > 0)
+        memcpy(*at, bytes.data, bytes.size);
+    *at += bytes.size;
+    return copy;
+}
+
+struct page_read *descent_new_read(struct paged *paged, const struct descent *path)
+{
+    struct descriptor *missing = path->steps[path->level];
+    ASSERT(missing->page == NULL && paged->pager != NULL);
+    struct buf from = {0}, to = {0};
+    struct bytes first_key = descriptor_first_key(missing);
+    const struct descriptor *successor = descent_successor(path);
+    if (path->level > 0) {
+        index_append_children_prefix(paged, missing->id, &from);
+        index_append_children_prefix(paged, missing->id + 1, &to);
+    } else {
+        index_append_row_key(paged, path->order, first_key, &from);
+        if (successor != NULL)
+            index_append_row_key(paged, path->order, descriptor_first_key(successor), &to);
+        else
+            index_append_order_end(paged, path->order, &to);
+    }
+    if (missing->ticket == 0)
+        missing->ticket = ++paged->pager->last_ticket;
+    struct page_read *read = mem_alloc(sizeof(*read) + from.size + to.size + first_key.size);
+    *read = (struct page_read){.row_count = missing->width,
+                               .size = descriptor_page_memory(missing, path->level),
+                               .ticket = missing->ticket,
+                               .order = path->order,
+                               .level = path->level};
+    uint8_t *at = (uint8_t *)(read + 1);
+    read->from = append_copy(&at, buf_bytes(&from));
+    read->to = append_copy(&at, buf_bytes(&to));
+    read->first_key = append_copy(&at, first_key);
+    buf_free(&from);
+    buf_free(&to);
+    return read;
+}
+
+/* Describes the reads of the missing neighbours of a leaf, and returns their number. */
+static size_t read_ahead(struct paged *paged, const struct descent *path, struct page_read **reads)
+{
+    ASSERT(path->read_ahead > -PAGE_READS_MAX && path->read_ahead < PAGE_READS_MAX);
+    struct inner *parent = descent_parent(path, 0);
+    struct descent neighbour = *path;
+    int position = (int)descent_position(path, 0);
+    int step = path->read_ahead > 0 ? 1 : -1;
+    size_t count = 0;
+    uint64_t size = 0;
+    for (int left = path->read_ahead * step; left > 0; left--) {
+        position += step;
+        if (position < 0 || position >= parent->page.width)
+            break;
+        neighbour.steps[0] = &parent->children[position];
+        size += neighbour.steps[0]->size;
+        if (size > READ_AHEAD_SIZE_MAX)
+            break;
+        if (neighbour.steps[0]->page == NULL)
+            reads[count++] = descent_new_read(paged, &neighbour);
+    }
+    return count;
+}
+
+static bool load_page(struct paged *paged, const struct descent *path)
+{
+    struct pager *pager = paged->pager;
+    ASSERT(pager != NULL);
+    uint64_t command = pager->command;
+    while (path->steps[path->level]->page == NULL) {
+        struct page_read *reads[PAGE_READS_MAX];
+        size_t count = 1;
+        reads[0] = descent_new_read(paged, path);
+        if (path->level == 0 && path->height > 0)
+            count += read_ahead(paged, path, reads + 1);
+        pager->fault(pager, paged, reads, count);
+        if (pager->has_failed)
+            return false;
+        ASSERT(pager->command == command); /* Otherwise the path would have lost its pins. */
+    }
+    return true;
+}
+
+/* ---- pins ---- */
+
+static void pin(struct paged *paged, const struct descriptor *descriptor)
+{
+    struct pager *pager = paged->pager;
+    struct page *page = descriptor->page;
+    if (!page_is_pinned(paged, page)) {
+        page->command = pager->command;
+        page->pins = 0;
+        page->used_at = pager->clock;
+        pager->pinned_size += descriptor_page_memory(descriptor, page->level);
+        list_remove(&page->recency);
+        list_push_back(&paged->recency, &page->recency);
+    }
+    page->pins += page->pins < UINT32_MAX;
+}
+
+void descent_unpin(struct paged *paged, const struct descent *path)
+{
+    for (int level = path->level; level <= path->height; level++) {
+        struct page *page = path->steps[level]->page;
+        if (page == NULL || !page_is_pinned(paged, page) || --page->pins > 0)
+            continue;
+        /* The page may have grown since it was pinned. */
+        size_t size = descriptor_page_memory(path->steps[level], level);
+        size_t *pinned_size = &paged->pager->pinned_size;
+        *pinned_size -= size < *pinned_size ? size : *pinned_size;
+        if (level > 0)
+            continue;
+        /* A walk over the whole value must not displace the pages that other commands use. */
+        list_remove(&page->recency);
+        list_push_front(&paged->recency, &page->recency);
+    }
+}
+
+bool descent_enter(struct paged *paged, struct descent *path)
+{
+    const struct descriptor *descriptor = path->steps[path->level];
+    if (descriptor->page == NULL && (path->mode != DESCENT_LOAD || !load_page(paged, path)))
+        return false;
+    if (path->mode != DESCENT_PEEK && paged->pager != NULL)
+        pin(paged, descriptor);
+    return true;
+}
+
+/* ---- searches ---- */
+
+/* Like bytes_compare. The first eight bytes decide most comparisons, without a call of memcmp. */
+static inline int compare_keys(struct bytes a, struct bytes b)
+{
+    if (a.size >= sizeof(uint64_t) && b.size >= sizeof(uint64_t)) {
+        uint64_t left = get_be64(a.data), right = get_be64(b.data);
+        if (left != right)
+            return left < right ? -1 : 1;
+    }
+    return bytes_compare(a, b);
+}
+
+/* Returns the last child that does not begin after the key, or else the first child. Lists, streams
+ * and queues mostly use the ends, so these are tried first. */
+static struct descriptor *child_with_key(struct inner *inner, struct bytes key)
+{
+    struct descriptor *children = inner->children;
+    uint32_t low = 1, high = inner->page.width - 1U;
+    if (high == 0 || compare_keys(key, descriptor_first_key(&children[high])) >= 0)
+        return &children[high];
+    if (compare_keys(key, descriptor_first_key(&children[low])) < 0)
+        return &children[0];
+    while (high - low > 1) {
+        uint32_t middle = (low + high) / 2;
+        if (compare_keys(key, descriptor_first_key(&children[middle])) >= 0)
+            low = middle;
+        else
+            high = middle;
+    }
+    return &children[low];
+}
+
+static void find_in_leaf(struct descent *path, struct bytes key)
+{
+    const struct leaf *leaf = descent_leaf(path);
+    uint32_t low = 0, high = leaf->page.width;
+    for (int probe = 0; low < high; probe++) {
+        /* The first two probes are the ends of the leaf. */
+        uint32_t middle = probe == 0 ? high - 1 : probe == 1 ? low : (low + high) / 2;
+        int comparison = compare_keys(leaf_row(leaf, middle).key, key);
+        if (comparison == 0) {
+            path->at = middle;
+            path->is_found = true;
+            return;
+        }
+        if (comparison < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    path->at = low;
+    path->is_found = false;
+}
+
+static bool enter_root(struct paged *paged, struct descent *path)
+{
+    struct page_tree *tree = &paged->trees[path->order];
+    ASSERT(tree->root.count > 0 && tree->height >= path->lowest_level);
+    path->level = path->height = tree->height;
+    path->steps[path->level] = &tree->root;
+    return (path->mode == DESCENT_PEEK || !is_failed(paged)) && descent_enter(paged, path);
+}
+
+bool descent_to_key(struct paged *paged, struct descent *path, struct bytes key)
+{
+    if (!enter_root(paged, path))
+        return false;
+    while (path->level > path->lowest_level) {
+        path->level--;
+        path->steps[path->level] = child_with_key(descent_parent(path, path->level), key);
+        if (!descent_enter(paged, path))
+            return false;
+    }
+    if (path->level == 0)
+        find_in_leaf(path, key);
+    return true;
+}
+
+/* Counts from the nearer end, and makes *rank relative to the child. */
+static struct descriptor *child_with_rank(const struct descriptor *parent, uint64_t *rank)
+{
+    struct descriptor *child = as_inner(parent->page)->children;
+    if (*rank < parent->count / 2) {
+        for (; *rank >= child->count; child++)
+            *rank -= child->count;
+        return child;
+    }
+    uint64_t from_end = parent->count - *rank;
+    for (child += parent->width - 1; from_end > child->count; child--)
+        from_end -= child->count;
+    *rank = child->count - from_end;
+    return child;
+}
+
+bool descent_to_rank(struct paged *paged, struct descent *path, uint64_t rank)
+{
+    ASSERT(rank < paged->trees[path->order].root.count);
+    if (!enter_root(paged, path))
+        return false;
+    while (path->level > path->lowest_level) {
+        path->level--;
+        path->steps[path->level] = child_with_rank(path->steps[path->level + 1], &rank);
+        if (!descent_enter(paged, path))
+            return false;
+    }
+    path->at = (uint32_t)rank;
+    path->is_found = true;
+    return true;
+}
+
+uint64_t descent_rank(const struct descent *path)
+{
+    ASSERT(path->level == 0);
+    uint64_t rank = path->at;
+    for (int level = 0; level < path->height; level++) {
+        const struct descriptor *child = descent_parent(path, level)->children;
+        for (; child != path->steps[level]; child++)
+            rank += child->count;
+    }
+    return rank;
+}
+
+const struct descriptor *descent_successor(const struct descent *path)
+{
+    for (int level = path->level; level < path->height; level++) {
+        if (descent_position(path, level) + 1 < descent_parent(path, level)->page.width)
+            return path->steps[level] + 1;
+    }
+    return NULL;
+}
