@@ -78,10 +78,23 @@ static void reply_scan(struct call *c, uint64_t next, size_t count, struct bytes
     reply_append(&c->reply, elements);
 }
 
+/* Performs one step of the scan, and returns the next cursor. A cursor of the paged form means
+ * nothing in the other forms, and the reverse. So the scan begins again if the form has changed. No
+ * scan returns any other cursor with more than CURSOR_BITS, so such a cursor ends the scan. */
+static uint64_t run_step(const struct value *value, struct collection_scan *scan,
+                         uint64_t (*step)(const struct value *value, struct collection_scan *scan))
+{
+    bool is_paged_cursor = paged_is_scan_cursor(scan->cursor);
+    if (!is_paged_cursor && scan->cursor >> CURSOR_BITS != 0)
+        return 0;
+    if (is_paged_cursor != value_is_paged(value))
+        scan->cursor = 0;
+    return step(value, scan);
+}
+
 /* Runs HSCAN, SSCAN or ZSCAN. As in Redis, the cursor is checked before the key is looked up, and
- * the options are checked after that. No scan returns a cursor with more than CURSOR_BITS, so such
- * a cursor ends the scan. The elements are first written to a buffer of their own, because the next
- * cursor and the number of elements precede them in the reply. */
+ * the options are checked after that. The elements are first written to a buffer of their own,
+ * because the next cursor and the number of elements precede them in the reply. */
 void collection_scan(struct call *c, enum object_type type,
                      uint64_t (*step)(const struct value *value, struct collection_scan *scan))
 {
@@ -105,7 +118,7 @@ void collection_scan(struct call *c, enum object_type type,
     struct reply inner = c->reply;
     inner.out = &elements;
     struct reply outer = call_swap_reply(c, inner);
-    uint64_t next = scan.cursor >> CURSOR_BITS != 0 ? 0 : step(value, &scan);
+    uint64_t next = run_step(value, &scan, step);
     (void)call_swap_reply(c, outer);
     reply_scan(c, next, scan.reply_count, buf_bytes(&elements));
     buf_free(&elements);

@@ -1,7 +1,9 @@
 /* Functions that commands on lists, sets, sorted sets and hashes share: the options of HSCAN, SSCAN
- * and ZSCAN, random members, and the arguments of commands that pop elements. */
+ * and ZSCAN, random members, the arguments of commands that pop elements, and the pages of paged
+ * values. */
 #pragma once
 
+#include "base/prng.h"
 #include "commands/call.h"
 #include "types/hash/hash.h"
 #include "types/set/set.h"
@@ -70,6 +72,39 @@ bool collection_find_first_existing_key(struct call *c, int first, int count, en
 void collection_store_result(struct call *c, struct bytes key, struct value *value,
                              char event_class, const char *event);
 
+/* ---- loading pages in advance ---- */
+
+/* These functions load pages of a paged value (types/paged/paged.h), and do nothing for any other
+ * value. A command is correct without them. If it calls them before its first edit, the pages are
+ * loaded in parallel, and other requests may use the shard meanwhile. If the command must start
+ * again, the call is aborted, so its call_edit_begin returns false. */
+
+enum { COLLECTION_LOAD_MAX = 256 }; /* pages of further elements are loaded when they are needed */
+enum collection_use { COLLECTION_READ, COLLECTION_CHANGE };
+
+/* For the fields or members that are the arguments first, first + step, … up to the last one. */
+void collection_load_names(struct call *c, struct bytes key, enum object_type type, int first,
+                           int step, enum collection_use use);
+
+/* For `count` elements of a list, from an index on or at one end. They need not exist, and `list`
+ * may be NULL. */
+void collection_load_indexes(const struct value *list, uint64_t from, uint64_t count);
+void collection_load_end(struct call *c, struct bytes key, bool at_head, uint64_t count);
+
+/* For `count` samples with the next numbers of `prng`. With COLLECTION_CHANGE, each sample will be
+ * removed, and `count` must not exceed the number of members. */
+void collection_load_samples(const struct value *value, struct prng prng, uint64_t count,
+                             enum collection_use use);
+
+/* For a search of each member of a small set or sorted set in `value`. Both may be NULL. */
+void collection_load_members(const struct value *value, const struct value *members);
+
+/* collection_find_paged returns the value of the key if it has this type and is paged, and
+ * otherwise NULL. The lookup is not counted. collection_await_pages loads the pages that functions
+ * such as zset_expect_put have noted. */
+const struct value *collection_find_paged(struct call *c, struct bytes key, enum object_type type);
+void collection_await_pages(const struct value *value);
+
 /* ---- random members: HRANDFIELD, SRANDMEMBER, ZRANDMEMBER ---- */
 
 /* A member of a set, a hash or a sorted set. The struct must not be copied, because `name` may
@@ -84,11 +119,10 @@ struct collection_member {
     } item;
 };
 
-/* An iterator over all members. At the beginning, all fields except value are zero. Plain data:
- * the function `next` of struct collection_type stores its position here. */
-struct collection_walk {
-    const struct value *value;
-    uint64_t cursor;
+/* An iterator over all members. */
+union collection_walk {
+    struct hash_walk hash;
+    struct set_walk set;
     struct zset_walk zset;
 };
 
@@ -96,11 +130,11 @@ struct collection_type {
     enum object_type type;
     const char *option; /* WITHVALUES or WITHSCORES; NULL if there is no option */
 
-    /* Returns true if `sample` always returns the name of a member at the same address. Then
-     * members can be compared by this address. */
-    bool (*is_table)(const struct value *value);
-    void (*sample)(const struct value *value, uint64_t random, struct collection_member *member);
-    bool (*next)(struct collection_walk *walk, struct collection_member *member);
+    bool (*is_packed)(const struct value *value); /* `sample` may then be O(n) */
+    /* Returns false if the value is paged and has failed. */
+    bool (*sample)(const struct value *value, uint64_t random, struct collection_member *member);
+    union collection_walk (*begin)(const struct value *value);
+    bool (*next)(union collection_walk *walk, struct collection_member *member);
     void (*reply_option)(struct call *c, const struct collection_member *member);
 };
 

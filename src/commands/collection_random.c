@@ -8,31 +8,36 @@
 
 /* Returns true if a client wants only a few of many members. It is then faster to select random
  * members, and to discard repeated ones, than to iterate over all members. */
-static bool is_sampling_faster(uint64_t total, uint64_t wanted)
+static bool is_sampling_faster(const struct collection_type *type, const struct value *value,
+                               uint64_t wanted)
 {
-    return total > 1024 && wanted < total / 4;
+    return wanted < value->count / 4 &&
+           (value_is_paged(value) || (value->count > 1024 && !type->is_packed(value)));
 }
 
-/* A set with the addresses of the members that are in the reply already. */
+/* A set with the hashes of the members that are in the reply already. If two members have the same
+ * hash, the second one is only replaced by another random member. */
 struct seen {
-    uintptr_t *slots;
+    uint64_t *slots; /* 0: empty */
+    uint64_t seed;
     size_t mask;
 };
 
-static void seen_init(struct seen *seen, size_t count_max)
+static void seen_init(struct seen *seen, size_t count_max, uint64_t seed)
 {
     size_t capacity = 16;
     while (capacity < 2 * count_max)
         capacity *= 2;
     seen->slots = mem_zero(capacity * sizeof(*seen->slots));
+    seen->seed = seed;
     seen->mask = capacity - 1;
 }
 
-/* Adds an address to the set. Returns false if the set already contains it. */
-static bool seen_add(struct seen *seen, const void *address)
+/* Adds a member to the set. Returns false if the set already contains it. */
+static bool seen_add(struct seen *seen, struct bytes name)
 {
-    uintptr_t sought = (uintptr_t)address;
-    size_t at = (size_t)hash_bytes(bytes_of(&sought, sizeof(sought)), 0) & seen->mask;
+    uint64_t sought = hash_bytes(name, seen->seed) | UINT64_C(1) << 63;
+    size_t at = (size_t)sought & seen->mask;
     for (; seen->slots[at] != 0; at = (at + 1) & seen->mask) {
         if (seen->slots[at] == sought)
             return false;
@@ -72,6 +77,7 @@ static void reply_with_repetitions(struct call *c, const struct collection_type 
     struct collection_member member;
     struct buf *out = c->reply.out;
     size_t begin = out->size;
+    collection_load_samples(value, prng, count, COLLECTION_READ);
     begin_members_reply(c, count, with_option);
     for (; count > 0 && !reply_is_truncated(&c->reply); count--) {
         if (out->size - begin > c->env->limits.string_size_max ||
@@ -80,7 +86,8 @@ static void reply_with_repetitions(struct call *c, const struct collection_type 
             call_error(c, "ERR the reply exceeds the maximum allowed size (proto-max-bulk-len)");
             return;
         }
-        type->sample(value, prng_next(&prng), &member);
+        if (!type->sample(value, prng_next(&prng), &member))
+            return;
         reply_member(c, type, &member, with_option);
     }
 }
@@ -93,10 +100,10 @@ static void reply_distinct_by_sampling(struct call *c, const struct collection_t
     struct prng prng = prng_init(c->random);
     struct seen seen;
     struct collection_member member;
-    seen_init(&seen, count);
-    while (count > 0) {
-        type->sample(value, prng_next(&prng), &member);
-        if (!seen_add(&seen, member.name.data))
+    collection_load_samples(value, prng, count, COLLECTION_READ);
+    seen_init(&seen, count, c->random);
+    while (count > 0 && type->sample(value, prng_next(&prng), &member)) {
+        if (!seen_add(&seen, member.name))
             continue;
         reply_member(c, type, &member, with_option);
         count--;
@@ -112,7 +119,7 @@ static void reply_distinct_by_iterating(struct call *c, const struct collection_
                                         bool with_option)
 {
     struct prng prng = prng_init(c->random);
-    struct collection_walk walk = {.value = value};
+    union collection_walk walk = type->begin(value);
     struct collection_member member;
     for (uint64_t left = value->count; type->next(&walk, &member); left--) {
         ASSERT(left >= wanted && left > 0);
@@ -129,7 +136,7 @@ static void reply_distinct(struct call *c, const struct collection_type *type,
     if (count > value->count)
         count = value->count;
     begin_members_reply(c, count, with_option);
-    if (is_sampling_faster(value->count, count) && type->is_table(value))
+    if (is_sampling_faster(type, value, count))
         reply_distinct_by_sampling(c, type, value, count, with_option);
     else
         reply_distinct_by_iterating(c, type, value, count, with_option);
@@ -164,8 +171,8 @@ static void reply_single_member(struct call *c, const struct collection_type *ty
         reply_null(&c->reply);
         return;
     }
-    type->sample(value, c->random, &member);
-    reply_bulk(&c->reply, member.name);
+    if (type->sample(value, c->random, &member))
+        reply_bulk(&c->reply, member.name);
 }
 
 /* Parses the arguments after the key. If one is invalid, replies an error and returns false. The
@@ -188,6 +195,15 @@ static bool parse_arguments(struct call *c, const struct collection_type *type, 
     return parse_count(c, *with_option, count);
 }
 
+/* Returns how much the command costs, in elements that an iteration reads. */
+static uint64_t estimate_reads(const struct collection_type *type, const struct value *value,
+                               int64_t count)
+{
+    if (count < 0)
+        return (uint64_t)-count;
+    return is_sampling_faster(type, value, (uint64_t)count) ? 4 * (uint64_t)count : value->count;
+}
+
 void collection_reply_random_members(struct call *c, const struct collection_type *type)
 {
     int64_t count;
@@ -200,8 +216,7 @@ void collection_reply_random_members(struct call *c, const struct collection_typ
     if (!parse_arguments(c, type, &count, &with_option) ||
         !call_find_value(c, c->argv[1], type->type, &value))
         return;
-    uint64_t visited = count < 0 ? (uint64_t)-count : value == NULL ? 0 : value->count;
-    if (value != NULL && !call_expect_reads(c, visited))
+    if (value != NULL && !call_expect_reads(c, estimate_reads(type, value, count)))
         return;
     if (value == NULL || count == 0)
         reply_array(&c->reply, 0);

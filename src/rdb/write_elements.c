@@ -48,7 +48,7 @@ static uint8_t begin_set(struct rdb_writer *writer, struct buf *out)
 static void put_set(struct rdb_writer *writer, struct buf *out)
 {
     struct set_item item;
-    for (uint64_t cursor = 0; set_next(writer->value, &cursor, &item);)
+    for (struct set_walk walk = set_walk_begin(writer->value); set_next(&walk, &item);)
         put_element(writer, item.member, out);
 }
 
@@ -109,7 +109,7 @@ static int64_t earliest_expire_ms(const struct value *hash)
     struct hash_item item;
     if (hash->form == VALUE_FORM_HEAD || hash_type.due_ms(hash) == 0)
         return hash_type.due_ms(hash);
-    for (uint64_t cursor = 0; hash_next(hash, &cursor, &item);) {
+    for (struct hash_walk walk = hash_walk_begin(hash); hash_next(&walk, &item);) {
         if (item.expire_ms != 0 && (earliest_ms == 0 || item.expire_ms < earliest_ms))
             earliest_ms = item.expire_ms;
     }
@@ -143,7 +143,7 @@ static void put_field(struct rdb_writer *writer, const struct hash_item *item, s
 static void put_hash(struct rdb_writer *writer, struct buf *out)
 {
     struct hash_item item;
-    for (uint64_t cursor = 0; hash_next(writer->value, &cursor, &item);)
+    for (struct hash_walk walk = hash_walk_begin(writer->value); hash_next(&walk, &item);)
         put_field(writer, &item, out);
 }
 

@@ -24,7 +24,7 @@ uint8_t rdb_write_value(const struct rdb_style *style, const struct value *value
     uint8_t format = writer.format = encoder->begin(&writer, out);
     encoder->put_elements(&writer, out);
     bool is_complete = rdb_writer_end(&writer, out);
-    ASSERT(is_complete);
+    ASSERT(is_complete || value_is_paged(value)); /* the output of a failed value is discarded */
     rdb_writer_fini(&writer);
     return format;
 }

@@ -129,7 +129,8 @@ static void check_fields(struct world *world)
     struct hash_item item;
     uint32_t count = 0;
     int64_t earliest = 0, due_ms = hash_type.due_ms(world->box.value);
-    for (uint64_t cursor = 0; hash_next(world->box.value, &cursor, &item); count++) {
+    for (struct hash_walk walk = hash_walk_begin(world->box.value); hash_next(&walk, &item);
+         count++) {
         struct hash_item same;
         assert_true(hash_get(world->box.value, item.field, &same));
     }

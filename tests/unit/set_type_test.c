@@ -83,7 +83,7 @@ static void check_members(struct world *world)
     bool is_seen[NAMES] = {false};
     struct set_item item;
     uint32_t count = 0;
-    for (uint64_t cursor = 0; set_next(world->box.value, &cursor, &item); count++) {
+    for (struct set_walk walk = set_walk_begin(world->box.value); set_next(&walk, &item); count++) {
         uint32_t name = number_of(world, item.member);
         assert_true(world->is_in[name] && !is_seen[name]);
         is_seen[name] = true;
@@ -203,7 +203,7 @@ static void a_scan_gives_every_member_once_while_nothing_changes(void **state)
         } while (cursor != 0);
         for (int at = 0; at < COUNTS[i]; at++)
             assert_int_equal(seen.times[at], 1);
-        assert_true(set_is_table(edit.value) ? steps > 5 : steps == 1);
+        assert_true(set_is_packed(edit.value) ? steps == 1 : steps > 5);
         value_free(edit.value);
     }
 }
@@ -236,9 +236,9 @@ static void a_head_contains_a_valid_insertion_order_or_none(void **state)
             type_box_load(TYPE_SET, bytes_of(cases[i].head, cases[i].size), &rows, &env);
         assert_true((set == NULL) == (cases[i].members == NULL));
         struct set_item item;
-        uint64_t cursor = 0;
+        struct set_walk walk = set_walk_begin(set);
         for (const char *name = cases[i].members; name != NULL && *name != 0; name++) {
-            assert_true(set_next(set, &cursor, &item));
+            assert_true(set_next(&walk, &item));
             assert_int_equal(item.member.data[0], *name);
         }
         value_free(set);

@@ -94,7 +94,7 @@ static uint64_t state_of(const struct object *object)
 /* The head of a small hash or set contains the insertion order. */
 static uint64_t order_of(const struct object *object)
 {
-    uint64_t order = 1, cursor = 0;
+    uint64_t order = 1;
     if (object->type != TYPE_HASH && object->type != TYPE_SET)
         return 0;
     const struct value *value = object_tail_pointer(object);
@@ -102,9 +102,11 @@ static uint64_t order_of(const struct object *object)
         return 0;
     struct hash_item field;
     struct set_item member;
-    while (object->type == TYPE_HASH && hash_next(value, &cursor, &field))
+    for (struct hash_walk walk = hash_walk_begin(object->type == TYPE_HASH ? value : NULL);
+         hash_next(&walk, &field);)
         order = hash_bytes(field.field, order);
-    while (object->type == TYPE_SET && set_next(value, &cursor, &member))
+    for (struct set_walk walk = set_walk_begin(object->type == TYPE_SET ? value : NULL);
+         set_next(&walk, &member);)
         order = hash_bytes(member.member, order);
     return order;
 }

@@ -62,6 +62,10 @@ static enum copy_result copy_typed_value(struct call *c, const struct object *ob
         return COPY_FAILED;
     int64_t expire_ms = call_expire_ms(c, object);
     struct value *copy = type_of(value->type)->copy(value);
+    if (c->is_aborted) { /* a paged value has failed, so the copy is incomplete */
+        value_free(copy);
+        return COPY_FAILED;
+    }
     int here = c->database;
     call_use_database(c, database);
     call_set_value(c, to, copy, expire_ms);

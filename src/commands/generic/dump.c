@@ -4,6 +4,7 @@
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
 #include "types/all/types.h"
+#include "types/paged/paged.h"
 
 /* ---- DUMP ---- */
 
@@ -17,7 +18,12 @@ struct rdb_source dump_source_of(const struct object *object, char *scratch)
 
 size_t dump_source_size(const struct rdb_source *source)
 {
-    return source->value != NULL ? value_memory(source->value) : source->text.size;
+    const struct value *value = source->value;
+    if (value == NULL)
+        return source->text.size;
+    if (!value_is_paged(value))
+        return value_memory(value);
+    return paged_size(type_of(value->type)->paged->paged_of(value), PAGED_ELEMENTS);
 }
 
 void generic_dump(struct call *c)

@@ -8,5 +8,5 @@
  * into `scratch`, which has STRING_INT_TEXT_MAX bytes. */
 struct rdb_source dump_source_of(const struct object *object, char *scratch);
 
-/* Returns the size of the value in memory. O(1). */
+/* Returns the size of the value in memory, or of all elements of a paged value. O(1). */
 size_t dump_source_size(const struct rdb_source *source);

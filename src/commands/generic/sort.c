@@ -94,6 +94,19 @@ static bool parse_option(struct call *c, bool takes_store, int *at, struct sort 
     return true;
 }
 
+/* Applies the option LIMIT to `count` elements. The reply contains the elements from *from on, up
+ * to the returned index, which is excluded. */
+static size_t apply_limit(const struct sort *sort, size_t count, size_t *from)
+{
+    *from = 0;
+    if (!sort->has_limit)
+        return count;
+    size_t offset = sort->offset < 0 ? 0 : (size_t)sort->offset;
+    *from = offset < count ? offset : count;
+    size_t left = count - *from;
+    return *from + (sort->count < 0 || (size_t)sort->count > left ? left : (size_t)sort->count);
+}
+
 /* ---- collecting ---- */
 
 static struct text add_text(struct items *items, struct bytes bytes)
@@ -117,25 +130,37 @@ static void add_item(struct items *items, struct bytes element)
     items->list[items->count++] = (struct item){.element = add_text(items, element)};
 }
 
-static void collect_list_elements(const struct value *list, bool is_backwards, struct items *items)
+static void collect_list_elements(const struct value *list, size_t from, size_t to,
+                                  bool is_backwards, struct items *items)
 {
-    struct list_walk walk = list_walk_begin(list, is_backwards ? list->count - 1 : 0, is_backwards);
+    struct list_walk walk =
+        list_walk_begin(list, is_backwards ? list->count - 1 - from : from, is_backwards);
     struct list_item item;
-    while (list_next(&walk, &item))
+    for (; from < to && list_next(&walk, &item); from++)
         add_item(items, item.element);
 }
 
-static void collect_zset_elements(const struct value *zset, bool is_descending, struct items *items)
+static void collect_zset_elements(const struct value *zset, size_t from, size_t to,
+                                  bool is_descending, struct items *items)
 {
-    struct zset_walk walk = zset_walk_begin(zset, 0, zset->count, is_descending);
+    struct zset_walk walk = zset_walk_begin(zset, from, to - from, is_descending);
     struct zset_item item;
     while (zset_next(&walk, &item))
         add_item(items, item.member);
 }
 
-/* Copies all elements of the key to `items`. If the key has the wrong type, replies WRONGTYPE and
- * returns false. */
-static bool collect_elements(struct call *c, const struct sort *sort, struct items *items)
+/* Returns true if only the elements within LIMIT are collected, because the result has the stored
+ * order of a list or a sorted set. */
+static bool collects_only_result(const struct sort *sort, const struct object *object)
+{
+    return sort->is_unsorted && object != NULL &&
+           (object->type == TYPE_LIST || object->type == TYPE_ZSET);
+}
+
+/* Copies elements of the key to `items`: of a list or sorted set, those at the positions [from,
+ * to). If the key has the wrong type, replies WRONGTYPE and returns false. */
+static bool collect_elements(struct call *c, const struct sort *sort, size_t from, size_t to,
+                             struct items *items)
 {
     const struct object *object = call_find_again(c, c->argv[1]);
     if (object == NULL)
@@ -144,13 +169,14 @@ static bool collect_elements(struct call *c, const struct sort *sort, struct ite
      * reverse of this order. */
     bool is_backwards = sort->is_unsorted && sort->is_descending;
     if (object->type == TYPE_LIST) {
-        collect_list_elements(object_tail_pointer(object), is_backwards, items);
+        collect_list_elements(object_tail_pointer(object), from, to, is_backwards, items);
     } else if (object->type == TYPE_SET) {
         struct set_item item;
-        for (uint64_t cursor = 0; set_next(object_tail_pointer(object), &cursor, &item);)
+        for (struct set_walk walk = set_walk_begin(object_tail_pointer(object));
+             set_next(&walk, &item);)
             add_item(items, item.member);
     } else if (object->type == TYPE_ZSET) {
-        collect_zset_elements(object_tail_pointer(object), is_backwards, items);
+        collect_zset_elements(object_tail_pointer(object), from, to, is_backwards, items);
     } else {
         call_error_wrong_type(c);
         return false;
@@ -267,19 +293,6 @@ static int compare_items(const void *a, const void *b, void *context)
     return order->is_descending ? -result : result;
 }
 
-/* Applies the option LIMIT to `count` elements. The reply contains the elements from *from on, up
- * to the returned index, which is excluded. */
-static size_t apply_limit(const struct sort *sort, size_t count, size_t *from)
-{
-    *from = 0;
-    if (!sort->has_limit)
-        return count;
-    size_t offset = sort->offset < 0 ? 0 : (size_t)sort->offset;
-    *from = offset < count ? offset : count;
-    size_t left = count - *from;
-    return *from + (sort->count < 0 || (size_t)sort->count > left ? left : (size_t)sort->count);
-}
-
 /* ---- results ---- */
 
 static void reply_results(struct call *c, const struct sort *sort, struct items *items, size_t from,
@@ -322,23 +335,27 @@ static void store_results(struct call *c, const struct sort *sort, struct items 
 static void run_sort(struct call *c, struct sort *sort)
 {
     struct items items = {0};
-    size_t from;
     /* The elements of a set have no order. If the result is stored or used by a script, it is
      * sorted anyway, so that equal sets have equal results. */
     const struct object *object = call_find(c, c->argv[1]);
     bool must_sort = sort->store_at != 0 || c->in_script;
-    if (!call_expect_work(c, call_count_elements(c, c->argv[1])))
+    size_t from = 0, to = call_count_elements(c, c->argv[1]);
+    if (collects_only_result(sort, object)) {
+        to = apply_limit(sort, to, &from);
+        sort->has_limit = false;
+    }
+    if (!call_expect_work(c, to - from))
         return;
     if (sort->is_unsorted && must_sort && object != NULL && object->type == TYPE_SET) {
         sort->is_unsorted = false;
         sort->is_alpha = true;
         sort->by_at = 0;
     }
-    if (collect_elements(c, sort, &items) && compute_sort_keys(c, sort, &items)) {
+    if (collect_elements(c, sort, from, to, &items) && compute_sort_keys(c, sort, &items)) {
         struct order order = {&items, sort->is_descending, sort->is_alpha};
         if (!sort->is_unsorted && items.count > 1)
             qsort_r(items.list, items.count, sizeof(*items.list), compare_items, &order);
-        size_t to = apply_limit(sort, items.count, &from);
+        to = apply_limit(sort, items.count, &from);
         if (sort->store_at != 0)
             store_results(c, sort, &items, from, to);
         else

@@ -7,7 +7,9 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "commands/collection.h"
 #include "commands/geo/geo_commands.h"
+#include "commands/zset/zset_range.h"
 #include "types/zset/zset.h"
 
 bool geo_parse_unit(struct call *c, int at, double *metres)
@@ -106,6 +108,7 @@ static void add_members(struct call *c, const struct geoadd *geoadd)
 {
     struct edit edit;
     int64_t added = 0, updated = 0;
+    zset_load_puts(c, geoadd->first + 2, 3, geoadd->scores);
     if (!call_edit_begin(c, c->argv[1], TYPE_ZSET, &edit))
         return;
     for (int i = 0; i < geoadd->count; i++) {
@@ -174,6 +177,7 @@ void geo_geohash(struct call *c)
     const struct value *zset;
     if (!find_zset(c, &zset))
         return;
+    collection_load_names(c, c->argv[1], TYPE_ZSET, 2, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)c->argc - 2);
     for (int i = 2; i < c->argc; i++) {
         struct geo_point point;
@@ -192,6 +196,7 @@ void geo_geopos(struct call *c)
     const struct value *zset;
     if (!find_zset(c, &zset))
         return;
+    collection_load_names(c, c->argv[1], TYPE_ZSET, 2, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)c->argc - 2);
     for (int i = 2; i < c->argc; i++) {
         struct geo_point point;

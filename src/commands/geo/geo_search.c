@@ -314,6 +314,18 @@ static void search_all_ranges(const struct value *zset, const struct search *sea
         hits->count = (size_t)search->count;
 }
 
+/* Loads the first and the last page of each range that search_all_ranges will examine. */
+static void load_range_ends(const struct value *zset, const struct search *search)
+{
+    struct geo_range ranges[GEO_RANGES_MAX];
+    int count = geo_cover_shape(&search->shape, ranges);
+    for (int i = 0; i < count; i++) {
+        zset_expect_bound(zset, &(struct zset_bound){.score = (double)ranges[i].from});
+        zset_expect_bound(zset, &(struct zset_bound){.score = (double)ranges[i].to});
+    }
+    collection_await_pages(zset);
+}
+
 /* Returns the number of members that search_all_ranges will examine. */
 static uint64_t count_candidates(const struct value *zset, const struct search *search)
 {
@@ -383,6 +395,8 @@ static void run_parsed_search(struct call *c, const struct form *form, const str
     struct hits hits = {0};
     struct buf names = {0};
     if (zset != NULL && !search->is_missing) {
+        if (value_is_paged(zset))
+            load_range_ends(zset, search);
         if (!expect_search_work(c, zset, search))
             return;
         search_all_ranges(zset, search, &hits, &names);

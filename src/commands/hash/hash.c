@@ -1,7 +1,7 @@
 /* HSET, HGET and other commands on fields and values of hashes. */
 #include "types/hash/hash.h"
 
-#include "commands/call.h"
+#include "commands/collection.h"
 #include "commands/hash/hash_commands.h"
 
 static bool find_hash(struct call *c, const struct value **hash)
@@ -19,6 +19,7 @@ static bool set_pairs(struct call *c, int64_t *created)
         call_error(c, "ERR wrong number of arguments for '%s' command", c->command->name);
         return false;
     }
+    collection_load_names(c, c->argv[1], TYPE_HASH, 2, 2, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return false;
     for (int i = 2; i < c->argc; i += 2)
@@ -46,6 +47,7 @@ void hash_hsetnx(struct call *c)
 {
     struct edit edit;
     struct hash_item item;
+    collection_load_names(c, c->argv[1], TYPE_HASH, 2, 2, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     bool is_new = !hash_get(edit.value, c->argv[2], &item);
@@ -78,6 +80,7 @@ void hash_hmget(struct call *c)
     const struct value *hash;
     if (!find_hash(c, &hash))
         return;
+    collection_load_names(c, c->argv[1], TYPE_HASH, 2, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)c->argc - 2);
     for (int i = 2; i < c->argc; i++)
         hash_reply_value(c, hash, c->argv[i]);
@@ -95,7 +98,7 @@ void hash_hgetall(struct call *c)
     if (!find_hash(c, &hash) || !call_expect_reads(c, 2 * field_count(hash)))
         return;
     reply_map(&c->reply, field_count(hash));
-    for (uint64_t cursor = 0; hash != NULL && hash_next(hash, &cursor, &item);) {
+    for (struct hash_walk walk = hash_walk_begin(hash); hash_next(&walk, &item);) {
         reply_bulk(&c->reply, item.field);
         reply_bulk(&c->reply, item.value);
     }
@@ -108,7 +111,7 @@ static void reply_fields_or_values(struct call *c, bool is_values)
     if (!find_hash(c, &hash) || !call_expect_reads(c, field_count(hash)))
         return;
     reply_array(&c->reply, field_count(hash));
-    for (uint64_t cursor = 0; hash != NULL && hash_next(hash, &cursor, &item);)
+    for (struct hash_walk walk = hash_walk_begin(hash); hash_next(&walk, &item);)
         reply_bulk(&c->reply, is_values ? item.value : item.field);
 }
 
@@ -151,6 +154,7 @@ void hash_hdel(struct call *c)
 {
     struct edit edit;
     int64_t removed = 0;
+    collection_load_names(c, c->argv[1], TYPE_HASH, 2, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     for (int i = 2; i < c->argc && edit.value->count > 0; i++)

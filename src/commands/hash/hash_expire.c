@@ -1,6 +1,6 @@
 /* Expiry of hash fields: HEXPIRE and its variants as in Redis 7.4; HGETEX, HSETEX and HGETDEL as in
  * Redis 8.0. Expired fields are removed before these commands run (commands/call.c). */
-#include "commands/call.h"
+#include "commands/collection.h"
 #include "commands/expire_time.h"
 #include "commands/hash/hash_commands.h"
 #include "types/hash/hash.h"
@@ -128,6 +128,7 @@ static void expire_fields(struct call *c, const struct fields *fields, enum cond
 {
     struct edit edit;
     int done = 0, deleted = 0;
+    collection_load_names(c, c->argv[1], TYPE_HASH, fields->first, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     reply_array(&c->reply, (size_t)fields->count);
@@ -194,6 +195,7 @@ static void reply_expiry(struct call *c, bool is_relative, bool is_seconds)
         reply_same_code(c, &fields, NO_FIELD);
         return;
     }
+    collection_load_names(c, c->argv[1], TYPE_HASH, fields.first, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)fields.count);
     for (int i = 0; i < fields.count; i++) {
         struct hash_item item;
@@ -253,6 +255,7 @@ void hash_hpersist(struct call *c)
         reply_same_code(c, &fields, NO_FIELD);
         return;
     }
+    collection_load_names(c, c->argv[1], TYPE_HASH, fields.first, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     reply_array(&c->reply, (size_t)fields.count);
@@ -344,6 +347,7 @@ void hash_hgetex(struct call *c)
         reply_values(c, hash, &fields);
         return;
     }
+    collection_load_names(c, c->argv[1], TYPE_HASH, fields.first, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     reply_values(c, edit.value, &fields);
@@ -367,6 +371,7 @@ void hash_hgetdel(struct call *c)
         reply_values(c, NULL, &fields);
         return;
     }
+    collection_load_names(c, c->argv[1], TYPE_HASH, fields.first, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     reply_array(&c->reply, (size_t)fields.count);
@@ -502,6 +507,7 @@ void hash_hsetex(struct call *c)
     if (!parse_hsetex(c, &ttl, &wanted, &fields) ||
         !call_find_value(c, c->argv[1], TYPE_HASH, &hash))
         return;
+    collection_load_names(c, c->argv[1], TYPE_HASH, fields.first, 2, COLLECTION_CHANGE);
     if ((hash == NULL ? wanted.needs_key : wanted.refuses_key) ||
         !fields_meet_condition(c, hash, &fields, wanted.fields)) {
         reply_int(&c->reply, 0);

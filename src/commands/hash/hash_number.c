@@ -2,7 +2,7 @@
 #include <math.h>
 
 #include "base/number.h"
-#include "commands/call.h"
+#include "commands/collection.h"
 #include "commands/hash/hash_commands.h"
 #include "types/hash/hash.h"
 
@@ -11,7 +11,10 @@ void hash_hincrby(struct call *c)
     int64_t delta, value = 0;
     struct edit edit;
     struct hash_item item;
-    if (!call_parse_int(c, 3, &delta) || !call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
+    if (!call_parse_int(c, 3, &delta))
+        return;
+    collection_load_names(c, c->argv[1], TYPE_HASH, 2, 2, COLLECTION_CHANGE);
+    if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     bool exists = hash_get(edit.value, c->argv[2], &item);
     bool is_valid = !exists || number_parse_i64(item.value, &value);
@@ -43,6 +46,7 @@ void hash_hincrbyfloat(struct call *c)
         call_error(c, "ERR value is NaN or Infinity");
         return;
     }
+    collection_load_names(c, c->argv[1], TYPE_HASH, 2, 2, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_HASH, &edit))
         return;
     if (hash_get(edit.value, c->argv[2], &item) && !number_parse_long_double(item.value, &value))

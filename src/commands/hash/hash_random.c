@@ -5,21 +5,23 @@
 
 /* ---- HRANDFIELD ---- */
 
-static bool is_hash_table(const struct value *hash)
-{
-    return !hash_is_packed(hash);
-}
-
-static void sample_member(const struct value *hash, uint64_t random,
+static bool sample_member(const struct value *hash, uint64_t random,
                           struct collection_member *member)
 {
-    hash_sample(hash, random, &member->item.hash);
+    if (!hash_sample(hash, random, &member->item.hash))
+        return false;
     member->name = member->item.hash.field;
+    return true;
 }
 
-static bool next_member(struct collection_walk *walk, struct collection_member *member)
+static union collection_walk begin_members(const struct value *hash)
 {
-    if (!hash_next(walk->value, &walk->cursor, &member->item.hash))
+    return (union collection_walk){.hash = hash_walk_begin(hash)};
+}
+
+static bool next_member(union collection_walk *walk, struct collection_member *member)
+{
+    if (!hash_next(&walk->hash, &member->item.hash))
         return false;
     member->name = member->item.hash.field;
     return true;
@@ -34,8 +36,9 @@ void hash_hrandfield(struct call *c)
 {
     static const struct collection_type type = {.type = TYPE_HASH,
                                                 .option = "withvalues",
-                                                .is_table = is_hash_table,
+                                                .is_packed = hash_is_packed,
                                                 .sample = sample_member,
+                                                .begin = begin_members,
                                                 .next = next_member,
                                                 .reply_option = reply_value};
     collection_reply_random_members(c, &type);

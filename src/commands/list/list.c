@@ -86,6 +86,7 @@ void list_lset(struct call *c)
         call_error(c, "ERR index out of range");
         return;
     }
+    collection_load_indexes(list, place, 1);
     if (!call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
         return;
     list_set(&edit, place, c->argv[3]);
@@ -96,7 +97,7 @@ void list_lset(struct call *c)
 
 static bool find_element(const struct value *list, struct bytes element, uint64_t *place)
 {
-    struct list_walk walk = list_walk_begin(list, 0, false);
+    struct list_walk walk = list_search_begin(list, 0, false);
     struct list_item item;
     for (*place = 0; list_next(&walk, &item); (*place)++) {
         if (bytes_equal(item.element, element))
@@ -121,6 +122,7 @@ void list_linsert(struct call *c)
         reply_int(&c->reply, list == NULL ? 0 : -1);
         return;
     }
+    collection_load_indexes(list, place == 0 ? 0 : place - 1, 3);
     if (!call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
         return;
     list_insert(&edit, place, is_after, c->argv[4]);
@@ -145,6 +147,7 @@ void list_lrem(struct call *c)
     uint64_t most = count == 0 ? UINT64_MAX : absolute_value(count);
     uint64_t size = call_count_elements(c, c->argv[1]);
     uint64_t removed_max = size < most ? size : most;
+    collection_load_end(c, c->argv[1], count >= 0, 1);
     if (!call_expect_work(c, size / CALL_READS_PER_WORK + removed_max) ||
         !call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
         return;
@@ -164,6 +167,10 @@ void list_ltrim(struct call *c)
         return;
     uint64_t size = call_count_elements(c, c->argv[1]);
     uint64_t kept = collection_resolve_range(size, start, stop, &from);
+    if (kept > 0) {
+        collection_load_end(c, c->argv[1], true, from);
+        collection_load_end(c, c->argv[1], false, size - from - kept);
+    }
     if (!call_expect_work(c, size - kept) || !call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
         return;
     ASSERT(size == edit.value->count);
@@ -228,7 +235,7 @@ static uint64_t reply_matches(struct call *c, const struct value *list, const st
     bool is_reverse = lpos->rank < 0;
     uint64_t skipped = absolute_value(lpos->rank) - 1;
     uint64_t wanted = lpos->count == 0 ? UINT64_MAX : (uint64_t)lpos->count, found = 0;
-    struct list_walk walk = list_walk_begin(list, is_reverse ? list->count - 1 : 0, is_reverse);
+    struct list_walk walk = list_search_begin(list, is_reverse ? list->count - 1 : 0, is_reverse);
     struct list_item item;
     for (uint64_t i = 0;
          found < wanted && (lpos->most == 0 || i < (uint64_t)lpos->most) && list_next(&walk, &item);
@@ -249,8 +256,10 @@ void list_lpos(struct call *c)
 {
     struct lpos lpos;
     const struct value *list;
-    if (!parse_lpos(c, &lpos) || !find_list(c, &list) ||
-        !call_expect_reads(c, list == NULL ? 0 : list->count))
+    if (!parse_lpos(c, &lpos) || !find_list(c, &list))
+        return;
+    int64_t size = list == NULL ? 0 : list->count;
+    if (!call_expect_reads(c, (uint64_t)(lpos.most != 0 && lpos.most < size ? lpos.most : size)))
         return;
     if (!lpos.has_count) {
         if (list == NULL || reply_matches(c, list, &lpos) == 0)

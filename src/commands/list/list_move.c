@@ -22,6 +22,7 @@ static void push_elements(struct call *c, bool at_head, bool only_if_exists)
             return;
         }
     }
+    collection_load_end(c, c->argv[1], at_head, 1);
     if (!call_edit_begin(c, c->argv[1], TYPE_LIST, &edit))
         return;
     for (int i = 2; i < c->argc; i++)
@@ -66,6 +67,7 @@ static void pop_elements(struct call *c, struct bytes key, bool from_head, uint6
     ASSERT(count > 0);
     struct edit edit;
     struct list_item item;
+    collection_load_end(c, key, from_head, count);
     if (!call_edit_begin(c, key, TYPE_LIST, &edit))
         return;
     struct list_walk walk =
@@ -243,6 +245,7 @@ static bool try_move(struct call *c, struct move how)
         return false;
     if (!call_find_value(c, c->argv[2], TYPE_LIST, &target))
         return true;
+    collection_load_end(c, c->argv[2], how.to_head, 1);
     list_get(source, how.from_head ? 0 : source->count - 1, &item);
     if (!call_check_entry_size(c, 2 * item.element.size + c->argv[1].size + c->argv[2].size))
         return true;

@@ -69,7 +69,7 @@ static bool check_size(struct call *c, const struct value *list, const struct mo
 }
 
 /* Returns a new list with the elements in the order that they get in the destination. It belongs to
- * no key. */
+ * no key. It is incomplete if a paged list has failed, which aborts the call. */
 static struct value *copy_moved_elements(const struct call *c, const struct value *list,
                                          const struct move *move)
 {
@@ -78,7 +78,7 @@ static struct value *copy_moved_elements(const struct call *c, const struct valu
     struct list_item item;
     for (uint64_t i = 0; i < move->count && list_next(&walk, &item); i++)
         list_push(&copy, item.element, move->is_reversed);
-    ASSERT(copy.value->count == move->count);
+    ASSERT(copy.value->count == move->count || value_is_paged(list));
     return copy.value;
 }
 
@@ -152,6 +152,7 @@ static bool try_move(struct call *c, struct move move)
         return true;
     if (move.count > source->count)
         move.count = source->count;
+    collection_load_end(c, c->argv[2], move.to_head, 1);
     /* The second check is made here, because it may not fail between the changes of the two lists.
      */
     if (!call_expect_work(c, move.count) || !check_size(c, source, &move) ||

@@ -1,7 +1,7 @@
 /* SADD, SREM, SMEMBERS, SISMEMBER, SCARD, SMOVE: members of sets. */
 #include "types/set/set.h"
 
-#include "commands/call.h"
+#include "commands/collection.h"
 #include "commands/set/set_commands.h"
 
 static bool find_set(struct call *c, const struct value **set)
@@ -13,6 +13,7 @@ void set_sadd(struct call *c)
 {
     struct edit edit;
     int64_t added = 0;
+    collection_load_names(c, c->argv[1], TYPE_SET, 2, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_SET, &edit))
         return;
     for (int i = 2; i < c->argc; i++)
@@ -27,6 +28,7 @@ void set_srem(struct call *c)
 {
     struct edit edit;
     int64_t removed = 0;
+    collection_load_names(c, c->argv[1], TYPE_SET, 2, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_SET, &edit))
         return;
     for (int i = 2; i < c->argc && edit.value->count > 0; i++)
@@ -44,7 +46,7 @@ void set_smembers(struct call *c)
     if (!find_set(c, &set) || !call_expect_reads(c, set == NULL ? 0 : set->count))
         return;
     reply_set(&c->reply, set == NULL ? 0 : set->count);
-    for (uint64_t cursor = 0; set != NULL && set_next(set, &cursor, &item);)
+    for (struct set_walk walk = set_walk_begin(set); set_next(&walk, &item);)
         reply_bulk(&c->reply, item.member);
 }
 
@@ -60,6 +62,7 @@ void set_smismember(struct call *c)
     const struct value *set;
     if (!find_set(c, &set) || !call_expect_reads(c, (uint64_t)c->argc))
         return;
+    collection_load_names(c, c->argv[1], TYPE_SET, 2, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)c->argc - 2);
     for (int i = 2; i < c->argc; i++)
         reply_int(&c->reply, set != NULL && set_has(set, c->argv[i]));
@@ -102,6 +105,8 @@ void set_smove(struct call *c)
         reply_int(&c->reply, set_has(source, member));
         return;
     }
+    collection_load_names(c, from, TYPE_SET, 3, 1, COLLECTION_CHANGE);
+    collection_load_names(c, to, TYPE_SET, 3, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, from, TYPE_SET, &edit))
         return;
     (void)set_remove(&edit, member);

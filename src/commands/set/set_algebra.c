@@ -59,13 +59,21 @@ static const struct value *smallest_set(const struct inputs *inputs)
     return least;
 }
 
+/* Loads the pages in which the members of one of the sets will be searched. */
+static void load_searched_pages(const struct inputs *inputs, const struct value *members)
+{
+    for (int i = 0; i < inputs->count; i++)
+        collection_load_members(inputs->sets[i], members);
+}
+
 static void compute_intersection(const struct inputs *inputs, struct edit *result)
 {
     struct set_item item;
     if (inputs->has_missing)
         return;
     const struct value *least = smallest_set(inputs);
-    for (uint64_t cursor = 0; set_next(least, &cursor, &item);) {
+    load_searched_pages(inputs, least);
+    for (struct set_walk walk = set_walk_begin(least); set_next(&walk, &item);) {
         if (is_in_all_sets(inputs, item.member))
             (void)set_add(result, item.member);
     }
@@ -75,8 +83,7 @@ static void compute_union(const struct inputs *inputs, struct edit *result)
 {
     struct set_item item;
     for (int i = 0; i < inputs->count; i++) {
-        for (uint64_t cursor = 0;
-             inputs->sets[i] != NULL && set_next(inputs->sets[i], &cursor, &item);)
+        for (struct set_walk walk = set_walk_begin(inputs->sets[i]); set_next(&walk, &item);)
             (void)set_add(result, item.member);
     }
 }
@@ -84,8 +91,8 @@ static void compute_union(const struct inputs *inputs, struct edit *result)
 static void compute_difference(const struct inputs *inputs, struct edit *result)
 {
     struct set_item item;
-    for (uint64_t cursor = 0;
-         inputs->sets[0] != NULL && set_next(inputs->sets[0], &cursor, &item);) {
+    load_searched_pages(inputs, inputs->sets[0]);
+    for (struct set_walk walk = set_walk_begin(inputs->sets[0]); set_next(&walk, &item);) {
         if (!is_in_later_set(inputs, item.member))
             (void)set_add(result, item.member);
     }
@@ -131,7 +138,7 @@ static void reply_result(struct call *c, enum algebra algebra)
     if (set == NULL)
         return;
     reply_set(&c->reply, set->count);
-    for (uint64_t cursor = 0; set_next(set, &cursor, &item);)
+    for (struct set_walk walk = set_walk_begin(set); set_next(&walk, &item);)
         reply_bulk(&c->reply, item.member);
     value_free(set);
 }
@@ -210,7 +217,8 @@ static int64_t count_intersection(const struct inputs *inputs, int64_t limit)
     int64_t count = 0;
     struct set_item item;
     const struct value *least = inputs->has_missing ? NULL : smallest_set(inputs);
-    for (uint64_t cursor = 0; least != NULL && set_next(least, &cursor, &item);) {
+    load_searched_pages(inputs, least);
+    for (struct set_walk walk = set_search_begin(least); set_next(&walk, &item);) {
         count += is_in_all_sets(inputs, item.member);
         if (limit != 0 && count == limit)
             break;
@@ -223,7 +231,8 @@ static int64_t count_difference(const struct inputs *inputs, int64_t limit)
     int64_t count = 0;
     struct set_item item;
     const struct value *first = inputs->sets[0];
-    for (uint64_t cursor = 0; first != NULL && set_next(first, &cursor, &item);) {
+    load_searched_pages(inputs, first);
+    for (struct set_walk walk = set_search_begin(first); set_next(&walk, &item);) {
         count += !is_in_later_set(inputs, item.member);
         if (limit != 0 && count == limit)
             break;
@@ -239,7 +248,7 @@ static int64_t count_union(struct call *c, const struct inputs *inputs, int64_t 
     bool is_complete = false;
     for (int i = 0; i < inputs->count && !is_complete; i++) {
         const struct value *set = inputs->sets[i];
-        for (uint64_t cursor = 0; !is_complete && set != NULL && set_next(set, &cursor, &item);) {
+        for (struct set_walk walk = set_walk_begin(set); !is_complete && set_next(&walk, &item);) {
             (void)set_add(&result, item.member);
             is_complete = limit != 0 && result.value->count == (uint64_t)limit;
         }
@@ -256,7 +265,7 @@ static int64_t estimate_union(const struct inputs *inputs, int64_t limit)
     struct set_item item;
     for (int i = 0; i < inputs->count; i++) {
         const struct value *set = inputs->sets[i];
-        for (uint64_t cursor = 0; set != NULL && set_next(set, &cursor, &item);) {
+        for (struct set_walk walk = set_search_begin(set); set_next(&walk, &item);) {
             struct hll_place place = hll_register_of_element(item.member);
             if (registers[place.index] < place.rank)
                 registers[place.index] = place.rank;

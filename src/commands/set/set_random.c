@@ -10,7 +10,8 @@
 static void pop_random_member(struct call *c, struct edit *edit, uint64_t random)
 {
     struct set_item item;
-    set_sample(edit->value, random, &item);
+    if (!set_sample(edit->value, random, &item))
+        return;
     reply_bulk(&c->reply, item.member);
     (void)set_remove(edit, item.member);
 }
@@ -25,9 +26,11 @@ static void pop_without_count(struct call *c)
         reply_null(&c->reply);
         return;
     }
+    struct prng prng = prng_init(c->random);
+    collection_load_samples(set, prng, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_SET, &edit))
         return;
-    pop_random_member(c, &edit, c->random);
+    pop_random_member(c, &edit, prng_next(&prng));
     call_notify(c, 's', "spop", c->argv[1]);
     call_edit_end(c, c->argv[1], &edit, true);
 }
@@ -35,7 +38,7 @@ static void pop_without_count(struct call *c)
 static void reply_all_members(struct call *c, const struct value *set)
 {
     struct set_item item;
-    for (uint64_t cursor = 0; set_next(set, &cursor, &item);)
+    for (struct set_walk walk = set_walk_begin(set); set_next(&walk, &item);)
         reply_bulk(&c->reply, item.member);
 }
 
@@ -48,10 +51,11 @@ static void pop_all_members(struct call *c, const struct value *set)
     call_notify(c, 'g', "del", c->argv[1]);
 }
 
-static void pop_random_members(struct call *c, uint64_t count)
+static void pop_random_members(struct call *c, const struct value *set, uint64_t count)
 {
     struct edit edit;
     struct prng prng = prng_init(c->random);
+    collection_load_samples(set, prng, count, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_SET, &edit))
         return;
     reply_set(&c->reply, count);
@@ -89,21 +93,28 @@ void set_spop(struct call *c)
     else if ((uint64_t)count >= set->count)
         pop_all_members(c, set);
     else
-        pop_random_members(c, (uint64_t)count);
+        pop_random_members(c, set, (uint64_t)count);
 }
 
 /* ---- SRANDMEMBER ---- */
 
-static void sample_member(const struct value *set, uint64_t random,
+static bool sample_member(const struct value *set, uint64_t random,
                           struct collection_member *member)
 {
-    set_sample(set, random, &member->item.set);
+    if (!set_sample(set, random, &member->item.set))
+        return false;
     member->name = member->item.set.member;
+    return true;
 }
 
-static bool next_member(struct collection_walk *walk, struct collection_member *member)
+static union collection_walk begin_members(const struct value *set)
 {
-    if (!set_next(walk->value, &walk->cursor, &member->item.set))
+    return (union collection_walk){.set = set_walk_begin(set)};
+}
+
+static bool next_member(union collection_walk *walk, struct collection_member *member)
+{
+    if (!set_next(&walk->set, &member->item.set))
         return false;
     member->name = member->item.set.member;
     return true;
@@ -111,8 +122,11 @@ static bool next_member(struct collection_walk *walk, struct collection_member *
 
 void set_srandmember(struct call *c)
 {
-    static const struct collection_type type = {
-        .type = TYPE_SET, .is_table = set_is_table, .sample = sample_member, .next = next_member};
+    static const struct collection_type type = {.type = TYPE_SET,
+                                                .is_packed = set_is_packed,
+                                                .sample = sample_member,
+                                                .begin = begin_members,
+                                                .next = next_member};
     collection_reply_random_members(c, &type);
 }
 

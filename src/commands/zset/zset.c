@@ -5,8 +5,9 @@
 
 #include "base/mem.h"
 #include "base/number.h"
-#include "commands/call.h"
+#include "commands/collection.h"
 #include "commands/zset/zset_commands.h"
+#include "commands/zset/zset_range.h"
 
 static bool find_zset(struct call *c, const struct value **zset)
 {
@@ -113,12 +114,25 @@ static void reply_incr(struct call *c, enum outcome outcome, double score)
         reply_double(&c->reply, score);
 }
 
+/* The new score of INCR, and so its page, depends on the old score. */
+static void load_pages(struct call *c, const struct zadd *zadd)
+{
+    const struct value *zset = zadd->incr ? collection_find_paged(c, c->argv[1], TYPE_ZSET) : NULL;
+    double old;
+    if (zset != NULL && zset_score(zset, c->argv[zadd->first + 1], &old) &&
+        !isnan(old + zadd->scores[0]))
+        zset_load_puts(c, zadd->first + 1, 2, &(double){old + zadd->scores[0]});
+    else
+        zset_load_puts(c, zadd->first + 1, 2, zadd->scores);
+}
+
 static void add_members(struct call *c, struct zadd *zadd)
 {
     struct edit edit;
     int64_t added = 0, updated = 0;
     enum outcome outcome = NOTHING;
     double score = 0;
+    load_pages(c, zadd);
     if (!call_edit_begin(c, c->argv[1], TYPE_ZSET, &edit))
         return;
     for (int i = 0; i < zadd->count; i++) {
@@ -161,6 +175,7 @@ void zset_zrem(struct call *c)
 {
     struct edit edit;
     int64_t removed = 0;
+    collection_load_names(c, c->argv[1], TYPE_ZSET, 2, 1, COLLECTION_CHANGE);
     if (!call_edit_begin(c, c->argv[1], TYPE_ZSET, &edit))
         return;
     for (int i = 2; i < c->argc && edit.value->count > 0; i++)
@@ -199,6 +214,7 @@ void zset_zmscore(struct call *c)
     const struct value *zset;
     if (!find_zset(c, &zset))
         return;
+    collection_load_names(c, c->argv[1], TYPE_ZSET, 2, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)c->argc - 2);
     for (int i = 2; i < c->argc; i++)
         reply_score(c, zset, c->argv[i]);

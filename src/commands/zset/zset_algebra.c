@@ -49,16 +49,30 @@ static bool find_source_score(const struct source *source, struct bytes member, 
 struct source_walk {
     const struct source *source;
     struct zset_walk walk;
-    uint64_t cursor;
+    struct set_walk set_walk;
     struct zset_item item;
     struct set_item set_item;
 };
 
-static void begin_source_walk(struct source_walk *walk, const struct source *source)
+/* is_search: the caller keeps no member, not even as a copy. */
+static void begin_source_walk(struct source_walk *walk, const struct source *source, bool is_search)
 {
+    const struct value *value = source->value;
     *walk = (struct source_walk){.source = source};
-    if (source->value != NULL && source->value->type == TYPE_ZSET)
-        walk->walk = zset_walk_begin(source->value, 0, source->value->count, false);
+    if (value != NULL && value->type == TYPE_ZSET)
+        walk->walk =
+            is_search ? zset_search_begin(value) : zset_walk_begin(value, 0, value->count, false);
+    else
+        walk->set_walk = is_search ? set_search_begin(value) : set_walk_begin(value);
+}
+
+/* Begins an iteration over the first source, whose members will be searched in the others. */
+static void begin_first_source(struct source_walk *walk, const struct algebra_call *call,
+                               bool is_search)
+{
+    for (int i = 1; i < call->count; i++)
+        collection_load_members(call->sources[i].value, call->sources[0].value);
+    begin_source_walk(walk, &call->sources[0], is_search);
 }
 
 static bool next_source_member(struct source_walk *walk, struct bytes *member, double *score)
@@ -72,7 +86,7 @@ static bool next_source_member(struct source_walk *walk, struct bytes *member, d
         *score = walk->item.score;
         return true;
     }
-    if (!set_next(walk->source->value, &walk->cursor, &walk->set_item))
+    if (!set_next(&walk->set_walk, &walk->set_item))
         return false;
     *member = walk->set_item.member;
     *score = 1;
@@ -119,7 +133,7 @@ static void compute_union(const struct algebra_call *call, struct edit *result)
         struct source_walk walk;
         struct bytes member;
         double score, old;
-        begin_source_walk(&walk, &call->sources[i]);
+        begin_source_walk(&walk, &call->sources[i], false);
         while (next_source_member(&walk, &member, &score)) {
             score = apply_weight(call, &call->sources[i], score);
             if (zset_score(result->value, member, &old))
@@ -165,7 +179,7 @@ static void compute_intersection(const struct algebra_call *call, struct edit *r
     struct source_walk walk;
     struct bytes member;
     double score, sum = 0;
-    begin_source_walk(&walk, &call->sources[0]);
+    begin_first_source(&walk, call, false);
     while (next_source_member(&walk, &member, &score)) {
         if (combine_source_scores(call, member, &sum))
             (void)zset_put(result, member, sum);
@@ -177,7 +191,7 @@ static void compute_difference(const struct algebra_call *call, struct edit *res
     struct source_walk walk;
     struct bytes member;
     double score, ignored;
-    begin_source_walk(&walk, &call->sources[0]);
+    begin_first_source(&walk, call, false);
     while (next_source_member(&walk, &member, &score)) {
         bool is_in_other = false;
         for (int i = 1; i < call->count && !is_in_other; i++)
@@ -392,7 +406,7 @@ void zset_zintercard(struct call *c)
     int64_t count = 0;
     if (!parse_algebra_call(c, 1, takes, &call))
         return;
-    begin_source_walk(&walk, &call.sources[0]);
+    begin_first_source(&walk, &call, true);
     while ((call.limit == 0 || count < call.limit) && next_source_member(&walk, &member, &score))
         count += combine_source_scores(&call, member, &sum);
     mem_free(call.sources);

@@ -16,6 +16,7 @@ static void pop_members(struct call *c, struct bytes key, bool is_max, uint64_t 
 {
     struct edit edit;
     struct zset_item item;
+    zset_load_removal(c, key, is_max ? call_count_elements(c, key) - count : 0, count);
     if (!call_edit_begin(c, key, TYPE_ZSET, &edit))
         return;
     struct zset_walk walk = zset_walk_begin(edit.value, 0, count, is_max);

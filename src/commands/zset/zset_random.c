@@ -3,24 +3,22 @@
 #include "commands/collection.h"
 #include "commands/zset/zset_commands.h"
 
-static bool is_hash_table(const struct value *zset)
-{
-    return !zset_is_packed(zset);
-}
-
-static void sample_member(const struct value *zset, uint64_t random,
+static bool sample_member(const struct value *zset, uint64_t random,
                           struct collection_member *member)
 {
-    struct zset_walk walk = zset_walk_begin(zset, random % zset->count, 1, false);
-    bool exists = zset_next(&walk, &member->item.zset);
-    ASSERT(exists);
+    if (!zset_sample(zset, random, &member->item.zset))
+        return false;
     member->name = member->item.zset.member;
+    return true;
 }
 
-static bool next_member(struct collection_walk *walk, struct collection_member *member)
+static union collection_walk begin_members(const struct value *zset)
 {
-    if (walk->cursor++ == 0)
-        walk->zset = zset_walk_begin(walk->value, 0, walk->value->count, false);
+    return (union collection_walk){.zset = zset_walk_begin(zset, 0, zset->count, false)};
+}
+
+static bool next_member(union collection_walk *walk, struct collection_member *member)
+{
     if (!zset_next(&walk->zset, &member->item.zset))
         return false;
     member->name = member->item.zset.member;
@@ -36,8 +34,9 @@ void zset_zrandmember(struct call *c)
 {
     static const struct collection_type type = {.type = TYPE_ZSET,
                                                 .option = "withscores",
-                                                .is_table = is_hash_table,
+                                                .is_packed = zset_is_packed,
                                                 .sample = sample_member,
+                                                .begin = begin_members,
                                                 .next = next_member,
                                                 .reply_option = reply_score};
     collection_reply_random_members(c, &type);

@@ -79,12 +79,14 @@ static struct zset_bound make_lex_bound(double score, struct bytes text, int end
 }
 
 /* Reads the member with this rank. The item must not be copied, because item->member may point into
- * the item. */
+ * the item. If a paged value has failed, the member is empty. */
 static void read_item_at(const struct value *zset, uint64_t rank, struct zset_item *item)
 {
     struct zset_walk walk = zset_walk_begin(zset, rank, 1, false);
-    bool exists = zset_next(&walk, item);
-    ASSERT(exists);
+    if (zset_next(&walk, item))
+        return;
+    ASSERT(value_is_paged(zset));
+    *item = (struct zset_item){.member = BYTES_LITERAL("")};
 }
 
 static bool is_past_min(const struct zset_range *range, struct bytes member)
@@ -151,6 +153,18 @@ static uint64_t find_lex_bound_rank(const struct value *zset, const struct zset_
     return low;
 }
 
+static void find_ranks_of_bounds(const struct value *zset, const struct zset_bound *lower,
+                                 const struct zset_bound *upper, uint64_t *begin, uint64_t *end)
+{
+    if (value_is_paged(zset)) {
+        zset_expect_bound(zset, lower);
+        zset_expect_bound(zset, upper);
+        collection_await_pages(zset);
+    }
+    *begin = zset_count_before(zset, lower);
+    *end = zset_count_before(zset, upper);
+}
+
 /* Finds the members in a lexicographical range. Their ranks are [*begin, *end). */
 static void find_ranks_by_lex(const struct value *zset, const struct zset_range *range,
                               uint64_t *begin, uint64_t *end)
@@ -168,8 +182,7 @@ static void find_ranks_by_lex(const struct value *zset, const struct zset_range 
         make_lex_bound(score, range->lex_min, range->lex_min_end, range->min_excluded);
     struct zset_bound upper =
         make_lex_bound(score, range->lex_max, range->lex_max_end, !range->max_excluded);
-    *begin = zset_count_before(zset, &lower);
-    *end = zset_count_before(zset, &upper);
+    find_ranks_of_bounds(zset, &lower, &upper, begin, end);
 }
 
 static void find_ranks_by_score(const struct value *zset, const struct zset_range *range,
@@ -179,8 +192,7 @@ static void find_ranks_by_score(const struct value *zset, const struct zset_rang
                                .which = range->min_excluded ? ZSET_AFTER_ALL : ZSET_BEFORE_ALL};
     struct zset_bound upper = {.score = range->max,
                                .which = range->max_excluded ? ZSET_BEFORE_ALL : ZSET_AFTER_ALL};
-    *begin = zset_count_before(zset, &lower);
-    *end = zset_count_before(zset, &upper);
+    find_ranks_of_bounds(zset, &lower, &upper, begin, end);
 }
 
 uint64_t zset_range_find_ranks(const struct value *zset, const struct zset_range *range,
@@ -210,6 +222,27 @@ uint64_t zset_range_apply_limit(uint64_t count, int64_t offset, int64_t limit, u
     *from += (uint64_t)offset;
     count -= (uint64_t)offset;
     return limit >= 0 && (uint64_t)limit < count ? (uint64_t)limit : count;
+}
+
+/* ---- loading pages in advance ---- */
+
+void zset_load_removal(struct call *c, struct bytes key, uint64_t from, uint64_t count)
+{
+    const struct value *zset = collection_find_paged(c, key, TYPE_ZSET);
+    if (zset == NULL || count == zset->count) /* the key is then usually deleted as a whole */
+        return;
+    zset_expect_removal(zset, from, count < COLLECTION_LOAD_MAX ? count : COLLECTION_LOAD_MAX);
+    collection_await_pages(zset);
+}
+
+void zset_load_puts(struct call *c, int first, int step, const double *scores)
+{
+    const struct value *zset = collection_find_paged(c, c->argv[1], TYPE_ZSET);
+    if (zset == NULL)
+        return;
+    for (int i = 0; first + i * step < c->argc && i < COLLECTION_LOAD_MAX; i++)
+        zset_expect_put(zset, c->argv[first + i * step], scores[i]);
+    collection_await_pages(zset);
 }
 
 /* ---- replies ---- */
@@ -412,16 +445,19 @@ void zset_remove_and_end_edit(struct call *c, struct bytes key, struct edit *edi
     call_edit_end(c, key, edit, count > 0);
 }
 
-/* Returns the number of members that the range contains, without a change. */
+/* Returns the number of members that the range contains, without a change. Also loads their pages
+ * if the value is paged. */
 static uint64_t count_members_to_remove(struct call *c, const struct zset_range *range)
 {
     const struct object *object = call_find_again(c, c->argv[1]);
     const struct value *zset =
         object == NULL || object->type != TYPE_ZSET ? NULL : object_tail_pointer(object);
     uint64_t from;
-    if (zset == NULL || zset->count < c->env->long_work_min)
+    if (zset == NULL || (zset->count < c->env->long_work_min && !value_is_paged(zset)))
         return zset == NULL ? 0 : zset->count;
-    return zset_range_find_ranks(zset, range, false, &from);
+    uint64_t count = zset_range_find_ranks(zset, range, false, &from);
+    zset_load_removal(c, c->argv[1], from, count);
+    return count;
 }
 
 static void remove_range(struct call *c, enum zset_range_kind kind, const char *event)

@@ -29,6 +29,12 @@ uint64_t zset_range_find_ranks(const struct value *zset, const struct zset_range
  * remaining number of members. */
 uint64_t zset_range_apply_limit(uint64_t count, int64_t offset, int64_t limit, uint64_t *from);
 
+/* These functions load pages in advance, like collection_load_names. zset_load_removal is for
+ * zset_remove_and_end_edit. zset_load_puts is for giving these scores to the members that are the
+ * arguments first, first + step, … up to the last one; the key is argument 1. */
+void zset_load_removal(struct call *c, struct bytes key, uint64_t from, uint64_t count);
+void zset_load_puts(struct call *c, int first, int step, const double *scores);
+
 /* Removes `count` members from rank `from` on, and ends the edit. `count` may be 0. */
 void zset_remove_and_end_edit(struct call *c, struct bytes key, struct edit *edit, uint64_t from,
                               uint64_t count);

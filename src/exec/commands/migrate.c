@@ -57,10 +57,12 @@ struct migration {
     char target_error[ERROR_SIZE]; /* the first error that the target server returned; "": none */
 };
 
-/* Returns true if the worker thread may read the value in hot memory (exec/run/offload.h). */
+/* Returns true if the worker thread may read the value in hot memory (exec/run/offload.h). Only
+ * the run can load the pages of a paged value. */
 static bool is_big(const struct rdb_source *source)
 {
-    return dump_source_size(source) >= HOT_GARBAGE_SIZE;
+    return dump_source_size(source) >= HOT_GARBAGE_SIZE &&
+           (source->value == NULL || !value_is_paged(source->value));
 }
 
 /* Frees the migration. Called on the loop thread, after the run has ended or the worker thread has

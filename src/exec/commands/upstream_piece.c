@@ -18,7 +18,7 @@ static void add_list(struct edit *edit, const struct value *piece)
 static void add_set(struct edit *edit, const struct value *piece)
 {
     struct set_item item;
-    for (uint64_t cursor = 0; set_next(piece, &cursor, &item);)
+    for (struct set_walk walk = set_walk_begin(piece); set_next(&walk, &item);)
         (void)set_add(edit, item.member);
 }
 
@@ -32,7 +32,7 @@ static void add_zset(struct edit *edit, const struct value *piece)
 static void add_hash(struct edit *edit, const struct value *piece)
 {
     struct hash_item item;
-    for (uint64_t cursor = 0; hash_next(piece, &cursor, &item);)
+    for (struct hash_walk walk = hash_walk_begin(piece); hash_next(&walk, &item);)
         (void)hash_put(edit, item.field, item.value, item.expire_ms);
 }
 

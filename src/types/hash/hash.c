@@ -9,6 +9,7 @@
 #include "types/containers/elements.h"
 #include "types/containers/pack.h"
 #include "types/hash/hash_changes.h"
+#include "types/hash/hash_paged.h"
 #include "types/hash/hash_rows.h"
 #include "types/row_order.h"
 
@@ -87,6 +88,10 @@ static void free_table(struct hash_table *table)
 
 static void free_hash(struct value *value)
 {
+    if (value_is_paged(value)) {
+        hash_paged_free(value);
+        return;
+    }
     struct hash *hash = as_hash(value);
     if (is_packed(hash))
         pack_free(hash->pack);
@@ -99,6 +104,8 @@ static void free_hash(struct value *value)
 
 static size_t allocated_size(const struct value *value)
 {
+    if (value_is_paged(value))
+        return hash_paged_memory(value);
     const struct hash *hash = as_hash(value);
     size_t size = mem_size(hash);
     if (is_packed(hash))
@@ -112,7 +119,7 @@ static size_t allocated_size(const struct value *value)
 static const char *encoding_name(const struct value *value)
 {
     const struct hash *hash = as_hash(value);
-    if (hash->value.form == FORM_TABLE)
+    if (hash->value.form == FORM_TABLE || value_is_paged(value))
         return "hashtable";
     return hash->value.form == FORM_PACK_DUE ? "listpackex" : "listpack";
 }
@@ -157,6 +164,8 @@ bool hash_get(const struct value *value, struct bytes field, struct hash_item *i
         read_packed_field(hash, at, item, &after);
         return true;
     }
+    if (value_is_paged(value))
+        return hash_paged_get(value, field, item);
     ASSERT(hash->value.form == FORM_TABLE);
     const struct element *element = elements_find(hash->table->elements, field);
     if (element == NULL)
@@ -165,9 +174,28 @@ bool hash_get(const struct value *value, struct bytes field, struct hash_item *i
     return true;
 }
 
-/* In a pack, the cursor is the position of the next field plus 1. In a table, see elements_next. */
-bool hash_next(const struct value *value, uint64_t *cursor, struct hash_item *item)
+static struct hash_walk begin_walk(const struct value *value, bool is_transient)
 {
+    struct hash_walk walk = {.value = value};
+    if (value != NULL && value_is_paged(value))
+        walk.rows = hash_paged_begin_walk(value, is_transient);
+    return walk;
+}
+
+struct hash_walk hash_walk_begin(const struct value *value)
+{
+    return begin_walk(value, false);
+}
+
+/* In a pack, the cursor is the position of the next field plus 1. In a table, see elements_next. */
+bool hash_next(struct hash_walk *walk, struct hash_item *item)
+{
+    const struct value *value = walk->value;
+    uint64_t *cursor = &walk->at;
+    if (value == NULL)
+        return false;
+    if (value_is_paged(value))
+        return hash_paged_next(walk, item);
     ASSERT(value->form != VALUE_FORM_HEAD);
     const struct hash *hash = as_hash(value);
     if (!is_packed(hash)) {
@@ -184,27 +212,32 @@ bool hash_next(const struct value *value, uint64_t *cursor, struct hash_item *it
     return true;
 }
 
-void hash_sample(const struct value *value, uint64_t random, struct hash_item *item)
+bool hash_sample(const struct value *value, uint64_t random, struct hash_item *item)
 {
     const struct hash *hash = as_hash(value);
     ASSERT(value->count > 0);
+    if (value_is_paged(value))
+        return hash_paged_sample(value, random, item);
     if (!is_packed(hash)) {
         read_table_field(elements_sample(hash->table->elements, random), item);
-        return;
+        return true;
     }
     pack_position after;
     int64_t index = (int64_t)(random % value->count) * entries_per_field(hash);
     read_packed_field(hash, pack_at(hash->pack, index), item, &after);
+    return true;
 }
 
 uint64_t hash_scan(const struct value *value, uint64_t cursor, uint64_t count,
                    void (*visit)(void *context, const struct hash_item *item), void *context)
 {
     ASSERT(value->form != VALUE_FORM_HEAD);
+    if (value_is_paged(value))
+        return hash_paged_scan(value, cursor, count, visit, context);
     const struct hash *hash = as_hash(value);
     struct hash_item item;
     if (is_packed(hash)) {
-        for (uint64_t at = 0; hash_next(value, &at, &item);)
+        for (struct hash_walk walk = hash_walk_begin(value); hash_next(&walk, &item);)
             visit(context, &item);
         return 0;
     }
@@ -228,17 +261,27 @@ static void lower_due_ms(struct hash *hash, int64_t expire_ms)
         hash->due_ms = expire_ms;
 }
 
+/* Returns the earliest expiry, or 0 if no field expires. The heap must have no outdated items. */
+static int64_t find_earliest_expiry(const struct hash *hash)
+{
+    int64_t earliest = 0;
+    struct hash_item item;
+    if (!is_packed(hash))
+        return due_heap_earliest_ms(&hash->table->heap);
+    for (struct hash_walk walk = {.value = &hash->value};
+         hash->value.form == FORM_PACK_DUE && hash_next(&walk, &item);) {
+        if (item.expire_ms != 0 && (earliest == 0 || item.expire_ms < earliest))
+            earliest = item.expire_ms;
+    }
+    return earliest;
+}
+
 /* Sets due_ms of a packed hash to its earliest expiry, which an inline value does not store. In a
  * table, due_ms may be too early until remove_expired_fields corrects it. */
 static void recompute_due_ms(struct hash *hash)
 {
-    if (!is_packed(hash))
-        return;
-    hash->due_ms = 0;
-    struct hash_item item;
-    for (uint64_t cursor = 0;
-         hash->value.form == FORM_PACK_DUE && hash_next(&hash->value, &cursor, &item);)
-        lower_due_ms(hash, item.expire_ms);
+    if (is_packed(hash))
+        hash->due_ms = find_earliest_expiry(hash);
 }
 
 static void add_to_expiry_heap(struct hash_table *table, const struct element *element)
@@ -258,7 +301,7 @@ static void rebuild_expiry_heap(struct hash_table *table)
 
 static int64_t earliest_expiry_ms(const struct value *value)
 {
-    return as_hash(value)->due_ms;
+    return value_is_paged(value) ? hash_paged_due_ms(value) : as_hash(value)->due_ms;
 }
 
 /* ---- conversion between forms ---- */
@@ -268,7 +311,7 @@ static void convert_to_table(struct hash *hash, const struct type_env *env)
     struct hash_table *table = mem_zero(sizeof(*table));
     table->elements = elements_new(env->hash_seed);
     struct hash_item item;
-    for (uint64_t cursor = 0; hash_next(&hash->value, &cursor, &item);) {
+    for (struct hash_walk walk = hash_walk_begin(&hash->value); hash_next(&walk, &item);) {
         struct element *element = element_new(item.field, item.value, item.expire_ms);
         elements_insert(table->elements, element);
         add_to_expiry_heap(table, element);
@@ -282,7 +325,7 @@ static void convert_to_expiring_pack(struct hash *hash)
 {
     struct pack *pack = pack_new();
     struct hash_item item;
-    for (uint64_t cursor = 0; hash_next(&hash->value, &cursor, &item);) {
+    for (struct hash_walk walk = hash_walk_begin(&hash->value); hash_next(&walk, &item);) {
         pack = pack_append(pack, item.field);
         pack = pack_append(pack, item.value);
         pack = pack_append(pack, BYTES_LITERAL("0"));
@@ -362,6 +405,8 @@ bool hash_put(struct edit *edit, struct bytes field, struct bytes value, int64_t
         expire_ms = item.expire_ms;
     if (edit->changes != NULL)
         hash_describe_put(edit, is_new ? NULL : &item, field, value, expire_ms);
+    if (value_is_paged(edit->value))
+        return hash_paged_put(edit, field, value, expire_ms);
     if (is_packed(hash))
         convert_hash_for_field(hash, field, value, expire_ms, is_new, edit->env);
     if (is_packed(hash))
@@ -405,13 +450,15 @@ void hash_reserve(struct edit *edit, uint64_t count)
 static void record_removal(struct edit *edit, struct bytes field)
 {
     if (edit->changes != NULL)
-        edit_describe_element(edit, "HDEL", field);
+        hash_describe_removal(edit, field);
     hash_delete_row(edit, field);
 }
 
 bool hash_remove(struct edit *edit, struct bytes field)
 {
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
+    if (value_is_paged(edit->value))
+        return hash_paged_remove(edit, field);
     struct hash *hash = as_hash(edit->value);
     if (is_packed(hash)) {
         pack_position at = find_in_pack(hash, field);
@@ -478,6 +525,8 @@ static bool expire_earliest_field(struct edit *edit)
 static uint32_t remove_expired_fields(struct edit *edit, int64_t now_ms)
 {
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
+    if (value_is_paged(edit->value))
+        return hash_paged_expire(edit, now_ms);
     struct hash *hash = as_hash(edit->value);
     if (is_packed(hash))
         return expire_packed_fields(edit, now_ms);
@@ -554,12 +603,12 @@ static void encode_head(const struct value *value, struct buf *out)
 {
     const struct hash *hash = as_hash(value);
     size_t begin = out->size;
-    put_le64(buf_extend(out, HEAD_DUE_SIZE), (uint64_t)hash->due_ms);
+    put_le64(buf_extend(out, HEAD_DUE_SIZE), (uint64_t)earliest_expiry_ms(value));
     if (is_packed(hash))
         row_order_append(hash->pack, entries_per_field(hash), out);
     else if (value->form == VALUE_FORM_HEAD && hash->head_order != NULL)
         buf_append(out, bytes_of(hash->head_order, value->count));
-    if (hash->due_ms == 0 && out->size == begin + HEAD_DUE_SIZE)
+    if (earliest_expiry_ms(value) == 0 && out->size == begin + HEAD_DUE_SIZE)
         out->size = begin;
 }
 
@@ -612,26 +661,6 @@ static void begin_load(struct value **value, const struct type_env *env)
     hash->value.form = FORM_TABLE;
 }
 
-bool hash_decode_row(struct bytes element, struct bytes row_value, struct hash_item *item)
-{
-    uint8_t prefix;
-    struct bytes rest;
-    if (!value_decode_name(element, row_value, &prefix, &item->field, &rest) || prefix != 0 ||
-        rest.size < 1 || rest.data[0] > HASH_ROW_HAS_EXPIRE)
-        return false;
-    bool has_expire = rest.data[0] == HASH_ROW_HAS_EXPIRE;
-    rest = bytes_of(rest.data + 1, rest.size - 1);
-    item->expire_ms = 0;
-    if (has_expire) {
-        if (rest.size < 8)
-            return false;
-        item->expire_ms = (int64_t)get_le64(rest.data);
-        rest = bytes_of(rest.data + 8, rest.size - 8);
-    }
-    item->value = rest;
-    return !has_expire || item->expire_ms > 0;
-}
-
 /* Returns the number of fields in memory. During a load, value.count is the expected number. */
 static uint64_t loaded_count(const struct hash *hash)
 {
@@ -666,21 +695,6 @@ static bool load_row(struct value **value, struct bytes element, struct bytes ro
     return is_new;
 }
 
-/* Returns the earliest expiry, or 0 if no field expires. The heap must have no outdated items. */
-static int64_t find_earliest_expiry(const struct hash *hash)
-{
-    int64_t earliest = 0;
-    struct hash_item item;
-    if (!is_packed(hash))
-        return due_heap_earliest_ms(&hash->table->heap);
-    for (uint64_t cursor = 0;
-         hash->value.form == FORM_PACK_DUE && hash_next(&hash->value, &cursor, &item);) {
-        if (item.expire_ms != 0 && (earliest == 0 || item.expire_ms < earliest))
-            earliest = item.expire_ms;
-    }
-    return earliest;
-}
-
 static struct hash *apply_insertion_order(struct hash *hash)
 {
     if ((hash->value.flags & FLAG_HAS_ORDER) == 0)
@@ -711,6 +725,8 @@ static bool finish_load(struct value **value, const struct type_env *env)
 
 static struct value *copy(const struct value *value)
 {
+    if (value_is_paged(value))
+        return hash_paged_copy(value);
     const struct hash *hash = as_hash(value);
     struct hash *twin = hash_new(value->form, value->count);
     twin->due_ms = hash->due_ms;
@@ -723,7 +739,7 @@ static struct value *copy(const struct value *value)
     twin->table->elements = elements_new_like(hash->table->elements);
     elements_reserve(twin->table->elements, value->count);
     struct hash_item item;
-    for (uint64_t cursor = 0; hash_next(value, &cursor, &item);)
+    for (struct hash_walk walk = hash_walk_begin(value); hash_next(&walk, &item);)
         put_in_table(twin, NULL, item.field, item.value, item.expire_ms);
     return &twin->value;
 }
@@ -732,7 +748,7 @@ static uint64_t compute_digest(const struct value *value, enum digest_scope scop
 {
     struct hash_item item;
     uint64_t sum = 0;
-    for (uint64_t cursor = 0; hash_next(value, &cursor, &item);) {
+    for (struct hash_walk walk = begin_walk(value, true); hash_next(&walk, &item);) {
         int64_t expiry = scope == DIGEST_EVERYTHING ? item.expire_ms : item.expire_ms != 0;
         sum += hash_bytes(item.field, hash_bytes(item.value, (uint64_t)expiry));
     }
@@ -741,6 +757,10 @@ static uint64_t compute_digest(const struct value *value, enum digest_scope scop
 
 static void check_invariants(const struct value *value)
 {
+    if (value_is_paged(value)) {
+        hash_paged_check(value);
+        return;
+    }
     struct hash *hash = as_hash(value);
     ASSERT(loaded_count(hash) == value->count);
     if (is_packed(hash))
@@ -748,7 +768,7 @@ static void check_invariants(const struct value *value)
     else
         elements_check(hash->table->elements);
     struct hash_item item;
-    for (uint64_t cursor = 0; hash_next(value, &cursor, &item);)
+    for (struct hash_walk walk = hash_walk_begin(value); hash_next(&walk, &item);)
         ASSERT(item.expire_ms == 0 || (hash->due_ms != 0 && hash->due_ms <= item.expire_ms));
 }
 
@@ -774,4 +794,5 @@ const struct type hash_type = {
     .expire = remove_expired_fields,
     .digest = compute_digest,
     .check = check_invariants,
+    .paged = &hash_paged_type,
 };

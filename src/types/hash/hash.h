@@ -2,14 +2,16 @@
  *
  * In memory, a small hash is a pack of field, value pairs. As soon as one field has an expiry, each
  * field has its expiry as a third entry. A hash above the limits hash-max-listpack-entries or
- * hash-max-listpack-value is a table of elements, with a heap of the fields that expire.
+ * hash-max-listpack-value is a table of elements, with a heap of the fields that expire. A hash
+ * may also be paged (hash_paged.h). If a paged hash fails, it seems to have no fields, but keeps
+ * its count.
  *
  * Rows (store/FORMAT.md): E 0x00 name -> flags:u8 [expire_ms:le64] value
  *     inline := stride:u8 count:le16 pack        stride 2, or 3 with expiries
  *     head   := [due_ms:le64 [places]]           due_ms 0: no field expires; places: row_order.h */
 #pragma once
 
-#include "types/value.h"
+#include "types/paged/paged.h"
 
 enum {
     HASH_SCRATCH = 24,        /* buffer size for an integer as text */
@@ -27,7 +29,7 @@ struct hash_item {
 };
 
 /* Reads a field into *item. Returns false if the field does not exist. Do not copy the item,
- * because its `field` and `value` may point into the item itself. */
+ * because its `field` and `value` may point into the item itself, or to the argument. */
 bool hash_get(const struct value *value, struct bytes field, struct hash_item *item);
 
 /* Decodes an E row. *item points into the row. Returns false if the row is damaged (L11). */
@@ -45,12 +47,22 @@ void hash_add_new(struct edit *edit, struct bytes field, struct bytes value, int
 /* Makes room in an empty hash for about `count` fields, which the caller will add. */
 void hash_reserve(struct edit *edit, uint64_t count);
 
-/* Reads the next field, in no particular order. *cursor is 0 for the first call. Returns false at
- * the end. The hash must not change during the iteration. */
-bool hash_next(const struct value *value, uint64_t *cursor, struct hash_item *item);
+/* An iterator over all fields, in no particular order. It is valid until the next change of the
+ * hash. */
+struct hash_walk {
+    const struct value *value;
+    uint64_t at;              /* the position; its meaning depends on the form */
+    struct paged_cursor rows; /* only for a paged hash */
+};
 
-/* Reads a uniformly random field. The hash must not be empty. */
-void hash_sample(const struct value *value, uint64_t random, struct hash_item *item);
+/* hash_walk_begin creates an iterator; NULL is an empty hash. hash_next reads its next field, and
+ * returns false at the end. */
+struct hash_walk hash_walk_begin(const struct value *value);
+bool hash_next(struct hash_walk *walk, struct hash_item *item);
+
+/* Reads a uniformly random field. The hash must not be empty. Returns false only if it is paged and
+ * has failed. */
+bool hash_sample(const struct value *value, uint64_t random, struct hash_item *item);
 
 /* Performs one step of HSCAN: calls `visit` for at least `count` fields and returns the next
  * cursor, or 0 at the end. A small hash is visited completely in one step. */

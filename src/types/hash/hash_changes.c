@@ -26,10 +26,15 @@ void hash_describe_put(struct edit *edit, const struct hash_item *old, struct by
         describe_expiry(edit->changes, field, expire_ms);
 }
 
+void hash_describe_removal(struct edit *edit, struct bytes field)
+{
+    edit_describe_element(edit, "HDEL", field);
+}
+
 void hash_describe(const struct value *value, struct change_writer *changes)
 {
     struct hash_item item;
-    for (uint64_t cursor = 0; hash_next(value, &cursor, &item);) {
+    for (struct hash_walk walk = hash_walk_begin(value); hash_next(&walk, &item);) {
         change_extend(changes, "HSET");
         change_add(changes, item.field);
         change_add(changes, item.value);

@@ -1,4 +1,5 @@
-/* The list type: its two forms in memory (a pack or a chain of nodes) and its rows. See list.h. */
+/* The list type: a pack, a chain of nodes, the choice between all forms, and the rows. See list.h.
+ */
 #include "types/list/list.h"
 
 #include "base/endian.h"
@@ -6,7 +7,10 @@
 #include "base/mem.h"
 #include "codec/change_writer.h"
 #include "types/list/list_nodes.h"
+#include "types/list/list_order.h"
+#include "types/list/list_paged.h"
 #include "types/containers/pack.h"
+#include "types/paged/collections.h"
 
 enum {
     FORM_PACK = 1, /* small enough for the K row; elements have no order numbers */
@@ -14,10 +18,6 @@ enum {
     FLAG_QUICKLIST = 1, /* OBJECT ENCODING replies quicklist, not listpack */
     INLINE_HEAD = 2,
 };
-
-/* The largest order number that is accepted from a row. It is half of the largest integer. So there
- * are always enough numbers for future pushes, even after a damaged row. */
-#define ORDER_MAX (INT64_MAX / 2)
 
 struct list_value {
     struct value value;
@@ -58,6 +58,10 @@ static struct value *create_head(uint32_t count)
 
 static void free_list(struct value *value)
 {
+    if (value_is_paged(value)) {
+        list_paged_free(value);
+        return;
+    }
     struct list_value *list = as_list(value);
     if (value->form == FORM_PACK)
         pack_free(list->pack);
@@ -68,6 +72,8 @@ static void free_list(struct value *value)
 
 static size_t allocated_size(const struct value *value)
 {
+    if (value_is_paged(value))
+        return list_paged_memory(value);
     const struct list_value *list = as_list(value);
     size_t size = mem_size(list);
     if (value->form == FORM_PACK)
@@ -77,7 +83,7 @@ static size_t allocated_size(const struct value *value)
 
 static const char *encoding_name(const struct value *value)
 {
-    return (value->flags & FLAG_QUICKLIST) != 0 ? "quicklist" : "listpack";
+    return value_is_paged(value) || (value->flags & FLAG_QUICKLIST) != 0 ? "quicklist" : "listpack";
 }
 
 /* ---- reading ---- */
@@ -86,6 +92,10 @@ void list_get(const struct value *value, uint64_t index, struct list_item *item)
 {
     const struct list_value *list = as_list(value);
     ASSERT(index < value->count);
+    if (value_is_paged(value)) {
+        item->element = list_paged_get(value, index);
+        return;
+    }
     if (value->form == FORM_PACK) {
         item->element = pack_get(list->pack, pack_at(list->pack, (int64_t)index), item->scratch);
         return;
@@ -94,7 +104,8 @@ void list_get(const struct value *value, uint64_t index, struct list_item *item)
     item->element = list_node_get_element(place.node, place.at, item->scratch);
 }
 
-struct list_walk list_walk_begin(const struct value *value, uint64_t index, bool is_reverse)
+static struct list_walk begin_walk(const struct value *value, uint64_t index, bool is_reverse,
+                                   bool is_transient)
 {
     ASSERT(value->form != VALUE_FORM_HEAD);
     const struct list_value *list = as_list(value);
@@ -102,6 +113,10 @@ struct list_walk list_walk_begin(const struct value *value, uint64_t index, bool
     if (index >= value->count)
         return walk;
     walk.left = is_reverse ? index + 1 : value->count - index;
+    if (value_is_paged(value)) {
+        walk.rows = list_paged_begin_walk(value, index, is_reverse, is_transient);
+        return walk;
+    }
     if (value->form == FORM_PACK) {
         walk.at = pack_at(list->pack, (int64_t)index);
         return walk;
@@ -110,6 +125,16 @@ struct list_walk list_walk_begin(const struct value *value, uint64_t index, bool
     walk.node = place.node;
     walk.at = place.node->pack == NULL ? 0 : pack_at(place.node->pack, place.at);
     return walk;
+}
+
+struct list_walk list_walk_begin(const struct value *value, uint64_t index, bool is_reverse)
+{
+    return begin_walk(value, index, is_reverse, false);
+}
+
+struct list_walk list_search_begin(const struct value *value, uint64_t index, bool is_reverse)
+{
+    return begin_walk(value, index, is_reverse, true);
 }
 
 /* Returns the next position in the direction of the iteration, or PACK_END at the end. */
@@ -145,6 +170,12 @@ bool list_next(struct list_walk *walk, struct list_item *item)
         item->element = pack_get(list->pack, walk->at, item->scratch);
         walk->at = next_in_pack(list->pack, walk->at, walk->is_reverse);
         return true;
+    }
+    if (value_is_paged(walk->value)) {
+        struct paged_row row = {0};
+        bool exists = paged_step(&walk->rows, walk->is_reverse, &row);
+        item->element = row.value;
+        return exists;
     }
     item->element = node->pack == NULL ? bytes_of(node->plain, node->plain_size)
                                        : pack_get(node->pack, walk->at, item->scratch);
@@ -205,22 +236,23 @@ static void update_encoding_name(struct edit *edit)
 
 static void put_row(struct edit *edit, int64_t order, struct bytes element)
 {
-    uint8_t key[8];
-    if (edit->rows == NULL)
-        return;
-    put_be64(key, (uint64_t)order ^ (UINT64_C(1) << 63));
-    edit_put_row(edit, bytes_of(key, sizeof(key)), element);
+    uint8_t key[LIST_KEY_SIZE];
+    if (edit->rows != NULL)
+        edit_put_row(edit, list_encode_order(order, key), element);
 }
 
 static void delete_row(struct edit *edit, int64_t order)
 {
-    uint8_t key[8];
-    put_be64(key, (uint64_t)order ^ (UINT64_C(1) << 63));
-    edit_delete_row(edit, bytes_of(key, sizeof(key)));
+    uint8_t key[LIST_KEY_SIZE];
+    edit_delete_row(edit, list_encode_order(order, key));
 }
 
 static void push_element(struct edit *edit, struct bytes element, bool at_head)
 {
+    if (value_is_paged(edit->value)) {
+        list_paged_push(edit, element, at_head);
+        return;
+    }
     convert_list_for_element(edit, element);
     struct list_value *list = as_list(edit->value);
     if (list->value.form == FORM_PACK) {
@@ -251,11 +283,15 @@ static void describe_at_number(struct change_writer *changes, const char *name, 
 
 void list_set(struct edit *edit, uint64_t index, struct bytes element)
 {
+    ASSERT(index < edit->value->count);
     if (edit->changes != NULL)
         describe_at_number(edit->changes, "LSET", (int64_t)index, element);
+    if (value_is_paged(edit->value)) {
+        list_paged_set(edit, index, element);
+        return;
+    }
     convert_list_for_element(edit, element);
     struct list_value *list = as_list(edit->value);
-    ASSERT(index < edit->value->count);
     if (list->value.form == FORM_PACK) {
         pack_position at = pack_at(list->pack, (int64_t)index);
         list->pack = pack_replace(list->pack, at, element);
@@ -323,6 +359,10 @@ void list_insert(struct edit *edit, uint64_t pivot_index, bool is_after, struct 
         push_element(edit, element, index == 0);
         return;
     }
+    if (value_is_paged(edit->value)) {
+        list_paged_insert(edit, index, element);
+        return;
+    }
     convert_list_for_element(edit, element);
     struct list_value *list = as_list(edit->value);
     if (list->value.form == FORM_PACK)
@@ -365,6 +405,10 @@ void list_remove(struct edit *edit, uint64_t from, uint64_t count)
         return;
     if (edit->changes != NULL)
         describe_removal(edit, from, count);
+    if (value_is_paged(edit->value)) {
+        list_paged_remove(edit, from, count);
+        return;
+    }
     if (list->value.form == FORM_PACK) {
         pack_position at = pack_at(list->pack, (int64_t)from);
         list->pack = pack_remove(list->pack, at, (uint32_t)count);
@@ -433,7 +477,8 @@ static uint64_t remove_equal_from_node(struct edit *edit, struct list_node *node
     return wanted;
 }
 
-uint64_t list_remove_equal(struct edit *edit, struct bytes element, uint64_t most, bool from_tail)
+static uint64_t remove_equal_in_memory(struct edit *edit, struct bytes element, uint64_t most,
+                                       bool from_tail)
 {
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
     struct list_value *list = as_list(edit->value);
@@ -449,10 +494,18 @@ uint64_t list_remove_equal(struct edit *edit, struct bytes element, uint64_t mos
             node = after;
         }
     }
-    if (edit->changes != NULL && removed > 0)
-        describe_at_number(edit->changes, "LREM", (from_tail ? -1 : 1) * (int64_t)removed, element);
     list->value.count -= (uint32_t)removed;
     update_encoding_name(edit);
+    return removed;
+}
+
+uint64_t list_remove_equal(struct edit *edit, struct bytes element, uint64_t most, bool from_tail)
+{
+    uint64_t removed = value_is_paged(edit->value)
+                           ? list_paged_remove_equal(edit, element, most, from_tail)
+                           : remove_equal_in_memory(edit, element, most, from_tail);
+    if (edit->changes != NULL && removed > 0)
+        describe_at_number(edit->changes, "LREM", (from_tail ? -1 : 1) * (int64_t)removed, element);
     return removed;
 }
 
@@ -471,15 +524,19 @@ static void describe_list(const struct value *value, struct change_writer *chang
 static void append_element_rows(const struct value *value, struct buf *rows)
 {
     char scratch[LIST_SCRATCH];
-    uint8_t key[8];
+    uint8_t key[LIST_KEY_SIZE];
+    if (value_is_paged(value)) {
+        list_paged_append_rows(value, rows);
+        return;
+    }
     ASSERT(value->form == FORM_NODES);
     for (struct list_node *node = as_list(value)->nodes->first; node != NULL; node = node->next) {
         pack_position at = node->pack == NULL ? 0 : pack_first(node->pack);
         for (uint32_t i = 0; i < node->count; i++) {
             struct bytes element = node->pack == NULL ? bytes_of(node->plain, node->plain_size)
                                                       : pack_get(node->pack, at, scratch);
-            put_be64(key, (uint64_t)list_node_order_number(node, i) ^ (UINT64_C(1) << 63));
-            value_put_row(rows, value->object_id, bytes_of(key, sizeof(key)), element);
+            int64_t order = list_node_order_number(node, i);
+            value_put_row(rows, value->object_id, list_encode_order(order, key), element);
             if (node->pack != NULL)
                 at = pack_next(node->pack, at);
         }
@@ -530,11 +587,9 @@ static bool load_row(struct value **value, struct bytes element, struct bytes ro
                      const struct type_env *env)
 {
     struct list_nodes *nodes = as_list(*value)->nodes;
-    if (element.size != 8 || nodes->count == (*value)->count)
+    if (!list_is_valid_key(element) || nodes->count == (*value)->count)
         return false;
-    int64_t order = (int64_t)(get_be64(element.data) ^ (UINT64_C(1) << 63));
-    if (order < -ORDER_MAX || order > ORDER_MAX)
-        return false;
+    int64_t order = list_decode_order(element);
     if (nodes->last != NULL && order <= list_node_order_number(nodes->last, nodes->last->count - 1))
         return false;
     list_nodes_append(nodes, row_value, order, env);
@@ -554,6 +609,8 @@ static bool finish_load(struct value **value, const struct type_env *env)
 
 static struct value *copy(const struct value *value)
 {
+    if (value_is_paged(value))
+        return list_paged_copy(value);
     const struct list_value *list = as_list(value);
     struct list_value *twin = list_new(value->form);
     twin->value.count = value->count;
@@ -568,7 +625,7 @@ static struct value *copy(const struct value *value)
 static uint64_t compute_digest(const struct value *value, enum digest_scope scope)
 {
     (void)scope;
-    struct list_walk walk = list_walk_begin(value, 0, false);
+    struct list_walk walk = list_search_begin(value, 0, false);
     struct list_item item;
     uint64_t hash = value->count;
     while (list_next(&walk, &item))
@@ -578,6 +635,10 @@ static uint64_t compute_digest(const struct value *value, enum digest_scope scop
 
 static void check_invariants(const struct value *value)
 {
+    if (value_is_paged(value)) {
+        list_paged_check(value);
+        return;
+    }
     const struct list_value *list = as_list(value);
     if (value->form == FORM_PACK) {
         ASSERT(pack_count(list->pack) == value->count && value->object_id == 0);
@@ -605,4 +666,5 @@ const struct type list_type = {
     .finish_load = finish_load,
     .digest = compute_digest,
     .check = check_invariants,
+    .paged = &list_paged_type,
 };

@@ -1,7 +1,9 @@
 /* Lists.
  *
  * In memory, a list that fits into its K row is one pack. A longer list is a chain of nodes. A node
- * is a pack, limited by list-max-listpack-size, or a single large element.
+ * is a pack, limited by list-max-listpack-size, or a single large element. A list may also
+ * be paged (list_paged.h). If a paged list fails, its elements are empty and its iterators end
+ * early.
  *
  * Rows (store/FORMAT.md): E order:be64 -> element      order with its sign bit flipped
  *     inline := count:le16 pack
@@ -12,7 +14,7 @@
  * Each end of a list has room for 2^53 pushes: a million per second for 285 years. */
 #pragma once
 
-#include "types/value.h"
+#include "types/paged/paged.h"
 
 enum {
     LIST_SCRATCH = 24,
@@ -53,9 +55,14 @@ struct list_walk {
     uint32_t at; /* position in the pack of the node */
     uint64_t left;
     bool is_reverse;
+    struct paged_cursor rows; /* only for a paged list */
 };
 
 /* list_walk_begin creates an iterator. list_next reads its next element, and returns false at the
  * end of the list. */
 struct list_walk list_walk_begin(const struct value *value, uint64_t index, bool is_reverse);
 bool list_next(struct list_walk *walk, struct list_item *item);
+
+/* Like list_walk_begin, for a caller that keeps no element after the next step. The iterator can
+ * visit a paged list that does not fit into memory. */
+struct list_walk list_search_begin(const struct value *value, uint64_t index, bool is_reverse);

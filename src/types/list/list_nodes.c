@@ -2,11 +2,10 @@
 #include "types/list/list_nodes.h"
 
 #include "base/mem.h"
-#include "types/list/list.h"
+#include "types/list/list_order.h"
 
 enum {
     SAFE_SIZE = 8192, /* maximum size of a node if list-max-listpack-size is a number of elements */
-    ORDER_DISTANCE_MIN = 16, /* minimum distance between order numbers after renumbering */
 };
 
 struct list_nodes *list_nodes_new(void)
@@ -286,14 +285,13 @@ static struct list_place next_place(struct list_place place)
     return (struct list_place){.node = place.node->next};
 }
 
-/* Returns the distance between order numbers if `count` old elements and one new element are
- * distributed evenly between two neighbours. `before` is the order number of the left neighbour,
- * and `end` is the place of the right one. If there is no right neighbour, returns LIST_STRIDE. */
+/* list_order_spacing for a right neighbour at the place `end`. If there is no right neighbour,
+ * returns LIST_STRIDE. */
 static int64_t compute_order_spacing(int64_t before, struct list_place end, uint64_t count)
 {
     if (end.node == NULL)
         return LIST_STRIDE;
-    return (list_node_order_number(end.node, end.at) - before) / (int64_t)(count + 2);
+    return list_order_spacing(before, list_node_order_number(end.node, end.at), count);
 }
 
 uint64_t list_nodes_count_to_renumber(const struct list_nodes *nodes, struct list_place place)
@@ -304,7 +302,7 @@ uint64_t list_nodes_count_to_renumber(const struct list_nodes *nodes, struct lis
         return 0;
     uint64_t count = 1;
     struct list_place end = next_place(place);
-    for (; compute_order_spacing(before, end, count) < ORDER_DISTANCE_MIN; count++)
+    for (; compute_order_spacing(before, end, count) < LIST_DISTANCE_MIN; count++)
         end = next_place(end);
     return count;
 }

@@ -10,6 +10,8 @@
 #include "types/containers/intset.h"
 #include "types/containers/pack.h"
 #include "types/row_order.h"
+#include "types/set/set_paged.h"
+#include "types/set/set_rows.h"
 
 enum {
     FORM_INTS = 1,
@@ -75,12 +77,18 @@ static void free_members(struct set *set)
 
 static void free_set(struct value *value)
 {
+    if (value_is_paged(value)) {
+        set_paged_free(value);
+        return;
+    }
     free_members(as_set(value));
     mem_free(value);
 }
 
 static size_t allocated_size(const struct value *value)
 {
+    if (value_is_paged(value))
+        return set_paged_memory(value);
     const struct set *set = as_set(value);
     size_t size = mem_size(set);
     if (value->form == FORM_INTS)
@@ -98,9 +106,9 @@ static const char *encoding_name(const struct value *value)
     return value->form == FORM_PACK ? "listpack" : "hashtable";
 }
 
-bool set_is_table(const struct value *value)
+bool set_is_packed(const struct value *value)
 {
-    return value->form == FORM_TABLE;
+    return value->form == FORM_INTS || value->form == FORM_PACK;
 }
 
 /* Returns the number of members in memory. During a load, this is less than value.count, which is
@@ -127,6 +135,8 @@ bool set_has(const struct value *value, struct bytes member)
         return parse_integer(member, &number) && intset_has(set->ints, number);
     if (value->form == FORM_PACK)
         return pack_find(set->pack, pack_first(set->pack), member, 0) != PACK_END;
+    if (value_is_paged(value))
+        return set_paged_has(value, member);
     ASSERT(value->form == FORM_TABLE);
     return elements_find(set->elements, member) != NULL;
 }
@@ -137,11 +147,35 @@ static void read_integer_member(const struct set *set, uint32_t index, struct se
     item->member = bytes_of(item->scratch, size);
 }
 
+static struct set_walk begin_walk(const struct value *value, bool is_transient)
+{
+    struct set_walk walk = {.value = value};
+    if (value != NULL && value_is_paged(value))
+        walk.rows = set_paged_begin_walk(value, is_transient);
+    return walk;
+}
+
+struct set_walk set_walk_begin(const struct value *value)
+{
+    return begin_walk(value, false);
+}
+
+struct set_walk set_search_begin(const struct value *value)
+{
+    return begin_walk(value, true);
+}
+
 /* The meaning of the cursor depends on the form. For integers, it is the next index. For a pack, it
  * is the next position plus 1, and PACK_END + 1 at the end. For a table, it is the cursor of
  * elements_next. */
-bool set_next(const struct value *value, uint64_t *cursor, struct set_item *item)
+bool set_next(struct set_walk *walk, struct set_item *item)
 {
+    const struct value *value = walk->value;
+    uint64_t *cursor = &walk->at;
+    if (value == NULL)
+        return false;
+    if (value_is_paged(value))
+        return set_paged_next(&walk->rows, item);
     ASSERT(value->form != VALUE_FORM_HEAD);
     const struct set *set = as_set(value);
     if (value->form == FORM_INTS) {
@@ -164,10 +198,12 @@ bool set_next(const struct value *value, uint64_t *cursor, struct set_item *item
     return element != NULL;
 }
 
-void set_sample(const struct value *value, uint64_t random, struct set_item *item)
+bool set_sample(const struct value *value, uint64_t random, struct set_item *item)
 {
     const struct set *set = as_set(value);
     ASSERT(value->count > 0);
+    if (value_is_paged(value))
+        return set_paged_sample(value, random, item);
     uint32_t index = (uint32_t)(random % value->count);
     if (value->form == FORM_INTS)
         read_integer_member(set, index, item);
@@ -175,15 +211,18 @@ void set_sample(const struct value *value, uint64_t random, struct set_item *ite
         item->member = pack_get(set->pack, pack_at(set->pack, index), item->scratch);
     else
         item->member = element_key(elements_sample(set->elements, random));
+    return true;
 }
 
 uint64_t set_scan(const struct value *value, uint64_t cursor, uint64_t count,
                   void (*visit)(void *context, const struct set_item *item), void *context)
 {
     ASSERT(value->form != VALUE_FORM_HEAD);
+    if (value_is_paged(value))
+        return set_paged_scan(value, cursor, count, visit, context);
     struct set_item item;
     if (value->form != FORM_TABLE) {
-        for (uint64_t at = 0; set_next(value, &at, &item);)
+        for (struct set_walk walk = set_walk_begin(value); set_next(&walk, &item);)
             visit(context, &item);
         return 0;
     }
@@ -205,7 +244,7 @@ static void convert_to_pack(struct set *set)
 {
     struct pack *pack = pack_new();
     struct set_item item;
-    for (uint64_t cursor = 0; set_next(&set->value, &cursor, &item);)
+    for (struct set_walk walk = set_walk_begin(&set->value); set_next(&walk, &item);)
         pack = pack_append(pack, item.member);
     free_members(set);
     set->pack = pack;
@@ -216,7 +255,7 @@ static void convert_to_table(struct set *set, const struct type_env *env)
 {
     struct elements *elements = elements_new(env->hash_seed);
     struct set_item item;
-    for (uint64_t cursor = 0; set_next(&set->value, &cursor, &item);)
+    for (struct set_walk walk = set_walk_begin(&set->value); set_next(&walk, &item);)
         elements_insert(elements, element_new(item.member, bytes_of(NULL, 0), 0));
     free_members(set);
     set->elements = elements;
@@ -267,25 +306,19 @@ static bool add_member(struct set *set, struct bytes member, const struct type_e
     return true;
 }
 
-static void encode_member(struct bytes member, struct buf *element, struct buf *row_value)
-{
-    buf_clear(element);
-    buf_clear(row_value);
-    value_encode_name(0, member, element, row_value);
-}
-
 bool set_add(struct edit *edit, struct bytes member)
 {
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
     struct set *set = as_set(edit->value);
-    if (!add_member(set, member, edit->env))
+    bool is_paged = value_is_paged(edit->value);
+    if (is_paged ? !set_paged_add(edit, member) : !add_member(set, member, edit->env))
         return false;
     if (edit->changes != NULL)
         edit_describe_element(edit, "SADD", member);
     set->value.count++;
-    if (edit->rows != NULL) {
+    if (edit->rows != NULL && !is_paged) {
         struct buf element = {0}, row_value = {0};
-        encode_member(member, &element, &row_value);
+        set_encode_row(member, &element, &row_value);
         edit_put_row(edit, buf_bytes(&element), buf_bytes(&row_value));
         buf_free(&element);
         buf_free(&row_value);
@@ -347,8 +380,13 @@ bool set_remove(struct edit *edit, struct bytes member)
      * removed element. */
     if (edit->changes != NULL && set_has(edit->value, member))
         edit_describe_element(edit, "SREM", member);
+    if (value_is_paged(edit->value)) {
+        bool was_member = set_paged_remove(edit, member);
+        set->value.count -= was_member;
+        return was_member;
+    }
     if (edit->rows != NULL)
-        encode_member(member, &element, &row_value);
+        set_encode_row(member, &element, &row_value);
     bool existed = remove_member(set, member);
     if (existed) {
         set->value.count--;
@@ -362,7 +400,7 @@ bool set_remove(struct edit *edit, struct bytes member)
 static void describe_set(const struct value *value, struct change_writer *changes)
 {
     struct set_item item;
-    for (uint64_t cursor = 0; set_next(value, &cursor, &item);) {
+    for (struct set_walk walk = set_walk_begin(value); set_next(&walk, &item);) {
         change_extend(changes, "SADD");
         change_add(changes, item.member);
     }
@@ -374,8 +412,8 @@ static void append_element_rows(const struct value *value, struct buf *rows)
 {
     struct set_item item;
     struct buf element = {0}, row_value = {0};
-    for (uint64_t cursor = 0; set_next(value, &cursor, &item);) {
-        encode_member(item.member, &element, &row_value);
+    for (struct set_walk walk = set_walk_begin(value); set_next(&walk, &item);) {
+        set_encode_row(item.member, &element, &row_value);
         value_put_row(rows, value->object_id, buf_bytes(&element), buf_bytes(&row_value));
     }
     buf_free(&element);
@@ -512,10 +550,8 @@ static void begin_load(struct value **value, const struct type_env *env)
 static bool load_row(struct value **value, struct bytes element, struct bytes row_value,
                      const struct type_env *env)
 {
-    uint8_t prefix;
-    struct bytes member, rest;
-    if (!value_decode_name(element, row_value, &prefix, &member, &rest) || prefix != 0 ||
-        rest.size != 0)
+    struct bytes member;
+    if (!set_decode_row(element, row_value, &member))
         return false;
     struct set *set = as_set(*value);
     if (loaded_count(set) == set->value.count)
@@ -550,6 +586,8 @@ static bool finish_load(struct value **value, const struct type_env *env)
 
 static struct value *copy(const struct value *value)
 {
+    if (value_is_paged(value))
+        return set_paged_copy(value);
     const struct set *set = as_set(value);
     struct set *twin = set_new(value->form);
     twin->value.count = value->count;
@@ -561,7 +599,7 @@ static struct value *copy(const struct value *value)
         struct set_item item;
         twin->elements = elements_new_like(set->elements);
         elements_reserve(twin->elements, value->count);
-        for (uint64_t cursor = 0; set_next(value, &cursor, &item);)
+        for (struct set_walk walk = set_walk_begin(value); set_next(&walk, &item);)
             elements_insert(twin->elements, element_new(item.member, bytes_of(NULL, 0), 0));
     }
     return &twin->value;
@@ -572,13 +610,17 @@ static uint64_t compute_digest(const struct value *value, enum digest_scope scop
     (void)scope;
     struct set_item item;
     uint64_t sum = 0;
-    for (uint64_t cursor = 0; set_next(value, &cursor, &item);)
+    for (struct set_walk walk = set_search_begin(value); set_next(&walk, &item);)
         sum += hash_bytes(item.member, 1);
     return sum;
 }
 
 static void check_invariants(const struct value *value)
 {
+    if (value_is_paged(value)) {
+        set_paged_check(value);
+        return;
+    }
     const struct set *set = as_set(value);
     ASSERT(loaded_count(set) == value->count);
     for (uint32_t i = 1; value->form == FORM_INTS && i < value->count; i++)
@@ -609,4 +651,5 @@ const struct type set_type = {
     .finish_load = finish_load,
     .digest = compute_digest,
     .check = check_invariants,
+    .paged = &set_paged_type,
 };

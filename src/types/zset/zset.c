@@ -8,16 +8,16 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/number.h"
-#include "codec/change_writer.h"
 #include "types/containers/elements.h"
 #include "types/containers/pack.h"
 #include "types/containers/ranked.h"
+#include "types/zset/zset_paged.h"
+#include "types/zset/zset_rows.h"
 
 enum {
     FORM_PACK = 1, /* a pack with two entries for each member: name, score */
     FORM_TABLE = 2,
     INLINE_HEAD = 2,
-    SCORE_SIZE = 8,
     /* First byte of a binary score. No decimal number begins with this byte. */
     SCORE_MARK = 0xff,
 };
@@ -73,6 +73,10 @@ static void free_table(struct zset_table *table)
 
 static void free_zset(struct value *value)
 {
+    if (value_is_paged(value)) {
+        zset_paged_free(value);
+        return;
+    }
     struct zset *zset = as_zset(value);
     if (value->form == FORM_PACK)
         pack_free(zset->pack);
@@ -83,6 +87,8 @@ static void free_zset(struct value *value)
 
 static size_t allocated_size(const struct value *value)
 {
+    if (value_is_paged(value))
+        return zset_paged_memory(value);
     const struct zset *zset = as_zset(value);
     size_t size = mem_size(zset);
     if (value->form == FORM_PACK)
@@ -105,20 +111,6 @@ bool zset_is_packed(const struct value *value)
 
 /* ---- scores ---- */
 
-static uint64_t score_to_bits(double score)
-{
-    uint64_t bits;
-    memcpy(&bits, &score, sizeof(bits));
-    return bits;
-}
-
-static double score_from_bits(uint64_t bits)
-{
-    double score;
-    memcpy(&score, &bits, sizeof(score));
-    return score;
-}
-
 static struct bytes score_to_bytes(const double *score)
 {
     return bytes_of(score, sizeof(*score));
@@ -139,8 +131,8 @@ static struct bytes encode_packed_score(char *scratch, double score)
     if (score >= -9e15 && score <= 9e15 && score == (double)(int64_t)score)
         return bytes_of(scratch, number_format_i64(scratch, (int64_t)score));
     scratch[0] = (char)SCORE_MARK;
-    put_le64((uint8_t *)scratch + 1, score_to_bits(score));
-    return bytes_of(scratch, 1 + SCORE_SIZE);
+    put_le64((uint8_t *)scratch + 1, zset_score_to_bits(score));
+    return bytes_of(scratch, 1 + ZSET_SCORE_SIZE);
 }
 
 /* Reads the score at position `at`. Returns false if the entry is not a valid score. */
@@ -153,9 +145,9 @@ static bool read_packed_score(const struct pack *pack, pack_position at, double 
         return number >= -9000000000000000 && number <= 9000000000000000;
     }
     struct bytes text = pack_get(pack, at, scratch);
-    if (text.size != 1 + SCORE_SIZE || text.data[0] != SCORE_MARK)
+    if (text.size != 1 + ZSET_SCORE_SIZE || text.data[0] != SCORE_MARK)
         return false;
-    *score = score_from_bits(get_le64(text.data + 1));
+    *score = zset_score_from_bits(get_le64(text.data + 1));
     return *score == *score;
 }
 
@@ -231,6 +223,8 @@ bool zset_score(const struct value *value, struct bytes member, double *score)
         *score = item.score;
         return true;
     }
+    if (value_is_paged(value))
+        return zset_paged_score(value, member, score);
     ASSERT(value->form == FORM_TABLE);
     const struct element *element = elements_find(zset->table->elements, member);
     if (element != NULL)
@@ -241,6 +235,8 @@ bool zset_score(const struct value *value, struct bytes member, double *score)
 uint64_t zset_count_before(const struct value *value, const struct zset_bound *bound)
 {
     ASSERT(value->form != VALUE_FORM_HEAD);
+    if (value_is_paged(value))
+        return zset_paged_count_before(value, bound);
     const struct zset *zset = as_zset(value);
     uint64_t rank;
     if (value->form == FORM_PACK) {
@@ -260,12 +256,12 @@ uint64_t zset_rank(const struct value *value, struct bytes member)
 {
     struct zset_bound bound = {.which = ZSET_AT_MEMBER, .member = member};
     bool exists = zset_score(value, member, &bound.score);
-    ASSERT(exists);
+    ASSERT(exists || value_is_paged(value));
     return zset_count_before(value, &bound);
 }
 
-struct zset_walk zset_walk_begin(const struct value *value, uint64_t from, uint64_t count,
-                                 bool is_reverse)
+static struct zset_walk begin_walk(const struct value *value, uint64_t from, uint64_t count,
+                                   bool is_reverse, bool is_transient)
 {
     ASSERT(value->form != VALUE_FORM_HEAD);
     const struct zset *zset = as_zset(value);
@@ -278,10 +274,26 @@ struct zset_walk zset_walk_begin(const struct value *value, uint64_t from, uint6
         walk.at = pack_at(zset->pack, (int64_t)(2 * rank));
         return walk;
     }
+    if (value_is_paged(value)) {
+        walk.at = rank;
+        walk.rows = zset_paged_begin_walk(value, rank, is_reverse, is_transient);
+        return walk;
+    }
     struct ranked_cursor cursor = ranked_at(zset->table->ranked, rank);
     walk.leaf = cursor.leaf;
     walk.at = cursor.at;
     return walk;
+}
+
+struct zset_walk zset_walk_begin(const struct value *value, uint64_t from, uint64_t count,
+                                 bool is_reverse)
+{
+    return begin_walk(value, from, count, is_reverse, false);
+}
+
+struct zset_walk zset_search_begin(const struct value *value)
+{
+    return begin_walk(value, 0, value->count, false, true);
 }
 
 static void read_next_packed(struct zset_walk *walk, struct zset_item *item)
@@ -304,6 +316,8 @@ bool zset_next(struct zset_walk *walk, struct zset_item *item)
         read_next_packed(walk, item);
         return true;
     }
+    if (value_is_paged(walk->value))
+        return zset_paged_next(walk, item);
     struct ranked_cursor cursor = {.leaf = walk->leaf, .at = (uint32_t)walk->at};
     struct ranked_entry entry = ranked_get(&cursor);
     item->member = element_key(entry.element);
@@ -317,9 +331,20 @@ bool zset_next(struct zset_walk *walk, struct zset_item *item)
     return true;
 }
 
+bool zset_sample(const struct value *value, uint64_t random, struct zset_item *item)
+{
+    ASSERT(value->count > 0);
+    if (value_is_paged(value))
+        return zset_paged_sample(value, random, item);
+    struct zset_walk walk = zset_walk_begin(value, random % value->count, 1, false);
+    return zset_next(&walk, item);
+}
+
 uint64_t zset_scan(const struct value *value, uint64_t cursor, uint64_t count,
                    void (*visit)(void *context, const struct zset_item *item), void *context)
 {
+    if (value_is_paged(value))
+        return zset_paged_scan(value, cursor, count, visit, context);
     struct zset_item item;
     if (value->form == FORM_PACK) {
         struct zset_walk walk = zset_walk_begin(value, 0, value->count, false);
@@ -388,18 +413,6 @@ static bool fits_pack(uint64_t count, struct bytes member, const struct type_env
            (int64_t)member.size <= env->zset_max_listpack_value;
 }
 
-static void put_row(struct edit *edit, struct bytes member, double score)
-{
-    if (edit->rows == NULL)
-        return;
-    struct buf element = {0}, row_value = {0};
-    value_encode_name(0, member, &element, &row_value);
-    put_le64(buf_extend(&row_value, SCORE_SIZE), score_to_bits(score));
-    edit_put_row(edit, buf_bytes(&element), buf_bytes(&row_value));
-    buf_free(&element);
-    buf_free(&row_value);
-}
-
 static void change_score(struct zset *zset, struct bytes member, double score)
 {
     if (zset->value.form == FORM_PACK) {
@@ -414,18 +427,13 @@ static void change_score(struct zset *zset, struct bytes member, double score)
     ranked_insert(zset->table->ranked, (struct ranked_entry){.score = score, .element = element});
 }
 
-static void describe_put(struct edit *edit, struct bytes member, double score)
-{
-    char text[NUMBER_DOUBLE_SIZE_MAX];
-    edit_describe_element(edit, "ZADD", bytes_of(text, number_format_double(text, score)));
-    change_add(edit->changes, member);
-}
-
 bool zset_put(struct edit *edit, struct bytes member, double score)
 {
     struct zset *zset = as_zset(edit->value);
     double old;
     ASSERT(score == score);
+    if (value_is_paged(edit->value))
+        return zset_paged_put(edit, member, score);
     bool is_new = !zset_score(edit->value, member, &old);
     if (is_new && zset->value.form == FORM_PACK &&
         !fits_pack(zset->value.count + 1ULL, member, edit->env))
@@ -434,8 +442,7 @@ bool zset_put(struct edit *edit, struct bytes member, double score)
         /* Adding 0.0 turns -0 into 0, as encode_packed_score does, so that the row equals the pack.
          */
         score += 0.0;
-    if (edit->changes != NULL)
-        describe_put(edit, member, score);
+    zset_describe_put(edit, member, score);
     if (!is_new)
         change_score(zset, member, score);
     else if (zset->value.form == FORM_PACK)
@@ -443,7 +450,7 @@ bool zset_put(struct edit *edit, struct bytes member, double score)
     else
         insert_element(zset->table, member, score);
     zset->value.count += is_new;
-    put_row(edit, member, score);
+    zset_put_row(edit, member, score);
     return is_new;
 }
 
@@ -477,15 +484,8 @@ void zset_add_new(struct edit *edit, struct bytes member, double score)
 
 static void record_removal(struct edit *edit, struct bytes member)
 {
-    if (edit->changes != NULL)
-        edit_describe_element(edit, "ZREM", member);
-    if (edit->rows == NULL)
-        return;
-    struct buf element = {0}, ignored = {0};
-    value_encode_name(0, member, &element, &ignored);
-    edit_delete_row(edit, buf_bytes(&element));
-    buf_free(&element);
-    buf_free(&ignored);
+    zset_describe_removal(edit, member);
+    zset_delete_row(edit, member);
 }
 
 static void remove_element(struct zset_table *table, struct element *element)
@@ -499,6 +499,8 @@ static void remove_element(struct zset_table *table, struct element *element)
 bool zset_remove(struct edit *edit, struct bytes member)
 {
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
+    if (value_is_paged(edit->value))
+        return zset_paged_remove(edit, member);
     struct zset *zset = as_zset(edit->value);
     if (zset->value.form == FORM_PACK) {
         pack_position at = find_packed_member(zset, member);
@@ -533,6 +535,10 @@ void zset_remove_ranks(struct edit *edit, uint64_t from, uint64_t count)
 {
     struct zset *zset = as_zset(edit->value);
     ASSERT(from <= edit->value->count && count <= edit->value->count - from);
+    if (value_is_paged(edit->value)) {
+        zset_paged_remove_ranks(edit, from, count);
+        return;
+    }
     if (zset->value.form == FORM_PACK) {
         remove_packed_ranks(edit, from, count);
         return;
@@ -552,7 +558,7 @@ static void describe_zset(const struct value *value, struct change_writer *chang
     struct zset_item item;
     struct edit edit = {.value = &as_zset(value)->value, .changes = changes};
     while (zset_next(&walk, &item))
-        describe_put(&edit, item.member, item.score);
+        zset_describe_put(&edit, item.member, item.score);
 }
 
 /* ---- rows ---- */
@@ -563,10 +569,7 @@ static void append_element_rows(const struct value *value, struct buf *rows)
     struct zset_item item;
     struct buf element = {0}, row_value = {0};
     while (zset_next(&walk, &item)) {
-        buf_clear(&element);
-        buf_clear(&row_value);
-        value_encode_name(0, item.member, &element, &row_value);
-        put_le64(buf_extend(&row_value, SCORE_SIZE), score_to_bits(item.score));
+        zset_encode_row(item.member, item.score, &element, &row_value);
         value_put_row(rows, value->object_id, buf_bytes(&element), buf_bytes(&row_value));
     }
     buf_free(&element);
@@ -670,14 +673,11 @@ static bool load_row(struct value **value, struct bytes element, struct bytes ro
                      const struct type_env *env)
 {
     struct zset *zset = as_zset(*value);
-    uint8_t prefix;
-    struct bytes member, rest;
-    if (!value_decode_name(element, row_value, &prefix, &member, &rest) || prefix != 0 ||
-        rest.size != SCORE_SIZE)
+    struct zset_item item;
+    if (!zset_decode_row(element, row_value, &item) || loaded_count(zset) == zset->value.count)
         return false;
-    double score = score_from_bits(get_le64(rest.data)), ignored;
-    if (score != score || loaded_count(zset) == zset->value.count)
-        return false;
+    struct bytes member = item.member;
+    double score = item.score, ignored;
     bool is_minus_zero = score == 0 && signbit(score); /* a pack cannot store -0 */
     if (zset->value.form == FORM_PACK && (is_minus_zero || !fits_pack(0, member, env)))
         convert_to_table(zset, env);
@@ -723,6 +723,8 @@ static bool finish_load(struct value **value, const struct type_env *env)
 
 static struct value *copy(const struct value *value)
 {
+    if (value_is_paged(value))
+        return zset_paged_copy(value);
     const struct zset *zset = as_zset(value);
     struct zset *twin = zset_new(value->form);
     twin->value.count = value->count;
@@ -744,17 +746,21 @@ static struct value *copy(const struct value *value)
 static uint64_t compute_digest(const struct value *value, enum digest_scope scope)
 {
     (void)scope;
-    struct zset_walk walk = zset_walk_begin(value, 0, value->count, false);
+    struct zset_walk walk = zset_search_begin(value);
     struct zset_item item;
     uint64_t hash = value->count;
     while (zset_next(&walk, &item))
         /* Adding 0.0 turns -0 into 0, as encode_packed_score does. */
-        hash = hash_bytes(item.member, hash ^ score_to_bits(item.score + 0.0));
+        hash = hash_bytes(item.member, hash ^ zset_score_to_bits(item.score + 0.0));
     return hash;
 }
 
 static void check_invariants(const struct value *value)
 {
+    if (value_is_paged(value)) {
+        zset_paged_check(value);
+        return;
+    }
     const struct zset *zset = as_zset(value);
     ASSERT(loaded_count(zset) == value->count);
     if (value->form == FORM_PACK) {
@@ -784,4 +790,5 @@ const struct type zset_type = {
     .finish_load = finish_load,
     .digest = compute_digest,
     .check = check_invariants,
+    .paged = &zset_paged_type,
 };

@@ -2,13 +2,14 @@
  *
  * In memory, a small sorted set is a sorted pack of member, score pairs. A sorted set above the
  * limits zset-max-listpack-* is a table of elements, whose values are the scores, with an index by
- * rank (types/containers/ranked.h).
+ * rank (types/containers/ranked.h). A sorted set may also be paged (zset_paged.h). If a paged one
+ * fails, it seems to have no members, but keeps its count.
  *
  * Rows (store/FORMAT.md): E 0x00 member -> score:le64       the bits of the double
  *     inline := count:le16 pack                     score := integer | 0xff double:le64 */
 #pragma once
 
-#include "types/value.h"
+#include "types/paged/paged.h"
 
 enum { ZSET_SCRATCH = 24 };
 
@@ -62,9 +63,10 @@ uint64_t zset_count_before(const struct value *value, const struct zset_bound *b
 struct zset_walk {
     const struct value *value;
     const void *leaf; /* a leaf of the index; NULL for a pack */
-    uint64_t at;      /* index in the leaf, or position in the pack */
+    uint64_t at;      /* index in the leaf, position in the pack, or rank in a paged sorted set */
     uint64_t left;    /* number of members left to return */
     bool is_reverse;
+    struct paged_cursor rows; /* only for a paged sorted set */
 };
 
 /* Begins an iteration over `count` members, from rank `from` on. All of them must exist. If
@@ -75,6 +77,14 @@ struct zset_walk zset_walk_begin(const struct value *value, uint64_t from, uint6
 /* Reads the next member. Returns false at the end of the iteration. */
 bool zset_next(struct zset_walk *walk, struct zset_item *item);
 
+/* Begins an iteration over all members, for a caller that keeps no member after the next step. The
+ * iterator can visit a paged sorted set that does not fit into memory. */
+struct zset_walk zset_search_begin(const struct value *value);
+
+/* Reads a uniformly random member. The sorted set must not be empty. Returns false only if it is
+ * paged and has failed. */
+bool zset_sample(const struct value *value, uint64_t random, struct zset_item *item);
+
 /* Performs one step of ZSCAN: calls `visit` for at least `count` members and returns the next
  * cursor, or 0 at the end. A small sorted set is visited completely and in order in one step. */
 uint64_t zset_scan(const struct value *value, uint64_t cursor, uint64_t count,
@@ -82,3 +92,9 @@ uint64_t zset_scan(const struct value *value, uint64_t cursor, uint64_t count,
 
 /* Returns true if the sorted set is a pack, which has the encoding listpack in Redis. */
 bool zset_is_packed(const struct value *value);
+
+/* These functions note the pages that zset_put, zset_count_before and zset_remove_ranks will need,
+ * for paged_await_expected. zset_expect_removal reads the members. REQUIRES: the value is paged. */
+void zset_expect_put(const struct value *value, struct bytes member, double score);
+void zset_expect_bound(const struct value *value, const struct zset_bound *bound);
+void zset_expect_removal(const struct value *value, uint64_t from, uint64_t count);
