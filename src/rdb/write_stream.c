@@ -176,11 +176,9 @@ static bool put_row(struct rdb_writer *writer, struct bytes element, struct byte
         return stream_type.load_row(&writer->head, element, row, writer->env);
     }
     struct stream_entry entry;
-    struct pack *pack = stream_decode_entry_row(element, row, &entry);
-    if (pack == NULL)
+    if (!stream_decode_entry_row(element, row, &entry))
         return false;
     add_entry(writer, &entry, out);
-    pack_free(pack);
     return true;
 }
 

@@ -1,5 +1,5 @@
 /* Streams compared with plain arrays: entries, groups with pending entries, and messages of
- * producers. Random edits, and conversion to rows and back. */
+ * producers. Random edits, and conversion to rows and back, in memory and in the paged form. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,8 +9,10 @@
 
 #include <cmocka.h>
 
+#include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "paged_box.h"
 #include "type_box.h"
 #include "types/all/types.h"
 #include "types/stream/stream.h"
@@ -45,6 +47,7 @@ struct message {
 struct world {
     struct prng prng;
     struct type_box box;
+    struct paged_box paged; /* has the stream in place of `box` if its value is not NULL */
     struct entry entries[ENTRIES_MAX]; /* sorted by id */
     uint32_t count;
     struct stream_id last;
@@ -55,6 +58,25 @@ struct world {
     uint64_t messages_added;
     int64_t now_ms;
 };
+
+static struct value *value_of(const struct world *world)
+{
+    return world->paged.value != NULL ? world->paged.value : world->box.value;
+}
+
+static struct edit begin(struct world *world)
+{
+    return world->paged.value != NULL ? paged_box_begin(&world->paged)
+                                      : type_box_begin(&world->box);
+}
+
+static void end(struct world *world, const struct edit *edit)
+{
+    if (world->paged.value != NULL)
+        assert_true(paged_box_end(&world->paged, edit));
+    else
+        type_box_end(&world->box, edit);
+}
 
 static struct bytes name_of(const char *kind, int number, char text[32])
 {
@@ -94,9 +116,9 @@ static void append(struct world *world)
         entry.id.seq += 1;
     for (uint32_t i = 0; i < 2 * entry.pair_count; i++)
         pairs[i] = pair_text(&entry, i, texts[i]);
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     stream_append(&edit, entry.id, pairs, entry.pair_count);
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
     world->entries[world->count++] = entry;
     world->last = entry.id;
     world->added++;
@@ -131,9 +153,9 @@ static void remove_entry(struct world *world)
     uint32_t at;
     struct stream_id id = draw_id(world);
     bool is_there = find_entry(world, id, &at);
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     assert_int_equal(stream_remove(&edit, id), is_there);
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
     if (is_there)
         drop_entry(world, at);
 }
@@ -143,7 +165,7 @@ static void remove_entry(struct world *world)
 static struct stream_group *group_of(const struct world *world, int number)
 {
     char text[32];
-    return stream_group_find(world->box.value, name_of("group", number, text));
+    return stream_group_find(value_of(world), name_of("group", number, text));
 }
 
 static bool find_pending(const struct group *group, struct stream_id id, uint32_t *at)
@@ -164,7 +186,7 @@ static void make_or_remove_group(struct world *world, int number)
 {
     char text[32];
     struct group *group = &world->groups[number];
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     if (!group->is_there) {
         *group = (struct group){.is_there = true, .last = draw_id(world)};
         (void)stream_group_add(&edit, name_of("group", number, text), group->last, 3);
@@ -176,7 +198,7 @@ static void make_or_remove_group(struct world *world, int number)
         its->last_id = group->last = draw_id(world);
         stream_group_write_row(&edit, its);
     }
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
 }
 
 /* Finds a consumer or adds it. */
@@ -201,12 +223,12 @@ static void give(struct world *world, int number)
     uint32_t at;
     if (!group->is_there)
         return;
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     struct stream_consumer *its = consumer < 0 ? NULL : consumer_of(world, &edit, number, consumer);
     bool was_pending = find_pending(group, id, &at);
     uint64_t times = was_pending ? group->pending[at].times + 1 : 1;
     stream_pending_put(&edit, group_of(world, number), its, id, world->now_ms, times);
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
     if (!was_pending)
         at = group->count++;
     group->pending[at] = (struct pending){
@@ -236,20 +258,20 @@ static void claim(struct world *world, int number)
     struct group *group = &world->groups[number];
     if (!group->is_there)
         return;
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     struct pending *expected = find_longest_idle(world, group);
     struct stream_pending found;
     assert_int_equal(stream_find_longest_idle(&edit, group_of(world, number), &found),
                      expected != NULL);
     if (expected != NULL) {
         assert_true(is_same(found.id, expected->id));
-        stream_skip_longest_idle(group_of(world, number));
+        stream_skip_longest_idle(group_of(world, number), &found);
         stream_pending_put(&edit, group_of(world, number), NULL, expected->id, world->now_ms, 1);
         expected->consumer = -1;
         expected->times = 1;
         expected->delivered_ms = world->now_ms;
     }
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
 }
 
 static void acknowledge(struct world *world, int number)
@@ -262,9 +284,9 @@ static void acknowledge(struct world *world, int number)
                               ? group->pending[prng_below(&world->prng, group->count)].id
                               : draw_id(world);
     bool is_there = find_pending(group, id, &at);
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     assert_int_equal(stream_pending_remove(&edit, group_of(world, number), id), is_there);
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
     if (is_there)
         drop_pending(group, at);
 }
@@ -275,10 +297,10 @@ static void remove_consumer(struct world *world, int number)
     int consumer = (int)prng_below(&world->prng, CONSUMERS);
     if (!group->is_there || !group->has_consumer[consumer])
         return;
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     stream_consumer_remove(&edit, group_of(world, number),
                            consumer_of(world, &edit, number, consumer));
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
     group->has_consumer[consumer] = false;
     for (uint32_t i = group->count; i-- > 0;) {
         if (group->pending[i].consumer == consumer)
@@ -337,9 +359,9 @@ static void trim(struct world *world)
     trim.max_count = world->count - prng_below(&world->prng, world->count / 8 + 1);
     if (world->count > 0)
         trim.min_id = world->entries[prng_below(&world->prng, world->count / 8 + 1)].id;
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     assert_int_equal(stream_trim(&edit, &trim), model_trim(world, &trim));
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
 }
 
 /* ---- producers ---- */
@@ -390,7 +412,7 @@ static void produce(struct world *world)
         is_known = true;
         message.id = each->id;
     }
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     assert_int_equal(stream_message_find(&edit, producer, name, world->now_ms, &id), is_known);
     assert_true(!is_known || is_same(id, message.id));
     if (!is_known) {
@@ -400,7 +422,7 @@ static void produce(struct world *world)
         world->messages_added++;
         forget_too_many(world, message.producer);
     }
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
 }
 
 static void configure(struct world *world)
@@ -408,9 +430,9 @@ static void configure(struct world *world)
     uint32_t duration_s = 1 + (uint32_t)prng_below(&world->prng, 4);
     uint32_t size_max = 1 + (uint32_t)prng_below(&world->prng, MESSAGES);
     bool has_changed = duration_s != world->duration_s || size_max != world->size_max;
-    struct edit edit = type_box_begin(&world->box);
+    struct edit edit = begin(world);
     assert_int_equal(stream_configure_message_history(&edit, duration_s, size_max), has_changed);
-    type_box_end(&world->box, &edit);
+    end(world, &edit);
     world->duration_s = duration_s;
     world->size_max = size_max;
     if (has_changed)
@@ -435,7 +457,7 @@ static void check_entry(struct stream_entry *found, const struct entry *entry)
 static void check_walk(const struct world *world, struct stream_id from, struct stream_id to,
                        bool is_reverse)
 {
-    struct stream_walk walk = stream_walk_begin(world->box.value, from, to, is_reverse);
+    struct stream_walk walk = stream_walk_begin(value_of(world), from, to, is_reverse);
     struct stream_entry found;
     for (uint32_t i = 0; i < world->count; i++) {
         const struct entry *entry = &world->entries[is_reverse ? world->count - 1 - i : i];
@@ -522,7 +544,7 @@ static void check_group(struct world *world, int number)
 static void check_production(const struct world *world)
 {
     struct stream_message_history_info info =
-        stream_message_history_info(world->box.value, world->now_ms);
+        stream_message_history_info(value_of(world), world->now_ms);
     bool is_seen[PRODUCERS] = {false};
     uint64_t producers = 0, messages = 0;
     for (uint32_t i = 0; i < world->message_count; i++) {
@@ -538,8 +560,33 @@ static void check_production(const struct world *world)
     assert_int_equal(info.added, world->messages_added);
 }
 
+/* The element rows of a paged stream, and its copy, must give an equal stream in memory. */
+static void check_paged(struct world *world, const struct type_env *other)
+{
+    struct edit edit = begin(world);
+    stream_type.check(edit.value);
+    uint64_t digest = stream_type.digest(edit.value, DIGEST_EVERYTHING);
+    struct value *copy = stream_type.copy(edit.value);
+    struct buf head = {0};
+    put_le32(buf_extend(&head, 4), edit.value->count);
+    stream_type.encode_head(edit.value, &head);
+    end(world, &edit);
+    struct row_map rows = {0};
+    paged_box_element_rows(&world->paged, &rows);
+    struct value *loaded = type_box_load(TYPE_STREAM, buf_bytes(&head), &rows, other);
+    assert_non_null(loaded);
+    assert_int_equal(stream_type.digest(loaded, DIGEST_EVERYTHING), digest);
+    assert_int_equal(stream_type.digest(copy, DIGEST_EVERYTHING), digest);
+    stream_type.check(copy);
+    value_free(loaded);
+    value_free(copy);
+    row_map_free(&rows);
+    buf_free(&head);
+}
+
 static void check_all(struct world *world, const struct type_env *other)
 {
+    struct edit edit = begin(world);
     struct stream_id a = draw_id(world), b = draw_id(world);
     check_walk(world, (struct stream_id){0}, STREAM_ID_MAX, false);
     check_walk(world, (struct stream_id){0}, STREAM_ID_MAX, true);
@@ -547,12 +594,16 @@ static void check_all(struct world *world, const struct type_env *other)
     for (int g = 0; g < GROUPS; g++)
         check_group(world, g);
     check_production(world);
-    struct stream_info info = stream_info(world->box.value);
+    struct stream_info info = stream_info(value_of(world));
     assert_true(is_same(info.last_id, world->last));
     assert_int_equal(info.entries_added, world->added);
-    assert_int_equal(stream_has_entry(world->box.value, a), find_entry(world, a, &(uint32_t){0}));
-    assert_int_equal(stream_entry_is_acked(world->box.value, a), is_acked(world, a));
-    type_box_check(&world->box, other);
+    assert_int_equal(stream_has_entry(value_of(world), a), find_entry(world, a, &(uint32_t){0}));
+    assert_int_equal(stream_entry_is_acked(value_of(world), a), is_acked(world, a));
+    end(world, &edit);
+    if (world->paged.value != NULL)
+        check_paged(world, other);
+    else
+        type_box_check(&world->box, other);
 }
 
 static void step(struct world *world)
@@ -581,30 +632,59 @@ static void step(struct world *world)
         configure(world);
 }
 
+static struct world *world_new(uint64_t seed)
+{
+    static const int64_t NODES[] = {1, 5, 100};
+    struct world *world = mem_zero(sizeof(*world));
+    struct type_env env = type_env_default(seed);
+    env.stream_node_max_entries = NODES[seed % 3];
+    world->prng = prng_init(seed);
+    world->now_ms = 1000;
+    world->duration_s = STREAM_IDMP_DURATION_DEFAULT;
+    world->size_max = STREAM_IDMP_SIZE_DEFAULT;
+    type_box_init(&world->box, TYPE_STREAM, &env);
+    paged_box_init(&world->paged, &stream_type, &env, seed);
+    return world;
+}
+
+static void world_free(struct world *world)
+{
+    paged_box_fini(&world->paged);
+    type_box_fini(&world->box);
+    mem_free(world);
+}
+
+/* The stream becomes paged before the step paged_from. */
+static void run_random_edits(uint64_t seed, int paged_from)
+{
+    struct type_env other = type_env_default(1);
+    other.stream_node_max_entries = 2;
+    struct world *world = world_new(seed);
+    for (int i = 0; i < STEPS; i++) {
+        if (i == paged_from)
+            paged_box_convert(&world->paged, world->box.value);
+        if (i > paged_from && prng_below(&world->prng, 20) == 0)
+            paged_box_reload(&world->paged);
+        step(world);
+        if (i % 60 == 0)
+            check_all(world, &other);
+    }
+    check_all(world, &other);
+    world_free(world);
+}
+
 static void random_edits_agree_with_arrays(void **state)
 {
     (void)state;
-    struct type_env other = type_env_default(1);
-    other.stream_node_max_entries = 2;
-    for (uint64_t seed = 1; seed <= 16; seed++) {
-        static const int64_t NODES[] = {1, 5, 100};
-        struct world *world = mem_zero(sizeof(*world));
-        struct type_env env = type_env_default(seed);
-        env.stream_node_max_entries = NODES[seed % 3];
-        world->prng = prng_init(seed);
-        world->now_ms = 1000;
-        world->duration_s = STREAM_IDMP_DURATION_DEFAULT;
-        world->size_max = STREAM_IDMP_SIZE_DEFAULT;
-        type_box_init(&world->box, TYPE_STREAM, &env);
-        for (int i = 0; i < STEPS; i++) {
-            step(world);
-            if (i % 60 == 0)
-                check_all(world, &other);
-        }
-        check_all(world, &other);
-        type_box_fini(&world->box);
-        mem_free(world);
-    }
+    for (uint64_t seed = 1; seed <= 16; seed++)
+        run_random_edits(seed, STEPS);
+}
+
+static void random_edits_of_a_paged_stream_agree_with_arrays(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 6; seed++)
+        run_random_edits(seed, (int)(seed - 1) * 100);
 }
 
 /* ---- special cases ---- */
@@ -712,6 +792,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_edits_agree_with_arrays),
+        cmocka_unit_test(random_edits_of_a_paged_stream_agree_with_arrays),
         cmocka_unit_test(a_digest_is_the_same_in_any_order_and_for_no_other_content),
         cmocka_unit_test(inconsistent_rows_are_refused),
         cmocka_unit_test(a_head_without_producers_is_short),

@@ -148,6 +148,16 @@ static void add_entry(struct call *c, const struct new_id *wanted,
     stream_reply_id(c, id);
 }
 
+/* Loads the pages at both ends of a paged stream, so that the edit does not hold the shard
+ * meanwhile. */
+static void load_ends_in_advance(const struct value *stream, const struct stream_options *options)
+{
+    stream_expect_entry(stream, stream_last_id(stream));
+    if (options->has_trim)
+        stream_expect_entry(stream, (struct stream_id){0});
+    stream_await_expected(stream);
+}
+
 void stream_xadd(struct call *c)
 {
     struct stream_options options;
@@ -161,6 +171,8 @@ void stream_xadd(struct call *c)
         stream_message_digest(c->argv + at + 1, (uint32_t)(c->argc - at - 1) / 2, digest);
         options.message = bytes_of(digest, sizeof(digest));
     }
+    if (stream != NULL && value_is_paged(stream))
+        load_ends_in_advance(stream, &options);
     if (stream == NULL && options.no_create)
         reply_null(&c->reply);
     else

@@ -254,6 +254,31 @@ bool stream_ids_are_valid(struct call *c, int first, int count)
     return true;
 }
 
+void stream_load_pending_in_advance(const struct call *c, const struct value *stream,
+                                    const struct stream_group *group, int first, int count)
+{
+    if (!value_is_paged(stream))
+        return;
+    struct stream_id id;
+    for (int i = first; i < first + count && stream_id_parse(c->argv[i], 0, true, &id); i++)
+        stream_expect_pending(group, id);
+    stream_await_expected(stream);
+}
+
+void stream_load_entries_in_advance(const struct call *c, const struct value *stream,
+                                    const struct stream_group *group, int first, int count)
+{
+    if (!value_is_paged(stream))
+        return;
+    struct stream_id id;
+    for (int i = first; i < first + count && stream_id_parse(c->argv[i], 0, true, &id); i++)
+        stream_expect_entry(stream, id);
+    if (group != NULL)
+        stream_load_pending_in_advance(c, stream, group, first, count);
+    else
+        stream_await_expected(stream);
+}
+
 struct stream_consumer *stream_consumer_find_or_add(struct call *c, struct bytes key,
                                                     struct edit *edit, struct stream_group *group,
                                                     struct bytes name)

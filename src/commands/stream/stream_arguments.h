@@ -18,6 +18,15 @@ bool stream_id_parse_argument(struct call *c, int at, uint64_t seq_default, bool
  * returns false. */
 bool stream_ids_are_valid(struct call *c, int first, int count);
 
+/* If the stream is paged, these functions load the pages for the ids in `count` arguments from
+ * `first` on, so that the edit does not hold the shard meanwhile. The first function loads those of
+ * the pending entries of the group. The second one loads those of the entries, and also calls the
+ * first one if group is not NULL. */
+void stream_load_pending_in_advance(const struct call *c, const struct value *stream,
+                                    const struct stream_group *group, int first, int count);
+void stream_load_entries_in_advance(const struct call *c, const struct value *stream,
+                                    const struct stream_group *group, int first, int count);
+
 /* Returns the consumer with this name and sets its seen_ms to now. Adds the consumer if it does not
  * exist. */
 struct stream_consumer *stream_consumer_find_or_add(struct call *c, struct bytes key,

@@ -18,14 +18,13 @@ static bool find_stream_with_group(struct call *c, const struct value **stream)
 static void reply_claimed_entry(struct call *c, const struct value *stream, struct stream_id id,
                                 bool id_only)
 {
-    struct stream_walk walk = stream_walk_begin(stream, id, id, false);
     struct stream_entry entry;
-    bool exists = stream_next(&walk, &entry);
-    ASSERT(exists);
     if (id_only)
         stream_reply_id(c, id);
-    else
+    else if (stream_find_entry(stream, id, &entry))
         stream_reply_entry(c, &entry);
+    else
+        ASSERT(stream_has_failed(stream));
 }
 
 /* ---- XCLAIM ---- */
@@ -129,8 +128,11 @@ void stream_xclaim(struct call *c)
     struct xclaim xclaim;
     const struct value *stream;
     struct edit edit;
-    if (!find_stream_with_group(c, &stream) || !parse_xclaim(c, &xclaim) ||
-        !call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
+    if (!find_stream_with_group(c, &stream) || !parse_xclaim(c, &xclaim))
+        return;
+    stream_load_entries_in_advance(c, stream, stream_group_find(stream, c->argv[2]), 5,
+                                   xclaim.id_count);
+    if (!call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
         return;
     struct stream_group *group = stream_group_find(edit.value, c->argv[2]);
     size_t mark = reply_defer(&c->reply), count = 0;
@@ -235,31 +237,49 @@ static void claim_found_entries(struct call *c, struct edit *edit, struct stream
         stream_consumer_set_active(consumer, c->now_ms);
 }
 
-void stream_xautoclaim(struct call *c)
+static void expect_found_entries(const struct stream_group *group, const struct buf *array)
 {
-    struct xautoclaim xautoclaim;
-    const struct value *stream;
+    for (size_t i = 0; i < array->size / sizeof(struct stream_pending); i++)
+        stream_expect_pending(group, pending_at(array, i).id);
+}
+
+static void claim_and_reply(struct call *c, const struct found *found, bool id_only)
+{
     struct edit edit;
-    struct found found = {0};
-    if (!parse_xautoclaim(c, &xautoclaim) || !find_stream_with_group(c, &stream) ||
-        !call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
+    if (!call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
         return;
     struct stream_group *group = stream_group_find(edit.value, c->argv[2]);
     struct stream_consumer *consumer =
         stream_consumer_find_or_add(c, c->argv[1], &edit, group, c->argv[3]);
-    find_claimable_entries(c, edit.value, group, &xautoclaim, &found);
     reply_array(&c->reply, 3);
-    stream_reply_id(c, found.next);
-    claim_found_entries(c, &edit, group, consumer, &found, xautoclaim.id_only);
-    size_t deleted = found.deleted.size / sizeof(struct stream_pending);
+    stream_reply_id(c, found->next);
+    claim_found_entries(c, &edit, group, consumer, found, id_only);
+    size_t deleted = found->deleted.size / sizeof(struct stream_pending);
     reply_array(&c->reply, deleted);
     for (size_t i = 0; i < deleted; i++) {
-        (void)stream_pending_remove(&edit, group, pending_at(&found.deleted, i).id);
-        stream_reply_id(c, pending_at(&found.deleted, i).id);
+        (void)stream_pending_remove(&edit, group, pending_at(&found->deleted, i).id);
+        stream_reply_id(c, pending_at(&found->deleted, i).id);
     }
     stream_consumer_write_row(&edit, group, consumer);
     edit.signals = EDIT_SIGNALS_NOBODY;
     call_edit_end(c, c->argv[1], &edit, true);
+}
+
+void stream_xautoclaim(struct call *c)
+{
+    struct xautoclaim xautoclaim;
+    const struct value *stream;
+    struct found found = {0};
+    if (!parse_xautoclaim(c, &xautoclaim) || !find_stream_with_group(c, &stream))
+        return;
+    const struct stream_group *group = stream_group_find(stream, c->argv[2]);
+    find_claimable_entries(c, stream, group, &xautoclaim, &found);
+    if (value_is_paged(stream)) {
+        expect_found_entries(group, &found.claimed);
+        expect_found_entries(group, &found.deleted);
+        stream_await_expected(stream);
+    }
+    claim_and_reply(c, &found, xautoclaim.id_only);
     buf_free(&found.claimed);
     buf_free(&found.deleted);
 }

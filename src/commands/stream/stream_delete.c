@@ -24,8 +24,10 @@ void stream_xdel(struct call *c)
         reply_int(&c->reply, 0);
         return;
     }
-    if (!stream_ids_are_valid(c, 2, c->argc - 2) ||
-        !call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
+    if (!stream_ids_are_valid(c, 2, c->argc - 2))
+        return;
+    stream_load_entries_in_advance(c, stream, NULL, 2, c->argc - 2);
+    if (!call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
         return;
     for (int i = 2; i < c->argc; i++)
         removed += stream_remove(&edit, id_at(c, i));
@@ -138,6 +140,7 @@ void stream_xdelex(struct call *c)
         reply_all_missing(c, removal.count);
         return;
     }
+    stream_load_entries_in_advance(c, stream, NULL, removal.first, removal.count);
     if (!call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
         return;
     reply_array(&c->reply, (size_t)removal.count);
@@ -157,6 +160,8 @@ void stream_xackdel(struct call *c)
         reply_all_missing(c, removal.count);
         return;
     }
+    stream_load_entries_in_advance(c, stream, stream_group_find(stream, c->argv[2]), removal.first,
+                                   removal.count);
     if (!call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
         return;
     struct stream_group *group = stream_group_find(edit.value, c->argv[2]);

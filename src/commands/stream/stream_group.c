@@ -211,14 +211,17 @@ void stream_xack(struct call *c)
     if (!call_find_value(c, c->argv[1], TYPE_STREAM, &stream))
         return;
     call_count_read(c, stream != NULL);
-    if (stream == NULL || stream_group_find(stream, c->argv[2]) == NULL) {
+    struct stream_group *group = stream == NULL ? NULL : stream_group_find(stream, c->argv[2]);
+    if (group == NULL) {
         reply_int(&c->reply, 0);
         return;
     }
-    if (!stream_ids_are_valid(c, 3, c->argc - 3) ||
-        !call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
+    if (!stream_ids_are_valid(c, 3, c->argc - 3))
         return;
-    struct stream_group *group = stream_group_find(edit.value, c->argv[2]);
+    stream_load_pending_in_advance(c, stream, group, 3, c->argc - 3);
+    if (!call_edit_begin(c, c->argv[1], TYPE_STREAM, &edit))
+        return;
+    group = stream_group_find(edit.value, c->argv[2]);
     for (int i = 3; i < c->argc; i++)
         removed +=
             stream_id_parse(c->argv[i], 0, true, &id) && stream_pending_remove(&edit, group, id);
@@ -228,6 +231,8 @@ void stream_xack(struct call *c)
 }
 
 /* ---- XPENDING ---- */
+
+enum { SHORT_REPLY_MAX = 10000 }; /* pending entries; less than a megabyte */
 
 static void reply_summary(struct call *c, const struct stream_group *group)
 {
@@ -315,6 +320,9 @@ static void reply_pending_list(struct call *c, const struct stream_group *group,
     }
     size_t mark = reply_defer(&c->reply), count = 0;
     struct stream_pending_walk walk = stream_pending_walk_begin(group, consumer, xpending->from);
+    /* With IDLE, a short reply may need more pages than fit into memory. For a long reply, the
+     * limit of the pinned pages is the limit of its size. */
+    walk.row.is_transient = xpending->count <= SHORT_REPLY_MAX;
     struct stream_pending pending;
     while (count < (size_t)xpending->count && stream_pending_next(&walk, &pending) &&
            stream_id_compare(pending.id, xpending->to) <= 0) {

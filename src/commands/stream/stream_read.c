@@ -228,6 +228,17 @@ static bool parse_read(struct call *c, struct read *read)
 
 /* ---- availability ---- */
 
+/* Loads the pages that the delivery of the first new entry changes, so that the edit does not hold
+ * the shard meanwhile. Most further entries change the same pages. */
+static void load_delivery_in_advance(const struct call *c, const struct value *stream,
+                                     const struct read *read, struct stream_id id)
+{
+    const struct stream_group *group = stream_group_find(stream, read->group);
+    stream_expect_entry(stream, (struct stream_id){0}); /* for stream_entries_read_after */
+    stream_expect_delivery(group, stream_consumer_find(group, read->consumer), id, c->now_ms);
+    stream_await_expected(stream);
+}
+
 static bool has_entries(struct call *c, const struct read *read, int index)
 {
     const struct value *stream;
@@ -237,13 +248,15 @@ static bool has_entries(struct call *c, const struct read *read, int index)
         return true; /* the reply is a list of pending entries, which may be empty */
     struct stream_id after = read->is_group ? stream_group_find(stream, read->group)->last_id
                                             : read->sources[index].after;
+    if (!stream_id_increment(&after))
+        return false;
     struct stream_walk walk = stream_walk_begin(stream, after, STREAM_ID_MAX, false);
     struct stream_entry entry;
-    while (stream_next(&walk, &entry)) {
-        if (stream_id_compare(entry.id, after) > 0)
-            return true;
-    }
-    return false;
+    if (!stream_next(&walk, &entry))
+        return false;
+    if (read->is_group && value_is_paged(stream))
+        load_delivery_in_advance(c, stream, read, entry.id);
+    return true;
 }
 
 /* Looks for pending entries of one stream that can be claimed now. Returns the time after which the
@@ -301,7 +314,7 @@ static void reply_stream_entries(struct call *c, const struct read *read, int in
 {
     const struct value *stream;
     struct stream_id from = read->sources[index].after;
-    if (!call_find_value(c, c->argv[read->first + index], TYPE_STREAM, &stream))
+    if (!find_stream(c, read, index, &stream) || stream == NULL)
         return;
     reply_stream_key(c, read, index);
     (void)stream_id_increment(&from);
@@ -344,13 +357,14 @@ static size_t reply_claimable_entries(struct call *c, struct edit *edit, struct 
     while ((read->count == 0 || given < (size_t)read->count) &&
            stream_find_longest_idle(edit, group, &pending) &&
            c->now_ms - pending.delivered_ms >= read->min_idle_ms) {
-        struct stream_walk walk = stream_walk_begin(edit->value, pending.id, pending.id, false);
         struct stream_entry entry;
-        bool exists = stream_next(&walk, &entry);
-        ASSERT(exists);
+        if (!stream_find_entry(edit->value, pending.id, &entry)) {
+            ASSERT(stream_has_failed(edit->value));
+            break;
+        }
         stream_reply_delivery(c, &entry, c->now_ms - pending.delivered_ms, pending.times);
         add_delivery(deliveries, pending.id, pending.times + 1);
-        stream_skip_longest_idle(group);
+        stream_skip_longest_idle(group, &pending);
         given++;
     }
     return given;
@@ -417,9 +431,8 @@ static void reply_pending_entries(struct call *c, struct edit *edit, struct stre
     for (; (read->count == 0 || given < (size_t)read->count) &&
            stream_pending_next(&of_consumer, &pending);
          given++) {
-        struct stream_walk walk = stream_walk_begin(edit->value, pending.id, pending.id, false);
         struct stream_entry entry;
-        if (stream_next(&walk, &entry)) {
+        if (stream_find_entry(edit->value, pending.id, &entry)) {
             stream_reply_entry(c, &entry);
             add_delivery(&deliveries, pending.id, pending.times + 1);
         } else {

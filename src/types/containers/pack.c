@@ -508,18 +508,33 @@ static bool decode_and_check(const uint8_t *at, size_t left, struct entry *entry
            memcmp(at + entry->body_size, back, entry->size - entry->body_size) == 0;
 }
 
-struct pack *pack_from_bytes(struct bytes bytes, uint32_t count)
+bool pack_bytes_are_valid(struct bytes bytes, uint32_t count)
 {
     if (bytes.size > PACK_SIZE_MAX)
-        return NULL;
+        return false;
     uint32_t seen = 0;
     for (size_t at = 0; at < bytes.size; seen++) {
         struct entry entry;
         if (!decode_and_check(bytes.data + at, bytes.size - at, &entry))
-            return NULL;
+            return false;
         at += entry.size;
     }
-    if (seen != count)
+    return seen == count;
+}
+
+struct bytes pack_bytes_take(struct bytes *bytes, char *scratch)
+{
+    struct entry entry = {0};
+    bool is_valid = decode_body(bytes->data, bytes->size, &entry);
+    size_t size = entry.body_size + size_of_back_field(entry.body_size);
+    ASSERT(is_valid && size <= bytes->size);
+    *bytes = bytes_of(bytes->data + size, bytes->size - size);
+    return entry.is_int ? bytes_of(scratch, number_format_i64(scratch, entry.number)) : entry.text;
+}
+
+struct pack *pack_from_bytes(struct bytes bytes, uint32_t count)
+{
+    if (!pack_bytes_are_valid(bytes, count))
         return NULL;
     struct pack *pack = mem_alloc(sizeof(*pack) + bytes.size);
     pack->size = (uint32_t)bytes.size;

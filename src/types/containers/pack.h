@@ -92,3 +92,8 @@ MUST_USE struct pack *pack_split(struct pack **pack, pack_position at);
  * `count` entries. The count is not part of the bytes. */
 struct bytes pack_bytes(const struct pack *pack);
 MUST_USE struct pack *pack_from_bytes(struct bytes bytes, uint32_t count);
+
+/* These functions use such bytes in place. pack_bytes_are_valid is the check of pack_from_bytes.
+ * pack_bytes_take removes the first entry from valid bytes, and returns it like pack_get. */
+MUST_USE bool pack_bytes_are_valid(struct bytes bytes, uint32_t count);
+struct bytes pack_bytes_take(struct bytes *bytes, char *scratch);

@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "types/stream/stream_changes.h"
 #include "types/stream/stream_internal.h"
+#include "types/stream/stream_paged.h"
 
 bool stream_id_increment(struct stream_id *id)
 {
@@ -53,6 +54,7 @@ void stream_free(struct value *value)
     id_map_fini(&stream->nodes);
     stream_groups_free(stream);
     message_history_free(stream->history);
+    stream_paging_free(stream->paging);
     mem_free(stream);
 }
 
@@ -130,6 +132,11 @@ void stream_entry_next_pair(struct stream_entry *entry, struct stream_text *fiel
                             struct stream_text *value)
 {
     const struct pack *pack = entry->pack;
+    if (pack == NULL) {
+        field->bytes = pack_bytes_take(&entry->pairs, field->scratch);
+        value->bytes = pack_bytes_take(&entry->pairs, value->scratch);
+        return;
+    }
     field->bytes = pack_get(pack, entry->field, field->scratch);
     if (entry->has_own_fields) {
         pack_position at = pack_next(pack, entry->field);
@@ -216,10 +223,11 @@ void stream_add_entry(struct stream *stream, struct stream_id id, const struct b
 void stream_append(struct edit *edit, struct stream_id id, const struct bytes *pairs,
                    uint32_t pair_count)
 {
-    ASSERT(pair_count > 0 && edit->value->form == STREAM_FORM_WHOLE);
+    ASSERT(pair_count > 0 && edit->value->form != VALUE_FORM_HEAD);
     struct stream *stream = as_stream(edit->value);
     ASSERT(stream_id_compare(id, stream->last_id) > 0);
-    stream_add_entry(stream, id, pairs, pair_count, edit->env);
+    if (stream->paging == NULL)
+        stream_add_entry(stream, id, pairs, pair_count, edit->env);
     stream->last_id = id;
     stream->entries_added++;
     stream->value.count++;
@@ -260,7 +268,6 @@ static void begin_walk(struct stream_walk *walk)
     }
     if (node != NULL)
         walk->at = walk->is_reverse ? PACK_END : first_entry(node);
-    walk->has_begun = true;
 }
 
 static bool step_forward(struct stream_walk *walk, struct stream_entry *entry)
@@ -295,13 +302,22 @@ static bool step_back(struct stream_walk *walk, struct stream_entry *entry)
     return true;
 }
 
+static bool step(struct stream_walk *walk, struct stream_entry *entry)
+{
+    if (value_is_paged(walk->value))
+        return stream_paged_step(walk, entry);
+    return walk->is_reverse ? step_back(walk, entry) : step_forward(walk, entry);
+}
+
 bool stream_next(struct stream_walk *walk, struct stream_entry *entry)
 {
-    if (!walk->has_begun)
+    if (!walk->has_begun && value_is_paged(walk->value))
+        stream_paged_begin_walk(walk);
+    else if (!walk->has_begun)
         begin_walk(walk);
+    walk->has_begun = true;
     for (;;) {
-        bool exists = walk->is_reverse ? step_back(walk, entry) : step_forward(walk, entry);
-        if (!exists)
+        if (!step(walk, entry))
             return false;
         bool is_below = stream_id_compare(entry->id, walk->from) < 0;
         bool is_above = stream_id_compare(entry->id, walk->to) > 0;
@@ -312,26 +328,46 @@ bool stream_next(struct stream_walk *walk, struct stream_entry *entry)
     }
 }
 
+bool stream_find_entry(const struct value *value, struct stream_id id, struct stream_entry *entry)
+{
+    if (value_is_paged(value))
+        return stream_paged_find(value, id, entry);
+    struct stream_walk walk = stream_walk_begin(value, id, id, false);
+    return stream_next(&walk, entry);
+}
+
 bool stream_has_entry(const struct value *value, struct stream_id id)
 {
-    struct stream_walk walk = stream_walk_begin(value, id, id, false);
     struct stream_entry entry;
-    return stream_next(&walk, &entry);
+    return stream_find_entry(value, id, &entry);
+}
+
+bool stream_has_failed(const struct value *value)
+{
+    return value_is_paged(value) && paged_has_failed(stream_paged_of(value));
+}
+
+struct stream_id stream_first_id(const struct value *value)
+{
+    struct stream_walk walk = stream_walk_begin(value, (struct stream_id){0}, STREAM_ID_MAX, false);
+    struct stream_entry entry;
+    bool exists = value->form != VALUE_FORM_HEAD && stream_next(&walk, &entry);
+    return exists ? entry.id : (struct stream_id){0};
 }
 
 struct stream_info stream_info(const struct value *value)
 {
     const struct stream *stream = as_stream(value);
-    struct stream_info info = {.last_id = stream->last_id,
-                               .max_deleted_id = stream->max_deleted_id,
-                               .entries_added = stream->entries_added,
-                               .nodes = stream->nodes.count,
-                               .groups = stream->group_count};
-    struct stream_walk walk = stream_walk_begin(value, (struct stream_id){0}, STREAM_ID_MAX, false);
-    struct stream_entry entry;
-    if (value->form == STREAM_FORM_WHOLE && stream_next(&walk, &entry))
-        info.first_id = entry.id;
-    return info;
+    (void)stream_load_groups(value);
+    uint64_t nodes = stream->nodes.count;
+    if (value_is_paged(value))
+        nodes = ((uint64_t)value->count + STREAM_NODE_ENTRIES - 1) / STREAM_NODE_ENTRIES;
+    return (struct stream_info){.last_id = stream->last_id,
+                                .max_deleted_id = stream->max_deleted_id,
+                                .first_id = stream_first_id(value),
+                                .entries_added = stream->entries_added,
+                                .nodes = nodes,
+                                .groups = stream->group_count};
 }
 
 struct stream_id stream_last_id(const struct value *value)
@@ -385,7 +421,7 @@ static void raise_max_deleted_id(struct stream *stream, struct stream_id id)
         stream->max_deleted_id = id;
 }
 
-bool stream_remove(struct edit *edit, struct stream_id id)
+static bool remove_from_node(struct edit *edit, struct stream_id id)
 {
     ASSERT(edit->value->form == STREAM_FORM_WHOLE);
     struct stream *stream = as_stream(edit->value);
@@ -399,15 +435,22 @@ bool stream_remove(struct edit *edit, struct stream_id id)
         int order = stream_id_compare(entry.id, id);
         if (order == 0) {
             remove_entry(stream, node, at);
-            raise_max_deleted_id(stream, id);
             stream_delete_entry(edit, id);
-            if (edit->changes != NULL)
-                stream_describe_deletion(edit, id);
             return true;
         }
         at = order > 0 ? PACK_END : after;
     }
     return false;
+}
+
+bool stream_remove(struct edit *edit, struct stream_id id)
+{
+    if (!(value_is_paged(edit->value) ? stream_paged_remove(edit, id) : remove_from_node(edit, id)))
+        return false;
+    raise_max_deleted_id(as_stream(edit->value), id);
+    if (edit->changes != NULL)
+        stream_describe_deletion(edit, id);
+    return true;
 }
 
 /* ---- trimming ---- */
@@ -555,8 +598,6 @@ static uint64_t trim_entries(struct edit *edit, const struct stream_trim *trim)
     ASSERT(edit->value->form == STREAM_FORM_WHOLE);
     struct stream *stream = as_stream(edit->value);
     uint64_t removed = 0;
-    if (!trim->by_id && stream->value.count <= trim->max_count)
-        return 0;
     if (trim->references == STREAM_ONLY_ACKED)
         return trim_acked_entries(edit, trim);
     for (;;) {
@@ -575,9 +616,12 @@ static uint64_t trim_entries(struct edit *edit, const struct stream_trim *trim)
 
 uint64_t stream_trim(struct edit *edit, const struct stream_trim *trim)
 {
-    uint64_t removed = trim_entries(edit, trim);
+    if (!trim->by_id && edit->value->count <= trim->max_count)
+        return 0;
+    uint64_t removed =
+        value_is_paged(edit->value) ? stream_paged_trim(edit, trim) : trim_entries(edit, trim);
     if (removed > 0 && edit->changes != NULL)
-        stream_describe_trim(edit, stream_info(edit->value).first_id);
+        stream_describe_trim(edit, stream_first_id(edit->value));
     return removed;
 }
 
@@ -590,7 +634,7 @@ int64_t stream_entries_read_after(const struct value *value, struct stream_id la
     /* Entries after `last` may be missing: XDEL deletes entries up to max_deleted_id, and a trim
      * deletes those before first_id. */
     bool has_gap = stream_id_compare(last, stream->max_deleted_id) < 0 ||
-                   stream_id_compare(last, stream_info(value).first_id) < 0;
+                   stream_id_compare(last, stream_first_id(value)) < 0;
     if (read != STREAM_READ_UNKNOWN && !has_gap)
         return read + 1;
     return stream->entries_added > 0 ? stream_entries_read_at(value, next) : read;
@@ -600,7 +644,7 @@ int64_t stream_entries_read_at(const struct value *value, struct stream_id id)
 {
     const struct stream *stream = as_stream(value);
     struct stream_id none = {0};
-    struct stream_id first = stream_info(value).first_id;
+    struct stream_id first = stream_first_id(value);
     if (stream->entries_added == 0)
         return 0;
     if (value->count == 0 && stream_id_compare(id, stream->last_id) < 1)
@@ -624,7 +668,7 @@ int64_t stream_entries_read_at(const struct value *value, struct stream_id id)
 bool stream_lag(const struct value *value, struct stream_id last, int64_t read, uint64_t *lag)
 {
     const struct stream *stream = as_stream(value);
-    struct stream_id first = stream_info(value).first_id;
+    struct stream_id first = stream_first_id(value);
     *lag = value->count;
     if (stream->entries_added == 0 || value->count == 0)
         return true;

@@ -14,12 +14,16 @@
  *     E 0x03 group:be32 ms:be64 seq:be64      -> consumer:le32 delivered:le64 times:le64   pending
  *     head := last:id added:le64 max_deleted:id first_unused:le32 groups:le32 consumers:le32
  *             pending:le64 [message_history]                id := ms:le64 seq:le64
- * stream_history.h describes the message history and its rows. */
+ * stream_history.h describes the message history and its rows.
+ *
+ * All functions also work on a paged stream (stream_paged.h), where they may cause page faults.
+ * After a failed fault they find nothing, but groups and consumers that were found stay valid. */
 #pragma once
 
 #include "types/containers/id_map.h"
 #include "types/containers/idle_heap.h"
 #include "types/containers/pack.h"
+#include "types/paged/paged.h"
 #include "types/value.h"
 
 enum { STREAM_SCRATCH = 24 };
@@ -36,9 +40,12 @@ bool stream_id_decrement(struct stream_id *id);
 struct stream_entry {
     struct stream_id id;
     uint32_t pair_count;
-    const struct pack *pack;    /* this and the next fields are private to stream_entry_next_pair */
-    pack_position field, value; /* positions of the next pair */
+
+    /* Only stream_entry_next_pair uses the other fields. */
+    const struct pack *pack;    /* of the node; NULL if the entry is in a row */
+    pack_position field, value; /* positions of the next pair in the node */
     bool has_own_fields;
+    struct bytes pairs; /* the remaining pairs in the row */
 };
 
 /* The text of a field or of a value. `bytes` may point to `scratch`, so the struct must not be
@@ -52,11 +59,11 @@ struct stream_text {
 void stream_entry_next_pair(struct stream_entry *entry, struct stream_text *field,
                             struct stream_text *value);
 
-/* For readers of rows that do not load the stream. stream_decode_entry_row returns the pack to
- * which *entry points, and the caller frees it. It returns NULL if the row is damaged (L11). */
+/* For readers of rows that do not load the stream. *entry points into the row.
+ * stream_decode_entry_row returns false if the row is damaged (L11). */
 bool stream_is_entry_row(struct bytes element);
-struct pack *stream_decode_entry_row(struct bytes element, struct bytes row_value,
-                                     struct stream_entry *entry);
+MUST_USE bool stream_decode_entry_row(struct bytes element, struct bytes row_value,
+                                      struct stream_entry *entry);
 
 /* ---- the stream ---- */
 
@@ -69,6 +76,7 @@ struct stream_info {
 
 struct stream_info stream_info(const struct value *value); /* decodes the first entry */
 struct stream_id stream_last_id(const struct value *value);
+bool stream_has_failed(const struct value *value); /* see paged_has_failed */
 void stream_set_ids(struct edit *edit, struct stream_id last_id, uint64_t entries_added,
                     struct stream_id max_deleted_id);
 
@@ -76,6 +84,7 @@ void stream_set_ids(struct edit *edit, struct stream_id last_id, uint64_t entrie
  * field, value and so on. */
 void stream_append(struct edit *edit, struct stream_id id, const struct bytes *pairs,
                    uint32_t pair_count);
+bool stream_find_entry(const struct value *value, struct stream_id id, struct stream_entry *entry);
 bool stream_has_entry(const struct value *value, struct stream_id id);
 bool stream_remove(struct edit *edit, struct stream_id id); /* false if there was no such entry */
 
@@ -109,6 +118,7 @@ struct stream_walk {
     bool is_reverse, has_begun;
     struct id_cursor node;
     pack_position at;
+    struct paged_cursor row; /* in place of `node` and `at` if the stream is paged */
 };
 
 struct stream_walk stream_walk_begin(const struct value *value, struct stream_id from,
@@ -162,8 +172,11 @@ struct stream_group {
 
     /* Only this folder uses the other fields. */
     uint32_t consumer_capacity;
-    struct id_map pending;  /* records: struct stream_pending */
+    struct id_map pending;  /* records: struct stream_pending; empty if the stream is paged */
     struct idle_heap *idle; /* the same entries; NULL until CLAIM is used */
+    struct paged *paged;    /* of the stream; NULL if it is not paged */
+    /* If the stream is paged: stream_find_longest_idle leaves out all entries before this one. */
+    struct idle_item idle_from;
 };
 
 /* stream_group_at returns the group at an index; groups are sorted by name. stream_group_find
@@ -220,6 +233,7 @@ struct stream_pending_walk {
     const struct stream_group *group;
     const struct stream_consumer *consumer;
     struct id_cursor record;
+    struct paged_cursor row; /* in place of `record`; the caller may set is_transient */
 };
 
 struct stream_pending_walk stream_pending_walk_begin(const struct stream_group *group,
@@ -242,7 +256,7 @@ bool stream_pending_remove(struct edit *edit, struct stream_group *group, struct
  * deliver it. */
 bool stream_find_longest_idle(struct edit *edit, struct stream_group *group,
                               struct stream_pending *pending);
-void stream_skip_longest_idle(struct stream_group *group);
+void stream_skip_longest_idle(struct stream_group *group, const struct stream_pending *pending);
 
 /* Counts the pending entries that belong to no consumer. O(number of consumers). */
 uint64_t stream_count_released(const struct stream_group *group);
@@ -254,6 +268,18 @@ bool stream_entry_is_acked(const struct value *value, struct stream_id id);
 /* Removes the entry from the pending entries of all groups. Returns the number of groups in which
  * it was pending. */
 uint32_t stream_remove_references(struct edit *edit, struct stream_id id);
+
+/* ---- loading pages in advance: see paged_expect_key. Only for paged streams. ---- */
+
+/* For reading, adding or deleting the entry with this id. */
+void stream_expect_entry(const struct value *value, struct stream_id id);
+/* For stream_pending_remove, or for stream_pending_put of an entry that is already pending. */
+void stream_expect_pending(const struct stream_group *group, struct stream_id id);
+/* For stream_pending_put, and the rows of the group and of the consumer, which may be NULL. */
+void stream_expect_delivery(const struct stream_group *group,
+                            const struct stream_consumer *consumer, struct stream_id id,
+                            int64_t delivered_ms);
+void stream_await_expected(const struct value *value);
 
 /* ---- the message history: see stream_history.h ---- */
 

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "types/stream/stream_changes.h"
 #include "types/stream/stream_internal.h"
+#include "types/stream/stream_paged.h"
 
 static void consumer_free(struct stream_consumer *consumer)
 {
@@ -72,6 +73,7 @@ struct stream_group *stream_group_find(const struct value *value, struct bytes n
 {
     const struct stream *stream = as_stream(value);
     bool exists;
+    (void)stream_load_groups(value);
     uint32_t at = group_index(stream, name, &exists);
     return exists ? stream->groups[at] : NULL;
 }
@@ -132,6 +134,8 @@ struct stream_group *stream_group_insert(struct stream *stream, uint32_t number,
     struct stream_group *group = mem_zero(sizeof(*group));
     group->number = number;
     group->entries_read = STREAM_READ_UNKNOWN;
+    group->paged = stream->paging == NULL ? NULL : stream->paging->paged;
+    group->idle_from.delivered_ms = INT64_MIN;
     buf_append(&group->name, name);
     id_map_init(&group->pending, sizeof(struct stream_pending));
     memmove(stream->groups + at + 1, stream->groups + at,
@@ -146,7 +150,9 @@ struct stream_group *stream_group_add(struct edit *edit, struct bytes name, stru
                                       int64_t entries_read)
 {
     struct stream *stream = as_stream(edit->value);
+    (void)stream_load_groups(edit->value);
     struct stream_group *group = stream_group_insert(stream, stream->first_unused++, name);
+    stream->counts.groups++;
     group->last_id = last;
     group->entries_read = entries_read;
     stream_put_group(edit, group);
@@ -167,6 +173,7 @@ void stream_group_remove(struct edit *edit, struct stream_group *group)
     bool exists;
     uint32_t at = group_index(stream, buf_bytes(&group->name), &exists);
     stream->group_count--;
+    stream->counts.groups--;
     memmove(stream->groups + at, stream->groups + at + 1,
             (stream->group_count - at) * sizeof(struct stream_group *));
     stream->groups_memory -= group_memory(group);
@@ -223,6 +230,7 @@ struct stream_consumer *stream_consumer_add(struct edit *edit, struct stream_gro
     struct stream_consumer *consumer =
         stream_consumer_insert(stream, group, stream->first_unused++, name);
     consumer->seen_ms = now_ms;
+    stream->counts.consumers++;
     stream_put_consumer(edit, group, consumer);
     if (edit->changes != NULL)
         stream_describe_membership(edit, "CREATECONSUMER", group, consumer);
@@ -246,6 +254,7 @@ static void remove_consumer(struct edit *edit, struct stream_group *group,
     bool exists;
     uint32_t at = consumer_index(group, buf_bytes(&consumer->name), &exists);
     group->consumer_count--;
+    stream->counts.consumers--;
     memmove(group->consumers + at, group->consumers + at + 1,
             (group->consumer_count - at) * sizeof(struct stream_consumer *));
     stream->groups_memory -= consumer_memory(consumer);

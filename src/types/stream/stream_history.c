@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "types/stream/stream_internal.h"
+#include "types/stream/stream_paged.h"
 
 enum {
     PRODUCER_KEY = 5,
@@ -228,7 +229,7 @@ static void put_producer(struct edit *edit, const struct producer *producer)
 {
     uint8_t key[PRODUCER_KEY];
     encode_producer_key(key, producer->number);
-    edit_put_row(edit, bytes_of(key, sizeof(key)), buf_bytes(&producer->name));
+    stream_put_row(edit, bytes_of(key, sizeof(key)), buf_bytes(&producer->name));
 }
 
 static void put_message(struct edit *edit, const struct message *message)
@@ -242,7 +243,7 @@ static void put_message(struct edit *edit, const struct message *message)
     put_le64(at + 12, message->id.seq);
     put_le64(at + 20, (uint64_t)message->added_ms);
     buf_append(&value, message_name(message));
-    edit_put_row(edit, bytes_of(key, sizeof(key)), buf_bytes(&value));
+    stream_put_row(edit, bytes_of(key, sizeof(key)), buf_bytes(&value));
     buf_free(&value);
 }
 
@@ -367,7 +368,7 @@ static void remove_message(struct edit *edit, struct message_history *history,
     uint8_t key[MESSAGE_KEY], owner_key[PRODUCER_KEY];
     struct producer *producer = message->producer;
     encode_message_key(key, message->number);
-    edit_delete_row(edit, bytes_of(key, sizeof(key)));
+    stream_delete_row(edit, bytes_of(key, sizeof(key)));
     remove_from_bucket(history, message);
     list_remove(&message->in_all);
     list_remove(&message->of_producer);
@@ -377,7 +378,7 @@ static void remove_message(struct edit *edit, struct message_history *history,
     if (--producer->count > 0)
         return;
     encode_producer_key(owner_key, producer->number);
-    edit_delete_row(edit, bytes_of(owner_key, sizeof(owner_key)));
+    stream_delete_row(edit, bytes_of(owner_key, sizeof(owner_key)));
     remove_producer(history, producer);
 }
 
@@ -401,6 +402,7 @@ static void remove_expired_messages(struct edit *edit, struct message_history *h
 bool stream_message_find(const struct edit *edit, struct bytes producer, struct bytes name,
                          int64_t now_ms, struct stream_id *id)
 {
+    (void)stream_load_history(edit->value);
     const struct message_history *history = as_stream(edit->value)->history;
     const struct producer *owner = history == NULL ? NULL : find_producer(history, producer);
     const struct message *message =
@@ -414,9 +416,11 @@ bool stream_message_find(const struct edit *edit, struct bytes producer, struct 
 void stream_message_add(struct edit *edit, struct bytes producer, struct bytes name,
                         struct stream_id id, int64_t now_ms)
 {
+    ASSERT(producer.size > 0 && name.size > 0);
+    if (!stream_load_history(edit->value))
+        return;
     struct stream *stream = as_stream(edit->value);
     struct message_history *history = get_or_create_history(edit);
-    ASSERT(producer.size > 0 && name.size > 0);
     remove_expired_messages(edit, history, now_ms);
     struct producer *owner = find_producer(history, producer);
     if (owner == NULL) {
@@ -498,6 +502,7 @@ static void count_unexpired(const struct message_history *history, int64_t now_m
 struct stream_message_history_info stream_message_history_info(const struct value *value,
                                                                int64_t now_ms)
 {
+    (void)stream_load_history(value);
     const struct message_history *history = as_stream(value)->history;
     struct stream_message_history_info info = {.duration_s = STREAM_IDMP_DURATION_DEFAULT,
                                                .size_max = STREAM_IDMP_SIZE_DEFAULT};

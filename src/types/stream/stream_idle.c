@@ -1,9 +1,10 @@
 /* Finds the pending entries of a consumer group that have been idle for longest (XREADGROUP CLAIM).
  * A group gets its heap when a client uses CLAIM for the first time. From then on, each delivery
- * adds an item. */
+ * adds an item. A paged stream has a derived order instead. */
 #include "base/mem.h"
 #include "types/containers/idle_heap.h"
 #include "types/stream/stream_internal.h"
+#include "types/stream/stream_paged.h"
 
 enum { OUTDATED_MAX = 64 };
 
@@ -63,6 +64,8 @@ bool stream_find_longest_idle(struct edit *edit, struct stream_group *group,
                               struct stream_pending *pending)
 {
     struct stream *stream = as_stream(edit->value);
+    if (group->paged != NULL)
+        return stream_paged_find_longest_idle(edit->value, group, pending);
     if (group->idle == NULL) {
         group->idle = mem_zero(sizeof(*group->idle));
         stream->groups_memory += mem_size(group->idle);
@@ -76,7 +79,10 @@ bool stream_find_longest_idle(struct edit *edit, struct stream_group *group,
     return false;
 }
 
-void stream_skip_longest_idle(struct stream_group *group)
+void stream_skip_longest_idle(struct stream_group *group, const struct stream_pending *pending)
 {
-    idle_heap_pop(group->idle);
+    if (group->paged != NULL)
+        stream_paged_skip_idle(group, pending);
+    else
+        idle_heap_pop(group->idle);
 }

@@ -1,19 +1,12 @@
 /* Declarations that the files of the stream type share: stream.c (entries), stream_group.c
- * (consumer groups), stream_pending.c (pending entries) and stream_rows.c (rows). */
+ * (consumer groups), stream_pending.c (pending entries) and stream_rows.c (rows). stream_paged.h
+ * has the paged form. */
 #pragma once
 
 #include "types/stream/stream.h"
 #include "types/stream/stream_history.h"
 
 enum { STREAM_FORM_WHOLE = 1 };
-
-enum {
-    STREAM_ROW_ENTRY = 0,
-    STREAM_ROW_GROUP = 1,
-    STREAM_ROW_CONSUMER = 2,
-    STREAM_ROW_PENDING = 3,
-    STREAM_ID_SIZE = 16,
-};
 
 /* A node: it contains consecutive entries of a stream. The nodes are the records of the id map
  * stream.nodes. */
@@ -33,6 +26,12 @@ struct stream_node {
  * number of pack entries before it that belong to this entry, for iterating backwards. */
 enum { STREAM_ENTRY_SAME_FIELDS = 1 };
 
+/* The numbers in the K row. They are valid in every form. */
+struct stream_counts {
+    uint32_t groups, consumers;
+    uint64_t pending;
+};
+
 struct stream {
     struct value value;
     struct stream_id last_id, max_deleted_id;
@@ -45,12 +44,9 @@ struct stream {
     size_t groups_memory;            /* size of groups and consumers, without their id maps */
     size_t maps_memory;              /* size of the id maps of groups and consumers */
     struct message_history *history; /* NULL until a message is added or the settings change */
-
-    /* Numbers from the K row. They are valid while only the K row is loaded (VALUE_FORM_HEAD), and
-     * during a load. */
-    uint32_t expected_groups, expected_consumers;
-    uint64_t expected_pending;
-    uint64_t loaded; /* number of entries loaded so far */
+    struct stream_paging *paging;    /* NULL unless the form is VALUE_FORM_PAGED */
+    struct stream_counts counts;
+    uint64_t loaded; /* during a load: the number of entries loaded so far */
 };
 
 static inline struct stream *as_stream(const struct value *value)
@@ -61,6 +57,7 @@ static inline struct stream *as_stream(const struct value *value)
 
 struct value *stream_create(const struct type_env *env);
 void stream_free(struct value *value);
+struct stream_id stream_first_id(const struct value *value); /* 0-0 if the stream is empty */
 void stream_groups_free(struct stream *stream);
 
 /* Adds an entry in memory, to the last node or to a new one. The caller writes the row. Defined in
@@ -93,7 +90,9 @@ size_t stream_idle_memory(const struct stream_group *group);
 void stream_idle_free(struct stream_group *group);
 
 /* Each of these functions puts or deletes one row, or does nothing if the stream has no element
- * rows. Defined in stream_rows.c. */
+ * rows. In a paged stream they also change the page. Defined in stream_rows.c. */
+void stream_put_row(struct edit *edit, struct bytes element, struct bytes value);
+void stream_delete_row(struct edit *edit, struct bytes element);
 void stream_put_entry(struct edit *edit, struct stream_id id, const struct bytes *pairs,
                       uint32_t pair_count);
 void stream_delete_entry(struct edit *edit, struct stream_id id);

@@ -1,8 +1,9 @@
 /* The pending entries of consumer groups. A pending entry is in the map of its group and in the map
- * of its consumer, if it has one. stream_pending_insert and remove_pending keep both maps
- * consistent. */
+ * of its consumer, if it has one. stream_pending_insert and remove_from_maps keep both maps
+ * consistent. stream_paged_pending.c has the same for a paged stream. */
 #include "types/stream/stream_changes.h"
 #include "types/stream/stream_internal.h"
+#include "types/stream/stream_paged.h"
 
 /* ---- reading ---- */
 
@@ -15,6 +16,8 @@ static const struct id_map *map_of(const struct stream_group *group,
 bool stream_pending_find(const struct stream_group *group, struct stream_id id,
                          struct stream_pending *pending)
 {
+    if (group->paged != NULL)
+        return stream_paged_find_pending(group, id, pending);
     const struct stream_pending *record = id_map_find(&group->pending, id);
     if (record != NULL)
         *pending = *record;
@@ -24,11 +27,16 @@ bool stream_pending_find(const struct stream_group *group, struct stream_id id,
 uint64_t stream_pending_count(const struct stream_group *group,
                               const struct stream_consumer *consumer)
 {
-    return map_of(group, consumer)->count;
+    if (group->paged == NULL)
+        return map_of(group, consumer)->count;
+    return consumer == NULL ? stream_paged_count_of_group(group)
+                            : stream_paged_count_of_consumer(group, consumer->number);
 }
 
 uint64_t stream_count_released(const struct stream_group *group)
 {
+    if (group->paged != NULL)
+        return stream_paged_count_of_consumer(group, 0);
     uint64_t count = group->pending.count;
     for (uint32_t i = 0; i < group->consumer_count; i++)
         count -= group->consumers[i]->pending.count;
@@ -40,13 +48,15 @@ uint64_t stream_count_pending(const struct stream *stream)
 {
     uint64_t count = 0;
     for (uint32_t i = 0; i < stream->group_count; i++)
-        count += stream->groups[i]->pending.count;
+        count += stream_pending_count(stream->groups[i], NULL);
     return count;
 }
 
 bool stream_pending_bounds(const struct stream_group *group, struct stream_id *first,
                            struct stream_id *last)
 {
+    if (group->paged != NULL)
+        return stream_paged_pending_bounds(group, first, last);
     const struct id_map *map = &group->pending;
     if (map->count == 0)
         return false;
@@ -60,12 +70,17 @@ struct stream_pending_walk stream_pending_walk_begin(const struct stream_group *
                                                      struct stream_id from)
 {
     struct stream_pending_walk walk = {.group = group, .consumer = consumer};
-    walk.record = id_map_seek_at_or_after(map_of(group, consumer), from);
+    if (group->paged != NULL)
+        stream_paged_seek_pending(&walk, from);
+    else
+        walk.record = id_map_seek_at_or_after(map_of(group, consumer), from);
     return walk;
 }
 
 bool stream_pending_next(struct stream_pending_walk *walk, struct stream_pending *pending)
 {
+    if (walk->group->paged != NULL)
+        return stream_paged_next_pending(walk, pending);
     const struct id_map *map = map_of(walk->group, walk->consumer);
     const void *record = id_map_at(map, walk->record);
     if (record == NULL)
@@ -81,6 +96,7 @@ bool stream_entry_is_acked(const struct value *value, struct stream_id id)
 {
     const struct stream *stream = as_stream(value);
     struct stream_pending pending;
+    (void)stream_load_groups(value);
     for (uint32_t i = 0; i < stream->group_count; i++) {
         const struct stream_group *group = stream->groups[i];
         if (stream_id_compare(group->last_id, id) < 0 || stream_pending_find(group, id, &pending))
@@ -149,13 +165,18 @@ void stream_pending_put(struct edit *edit, struct stream_group *group,
                                            .consumer = consumer == NULL ? 0 : consumer->number,
                                            .delivered_ms = delivered_ms,
                                            .times = limit_times(times)};
-    (void)stream_pending_insert(stream, group, consumer, id, delivered_ms, times);
-    stream_put_pending(edit, group, &pending);
+    if (group->paged != NULL) {
+        stream->counts.pending += stream_paged_put_pending(edit, group, &pending);
+    } else {
+        stream->counts.pending +=
+            stream_pending_insert(stream, group, consumer, id, delivered_ms, times);
+        stream_put_pending(edit, group, &pending);
+    }
     if (edit->changes != NULL)
         stream_describe_pending(edit, group, consumer, &pending);
 }
 
-static bool remove_pending(struct edit *edit, struct stream_group *group, struct stream_id id)
+static bool remove_from_maps(struct edit *edit, struct stream_group *group, struct stream_id id)
 {
     struct stream *stream = as_stream(edit->value);
     const struct stream_pending *pending = id_map_find(&group->pending, id);
@@ -169,6 +190,14 @@ static bool remove_pending(struct edit *edit, struct stream_group *group, struct
     return true;
 }
 
+static bool remove_pending(struct edit *edit, struct stream_group *group, struct stream_id id)
+{
+    bool existed = group->paged != NULL ? stream_paged_remove_pending(edit, group, id)
+                                        : remove_from_maps(edit, group, id);
+    as_stream(edit->value)->counts.pending -= existed;
+    return existed;
+}
+
 bool stream_pending_remove(struct edit *edit, struct stream_group *group, struct stream_id id)
 {
     bool existed = remove_pending(edit, group, id);
@@ -177,21 +206,38 @@ bool stream_pending_remove(struct edit *edit, struct stream_group *group, struct
     return existed;
 }
 
+/* Finds the entry that stream_pending_remove_all removes next. In a map, this is the last one,
+ * because no records move then. */
+static bool find_next_to_remove(const struct stream_group *group,
+                                const struct stream_consumer *consumer, struct stream_id *id)
+{
+    if (group->paged == NULL) {
+        const struct id_map *map = map_of(group, consumer);
+        if (map->count > 0)
+            memcpy(id, id_map_at(map, id_map_last(map)), sizeof(*id));
+        return map->count > 0;
+    }
+    struct stream_pending_walk walk =
+        stream_pending_walk_begin(group, consumer, (struct stream_id){0});
+    struct stream_pending pending = {0};
+    bool exists = stream_pending_next(&walk, &pending);
+    *id = pending.id;
+    return exists;
+}
+
 void stream_pending_remove_all(struct edit *edit, struct stream_group *group,
                                const struct stream_consumer *consumer)
 {
-    const struct id_map *map = map_of(group, consumer);
-    while (map->count > 0) {
-        struct stream_id id;
-        memcpy(&id, id_map_at(map, id_map_last(map)), sizeof(id));
-        (void)remove_pending(edit, group, id);
-    }
+    struct stream_id id;
+    while (find_next_to_remove(group, consumer, &id) && remove_pending(edit, group, id))
+        continue;
 }
 
 uint32_t stream_remove_references(struct edit *edit, struct stream_id id)
 {
     const struct stream *stream = as_stream(edit->value);
     uint32_t dropped = 0;
+    (void)stream_load_groups(edit->value);
     for (uint32_t i = 0; i < stream->group_count; i++)
         dropped += stream_pending_remove(edit, stream->groups[i], id);
     return dropped;

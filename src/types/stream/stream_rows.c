@@ -4,26 +4,12 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "types/stream/stream_internal.h"
+#include "types/stream/stream_keys.h"
+#include "types/stream/stream_paged.h"
 
-enum {
-    GROUP_KEY = 5,
-    CONSUMER_KEY = 9,
-    ENTRY_KEY = 17,
-    PENDING_KEY = 21,
-    GROUP_HEAD = 24,
-    CONSUMER_HEAD = 16,
-    PENDING_SIZE = 20,
-    HEAD_SIZE = 16 + 8 + 16 + 4 + 4 + 4 + 8,
-};
+enum { HEAD_SIZE = 16 + 8 + 16 + 4 + 4 + 4 + 8 };
 
-/* Ids are big-endian in the keys of rows, so that the rows are sorted by id. In the values of rows,
- * ids are little-endian. */
-static void put_be_id(uint8_t *at, struct stream_id id)
-{
-    put_be64(at, id.ms);
-    put_be64(at + 8, id.seq);
-}
-
+/* In the values of rows, ids are little-endian. */
 static void put_le_id(uint8_t *at, struct stream_id id)
 {
     put_le64(at, id.ms);
@@ -35,12 +21,23 @@ static struct stream_id get_le_id(const uint8_t *at)
     return (struct stream_id){get_le64(at), get_le64(at + 8)};
 }
 
-static struct stream_id get_be_id(const uint8_t *at)
+/* ---- putting and deleting single rows ---- */
+
+void stream_put_row(struct edit *edit, struct bytes element, struct bytes value)
 {
-    return (struct stream_id){get_be64(at), get_be64(at + 8)};
+    if (value_is_paged(edit->value))
+        (void)paged_put(stream_paged_of(edit->value), edit, (struct paged_row){element, value});
+    else
+        edit_put_row(edit, element, value);
 }
 
-/* ---- putting and deleting single rows ---- */
+void stream_delete_row(struct edit *edit, struct bytes element)
+{
+    if (value_is_paged(edit->value))
+        (void)paged_delete(stream_paged_of(edit->value), edit, element);
+    else
+        edit_delete_row(edit, element);
+}
 
 static void encode_pairs(const struct bytes *pairs, uint32_t pair_count, struct buf *out)
 {
@@ -52,41 +49,27 @@ static void encode_pairs(const struct bytes *pairs, uint32_t pair_count, struct 
     pack_free(pack);
 }
 
-static void encode_entry_key(uint8_t key[ENTRY_KEY], struct stream_id id)
-{
-    key[0] = STREAM_ROW_ENTRY;
-    put_be_id(key + 1, id);
-}
-
 void stream_put_entry(struct edit *edit, struct stream_id id, const struct bytes *pairs,
                       uint32_t pair_count)
 {
     if (edit->rows == NULL)
         return;
-    uint8_t key[ENTRY_KEY];
+    uint8_t key[STREAM_ENTRY_KEY];
     struct buf value = {0};
-    encode_entry_key(key, id);
     encode_pairs(pairs, pair_count, &value);
-    edit_put_row(edit, bytes_of(key, sizeof(key)), buf_bytes(&value));
+    stream_put_row(edit, stream_entry_key(key, id), buf_bytes(&value));
     buf_free(&value);
 }
 
 void stream_delete_entry(struct edit *edit, struct stream_id id)
 {
-    uint8_t key[ENTRY_KEY];
-    encode_entry_key(key, id);
-    edit_delete_row(edit, bytes_of(key, sizeof(key)));
-}
-
-static void encode_group_key(uint8_t key[GROUP_KEY], const struct stream_group *group)
-{
-    key[0] = STREAM_ROW_GROUP;
-    put_be32(key + 1, group->number);
+    uint8_t key[STREAM_ENTRY_KEY];
+    stream_delete_row(edit, stream_entry_key(key, id));
 }
 
 static void encode_group(const struct stream_group *group, struct buf *out)
 {
-    uint8_t *at = buf_extend(out, GROUP_HEAD);
+    uint8_t *at = buf_extend(out, STREAM_GROUP_HEAD);
     put_le_id(at, group->last_id);
     put_le64(at + 16, (uint64_t)group->entries_read);
     buf_append(out, buf_bytes(&group->name));
@@ -94,32 +77,22 @@ static void encode_group(const struct stream_group *group, struct buf *out)
 
 void stream_put_group(struct edit *edit, const struct stream_group *group)
 {
-    uint8_t key[GROUP_KEY];
+    uint8_t key[STREAM_GROUP_KEY];
     struct buf value = {0};
-    encode_group_key(key, group);
     encode_group(group, &value);
-    edit_put_row(edit, bytes_of(key, sizeof(key)), buf_bytes(&value));
+    stream_put_row(edit, stream_group_key(key, group->number), buf_bytes(&value));
     buf_free(&value);
 }
 
 void stream_delete_group(struct edit *edit, const struct stream_group *group)
 {
-    uint8_t key[GROUP_KEY];
-    encode_group_key(key, group);
-    edit_delete_row(edit, bytes_of(key, sizeof(key)));
-}
-
-static void encode_consumer_key(uint8_t key[CONSUMER_KEY], const struct stream_group *group,
-                                const struct stream_consumer *consumer)
-{
-    key[0] = STREAM_ROW_CONSUMER;
-    put_be32(key + 1, group->number);
-    put_be32(key + 5, consumer->number);
+    uint8_t key[STREAM_GROUP_KEY];
+    stream_delete_row(edit, stream_group_key(key, group->number));
 }
 
 static void encode_consumer(const struct stream_consumer *consumer, struct buf *out)
 {
-    uint8_t *at = buf_extend(out, CONSUMER_HEAD);
+    uint8_t *at = buf_extend(out, STREAM_CONSUMER_HEAD);
     put_le64(at, (uint64_t)consumer->seen_ms);
     put_le64(at + 8, (uint64_t)consumer->active_ms);
     buf_append(out, buf_bytes(&consumer->name));
@@ -128,51 +101,33 @@ static void encode_consumer(const struct stream_consumer *consumer, struct buf *
 void stream_put_consumer(struct edit *edit, const struct stream_group *group,
                          const struct stream_consumer *consumer)
 {
-    uint8_t key[CONSUMER_KEY];
+    uint8_t key[STREAM_CONSUMER_KEY];
     struct buf value = {0};
-    encode_consumer_key(key, group, consumer);
     encode_consumer(consumer, &value);
-    edit_put_row(edit, bytes_of(key, sizeof(key)), buf_bytes(&value));
+    stream_put_row(edit, stream_consumer_key(key, group->number, consumer->number),
+                   buf_bytes(&value));
     buf_free(&value);
 }
 
 void stream_delete_consumer(struct edit *edit, const struct stream_group *group,
                             const struct stream_consumer *consumer)
 {
-    uint8_t key[CONSUMER_KEY];
-    encode_consumer_key(key, group, consumer);
-    edit_delete_row(edit, bytes_of(key, sizeof(key)));
-}
-
-static void encode_pending_key(uint8_t key[PENDING_KEY], const struct stream_group *group,
-                               struct stream_id id)
-{
-    key[0] = STREAM_ROW_PENDING;
-    put_be32(key + 1, group->number);
-    put_be_id(key + 5, id);
-}
-
-static void encode_pending(const struct stream_pending *pending, uint8_t out[PENDING_SIZE])
-{
-    put_le32(out, pending->consumer);
-    put_le64(out + 4, (uint64_t)pending->delivered_ms);
-    put_le64(out + 12, pending->times);
+    uint8_t key[STREAM_CONSUMER_KEY];
+    stream_delete_row(edit, stream_consumer_key(key, group->number, consumer->number));
 }
 
 void stream_put_pending(struct edit *edit, const struct stream_group *group,
                         const struct stream_pending *pending)
 {
-    uint8_t key[PENDING_KEY], value[PENDING_SIZE];
-    encode_pending_key(key, group, pending->id);
-    encode_pending(pending, value);
-    edit_put_row(edit, bytes_of(key, sizeof(key)), bytes_of(value, sizeof(value)));
+    uint8_t key[STREAM_PENDING_KEY], value[STREAM_PENDING_SIZE];
+    stream_put_row(edit, stream_pending_key(key, group->number, pending->id),
+                   stream_encode_pending(value, pending));
 }
 
 void stream_delete_pending(struct edit *edit, const struct stream_group *group, struct stream_id id)
 {
-    uint8_t key[PENDING_KEY];
-    encode_pending_key(key, group, id);
-    edit_delete_row(edit, bytes_of(key, sizeof(key)));
+    uint8_t key[STREAM_PENDING_KEY];
+    stream_delete_row(edit, stream_pending_key(key, group->number, id));
 }
 
 /* ---- writing all rows ---- */
@@ -183,7 +138,7 @@ static void append_entry_rows(const struct value *value, struct buf *rows)
     struct stream_entry entry;
     struct buf out = {0};
     while (stream_next(&walk, &entry)) {
-        uint8_t key[ENTRY_KEY];
+        uint8_t key[STREAM_ENTRY_KEY];
         struct pack *pack = pack_new();
         uint32_t pair_count = entry.pair_count;
         for (uint32_t i = 0; i < pair_count; i++) {
@@ -196,8 +151,7 @@ static void append_entry_rows(const struct value *value, struct buf *rows)
         put_le32(buf_extend(&out, 4), pair_count);
         buf_append(&out, pack_bytes(pack));
         pack_free(pack);
-        encode_entry_key(key, entry.id);
-        value_put_row(rows, value->object_id, bytes_of(key, sizeof(key)), buf_bytes(&out));
+        value_put_row(rows, value->object_id, stream_entry_key(key, entry.id), buf_bytes(&out));
     }
     buf_free(&out);
 }
@@ -249,15 +203,16 @@ static struct value *decode_inline(struct bytes bytes, const struct type_env *en
 static void encode_head(const struct value *value, struct buf *out)
 {
     const struct stream *stream = as_stream(value);
-    bool is_head = value->form == VALUE_FORM_HEAD;
+    bool is_head =
+        value->form == VALUE_FORM_HEAD || (value_is_paged(value) && !stream->paging->has_history);
     uint8_t *at = buf_extend(out, HEAD_SIZE);
     put_le_id(at, stream->last_id);
     put_le64(at + 16, stream->entries_added);
     put_le_id(at + 24, stream->max_deleted_id);
     put_le32(at + 40, stream->first_unused);
-    put_le32(at + 44, is_head ? stream->expected_groups : stream->group_count);
-    put_le32(at + 48, is_head ? stream->expected_consumers : stream_count_consumers(stream));
-    put_le64(at + 52, is_head ? stream->expected_pending : stream_count_pending(stream));
+    put_le32(at + 44, stream->counts.groups);
+    put_le32(at + 48, stream->counts.consumers);
+    put_le64(at + 52, stream->counts.pending);
     if (stream->history != NULL)
         message_history_encode_head(stream->history, is_head, out);
 }
@@ -279,9 +234,9 @@ static bool decode_head(struct value *value, struct bytes bytes)
     stream->entries_added = get_le64(bytes.data + 16);
     stream->max_deleted_id = get_le_id(bytes.data + 24);
     stream->first_unused = get_le32(bytes.data + 40);
-    stream->expected_groups = get_le32(bytes.data + 44);
-    stream->expected_consumers = get_le32(bytes.data + 48);
-    stream->expected_pending = get_le64(bytes.data + 52);
+    stream->counts.groups = get_le32(bytes.data + 44);
+    stream->counts.consumers = get_le32(bytes.data + 48);
+    stream->counts.pending = get_le64(bytes.data + 52);
     if (bytes.size == HEAD_SIZE)
         return true;
     stream->history = message_history_decode_head(bytes.data + HEAD_SIZE);
@@ -299,26 +254,17 @@ static void begin_load(struct value **value, const struct type_env *env)
 
 bool stream_is_entry_row(struct bytes element)
 {
-    return element.size == ENTRY_KEY && element.data[0] == STREAM_ROW_ENTRY;
+    return element.size == STREAM_ENTRY_KEY && element.data[0] == STREAM_ROW_ENTRY;
 }
 
-struct pack *stream_decode_entry_row(struct bytes element, struct bytes row_value,
-                                     struct stream_entry *entry)
+bool stream_decode_entry_row(struct bytes element, struct bytes row_value,
+                             struct stream_entry *entry)
 {
     if (!stream_is_entry_row(element) || row_value.size < 4)
-        return NULL;
-    uint32_t pair_count = get_le32(row_value.data);
-    struct bytes rest = bytes_of(row_value.data + 4, row_value.size - 4);
-    if (pair_count == 0 || pair_count > rest.size)
-        return NULL;
-    struct pack *pack = pack_from_bytes(rest, 2 * pair_count);
-    if (pack != NULL)
-        *entry = (struct stream_entry){.id = get_be_id(element.data + 1),
-                                       .pair_count = pair_count,
-                                       .pack = pack,
-                                       .field = pack_first(pack),
-                                       .has_own_fields = true};
-    return pack;
+        return false;
+    *entry = stream_decode_entry(element, row_value);
+    return entry->pair_count > 0 && entry->pair_count <= entry->pairs.size &&
+           pack_bytes_are_valid(entry->pairs, 2 * entry->pair_count);
 }
 
 enum { PAIRS_ON_STACK = 16 };
@@ -327,12 +273,9 @@ static bool load_entry(struct stream *stream, struct bytes element, struct bytes
                        const struct type_env *env)
 {
     struct stream_entry entry;
-    struct pack *pack = stream_decode_entry_row(element, row_value, &entry);
-    if (pack == NULL || stream_id_compare(entry.id, stream->last_id) > 0 ||
-        stream->loaded == stream->value.count) {
-        pack_free(pack);
+    if (!stream_decode_entry_row(element, row_value, &entry) ||
+        stream_id_compare(entry.id, stream->last_id) > 0 || stream->loaded == stream->value.count)
         return false;
-    }
     uint32_t pair_count = entry.pair_count;
     struct stream_text few_texts[2 * PAIRS_ON_STACK], *texts = few_texts;
     struct bytes few_pairs[2 * PAIRS_ON_STACK], *pairs = few_pairs;
@@ -340,24 +283,23 @@ static bool load_entry(struct stream *stream, struct bytes element, struct bytes
         texts = mem_alloc(2 * pair_count * sizeof(*texts));
         pairs = mem_alloc(2 * pair_count * sizeof(*pairs));
     }
-    pack_position at = pack_first(pack);
-    for (uint32_t i = 0; i < 2 * pair_count; i++, at = pack_next(pack, at))
-        pairs[i] = pack_get(pack, at, texts[i].scratch);
+    for (uint32_t i = 0; i < 2 * pair_count; i++)
+        pairs[i] = pack_bytes_take(&entry.pairs, texts[i].scratch);
     stream_add_entry(stream, entry.id, pairs, pair_count, env);
     stream->loaded++;
     if (texts != few_texts) {
         mem_free(pairs);
         mem_free(texts);
     }
-    pack_free(pack);
     return true;
 }
 
 static bool load_group(struct stream *stream, struct bytes element, struct bytes row_value)
 {
-    if (element.size != GROUP_KEY || row_value.size < GROUP_HEAD)
+    if (element.size != STREAM_GROUP_KEY || row_value.size < STREAM_GROUP_HEAD)
         return false;
-    struct bytes name = bytes_of(row_value.data + GROUP_HEAD, row_value.size - GROUP_HEAD);
+    struct bytes name =
+        bytes_of(row_value.data + STREAM_GROUP_HEAD, row_value.size - STREAM_GROUP_HEAD);
     if (stream_group_find(&stream->value, name) != NULL ||
         get_be32(element.data + 1) >= stream->first_unused)
         return false;
@@ -369,10 +311,11 @@ static bool load_group(struct stream *stream, struct bytes element, struct bytes
 
 static bool load_consumer(struct stream *stream, struct bytes element, struct bytes row_value)
 {
-    if (element.size != CONSUMER_KEY || row_value.size < CONSUMER_HEAD)
+    if (element.size != STREAM_CONSUMER_KEY || row_value.size < STREAM_CONSUMER_HEAD)
         return false;
     struct stream_group *group = stream_group_by_number(stream, get_be32(element.data + 1));
-    struct bytes name = bytes_of(row_value.data + CONSUMER_HEAD, row_value.size - CONSUMER_HEAD);
+    struct bytes name =
+        bytes_of(row_value.data + STREAM_CONSUMER_HEAD, row_value.size - STREAM_CONSUMER_HEAD);
     if (group == NULL || stream_consumer_find(group, name) != NULL ||
         get_be32(element.data + 5) == 0 || get_be32(element.data + 5) >= stream->first_unused)
         return false;
@@ -385,16 +328,15 @@ static bool load_consumer(struct stream *stream, struct bytes element, struct by
 
 static bool load_pending(struct stream *stream, struct bytes element, struct bytes row_value)
 {
-    if (element.size != PENDING_KEY || row_value.size != PENDING_SIZE)
+    if (element.size != STREAM_PENDING_KEY || row_value.size != STREAM_PENDING_SIZE)
         return false;
     struct stream_group *group = stream_group_by_number(stream, get_be32(element.data + 1));
-    uint32_t number = get_le32(row_value.data);
+    struct stream_pending pending = stream_decode_pending(element, row_value);
     struct stream_consumer *consumer =
-        group == NULL ? NULL : stream_consumer_by_number(group, number);
-    return group != NULL && (consumer != NULL || number == 0) &&
-           stream_pending_insert(stream, group, consumer, get_be_id(element.data + 5),
-                                 (int64_t)get_le64(row_value.data + 4),
-                                 get_le64(row_value.data + 12));
+        group == NULL ? NULL : stream_consumer_by_number(group, pending.consumer);
+    return group != NULL && (consumer != NULL || pending.consumer == 0) &&
+           stream_pending_insert(stream, group, consumer, pending.id, pending.delivered_ms,
+                                 pending.times);
 }
 
 /* Loads one row. Rows arrive in the order of their prefixes: entries, groups, consumers, pending
@@ -422,13 +364,18 @@ static bool load_row(struct value **value, struct bytes element, struct bytes ro
     }
 }
 
+static bool has_counted_rows(const struct stream *stream)
+{
+    return stream->group_count == stream->counts.groups &&
+           stream_count_consumers(stream) == stream->counts.consumers &&
+           stream_count_pending(stream) == stream->counts.pending;
+}
+
 static bool finish_load(struct value **value, const struct type_env *env)
 {
     (void)env;
     const struct stream *stream = as_stream(*value);
-    return stream->loaded == (*value)->count && stream->group_count == stream->expected_groups &&
-           stream_count_consumers(stream) == stream->expected_consumers &&
-           stream_count_pending(stream) == stream->expected_pending &&
+    return stream->loaded == (*value)->count && has_counted_rows(stream) &&
            message_history_finish_load(stream->history);
 }
 
@@ -437,6 +384,8 @@ static bool finish_load(struct value **value, const struct type_env *env)
 static size_t allocated_size(const struct value *value)
 {
     const struct stream *stream = as_stream(value);
+    if (value_is_paged(value))
+        return stream_paged_memory(stream);
     return mem_size(stream) + stream->nodes.memory + stream->nodes_memory + stream->groups_memory +
            stream->maps_memory + message_history_memory(stream->history);
 }
@@ -482,12 +431,15 @@ static void copy_group(const struct stream_group *group, struct stream *twin)
 
 static struct value *copy(const struct value *value)
 {
+    if (value_is_paged(value))
+        return stream_paged_copy(value);
     const struct stream *stream = as_stream(value);
     struct stream *twin = as_stream(stream_create(NULL));
     twin->value.count = value->count;
     twin->last_id = stream->last_id;
     twin->max_deleted_id = stream->max_deleted_id;
     twin->entries_added = stream->entries_added;
+    twin->counts = stream->counts;
     twin->first_unused = stream->first_unused;
     twin->history = message_history_copy(stream->history);
     copy_nodes(stream, twin);
@@ -534,6 +486,7 @@ static uint64_t digest_entries(const struct value *value)
     struct stream_entry entry;
     uint64_t hash = value->count;
     while (stream_next(&walk, &entry)) {
+        walk.row.is_transient = true; /* The first step has set the cursor. */
         hash = digest_id(entry.id, hash);
         for (uint32_t i = entry.pair_count; i > 0; i--) {
             struct stream_text field, text;
@@ -548,7 +501,7 @@ static uint64_t compute_digest(const struct value *value, enum digest_scope scop
 {
     const struct stream *stream = as_stream(value);
     uint64_t hash = digest_entries(value);
-    if (scope == DIGEST_ELEMENTS)
+    if (scope == DIGEST_ELEMENTS || !stream_load_groups(value) || !stream_load_history(value))
         return hash;
     hash = hash_bytes(bytes_of(&stream->entries_added, sizeof(stream->entries_added)), hash);
     hash = digest_id(stream->last_id, digest_id(stream->max_deleted_id, hash));
@@ -560,11 +513,9 @@ static uint64_t compute_digest(const struct value *value, enum digest_scope scop
 static uint64_t count_pending_of_consumer(const struct stream_group *group, uint32_t number)
 {
     uint64_t count = 0;
-    struct id_cursor cursor = id_map_first(&group->pending);
-    for (const struct stream_pending *pending;
-         (pending = id_map_at(&group->pending, cursor)) != NULL;
-         id_map_next(&group->pending, &cursor))
-        count += pending->consumer == number;
+    struct stream_pending_walk walk = stream_pending_walk_begin(group, NULL, (struct stream_id){0});
+    for (struct stream_pending pending; stream_pending_next(&walk, &pending);)
+        count += pending.consumer == number;
     return count;
 }
 
@@ -596,6 +547,10 @@ static void check_invariants(const struct value *value)
     ASSERT(count == value->count && count_back == count);
     ASSERT(stream_id_compare(last, stream->last_id) <= 0);
     id_map_check(&stream->nodes);
+    if (value_is_paged(value))
+        paged_check(stream_paged_of(value));
+    bool is_loaded = stream_load_groups(value) && stream_load_history(value);
+    ASSERT(is_loaded && has_counted_rows(stream));
     for (uint32_t i = 0; i < stream->group_count; i++)
         check_group(stream->groups[i], stream->first_unused);
     message_history_check(stream->history);
@@ -621,4 +576,5 @@ const struct type stream_type = {
     .finish_load = finish_load,
     .digest = compute_digest,
     .check = check_invariants,
+    .paged = &stream_paged_type,
 };
