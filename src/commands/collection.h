@@ -99,6 +99,11 @@ void collection_load_samples(const struct value *value, struct prng prng, uint64
 /* For a search of each member of a small set or sorted set in `value`. Both may be NULL. */
 void collection_load_members(const struct value *value, const struct value *members);
 
+/* Call this after one lookup of a field or member whose bytes are no longer needed. A command can
+ * then look up more pages than fit into memory. Pages that were loaded in advance stay. `value` may
+ * be NULL. */
+void collection_release_name(const struct value *value, struct bytes name);
+
 /* collection_find_paged returns the value of the key if it has this type and is paged, and
  * otherwise NULL. The lookup is not counted. collection_await_pages loads the pages that functions
  * such as zset_expect_put have noted. */

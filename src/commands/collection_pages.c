@@ -85,3 +85,9 @@ void collection_load_members(const struct value *value, const struct value *memb
     }
     collection_await_pages(value);
 }
+
+void collection_release_name(const struct value *value, struct bytes name)
+{
+    if (value != NULL && value_is_paged(value))
+        paged_release_name(pages_of(value), name);
+}

@@ -17,6 +17,7 @@
 #include "types/all/types.h"
 #include "types/hash/hash.h"
 #include "types/list/list.h"
+#include "types/paged/collections.h"
 #include "types/set/set.h"
 #include "types/zset/zset.h"
 
@@ -483,6 +484,25 @@ static void a_search_in_a_list_needs_memory_for_only_a_few_pages(void **state)
     world_fini(&world);
 }
 
+static void released_lookups_leave_only_the_other_pages_pinned(void **state)
+{
+    (void)state;
+    struct world world;
+    char text[NAME_SIZE_MAX];
+    double score;
+    world_init(&world, TYPE_ZSET, add_numbered_member, 1000, 1);
+    struct edit edit = paged_box_begin(&world.box);
+    assert_true(zset_score(edit.value, name_of(1500, text), &score));
+    size_t one_path = world.box.pager.pinned_size;
+    for (uint64_t number = 1001; number <= 2000; number++) {
+        assert_true(zset_score(edit.value, name_of(number, text), &score));
+        paged_release_name(paged_box_paged(&world.box), name_of(number, text));
+        assert_int_equal(world.box.pager.pinned_size, one_path);
+    }
+    assert_true(paged_box_end(&world.box, &edit));
+    world_fini(&world);
+}
+
 static void find_rank_and_member(struct operation *op)
 {
     struct zset_item item;
@@ -534,6 +554,7 @@ int main(void)
         cmocka_unit_test(a_paged_sorted_set_agrees_with_one_in_memory),
         cmocka_unit_test(a_replica_hides_expired_fields_also_after_their_pages_were_dropped),
         cmocka_unit_test(a_search_in_a_list_needs_memory_for_only_a_few_pages),
+        cmocka_unit_test(released_lookups_leave_only_the_other_pages_pinned),
         cmocka_unit_test(ranks_of_a_sorted_set_need_one_path_in_each_order),
         cmocka_unit_test(a_count_that_contradicts_the_index_is_reported_as_damage),
     };

@@ -82,8 +82,10 @@ void hash_hmget(struct call *c)
         return;
     collection_load_names(c, c->argv[1], TYPE_HASH, 2, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)c->argc - 2);
-    for (int i = 2; i < c->argc; i++)
+    for (int i = 2; i < c->argc; i++) {
         hash_reply_value(c, hash, c->argv[i]);
+        collection_release_name(hash, c->argv[i]);
+    }
 }
 
 static size_t field_count(const struct value *hash)

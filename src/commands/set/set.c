@@ -64,8 +64,10 @@ void set_smismember(struct call *c)
         return;
     collection_load_names(c, c->argv[1], TYPE_SET, 2, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)c->argc - 2);
-    for (int i = 2; i < c->argc; i++)
+    for (int i = 2; i < c->argc; i++) {
         reply_int(&c->reply, set != NULL && set_has(set, c->argv[i]));
+        collection_release_name(set, c->argv[i]);
+    }
 }
 
 void set_scard(struct call *c)

@@ -31,10 +31,17 @@ static bool find_input_sets(struct call *c, int first, int count, struct inputs 
     return true;
 }
 
+static bool contains(const struct value *set, struct bytes member)
+{
+    bool is_member = set_has(set, member);
+    collection_release_name(set, member);
+    return is_member;
+}
+
 static bool is_in_all_sets(const struct inputs *inputs, struct bytes member)
 {
     for (int i = 0; i < inputs->count; i++) {
-        if (!set_has(inputs->sets[i], member))
+        if (!contains(inputs->sets[i], member))
             return false;
     }
     return true;
@@ -43,7 +50,7 @@ static bool is_in_all_sets(const struct inputs *inputs, struct bytes member)
 static bool is_in_later_set(const struct inputs *inputs, struct bytes member)
 {
     for (int i = 1; i < inputs->count; i++) {
-        if (inputs->sets[i] != NULL && set_has(inputs->sets[i], member))
+        if (inputs->sets[i] != NULL && contains(inputs->sets[i], member))
             return true;
     }
     return false;

@@ -216,8 +216,10 @@ void zset_zmscore(struct call *c)
         return;
     collection_load_names(c, c->argv[1], TYPE_ZSET, 2, 1, COLLECTION_READ);
     reply_array(&c->reply, (size_t)c->argc - 2);
-    for (int i = 2; i < c->argc; i++)
+    for (int i = 2; i < c->argc; i++) {
         reply_score(c, zset, c->argv[i]);
+        collection_release_name(zset, c->argv[i]);
+    }
 }
 
 static void reply_rank(struct call *c, bool is_reverse)

@@ -40,10 +40,11 @@ static bool find_source_score(const struct source *source, struct bytes member, 
 {
     if (source->value == NULL)
         return false;
-    if (source->value->type == TYPE_ZSET)
-        return zset_score(source->value, member, score);
     *score = 1;
-    return set_has(source->value, member);
+    bool exists = source->value->type == TYPE_ZSET ? zset_score(source->value, member, score)
+                                                   : set_has(source->value, member);
+    collection_release_name(source->value, member);
+    return exists;
 }
 
 struct source_walk {

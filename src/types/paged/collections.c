@@ -41,6 +41,14 @@ bool paged_get_name(struct paged *paged, struct bytes name, struct bytes *rest)
     return exists;
 }
 
+void paged_release_name(struct paged *paged, struct bytes name)
+{
+    struct buf key = {0};
+    encode_key(name, &key);
+    paged_release(paged, PAGED_ELEMENTS, buf_bytes(&key));
+    buf_free(&key);
+}
+
 bool paged_delete_name(struct paged *paged, struct edit *edit, struct bytes name)
 {
     struct buf key = {0};

@@ -21,6 +21,9 @@ static inline bool paged_step(struct paged_cursor *cursor, bool is_reverse, stru
  * with this name. */
 bool paged_get_name(struct paged *paged, struct bytes name, struct bytes *rest);
 
+/* paged_release for an earlier paged_get_name. */
+void paged_release_name(struct paged *paged, struct bytes name);
+
 /* Deletes the row of the element with this name. Returns false if there was no such element. */
 bool paged_delete_name(struct paged *paged, struct edit *edit, struct bytes name);
 

@@ -82,6 +82,10 @@ uint64_t paged_size(const struct paged *paged, int order);
 /* Reads the value of a key. Returns false if there is no such row. */
 bool paged_get(struct paged *paged, int order, struct bytes key, struct bytes *value);
 
+/* Ends the use of the page that one earlier paged_get of this key has read. Unless other lookups of
+ * the command use the page, it may leave memory, like those behind a transient cursor. */
+void paged_release(struct paged *paged, int order, struct bytes key);
+
 /* Returns the number of rows whose keys are below `key` (memcmp, the shorter key first). */
 uint64_t paged_rank(struct paged *paged, int order, struct bytes key);
 

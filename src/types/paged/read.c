@@ -35,6 +35,14 @@ bool paged_get(struct paged *paged, int order, struct bytes key, struct bytes *v
     return true;
 }
 
+void paged_release(struct paged *paged, int order, struct bytes key)
+{
+    struct descent path;
+    descent_init(&path, order, DESCENT_PEEK);
+    if (paged_count(paged, order) > 0 && descent_to_key(paged, &path, key))
+        descent_unpin(paged, &path);
+}
+
 uint64_t paged_rank(struct paged *paged, int order, struct bytes key)
 {
     struct descent path;
