@@ -28,7 +28,44 @@ struct http_connection {
     size_t written;                     /* bytes of the output */
     void (*notify_hangup)(void *state); /* may be NULL */
     void *hangup_state;
+    void *owner_state;
+    size_t memory; /* its part of counters.memory */
+    bool is_last;  /* No request follows the one that is being handled. */
 };
+
+/* ---- buffers ---- */
+
+static void borrow_spare(struct buf *buf, struct buf *spare)
+{
+    if (buf->capacity > 0)
+        return;
+    *buf = *spare;
+    *spare = (struct buf){0};
+}
+
+static void return_spare(struct buf *buf, struct buf *spare)
+{
+    if (spare->capacity > 0) {
+        buf_free(buf);
+        return;
+    }
+    *spare = *buf;
+    buf_clear(spare);
+    *buf = (struct buf){0};
+}
+
+/* Counts the bodies of the connection. Returns false if they are large, and exceed the limit. */
+static bool count_memory(struct http_connection *connection)
+{
+    struct http_connections *connections = connection->connections;
+    size_t size = connection->state == CLOSED
+                      ? 0
+                      : http_parser_body_size(connection->parser) + connection->body.size;
+    connections->counters.memory = connections->counters.memory - connection->memory + size;
+    connection->memory = size;
+    return size <= READ_SIZE || connections->limits.memory_max == 0 ||
+           connections->counters.memory <= connections->limits.memory_max;
+}
 
 /* ---- states ---- */
 
@@ -78,6 +115,9 @@ static void close_connection(struct http_connection *connection)
     close_socket(connection);
     connection->connections->counters.connections--;
     enter(connection, CLOSED);
+    (void)count_memory(connection);
+    if (connection->connections->owner.close != NULL)
+        connection->connections->owner.close(connection->owner_state);
 }
 
 static void drop_connection(struct http_connection *connection)
@@ -87,19 +127,25 @@ static void drop_connection(struct http_connection *connection)
 }
 
 /* The loop does not report input that was already read from the socket. It reports at once that
- * the socket is writable, so this event makes the connection continue in the next turn. */
+ * the socket is writable, so this event makes the connection continue in the next turn.
+ *
+ * NET_HANGUP is for the state HANDLING. If all states of a request watch the same events, the
+ * request needs no system call to change them. */
 static void wait_for_input(struct http_connection *connection, bool has_work)
 {
     has_work |= connection->input.size > 0 || conn_has_input(&connection->conn);
-    watch(connection, conn_read_event(&connection->conn) | (has_work ? NET_WRITABLE : 0));
+    uint32_t what = conn_read_event(&connection->conn);
+    watch(connection,
+          what | (what == NET_READABLE ? NET_HANGUP : 0) | (has_work ? NET_WRITABLE : 0));
 }
 
 /* ---- writing ---- */
 
 static void finish_writing(struct http_connection *connection)
 {
-    buf_free(&connection->head);
+    return_spare(&connection->head, &connection->connections->spare_head);
     buf_free(&connection->body);
+    (void)count_memory(connection);
     connection->written = 0;
     if (connection->after_writing == CLOSED) {
         close_connection(connection);
@@ -136,6 +182,8 @@ static void write_output(struct http_connection *connection)
         close_connection(connection);
     } else if (rest.size == 0) {
         finish_writing(connection);
+    } else if (connection->memory != connection->body.size && !count_memory(connection)) {
+        drop_connection(connection);
     } else {
         if (connection->written > before)
             enter(connection, WRITING);
@@ -154,7 +202,8 @@ static void send_response(struct http_connection *connection, struct http_respon
                           struct buf *body, enum state after)
 {
     struct buf *head = &connection->head;
-    http_response_begin(head, &response, body->size);
+    borrow_spare(head, &connection->connections->spare_head);
+    http_response_begin(head, &response, body->size, &connection->connections->date);
     buf_append_string(head, connection->connections->headers);
     buf_append_string(head, after == IDLE ? "\r\n" : "Connection: close\r\n\r\n");
     if (http_parser_is_head(connection->parser))
@@ -179,7 +228,7 @@ void http_respond(struct http_connection *connection, struct http_response respo
         close_connection(connection);
         return;
     }
-    bool keeps_alive = http_parser_request(connection->parser)->keeps_alive;
+    bool keeps_alive = http_parser_request(connection->parser)->keeps_alive && !connection->is_last;
     enum state last = connection->input.size > 0 ? DRAINING : CLOSED;
     send_response(connection, response, body, keeps_alive ? IDLE : last);
 }
@@ -220,7 +269,7 @@ static void call_handler(struct http_connection *connection)
     connections->counters.requests++;
     enter(connection, HANDLING);
     connections->handle(connections->context, connection, http_parser_request(connection->parser));
-    if (connection->state == HANDLING)
+    if (connection->state == HANDLING && (connection->conn.source.what & NET_HANGUP) == 0)
         watch(connection, NET_HANGUP);
 }
 
@@ -230,6 +279,13 @@ static void parse_input(struct http_connection *connection)
     enum http_parsed parsed =
         http_parse(connection->parser, buf_bytes(&connection->input), &consumed);
     buf_consume(&connection->input, consumed);
+    if (connection->input.size == 0)
+        return_spare(&connection->input, &connection->connections->spare_input);
+    if (!count_memory(connection)) {
+        connection->connections->counters.dropped++;
+        refuse_request(connection, 503, "Too many large requests are under way. Try again.");
+        return;
+    }
     switch (parsed) {
     case HTTP_PARSED_PART:
         if (connection->state == IDLE && http_parser_has_begun(connection->parser))
@@ -254,6 +310,7 @@ static enum conn_err read_input(struct http_connection *connection)
 {
     struct buf *input = &connection->input;
     size_t got = 0;
+    borrow_spare(input, &connection->connections->spare_input);
     enum conn_err err =
         conn_read(&connection->conn, buf_reserve(input, READ_SIZE), READ_SIZE, &got);
     input->size += got;
@@ -318,9 +375,14 @@ static void continue_handshake(struct http_connection *connection)
     }
 }
 
-/* A client that has only ended its input can still receive the response. */
+/* A client that has only ended its input can still receive the response. Further input stays in the
+ * socket. */
 static void handle_hangup(struct http_connection *connection, uint32_t what)
 {
+    if ((what & (NET_HANGUP | NET_BROKEN)) == 0) {
+        watch(connection, NET_HANGUP);
+        return;
+    }
     void (*notify)(void *state) = connection->notify_hangup;
     connection->notify_hangup = NULL;
     if ((what & NET_BROKEN) != 0)
@@ -329,6 +391,11 @@ static void handle_hangup(struct http_connection *connection, uint32_t what)
         watch(connection, 0);
     if (notify != NULL)
         notify(connection->hangup_state);
+}
+
+bool http_connection_is_in_handshake(const struct net_source *source)
+{
+    return CONTAINER_OF(source, struct http_connection, conn.source)->state == HANDSHAKE;
 }
 
 void http_connection_handle_event(struct net_source *source, uint32_t what)
@@ -341,6 +408,8 @@ void http_connection_handle_event(struct net_source *source, uint32_t what)
     case IDLE:
     case READING:
         read_request(connection);
+        if (connection->state == HANDLING && (what & (NET_HANGUP | NET_BROKEN)) != 0)
+            handle_hangup(connection, what);
         return;
     case HANDLING:
         handle_hangup(connection, what);
@@ -366,6 +435,21 @@ void http_watch_hangup(struct http_connection *connection, void (*notify)(void *
 const struct conn *http_connection_socket(const struct http_connection *connection)
 {
     return &connection->conn;
+}
+
+void *http_connection_state(const struct http_connection *connection)
+{
+    return connection->owner_state;
+}
+
+void http_close(struct http_connection *connection)
+{
+    if (connection->state == HANDLING)
+        connection->is_last = true;
+    else if (connection->state == WRITING && connection->after_writing != READING)
+        connection->after_writing = CLOSED;
+    else
+        close_connection(connection);
 }
 
 /* ---- all connections ---- */
@@ -397,15 +481,21 @@ static bool make_room(struct http_connections *connections)
     return victim != NULL;
 }
 
+static bool has_room(const struct http_connections *connections)
+{
+    return connections->counters.connections < connections->limits.connections_max &&
+           (connections->owner.has_room == NULL ||
+            connections->owner.has_room(connections->owner_context));
+}
+
 void http_connections_add(struct http_connections *connections, int fd)
 {
     enum { KEEPALIVE_S = 60 }; /* finds a dead client whose request waits for a handler */
     struct http_connection *connection = mem_zero(sizeof(*connection));
     connection->connections = connections;
     conn_init(&connection->conn, fd, HTTP_SOURCE_CONNECTION, KEEPALIVE_S);
-    bool has_room = connections->counters.connections < connections->limits.connections_max ||
-                    make_room(connections);
-    if (!has_room || !conn_watch(&connection->conn, connections->loop, NET_READABLE)) {
+    if (!(has_room(connections) || make_room(connections)) ||
+        !conn_watch(&connection->conn, connections->loop, NET_READABLE | NET_HANGUP)) {
         connections->counters.dropped++;
         conn_close(&connection->conn);
         mem_free(connection);
@@ -415,6 +505,9 @@ void http_connections_add(struct http_connections *connections, int fd)
     connection->parser = http_parser_new(connections->limits.body_max);
     list_init(&connection->link);
     enter(connection, connections->tls != NULL ? HANDSHAKE : IDLE);
+    if (connections->owner.open != NULL)
+        connection->owner_state = connections->owner.open(connections->owner_context, connection,
+                                                          connections->tls != NULL);
 }
 
 static void close_overdue(struct http_connection *connection)
@@ -447,6 +540,8 @@ void http_connections_close_all(struct http_connections *connections)
         close_connection(connection_at(connections->open.next));
     }
     http_connections_free_closed(connections);
+    buf_free(&connections->spare_input);
+    buf_free(&connections->spare_head);
 }
 
 void http_connections_free_closed(struct http_connections *connections)

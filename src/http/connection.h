@@ -29,6 +29,20 @@ struct http_limits {
         request_us; /* from the first byte of a request to its last; for HANDSHAKE and DRAINING */
     uint64_t write_us; /* without any progress of a response */
     uint64_t idle_us;  /* before and between requests */
+    /* For the bodies of all requests and responses together, in bytes; 0: no limit. At the limit, a
+     * large request gets status 503, and a large response that does not fit into its socket ends
+     * the connection. */
+    size_t memory_max;
+};
+
+/* For an owner that has a state for each connection. Plain data: all NULL, or all set. */
+struct http_owner {
+    /* Returns false if a new connection must replace an old one, as at connections_max. */
+    bool (*has_room)(void *context);
+    /* Returns the state of a new connection. */
+    void *(*open)(void *context, struct http_connection *connection, bool has_tls);
+    /* Called when the connection ends, possibly by http_respond or http_close. */
+    void (*close)(void *state);
 };
 
 /* ---- for handlers ---- */
@@ -49,6 +63,12 @@ void http_watch_hangup(struct http_connection *connection, void (*notify)(void *
 /* Returns the socket, for its addresses and its certificate. Its fd is -1 if it has broken. */
 const struct conn *http_connection_socket(const struct http_connection *connection);
 
+/* Returns the result of http_owner.open. */
+void *http_connection_state(const struct http_connection *connection);
+
+/* Ends the connection after its response, or at once if it has no complete request. */
+void http_close(struct http_connection *connection);
+
 /* ---- for http/server.c ---- */
 
 enum { HTTP_SOURCE_CONNECTION = 1, HTTP_SOURCE_LISTENER, HTTP_SOURCE_TIMER };
@@ -58,7 +78,8 @@ struct http_counters {
     uint64_t connections; /* open now */
     uint64_t requests;    /* complete and valid */
     uint64_t bad_requests;
-    uint64_t dropped; /* connections closed for a failed handshake, slowness or connections_max */
+    uint64_t dropped; /* connections closed for a failed handshake, slowness or a limit */
+    uint64_t memory;  /* bytes of the bodies of requests and responses now */
 };
 
 struct http_connections {
@@ -68,6 +89,12 @@ struct http_connections {
     const char *headers; /* lines for every response */
     http_handler_fn *handle;
     void *context;
+    struct http_owner owner;
+    void *owner_context;
+    struct http_date date;
+    /* Empty buffers that a connection borrows while it reads or writes. So a connection that waits
+     * has none, and a small request allocates none. */
+    struct buf spare_input, spare_head;
     uint64_t now_us;  /* in microseconds since boot */
     struct list open; /* ordered by their last change of state */
     struct list closed;
@@ -78,12 +105,13 @@ struct http_connections {
  * If all connections wait for handlers, closes the new one. */
 void http_connections_add(struct http_connections *connections, int fd);
 
+bool http_connection_is_in_handshake(const struct net_source *source);
 void http_connection_handle_event(struct net_source *source, uint32_t what);
 
 /* O(connections). */
 void http_connections_close_overdue(struct http_connections *connections);
 
-/* REQUIRES: no connection waits for a handler. */
+/* Also frees the spare buffers. REQUIRES: no connection waits for a handler. */
 void http_connections_close_all(struct http_connections *connections);
 
 /* Call this when no event of a closed connection can be used any more. */

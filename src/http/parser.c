@@ -368,7 +368,9 @@ enum http_parsed http_parse(struct http_parser *parser, struct bytes input, size
 
 struct http_parser *http_parser_new(size_t body_max)
 {
-    struct http_parser *parser = mem_zero(sizeof(*parser));
+    /* The large arrays are not cleared, so their unused pages need no memory. */
+    struct http_parser *parser = mem_alloc(sizeof(*parser));
+    parser->now.body = (struct buf){0};
     parser->body_max = body_max;
     http_parser_reset(parser);
     return parser;
@@ -404,6 +406,11 @@ const struct http_fault *http_parser_fault(const struct http_parser *parser)
 bool http_parser_has_begun(const struct http_parser *parser)
 {
     return parser->now.has_begun;
+}
+
+size_t http_parser_body_size(const struct http_parser *parser)
+{
+    return parser->now.body.size;
 }
 
 bool http_parser_is_head(const struct http_parser *parser)

@@ -43,6 +43,9 @@ const struct http_fault *http_parser_fault(const struct http_parser *parser);
 /* Returns whether a request has begun. Empty lines before a request do not count. */
 bool http_parser_has_begun(const struct http_parser *parser);
 
+/* Returns the bytes of the body that have arrived. */
+size_t http_parser_body_size(const struct http_parser *parser);
+
 /* Returns whether the method is HEAD, also if the request is bad or incomplete. */
 bool http_parser_is_head(const struct http_parser *parser);
 

@@ -1,5 +1,10 @@
 #include "http/request.h"
 
+#include <arpa/inet.h>
+
+#include "http/base64.h"
+#include "base/glob.h"
+
 struct bytes http_request_header(const struct http_request *request, const char *name)
 {
     for (size_t i = 0; i < request->header_count; i++) {
@@ -32,25 +37,39 @@ bool http_request_has_type(const struct http_request *request, const char *type)
     return bytes_is_word(http_trim_spaces(value), type);
 }
 
-/* RFC 4648, section 4. The padding at the end is optional. */
-static bool decode_base64(struct bytes text, struct buf *out)
+/* "name:80" becomes "name", and "[::1]:80" becomes "[::1]". */
+static struct bytes without_port(struct bytes host)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (int i = 0; i < 2 && text.size > 0 && text.data[text.size - 1] == '='; i++)
-        text.size--;
-    uint32_t bits = 0, bit_count = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        const char *digit = memchr(digits, text.data[i], sizeof(digits) - 1);
-        if (digit == NULL)
-            return false;
-        bits = bits << 6 | (uint32_t)(digit - digits);
-        bit_count += 6;
-        if (bit_count >= 8) {
-            bit_count -= 8;
-            buf_append_u8(out, (uint8_t)(bits >> bit_count));
-        }
+    size_t size = host.size;
+    while (size > 0 && host.data[size - 1] >= '0' && host.data[size - 1] <= '9')
+        size--;
+    return size > 0 && host.data[size - 1] == ':' ? bytes_of(host.data, size - 1) : host;
+}
+
+static bool is_numeric_address(struct bytes name)
+{
+    char text[INET6_ADDRSTRLEN] = "";
+    struct in6_addr address;
+    bool is_ipv6 = name.size > 2 && name.data[0] == '[' && name.data[name.size - 1] == ']';
+    if (is_ipv6)
+        name = bytes_of(name.data + 1, name.size - 2);
+    if (name.size == 0 || name.size >= sizeof(text))
+        return false;
+    memcpy(text, name.data, name.size);
+    return inet_pton(is_ipv6 ? AF_INET6 : AF_INET, text, &address) == 1;
+}
+
+/* A request without a host does not come from a browser. */
+bool http_request_has_own_host(const struct http_request *request, char *const *names, size_t count)
+{
+    struct bytes name = without_port(request->host);
+    if (request->host.data == NULL || bytes_is_word(name, "localhost") || is_numeric_address(name))
+        return true;
+    for (size_t i = 0; i < count; i++) {
+        if (glob_match(bytes_of_string(names[i]), name, true))
+            return true;
     }
-    return text.size % 4 != 1;
+    return false;
 }
 
 bool http_decode_basic(struct bytes value, struct buf *decoded, struct bytes *user,
@@ -61,7 +80,7 @@ bool http_decode_basic(struct bytes value, struct buf *decoded, struct bytes *us
     if (value.size < scheme.size || !bytes_equal_nocase(bytes_of(value.data, scheme.size), scheme))
         return false;
     struct bytes text = bytes_of(value.data + scheme.size, value.size - scheme.size);
-    if (!decode_base64(http_trim_spaces(text), decoded) || decoded->size == 0)
+    if (!base64_decode(http_trim_spaces(text), decoded) || decoded->size == 0)
         return false;
     const uint8_t *colon = memchr(decoded->data, ':', decoded->size);
     if (colon == NULL)

@@ -30,6 +30,12 @@ struct bytes http_request_header(const struct http_request *request, const char 
 /* Returns whether Content-Type is this media type. Parameters such as charset are ignored. */
 bool http_request_has_type(const struct http_request *request, const char *type);
 
+/* Returns whether only the operator can control the name in Host: it is a numeric address,
+ * "localhost", or matches one of the patterns. Another site can point its own name to this server
+ * (DNS rebinding). */
+bool http_request_has_own_host(const struct http_request *request, char *const *names,
+                               size_t count);
+
 /* Decodes the value of the header Authorization with the scheme Basic (RFC 7617). *user and
  * *password point into `decoded`, which must be empty. Returns false for any other value. */
 MUST_USE bool http_decode_basic(struct bytes value, struct buf *decoded, struct bytes *user,

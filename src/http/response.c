@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "os/clock.h"
 
 /* The phrase is optional (RFC 9112, 4), so a status may be missing here. */
@@ -25,6 +26,7 @@ static const char *phrase_of(int status)
         {415, "Unsupported Media Type"},
         {417, "Expectation Failed"},
         {431, "Request Header Fields Too Large"},
+        {500, "Internal Server Error"},
         {501, "Not Implemented"},
         {503, "Service Unavailable"},
         {505, "HTTP Version Not Supported"},
@@ -38,25 +40,42 @@ static const char *phrase_of(int status)
 }
 
 /* The server never leaves the locale "C", so the names are English. */
-static void append_date(struct buf *out)
+static void update_date(struct http_date *date)
 {
-    time_t seconds = (time_t)(clock_wall_us() / 1000000);
+    uint64_t second = clock_wall_us() / 1000000;
+    if (second == date->second)
+        return;
+    date->second = second;
     struct tm parts;
-    char line[64];
-    if (gmtime_r(&seconds, &parts) != NULL &&
-        strftime(line, sizeof(line), "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &parts) > 0)
-        buf_append_string(out, line);
+    if (gmtime_r(&(time_t){(time_t)second}, &parts) == NULL ||
+        strftime(date->line, sizeof(date->line), "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &parts) ==
+            0)
+        date->line[0] = 0;
 }
 
-void http_response_begin(struct buf *out, const struct http_response *response, size_t body_size)
+static void append_number(struct buf *out, const char *before, uint64_t number, const char *after)
+{
+    char digits[NUMBER_INTEGER_SIZE_MAX];
+    buf_append_string(out, before);
+    buf_append(out, bytes_of(digits, number_format_u64(digits, number)));
+    buf_append_string(out, after);
+}
+
+void http_response_begin(struct buf *out, const struct http_response *response, size_t body_size,
+                         struct http_date *date)
 {
     ASSERT(response->status >= 200 && response->status <= 599);
     ASSERT(response->status != 304 || body_size == 0);
-    buf_printf(out, "HTTP/1.1 %d %s\r\n", response->status, phrase_of(response->status));
-    append_date(out);
-    if (response->status != 304)
-        buf_printf(out, "Content-Type: %s\r\nContent-Length: %zu\r\n",
-                   response->type == NULL ? HTTP_PLAIN_TEXT : response->type, body_size);
+    append_number(out, "HTTP/1.1 ", (uint64_t)response->status, " ");
+    buf_append_string(out, phrase_of(response->status));
+    buf_append_string(out, "\r\n");
+    update_date(date);
+    buf_append_string(out, date->line);
+    if (response->status != 304) {
+        buf_append_string(out, "Content-Type: ");
+        buf_append_string(out, response->type == NULL ? HTTP_PLAIN_TEXT : response->type);
+        append_number(out, "\r\nContent-Length: ", body_size, "\r\n");
+    }
     if (response->headers != NULL)
         buf_append_string(out, response->headers);
 }

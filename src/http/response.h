@@ -12,6 +12,13 @@ struct http_response {
     const char *headers; /* further lines, each with CR LF; may be NULL */
 };
 
+/* The header Date of one second. All zero is valid. */
+struct http_date {
+    uint64_t second; /* since 1970 */
+    char line[64];
+};
+
 /* Appends the status line, the headers of the response, and those for a body of this size. The
  * caller appends its own headers and the empty line. */
-void http_response_begin(struct buf *out, const struct http_response *response, size_t body_size);
+void http_response_begin(struct buf *out, const struct http_response *response, size_t body_size,
+                         struct http_date *date);

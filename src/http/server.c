@@ -9,10 +9,11 @@
 #include "net/tls.h"
 
 enum {
-    /* One call of http_server_serve handles at most so many events, and accepts at most so many
-     * connections. An event can cost a signature of TLS, which delays the clients of the owner. */
-    EVENTS_MAX = 8,
-    ACCEPTS_MAX = 4,
+    /* The work of one call of http_server_serve, which delays the other clients of the owner. A
+     * step of a handshake can cost a signature of TLS. */
+    EVENTS_MAX = 256,
+    HANDSHAKE_STEPS_MAX = 8,
+    ACCEPTS_MAX = 16,
     CHECK_EVERY_S = 1, /* the precision of deadlines */
 };
 
@@ -21,6 +22,7 @@ struct http_server {
     void *context;
     struct http_connections connections;
     struct listeners listeners;
+    struct buf bound;        /* the port and the addresses of the listeners, as text */
     struct net_source timer; /* runs while there are connections */
     bool is_timer_running;
     uint64_t next_check_us; /* of the deadlines, in microseconds since boot */
@@ -38,8 +40,8 @@ static void route_request(void *context, struct http_connection *connection,
                           "This server has no such path.");
         return;
     }
-    bool is_get = strcmp(route->method, "GET") == 0;
-    if (strcmp(request->method, route->method) == 0 ||
+    bool is_get = route->method != NULL && strcmp(route->method, "GET") == 0;
+    if (route->method == NULL || strcmp(request->method, route->method) == 0 ||
         (is_get && strcmp(request->method, "HEAD") == 0)) {
         route->handle(server->context, connection, request);
         return;
@@ -59,7 +61,9 @@ struct http_server *http_server_new(const struct http_options *options)
                                                     .limits = options->limits,
                                                     .headers = options->headers,
                                                     .handle = route_request,
-                                                    .context = server};
+                                                    .context = server,
+                                                    .owner = options->owner,
+                                                    .owner_context = options->context};
     list_init(&server->connections.open);
     list_init(&server->connections.closed);
     listeners_init_empty(&server->listeners);
@@ -74,18 +78,19 @@ struct http_server *http_server_new(const struct http_options *options)
     return NULL;
 }
 
-static void close_listeners(struct http_server *server)
+void http_server_close_listeners(struct http_server *server)
 {
     for (size_t i = 0; i < server->listeners.count; i++)
         loop_remove(server->connections.loop, &server->listeners.all[i].source);
     listeners_close(&server->listeners);
+    buf_free(&server->bound);
 }
 
 void http_server_free(struct http_server *server)
 {
     if (server == NULL)
         return;
-    close_listeners(server);
+    http_server_close_listeners(server);
     http_connections_close_all(&server->connections);
     if (server->timer.fd >= 0)
         (void)close(server->timer.fd);
@@ -97,9 +102,19 @@ void http_server_free(struct http_server *server)
 bool http_server_listen(struct http_server *server, struct listen_options options,
                         struct buf *error)
 {
-    close_listeners(server);
+    struct buf wanted = {0};
+    buf_printf(&wanted, "%u", options.port);
+    for (size_t i = 0; i < options.address_count; i++)
+        buf_printf(&wanted, " %s", options.addresses[i]);
+    if (bytes_equal(buf_bytes(&wanted), buf_bytes(&server->bound))) {
+        buf_free(&wanted);
+        return true;
+    }
+    http_server_close_listeners(server);
+    server->bound = wanted;
     options.kind = HTTP_SOURCE_LISTENER;
     if (!listeners_open(&server->listeners, &options)) {
+        buf_free(&server->bound);
         buf_append_string(error, server->listeners.error);
         return false;
     }
@@ -172,8 +187,13 @@ void http_server_serve(struct http_server *server, uint64_t now_us)
 {
     server->connections.now_us = now_us;
     struct net_events events = net_poll(server->connections.loop, 0);
-    for (size_t i = 0; i < events.count; i++)
-        handle_event(server, events.events[i]);
+    size_t steps = 0; /* The next poll reports the handshakes that are left out. */
+    for (size_t i = 0; i < events.count; i++) {
+        const struct net_source *source = events.events[i].source;
+        if (source->kind != HTTP_SOURCE_CONNECTION || !http_connection_is_in_handshake(source) ||
+            ++steps <= HANDSHAKE_STEPS_MAX)
+            handle_event(server, events.events[i]);
+    }
     if (now_us >= server->next_check_us) {
         server->next_check_us = now_us + CHECK_EVERY_S * 1000000 / 2;
         http_connections_close_overdue(&server->connections);

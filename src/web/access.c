@@ -1,45 +1,7 @@
 #include "web/access.h"
 
-#include <arpa/inet.h>
-
-#include "base/glob.h"
 #include "net/tls.h"
 #include "server/access/protected_mode.h"
-
-/* "name:80" becomes "name", and "[::1]:80" becomes "[::1]". */
-static struct bytes without_port(struct bytes host)
-{
-    size_t size = host.size;
-    while (size > 0 && host.data[size - 1] >= '0' && host.data[size - 1] <= '9')
-        size--;
-    return size > 0 && host.data[size - 1] == ':' ? bytes_of(host.data, size - 1) : host;
-}
-
-static bool is_numeric_address(struct bytes name)
-{
-    char text[INET6_ADDRSTRLEN] = "";
-    struct in6_addr address;
-    bool is_ipv6 = name.size > 2 && name.data[0] == '[' && name.data[name.size - 1] == ']';
-    if (is_ipv6)
-        name = bytes_of(name.data + 1, name.size - 2);
-    if (name.size == 0 || name.size >= sizeof(text))
-        return false;
-    memcpy(text, name.data, name.size);
-    return inet_pton(is_ipv6 ? AF_INET6 : AF_INET, text, &address) == 1;
-}
-
-/* A request without a host does not come from a browser. */
-static bool has_own_host(const struct config *config, const struct http_request *request)
-{
-    struct bytes name = without_port(request->host);
-    if (request->host.data == NULL || bytes_is_word(name, "localhost") || is_numeric_address(name))
-        return true;
-    for (size_t i = 0; i < config->http_hosts.count; i++) {
-        if (glob_match(bytes_of_string(config->http_hosts.items[i]), name, true))
-            return true;
-    }
-    return false;
-}
 
 static bool is_origin(struct bytes origin, struct bytes scheme, struct bytes host)
 {
@@ -71,7 +33,8 @@ const char *web_find_prohibition(const struct sessions *sessions, const struct c
     if (!has_own_origin(config, request))
         return "The request comes from another site: its headers Origin and Host differ.";
     bool needs_own_host = !only_reads || users_is_login_optional(&sessions->users);
-    if (needs_own_host && !has_own_host(config, request))
+    if (needs_own_host &&
+        !http_request_has_own_host(request, config->http_hosts.items, config->http_hosts.count))
         return "This host name might belong to another site. Use a numeric address or localhost, "
                "or add the name to the directive http-hosts.";
     return NULL;

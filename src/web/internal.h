@@ -20,7 +20,6 @@ struct web {
     const struct config *config;
     struct log *log;
     struct http_server *http;
-    struct buf bound;     /* the addresses of the listeners, as append_bind writes them */
     struct web_node node; /* `server` is NULL unless the component is attached */
     size_t call_count;
     /* The thread of the start. */

@@ -131,12 +131,6 @@ void web_use_certificates(struct web *web, struct tls *tls)
     http_server_use_tls(web->http, tls);
 }
 
-static void append_bind(const struct config *config, struct buf *out)
-{
-    for (size_t i = 0; i < config->bind.count; i++)
-        buf_printf(out, "%s ", config->bind.items[i]);
-}
-
 static bool listen_on_bind(struct web *web, struct buf *error)
 {
     const struct config *config = web->config;
@@ -144,24 +138,18 @@ static bool listen_on_bind(struct web *web, struct buf *error)
                                      .address_count = config->bind.count,
                                      .port = (uint16_t)config->http_port,
                                      .backlog = (int)config->tcp_backlog};
-    buf_clear(&web->bound);
-    if (!http_server_listen(web->http, options, error))
-        return false;
-    append_bind(config, &web->bound);
-    return true;
+    return http_server_listen(web->http, options, error);
 }
 
 void web_apply_config(struct web *web)
 {
     if (web == NULL)
         return;
-    struct buf wanted = {0}, error = {0};
-    append_bind(web->config, &wanted);
-    if (!bytes_equal(buf_bytes(&wanted), buf_bytes(&web->bound)) && !listen_on_bind(web, &error))
+    struct buf error = {0};
+    if (!listen_on_bind(web, &error))
         log_write(web->log, LOG_LEVEL_WARNING,
                   "HTTP: http-port accepts no new connections: %.*s. Change bind with CONFIG SET",
                   (int)error.size, (const char *)error.data);
-    buf_free(&wanted);
     buf_free(&error);
 }
 
@@ -275,6 +263,5 @@ void web_close(struct web *web)
     end_thread(web);
     ASSERT(web->call_count == 0);
     http_server_free(web->http);
-    buf_free(&web->bound);
     mem_free(web);
 }

@@ -113,7 +113,7 @@ static int open_bench(void **state)
         .context = bench,
         .headers = "Always: yes\r\n",
         .limits = {CONNECTIONS_MAX, BODY_MAX, REQUEST_S * SECOND_US, WRITE_S * SECOND_US,
-                   IDLE_S * SECOND_US},
+                   IDLE_S * SECOND_US, .memory_max = 0},
     });
     for (int attempt = 0; !listen_on_free_port(bench); attempt++)
         assert_true(attempt < 10);
