@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "exec/records/owner.h"
+#include "server/caller/caller.h"
 #include "server/commands/config_commands.h"
 #include "server/commands/register.h"
 #include "server/commands/settings.h"
@@ -27,6 +28,7 @@ struct server {
     struct requests requests;
     struct connections connections;
     struct acceptor acceptor;
+    struct callers callers;
     struct proxies proxies;
     struct settings *settings;
     struct config_context config_context;
@@ -94,6 +96,7 @@ void server_open(struct server *server, const struct server_options *options)
     open_requests(server, options);
     connections_init(&server->connections, &server->requests, options->loop);
     acceptor_init(&server->acceptor, &server->connections, &server->owner);
+    callers_init(&server->callers, &server->requests);
     proxies_init(&server->proxies, &server->requests);
     connect_records(server, options);
 }
@@ -108,6 +111,11 @@ struct requests *server_requests(struct server *server)
     return &server->requests;
 }
 
+struct callers *server_callers(struct server *server)
+{
+    return &server->callers;
+}
+
 const struct sessions *server_sessions(const struct server *server)
 {
     return &server->sessions;
@@ -117,6 +125,7 @@ void server_free(struct server *server)
 {
     if (server != NULL && server->is_open) {
         acceptor_close(&server->acceptor);
+        callers_fini(&server->callers);
         connections_fini(&server->connections);
         proxies_free(&server->proxies);
         settings_free(server->settings);
@@ -184,6 +193,7 @@ void server_flush_output(struct server *server)
 
 void server_receive(struct server *server, struct net_events events)
 {
+    callers_close_marked(&server->callers);
     acceptor_receive(&server->acceptor, events);
 }
 
@@ -203,9 +213,11 @@ void server_execute(struct server *server, struct turn_time now)
     requests_complete_finished(&server->requests);
     proxies_execute_requests(&server->proxies);
     connections_execute(&server->connections);
+    callers_execute(&server->callers);
     requests_complete_finished(&server->requests); /* Their key may just have changed. */
     proxies_execute_requests(&server->proxies);    /* the next requests of these clients */
     connections_close_marked(&server->connections);
+    callers_close_marked(&server->callers);
     pubsub_send_to_nodes(&server->pubsub);
 }
 
@@ -226,10 +238,12 @@ void server_handle_applied_entries(struct server *server)
 void server_write(struct server *server)
 {
     connections_write(&server->connections);
+    callers_reply(&server->callers);
     /* The reply to a change of users may just have been sent. The next turn accepts connections and
      * delivers messages of other nodes before it executes requests. */
     exec_apply_records(server->sessions.exec);
     connections_close_marked(&server->connections);
+    callers_close_marked(&server->callers);
     if (server->connections.io != NULL)
         io_threads_publish(server->connections.io);
 }
@@ -244,6 +258,7 @@ int64_t server_max_sleep_us(const struct server *server)
 {
     if (!list_is_empty(&server->connections.front_end.runnable) ||
         !list_is_empty(&server->connections.front_end.writable) ||
+        callers_have_work(&server->callers) ||
         !list_is_empty(&server->proxies.front_end.runnable) || server->needs_turn)
         return 0;
     uint64_t now_us = server->sessions.now.boot_us, due_us = server->sessions.waits.deadline_us;

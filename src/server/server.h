@@ -27,6 +27,7 @@
 #include "server/session/server_owner.h"
 #include "server/stats/latency_monitor.h"
 
+struct callers;
 struct metrics;
 struct requests;
 struct server;
@@ -62,6 +63,9 @@ bool server_is_open(const struct server *server);
 /* Returns what another front end needs to open sessions (server/request/lifetime.h). */
 struct requests *server_requests(struct server *server);
 const struct sessions *server_sessions(const struct server *server);
+
+/* Returns the front end for ports with other protocols (server/caller/caller.h). */
+struct callers *server_callers(struct server *server);
 
 /* Closes all clients and frees the server. Must be called before exec is freed; exec must execute
  * nothing afterwards. NULL is legal. */

@@ -53,7 +53,7 @@ static void subscribe(struct call *c, enum topic_kind kind)
         [TOPIC_SHARD_CHANNEL] = complete_ssubscribe,
     };
     struct session *session = c->session;
-    if (session->peer.is_batch) {
+    if (!session_can_stream(session)) {
         call_error(c, SESSION_NO_STREAMS);
         return;
     }

@@ -34,7 +34,7 @@ static void monitor_command(struct call *c)
         call_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
         return;
     }
-    if (c->session->peer.is_batch) {
+    if (!session_can_stream(c->session)) {
         call_error(c, SESSION_NO_STREAMS);
         return;
     }

@@ -43,13 +43,12 @@ void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *ha
     requests->forwarding.upstream = context;
 }
 
-void forwarding_enable(struct session *session, bool is_on)
+void forwarding_set_mode(struct session *session, enum forwarding_mode mode)
 {
     struct forwarded *forwarded = forwarded_of(session);
     ASSERT(forwarded->count == 0 && forwarded->awaited_number == 0);
-    forwarded->home = is_on ? requests_of(session)->forwarding.home : NULL;
-    /* A browser cannot follow MOVED. */
-    bool is_redirected = session->sessions->config->cluster_enabled && !session->peer.is_batch;
+    forwarded->home = mode == FORWARDING_NEVER ? NULL : requests_of(session)->forwarding.home;
+    bool is_redirected = session->sessions->config->cluster_enabled && mode != FORWARDING_ALWAYS;
     session_set_forwarded(session, forwarded->home != NULL && !is_redirected);
 }
 

@@ -69,10 +69,16 @@ void forwarding_set_home(struct requests *requests, struct home *home);
 void forwarding_set_upstream(struct requests *requests, forwarding_answer_fn *handle,
                              void *context);
 
-/* Turns forwarding on or off for a session that has no request under way. If this node
- * redirects its clients, only local commands and SQS are forwarded (session_is_forwarded is false).
- */
-void forwarding_enable(struct session *session, bool is_on);
+enum forwarding_mode {
+    FORWARDING_NEVER,
+    /* With `cluster-enabled yes`, the client is redirected, and only local commands and SQS are
+     * forwarded (session_is_forwarded is false). */
+    FORWARDING_UNLESS_CLUSTER,
+    FORWARDING_ALWAYS, /* for a client that cannot follow MOVED */
+};
+
+/* REQUIRES: the session has no request under way. */
+void forwarding_set_mode(struct session *session, enum forwarding_mode mode);
 
 /* To be called when the node begins to stop. A blocked request that its leader then ends gets no
  * reply, like one that is blocked on this node. */

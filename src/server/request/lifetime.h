@@ -6,7 +6,7 @@
 struct requests;
 
 /* Creates a session with the user "default". `owner` is stored for the front end. Its requests are
- * not forwarded to other nodes unless the front end calls forwarding_enable. */
+ * not forwarded to other nodes unless the front end calls forwarding_set_mode. */
 struct session *session_open(struct requests *requests, struct front_end *front_end, void *owner,
                              struct session_peer peer);
 

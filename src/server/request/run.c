@@ -262,8 +262,8 @@ static void execute_request(struct session *session)
         command_stats_show_request(session, command);
 }
 
-void session_execute(struct session *session, const struct bytes *argv, int argc,
-                     struct parsed_request *parsed)
+void session_set_request(struct session *session, const struct bytes *argv, int argc,
+                         struct parsed_request *parsed)
 {
     ASSERT(parsed->is_looked_up);
     struct request *request = session->request;
@@ -274,7 +274,21 @@ void session_execute(struct session *session, const struct bytes *argv, int argc
     request->hashed = parsed->hashed;
     pipeline_of(session)->parsed = parsed;
     session_begin_request(session);
+}
+
+void session_execute(struct session *session, const struct bytes *argv, int argc,
+                     struct parsed_request *parsed)
+{
+    session_set_request(session, argv, argc, parsed);
     session_continue(session);
+}
+
+void session_refuse_request(struct session *session, const char *error)
+{
+    ASSERT(session->request_state == REQUEST_READY);
+    struct reply reply = session_begin_reply(session);
+    reply_error(&reply, "%s", error);
+    session_finish_request(session, NULL, 0);
 }
 
 void session_continue(struct session *session)

@@ -11,6 +11,12 @@ void session_execute(struct session *session, const struct bytes *argv, int argc
                      struct parsed_request *parsed);
 void session_continue(struct session *session);
 
+/* For a front end that checks a login before each attempt: session_execute is session_set_request
+ * and session_continue. session_refuse_request replaces session_continue, and replies the error. */
+void session_set_request(struct session *session, const struct bytes *argv, int argc,
+                         struct parsed_request *parsed);
+void session_refuse_request(struct session *session, const char *error);
+
 /* For a request that another node has forwarded, before session_execute. Borrows `origin`. */
 struct forward_received;
 void session_set_origin(struct session *session, struct exec_origin *origin,

@@ -455,6 +455,11 @@ static size_t unwritten_size(const struct session *session)
     return passed_size(connection_of(session));
 }
 
+static bool can_stream(const struct session *session)
+{
+    return connection_of(session)->batch == NULL;
+}
+
 static bool take_arguments(struct session *session, struct buf *out)
 {
     return input_take_only_request(&connection_of(session)->input, out);
@@ -494,6 +499,7 @@ static const struct front_end_functions functions = {
     .end_request = end_request,
     .handle_output = handle_output,
     .unwritten_size = unwritten_size,
+    .can_stream = can_stream,
     .take_arguments = take_arguments,
     .format_address = format_address,
     .describe = describe,
@@ -525,7 +531,6 @@ static struct connection *create_connection(struct connections *connections,
     struct session_peer peer = {.is_on_this_machine = conn == NULL || conn->is_loopback,
                                 .has_unix_socket = conn != NULL && conn->is_unix,
                                 .has_tls = conn != NULL && conn->session != NULL,
-                                .is_batch = batch != NULL,
                                 .uses_sentinel_port = uses_sentinel_port};
     connection->connections = connections;
     conn_init_closed(&connection->conn);
@@ -535,7 +540,9 @@ static struct connection *create_connection(struct connections *connections,
     list_init(&connection->soft_link);
     connection->session =
         session_open(connections->requests, &connections->front_end, connection, peer);
-    forwarding_enable(connection->session, !uses_sentinel_port);
+    enum forwarding_mode mode = batch != NULL ? FORWARDING_ALWAYS : FORWARDING_UNLESS_CLUSTER;
+    forwarding_set_mode(connection->session, uses_sentinel_port ? FORWARDING_NEVER : mode);
+    stats_count(connections->sessions->stats, STAT_CONNECTIONS, batch == NULL);
     session_make_runnable(connection->session);
     return connection;
 }
@@ -626,8 +633,9 @@ void connections_apply_keepalive(struct connections *connections)
 {
     const struct sessions *sessions = connections->sessions;
     for (const struct list *at = sessions->all.next; at != &sessions->all; at = at->next) {
-        struct connection *connection = connection_of(CONTAINER_OF(at, struct session, all_link));
-        if (connection->has_socket)
+        const struct session *session = CONTAINER_OF(at, struct session, all_link);
+        struct connection *connection = connection_of(session);
+        if (session->front_end == &connections->front_end && connection->has_socket)
             conn_set_keepalive(&connection->conn, (uint32_t)sessions->config->tcp_keepalive);
     }
 }

@@ -78,7 +78,8 @@ struct connections {
 void connections_init(struct connections *connections, struct requests *requests,
                       struct loop *loop);
 
-/* Closes and frees all connections. exec must execute nothing afterwards. */
+/* Closes and frees all connections. exec must execute nothing afterwards. REQUIRES: no other front
+ * end has clients on this node. */
 void connections_fini(struct connections *connections);
 
 /* Writes the output that may be sent to the sockets, up to a limit for each of them. */

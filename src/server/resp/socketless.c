@@ -10,7 +10,7 @@ void server_client_free(struct session *session)
 
 void server_client_disable_forwarding(struct session *session)
 {
-    forwarding_enable(session, false);
+    forwarding_set_mode(session, FORWARDING_NEVER);
 }
 
 bool server_client_add_input(struct session *session, struct bytes bytes)

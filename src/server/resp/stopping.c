@@ -37,6 +37,7 @@ static void finish_closing(const struct acceptor *acceptor, struct session *sess
     bool has_open_requests =
         session->request_state == REQUEST_WAITING || awaits_reply(acceptor, session);
     if (has_open_requests && output_sendable_bytes(&session->output).size > 0 &&
+        session->front_end == &acceptor->connections->front_end &&
         connection_of(session)->has_socket)
         connection_write(connection_of(session));
     if (has_open_requests)

@@ -1,7 +1,7 @@
 /* A front end receives requests, and sends their replies: server/resp/ for connections with the
- * Redis protocol, and server/proxy/ for requests that other nodes forward. It creates a session for
- * each of its clients, and calls session_execute (server/request/run.h). Everything below the
- * session is the same for all front ends. */
+ * Redis protocol, server/caller/ for other protocols, and server/proxy/ for requests that other
+ * nodes forward. It creates a session for each of its clients, and calls session_execute
+ * (server/request/run.h). Everything below the session is the same for all front ends. */
 #pragma once
 
 #include "base/list.h"
@@ -36,6 +36,8 @@ struct front_end_functions {
     void (*handle_block)(struct session *session, const struct exec_gate *gate);
     /* Returns the bytes that have left the output of the session, but are not written yet. */
     size_t (*unwritten_size)(const struct session *session);
+    /* See session_can_stream. NULL: always true. */
+    bool (*can_stream)(const struct session *session);
     /* Only with has_remote_clients: returns the limit that the client's node has sent. */
     const struct config_output_limit *(*output_limit)(const struct session *session);
     /* Moves the buffer with the arguments of the request to *out, which is empty, if the buffer has

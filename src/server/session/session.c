@@ -73,7 +73,6 @@ void session_init(struct session *session, struct sessions *sessions, struct req
     list_push_back(&sessions->all, &session->all_link);
     hash_index_add(&sessions->by_id, &session->by_id, session->id);
     sessions->count++;
-    stats_count(sessions->stats, STAT_CONNECTIONS, !peer.is_batch);
 }
 
 void session_note_first_turn(struct session *session)
@@ -196,6 +195,12 @@ void session_handle_output_change(struct session *session)
     else if (list_is_empty(&session->gate_link))
         list_push_back(&session->sessions->gated, &session->gate_link);
     session->front_end->functions->handle_output(session);
+}
+
+bool session_can_stream(const struct session *session)
+{
+    const struct front_end_functions *functions = session->front_end->functions;
+    return functions->can_stream == NULL || functions->can_stream(session);
 }
 
 size_t session_unsent_size(const struct session *session)

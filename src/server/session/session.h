@@ -45,13 +45,12 @@ struct session_peer {
     bool is_on_this_machine; /* also if there is no socket */
     bool has_unix_socket;
     bool has_tls;
-    bool is_batch; /* The session ends with one HTTP request (server/resp/batch.h). */
     /* The client is connected to sentinel-port, which has its own commands, channels and password
      * (server/request/requests.h). */
     bool uses_sentinel_port;
 };
 
-/* The error of commands whose output does not end, for a session with is_batch. */
+/* The error of commands whose output does not end, unless session_can_stream. */
 #define SESSION_NO_STREAMS                                                                         \
     "ERR this command sends messages without an end, so it cannot be used over HTTP"
 
@@ -289,6 +288,9 @@ void session_push_message(struct session *session, struct bytes message,
 /* Must be called after each change of the output. The front end then applies its limits, and sends
  * what may be sent. */
 void session_handle_output_change(struct session *session);
+
+/* Returns whether the client can receive output without an end, as after SUBSCRIBE. */
+bool session_can_stream(const struct session *session);
 
 /* Returns the size of the output that is not sent yet. */
 size_t session_unsent_size(const struct session *session);

@@ -12,7 +12,7 @@ static struct replica *admit_replica(struct call *c)
     struct redis_replicas *all = call_context(c);
     struct replica *replica = replicas_find(all, c->session);
     const char *refusal = archive_refusal(all->options.archive);
-    if (c->session->peer.is_batch)
+    if (!session_can_stream(c->session))
         call_error(c, SESSION_NO_STREAMS);
     else if (replica != NULL && replica->state != REPLICA_HANDSHAKE)
         call_error(c, "ERR this connection is a replica already");
