@@ -378,16 +378,15 @@ static void handle_raft_output(struct node *node, uint32_t id)
  * another shard. Otherwise a shard with many entries could prevent the others from sending. */
 void node_handle_raft_output(struct node *node)
 {
-    uint32_t first = node->timings.collect_count % node->shard_count;
     for (uint32_t i = 0; i < node->shard_count; i++)
-        handle_raft_output(node, (first + i) % node->shard_count);
+        handle_raft_output(node, (node->first_shard + i) % node->shard_count);
 }
 
 /* Sends everything that was queued in this turn. The messages of a turn are sent together, because
  * each write to a socket is a system call. */
 void node_flush_links(struct node *node)
 {
-    node->timings.collect_count++;
+    node->first_shard = (node->first_shard + 1) % node->shard_count;
     if (node->peers != NULL)
         peers_flush(node->peers);
 }

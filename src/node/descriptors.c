@@ -1,8 +1,8 @@
 #include "node/descriptors.h"
 
 #include "node/node.h"
+#include "node/ports.h"
 #include "os/descriptors.h"
-#include "web/web.h"
 
 enum {
     /* Files for listeners, the server log, the write-ahead log and temporary files of workers. */
@@ -21,8 +21,7 @@ enum {
 static uint64_t count_own_files(const struct config *config)
 {
     ASSERT(config->shards > 0);
-    return OWN + (config->sentinel_port == 0 ? 0 : config->bind.count + 1) +
-           web_count_descriptors(config) + PER_IO_THREAD * (uint64_t)config->io_threads +
+    return OWN + ports_count_descriptors(config) + PER_IO_THREAD * (uint64_t)config->io_threads +
            PER_SHARD * (uint64_t)config->shards +
            (config->cluster_secret[0] == 0 ? 0 : PER_CLUSTER);
 }

@@ -7,7 +7,6 @@
 #include "node/internal.h"
 #include "os/service.h"
 #include "sync/load/rdb_load.h"
-#include "web/web.h"
 
 /* An import may take longer than systemd waits for a start. */
 static bool may_continue(void *context, uint64_t *now_us)
@@ -53,7 +52,7 @@ static bool load_files(struct node *node, const struct redis_files *files, struc
     };
     options.types.hash_seed = node->options.seed;
     address_describe_node(node->config, &node->directory.identity, &options.builder.self);
-    web_set_start_phase(node->web, "is importing the files of Redis");
+    ports_set_start_phase(node->ports, "is importing the files of Redis");
     if (!rdb_load(&options, &result, error))
         return false;
     node->directory.identity = result.identity;

@@ -10,6 +10,7 @@
 #include "node/directory.h"
 #include "node/limits.h"
 #include "node/node.h"
+#include "node/ports.h"
 #include "node/read_index.h"
 #include "node/resident.h"
 #include "node/startup.h"
@@ -27,7 +28,7 @@ enum {
     NODE_SOURCE_STOP,                       /* the descriptor options.stop_fd */
     NODE_SOURCE_PEER_LISTENER,
     NODE_SOURCE_PEER_LINK,
-    NODE_SOURCE_WEB, /* all sockets of http-port */
+    NODE_SOURCE_PORT, /* all sockets of one port of ports.h */
 };
 
 /* What was last reported about a shard to exec/ and to the links, so that only changes are
@@ -53,17 +54,14 @@ struct watchdog {
     atomic_bool must_send_crash;
 };
 
-/* What the start and earlier turns have measured. */
+/* What earlier turns have measured. */
 struct node_timings {
-    uint64_t start_us; /* when the process started, in microseconds since the machine started */
     /* Processor time of the event loop thread at the end of the last turn. */
     uint64_t cpu_us;
     /* Until this time, the event loop thread does not write to the log itself. Microseconds since
      * the machine started. */
     uint64_t log_slow_until_us;
     uint64_t log_sync_us; /* time of all syncs of the log, as of the last report */
-    /* The calls of node_flush_links. The count selects the shard whose Raft output comes first. */
-    uint32_t collect_count;
 };
 
 /* The components of forward/ that only forward.c uses; all NULL if there are no links. */
@@ -71,11 +69,6 @@ struct forwarding_parts {
     struct transport *transport;
     struct serving *serving; /* the requests that this node executes for other nodes */
     struct forward_links *links;
-};
-
-/* The descriptors that the node itself watches. */
-struct node_sources {
-    struct net_source wake, stop, web;
 };
 
 struct node {
@@ -86,7 +79,7 @@ struct node {
     struct limits limits;
 
     struct loop *loop;
-    struct node_sources sources;
+    struct net_source wake, stop;
     struct workers workers;
 
     struct wal *wal;
@@ -97,10 +90,9 @@ struct node {
     struct server *server;
     struct admin *admin;
     struct observe *observe;
-    struct sentinel *sentinel; /* NULL: there is no sentinel-port */
     struct upstream *upstream;
     struct metrics *metrics;
-    struct web *web; /* NULL: there is no http-port */
+    struct ports *ports;
 
     struct peers *peers; /* NULL: no links to other nodes */
     struct home *home;   /* the forwarded requests of this node's clients; NULL: no links */
@@ -117,12 +109,12 @@ struct node {
     struct health *health;
     struct resident *resident;
     struct shard_published *published; /* one for each shard */
+    uint32_t first_shard;              /* the shard whose Raft output comes first in this turn */
 
     struct turn_time now;
     struct node_timings timings;
     struct startup *startup;
     struct stopping *stopping;
-    char failure[512]; /* why the log cannot be written; "": it can */
 };
 
 static inline uint64_t node_id(const struct node *node)
@@ -156,6 +148,9 @@ MUST_USE bool node_join_cluster(struct node *node, struct buf *error);
 /* open.c */
 /* Passes the current configuration to all components. */
 void node_apply_config(struct node *node);
+
+/* close.c: closes the components that are open, except the ports, and frees the node. */
+void node_close_components(struct node *node);
 
 /* watchdog.c: names the request during which this node crashes or hangs. */
 void node_open_watchdog(struct node *node);  /* after exec and the links were opened */
@@ -201,8 +196,8 @@ bool node_has_forwarded_work(const struct node *node);
 void node_doubt_users(struct node *node);
 void node_confirm_users(struct node *node);
 
-/* web.c: lets the loop serve http-port. REQUIRES: all components are open. */
-void node_attach_web(struct node *node);
+/* web.c: lets the loop serve the ports of ports.h. REQUIRES: all components are open. */
+void node_attach_ports(struct node *node);
 
 /* turn.c */
 void node_handle_done_jobs(struct node *node);

@@ -3,7 +3,6 @@
 #include "membership/formation.h"
 #include "membership/version_plan.h"
 #include "node/internal.h"
-#include "web/web.h"
 
 /* Maximum sleep of the event loop, in microseconds. */
 enum { FORMING_POLL_US = 50000 };
@@ -13,7 +12,7 @@ enum { FORMING_POLL_US = 50000 };
 static bool has_stop_signal(const struct node *node, struct net_events events)
 {
     for (size_t i = 0; i < events.count; i++) {
-        if (events.events[i].source == &node->sources.stop)
+        if (events.events[i].source == &node->stop)
             return true;
     }
     return false;
@@ -77,7 +76,7 @@ bool node_join_cluster(struct node *node, struct buf *error)
         .seed = node->options.seed,
         .allowed_version = version_plan_allowed((uint16_t)node->config->cluster_version_max),
     };
-    web_set_start_phase(node->web, "is waiting for its cluster");
+    ports_set_start_phase(node->ports, "is waiting for its cluster");
     formation_begin_waiting(&wait, &options, &listed);
     return wait_for_cluster(node, &wait, error);
 }

@@ -230,7 +230,7 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
         /* The process ends without closing the node, because closing could still write to the log.
          * The next start recovers from the log. */
         log_write(log, LOG_LEVEL_WARNING,
-                  "Stopping at once, because writes cannot be made durable: %s",
+                  "Stopping at once, because writes cannot be made durable: write-ahead log: %s",
                   node_failure(node));
         _exit(1);
     }

@@ -73,6 +73,7 @@ enum node_state {
 struct net_events node_poll(struct node *node, bool may_wait);
 /* Runs one turn of the event loop. events: the result of node_poll. */
 enum node_state node_turn(struct node *node, struct net_events events);
+/* Returns why the write-ahead log cannot be written or synced, or NULL. */
 const char *node_failure(const struct node *node);
 
 /* Begins to stop the node, like the command SHUTDOWN. A second call skips the final flush. Call it

@@ -1,7 +1,6 @@
-/* Opens and closes the node. open_components shows the order in which the components are opened. */
+/* Opens the node. open_components shows the order in which the components are opened. */
 #include <stdio.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "admin/cluster/cluster_state.h"
 #include "base/mem.h"
@@ -15,7 +14,6 @@
 #include "server/resp/tls_settings.h"
 #include "transfer/transfer_metrics.h"
 #include "wal/wal_metrics.h"
-#include "web/web.h"
 
 enum {
     EVENTS_MAX = 1024,
@@ -60,8 +58,7 @@ static void apply_changed_config(void *context)
 {
     struct node *node = context;
     node_apply_config(node);
-    if (node->sources.web.kind == NODE_SOURCE_WEB) /* before, another thread uses the component */
-        web_apply_config(node->web);
+    ports_apply_config(node->ports);
 }
 
 /* The server calls this function when a directive for TLS is set. */
@@ -69,17 +66,10 @@ static bool load_certificates(void *context, struct buf *error)
 {
     struct node *node = context;
     struct tls_files files = tls_settings_files(node->config);
-    bool has_https = node->web != NULL && node->config->http_tls;
-    struct tls *https = has_https ? web_load_certificates(node->config, error) : NULL;
-    if (has_https && https == NULL)
-        return false;
-    if (node->peers != NULL && !peers_load_certificates(node->peers, &files, error)) {
-        tls_free(https);
-        return false;
-    }
-    if (has_https)
-        web_use_certificates(node->web, https);
-    return true;
+    bool are_valid = ports_load_certificates(node->ports, error) &&
+                     (node->peers == NULL || peers_load_certificates(node->peers, &files, error));
+    ports_finish_certificates(node->ports, are_valid);
+    return are_valid;
 }
 
 /* Returns the TLS port of the node to which clients of the shard are redirected; 0: unknown. */
@@ -209,7 +199,8 @@ static bool open_shard(struct node *node, struct wal_recovery *recovery, uint32_
     return is_open;
 }
 
-static bool open_shards(struct node *node, struct wal_recovery *recovery, struct buf *error)
+static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64_t start_us,
+                        struct buf *error)
 {
     ASSERT(node->wal != NULL && node->shards == NULL);
     node->shards = mem_zero(node->shard_count * sizeof(struct shard *));
@@ -219,7 +210,7 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, struct
         .shards = node->shards,
         .shard_count = node->shard_count,
         .node_id = node_id(node),
-        .start_us = node->timings.start_us,
+        .start_us = start_us,
     });
     for (uint32_t id = 0; id < node->shard_count; id++) {
         if (!open_shard(node, recovery, id, error))
@@ -230,10 +221,10 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, struct
 
 /* Opens the log and the shards. The recovered log is freed afterwards: each shard has taken what it
  * needs, and the content can be as large as the log. */
-static bool recover(struct node *node, struct buf *error)
+static bool recover(struct node *node, uint64_t start_us, struct buf *error)
 {
     struct wal_recovery *recovery = NULL;
-    bool is_open = open_wal(node, &recovery, error) && open_shards(node, recovery, error);
+    bool is_open = open_wal(node, &recovery, error) && open_shards(node, recovery, start_us, error);
     wal_recovery_free(recovery);
     return is_open;
 }
@@ -244,9 +235,9 @@ static bool recover(struct node *node, struct buf *error)
  * event. */
 static bool watch_stop_signals(struct node *node)
 {
-    node->sources.stop = (struct net_source){
+    node->stop = (struct net_source){
         .fd = node->options.stop_fd, .kind = NODE_SOURCE_STOP, .what = NET_READABLE};
-    return node->sources.stop.fd < 0 || loop_add(node->loop, &node->sources.stop);
+    return node->stop.fd < 0 || loop_add(node->loop, &node->stop);
 }
 
 /* Creates the event loop. Simulators need none, because they run without threads and sockets. */
@@ -255,11 +246,11 @@ static bool open_loop(struct node *node, struct buf *error)
     ASSERT(node->loop == NULL);
     if (!node->options.has_threads && !node->options.has_sockets)
         return true;
-    node->sources.wake = (struct net_source){.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
-                                             .kind = NODE_SOURCE_WAKE,
-                                             .what = NET_READABLE};
-    node->loop = node->sources.wake.fd < 0 ? NULL : loop_new(EVENTS_MAX);
-    if (node->loop != NULL && loop_add(node->loop, &node->sources.wake) && watch_stop_signals(node))
+    node->wake = (struct net_source){.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
+                                     .kind = NODE_SOURCE_WAKE,
+                                     .what = NET_READABLE};
+    node->loop = node->wake.fd < 0 ? NULL : loop_new(EVENTS_MAX);
+    if (node->loop != NULL && loop_add(node->loop, &node->wake) && watch_stop_signals(node))
         return true;
     buf_append_string(error, "the kernel refused to create an epoll or event descriptor");
     return false;
@@ -268,7 +259,7 @@ static bool open_loop(struct node *node, struct buf *error)
 static void open_workers(struct node *node)
 {
     workers_open(&node->workers, (int)node->config->reader_threads,
-                 node->options.has_threads ? node->sources.wake.fd : -1);
+                 node->options.has_threads ? node->wake.fd : -1);
     for (uint32_t id = 0; id < node->shard_count; id++)
         shard_set_helper(node->shards[id], node->workers.readers, node->options.long_work_min);
 }
@@ -553,7 +544,7 @@ static void open_stopping(struct node *node)
         .wal = node->wal,
         .exec = node->exec,
         .server = node->server,
-        .sentinel = node->sentinel,
+        .sentinel = ports_sentinel(node->ports),
         .health = node->health,
         .node_id = node_id(node),
         .has_links = node->peers != NULL,
@@ -562,14 +553,14 @@ static void open_stopping(struct node *node)
 }
 
 /* Passes all other components to the commands of operators, and to imports. */
-static bool open_admin(struct node *node, struct buf *error)
+static bool open_admin(struct node *node, uint64_t start_us, struct buf *error)
 {
     struct cluster_state cluster = {
         .config = node->config,
         .log = node->log,
         .identity = &node->directory.identity,
         .now = &node->now,
-        .start_us = node->timings.start_us,
+        .start_us = start_us,
         .shards = node->shards,
         .shard_count = node->shard_count,
         .wal = node->wal,
@@ -584,16 +575,15 @@ static bool open_admin(struct node *node, struct buf *error)
         .peers = node->peers,
         .home = node->home,
     };
-    node->sentinel =
-        sentinel_new(&cluster, node->server, peers_rpc(node->peers), node->options.seed);
-    cluster.named_master = sentinel_named_master(node->sentinel);
+    ports_connect(node->ports, &cluster, node->server, peers_rpc(node->peers), node->options.seed);
+    cluster.named_master = sentinel_named_master(ports_sentinel(node->ports));
     admin_open(node->admin, &cluster, node->server, node->options.seed);
     observe_open(node->observe, &(struct observe_options){.cluster = &cluster,
                                                           .server = node->server,
                                                           .metrics = node->metrics,
                                                           .rpc = peers_rpc(node->peers)});
     struct upstream_options upstream = {
-        .cluster = cluster, .server = node->server, .wake_fd = node->sources.wake.fd};
+        .cluster = cluster, .server = node->server, .wake_fd = node->wake.fd};
     return upstream_open(node->upstream, &upstream, error);
 }
 
@@ -613,14 +603,15 @@ static void add_metrics(struct node *node)
     upstream_add_metrics(node->upstream, node->metrics);
 }
 
-/* ---- opening and closing the node ---- */
+/* ---- the node ---- */
 
 /* Opens all components. The order matters: first the lock and the identity, then the cluster, the
  * log, and the shards, and clients last. So everything that a message or reply depends on is
  * durable before it is sent. */
 static bool open_components(struct node *node, struct buf *error)
 {
-    if (!sentinel_check_config(node->config, error) || !create_command_table(node, error) ||
+    uint64_t start_us = node->now.boot_us;
+    if (!create_command_table(node, error) ||
         !directory_open(&node->directory, &node->options, error))
         return false;
     limits_init(&node->limits, node->config, node->directory.disk_size,
@@ -629,9 +620,9 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
-    web_set_start_phase(node->web, "is reading its log and opening its shards");
+    ports_set_start_phase(node->ports, "is reading its log and opening its shards");
     open_health(node);
-    if (!recover(node, error) || !directory_record_log(&node->directory, error))
+    if (!recover(node, start_us, error) || !directory_record_log(&node->directory, error))
         return false;
     node->published = mem_zero(node->shard_count * sizeof(*node->published));
     open_membership(node);
@@ -651,7 +642,7 @@ static bool open_components(struct node *node, struct buf *error)
     open_saves(node);
     node_open_watchdog(node);
     node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);
-    if (!open_admin(node, error))
+    if (!open_admin(node, start_us, error))
         return false;
     open_stopping(node);
     add_metrics(node);
@@ -659,27 +650,24 @@ static bool open_components(struct node *node, struct buf *error)
 }
 
 /* Sets *rejoins if the files are set aside, so that another attempt can succeed. */
-static bool try_open(struct node **out, const struct node_options *options, struct web *web,
+static bool try_open(struct node **out, const struct node_options *options, struct ports *ports,
                      bool *rejoins, struct buf *error)
 {
     ASSERT(options->config->shards > 0 && options->read_clocks != NULL);
     struct node *node = mem_zero(sizeof(*node));
     node->options = *options;
-    node->sources.wake = (struct net_source){.fd = -1};
+    node->wake = (struct net_source){.fd = -1};
     node->config = options->config;
     node->log = options->log;
-    node->web = web;
+    node->ports = ports;
     node->shard_count = (uint32_t)options->config->shards;
     node->now = options->read_clocks(options->clock_context);
-    node->timings.start_us = node->now.boot_us;
     if (!open_components(node, error)) {
         *rejoins = directory_prepare_rejoin(&node->directory, error);
-        node->web = NULL; /* continues to answer during the next attempt */
-        /* node_close accepts a node of which only some components are open. */
-        node_close(node);
+        node_close_components(node); /* The ports continue to answer during the next attempt. */
         return false;
     }
-    node_attach_web(node);
+    node_attach_ports(node);
     *out = node;
     return true;
 }
@@ -687,109 +675,15 @@ static bool try_open(struct node **out, const struct node_options *options, stru
 bool node_open(struct node **out, const struct node_options *options, struct buf *error)
 {
     bool rejoins = false;
-    bool has_web = options->has_sockets && options->config->http_port != 0;
-    struct web *web = has_web ? web_open(options->config, options->log, error) : NULL;
+    struct ports *ports = ports_open(options->config, options->log, options->has_sockets, error);
     *out = NULL;
-    if (has_web && web == NULL)
+    if (ports == NULL)
         return false;
-    if (try_open(out, options, web, &rejoins, error) ||
-        (rejoins && try_open(out, options, web, &rejoins, error)))
+    if (try_open(out, options, ports, &rejoins, error) ||
+        (rejoins && try_open(out, options, ports, &rejoins, error)))
         return true;
-    web_close(web);
+    ports_close(ports);
     return false;
-}
-
-/* Waits for jobs in progress, because they use memory that is freed next, and for suspended
- * commands. The number of rounds is limited: a command may wait for a stalled disk, or for LevelDB
- * to be opened again, which only a turn can do. */
-static void wait_for_jobs(struct node *node)
-{
-    enum { ROUNDS_MAX = 20000, IDLE_ROUNDS_MAX = 64, ROUND_US = 100 };
-    int idle_rounds = 0;
-    for (int round = 0; round < ROUNDS_MAX; round++) {
-        idle_rounds = workers_job_count(&node->workers) > 0 ? 0 : idle_rounds + 1;
-        while (!node->options.has_threads && node_waiting_jobs(node) > 0)
-            node_run_job(node, 0);
-        node_handle_done_jobs(node);
-        while (exec_next_finished_request(node->exec) != NULL)
-            continue;
-        bool has_work = exec_has_work(node->exec) || exec_resumes_run_next_turn(node->exec);
-        if (workers_job_count(&node->workers) == 0 && (!has_work || idle_rounds >= IDLE_ROUNDS_MAX))
-            return;
-        exec_begin_turn(node->exec, node->now);
-        if (node->options.has_threads)
-            (void)usleep(ROUND_US);
-    }
-}
-
-/* Ends all worker threads. This happens before the components are freed, because jobs use their
- * memory. */
-static void close_workers(struct node *node)
-{
-    /* Long jobs of commands end early, so that the process does not wait for them. */
-    if (node->exec != NULL)
-        exec_cancel_offloads(node->exec);
-    if (node->cuts != NULL)
-        cuts_stop(node->cuts);
-    if (node->server != NULL && server_is_open(node->server))
-        wait_for_jobs(node);
-    /* The cut of a job can be freed only after the job was taken back, however long this takes. */
-    while (node->workers.export != NULL && worker_job_count(node->workers.export) > 0) {
-        if (worker_complete_jobs(node->workers.export) == 0)
-            (void)usleep(100);
-    }
-    workers_close(&node->workers);
-    /* Until here, a job could use the memory of a suspended command. */
-    if (node->exec != NULL)
-        exec_abandon_runs(node->exec);
-}
-
-/* Closes all components in reverse order. If all rows are in LevelDB, the log is shortened as well,
- * which makes the next start faster. */
-void node_close(struct node *node)
-{
-    if (node == NULL)
-        return;
-    web_detach(node->web);
-    close_workers(node);
-    node_close_watchdog(node);
-    upstream_free(node->upstream);
-    server_free(node->server);
-    web_close(node->web);
-    /* The memory of all requests is free now. */
-    ASSERT(node->exec == NULL || exec_blocked_count(node->exec) == 0);
-    exec_free(node->exec);
-    node_close_forwarding(node);
-    transfer_free(node->transfer);
-    upgrade_free(node->upgrade);
-    membership_free(node->membership);
-    health_free(node->health);
-    peers_close(node->peers);
-    read_index_free(node->read_index);
-    sentinel_free(node->sentinel);
-    observe_free(node->observe);
-    admin_free(node->admin);
-    saves_free(node->saves);
-    archive_close(node->archive); /* after its readers */
-    cuts_free(node->cuts);        /* after the owners of cuts, and before the shards */
-    watermarks_free(node->watermarks);
-    resident_free(node->resident);
-    for (uint32_t id = 0; node->shards != NULL && id < node->shard_count; id++)
-        shard_close(node->shards[id]);
-    mem_free(node->shards);
-    startup_free(node->startup);
-    if (stopping_has_settled(node->stopping))
-        wal_shorten(node->wal);
-    wal_free(node->wal);
-    mem_free(node->published);
-    stopping_free(node->stopping);
-    metrics_free(node->metrics);
-    command_table_free(node->table);
-    loop_free(node->loop);
-    if (node->sources.wake.fd >= 0)
-        (void)close(node->sources.wake.fd);
-    directory_close(&node->directory);
-    mem_free(node);
 }
 
 struct server *node_server(struct node *node)

@@ -1,11 +1,9 @@
 /* One turn of the event loop. node_turn, near the end of this file, calls the phases of a turn in
  * their order. Nothing in this file blocks, except small writes to the log (write_log_inline). */
-#include <stdio.h>
 #include <unistd.h>
 
 #include "exec/run/culprits.h"
 #include "node/internal.h"
-#include "web/web.h"
 
 enum {
     WAIT_MAX_US = 100000,
@@ -73,18 +71,16 @@ static void empty_descriptor(int fd)
     (void)size; /* ignored, because there may be nothing to read */
 }
 
-/* Handles the events of workers, signals and HTTP. An event of a worker only ends the sleep of the
+/* Handles the events of workers and signals. An event of a worker only ends the sleep of the
  * event loop: node_handle_done_jobs then takes the completed jobs from the queues. */
 static void handle_wake_ups(struct node *node, struct net_events events)
 {
     for (size_t i = 0; i < events.count; i++) {
         const struct net_source *source = events.events[i].source;
-        if (source == &node->sources.web)
-            web_serve(node->web);
-        if (source != &node->sources.wake && source != &node->sources.stop)
+        if (source != &node->wake && source != &node->stop)
             continue;
         empty_descriptor(source->fd);
-        if (source == &node->sources.stop)
+        if (source == &node->stop)
             node_request_shutdown(node);
     }
 }
@@ -233,17 +229,6 @@ static void continue_archive(struct node *node)
 
 /* ---- the turn ---- */
 
-/* True if the log could not be written or synced. The process must then end: no write can be made
- * durable, and a retry of a failed sync might hide lost data. */
-static bool log_has_failed(struct node *node)
-{
-    const char *text;
-    if (!wal_failed(node->wal, &text))
-        return false;
-    (void)snprintf(node->failure, sizeof(node->failure), "write-ahead log: %s", text);
-    return true;
-}
-
 /* Reads all input and then the clock. So the lease is checked at a time when all input had already
  * arrived (L9). */
 static void receive_input(struct node *node, struct net_events events)
@@ -278,8 +263,10 @@ enum node_state node_turn(struct node *node, struct net_events events)
 {
     uint64_t begin_us = node_read_duration_clock_us(node);
     handle_wake_ups(node, events);
+    ports_serve(node->ports, events);
     node_handle_done_jobs(node);
-    if (log_has_failed(node))
+    /* No write can be made durable, and a retry of a failed sync might hide lost data. */
+    if (node_failure(node) != NULL)
         return NODE_FAILED;
     receive_input(node, events);
 
@@ -293,7 +280,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_begin_turn(node->exec, node->now);
     exec_apply_entries(node->exec);
     node_confirm_users(node);
-    sentinel_update(node->sentinel, stopping_phase(node->stopping) != STOPPING_NOT_YET);
+    ports_update(node->ports, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     server_execute(node->server, node->now);
     node_continue_upgrade(node);
     observe_update(node->observe);
@@ -343,7 +330,8 @@ void node_request_shutdown(struct node *node)
 
 const char *node_failure(const struct node *node)
 {
-    return node->failure;
+    const char *text;
+    return wal_failed(node->wal, &text) ? text : NULL;
 }
 
 size_t node_waiting_jobs(const struct node *node)

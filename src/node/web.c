@@ -1,7 +1,5 @@
 /* Connects http-port to the node, and decides what /ready reports. The reasons include those
  * of `quoin-admin status --ready`. Anyone may read them, so they name no address, path or key. */
-#include "web/web.h"
-
 #include "node/internal.h"
 
 static bool is_stopping(void *context)
@@ -20,17 +18,12 @@ static void explain_unreadiness(void *context, struct buf *out)
         buf_append_string(out, "this node is replaying its log\n");
 }
 
-void node_attach_web(struct node *node)
+void node_attach_ports(struct node *node)
 {
-    if (node->web == NULL)
-        return;
     struct web_node parts = {.server = node->server,
                              .metrics = node->metrics,
                              .explain_unreadiness = explain_unreadiness,
                              .is_stopping = is_stopping,
                              .context = node};
-    node->sources.web = (struct net_source){
-        .fd = web_attach(node->web, &parts), .kind = NODE_SOURCE_WEB, .what = NET_READABLE};
-    bool is_watched = loop_add(node->loop, &node->sources.web);
-    ASSERT(is_watched); /* The loop has few descriptors at the start. */
+    ports_attach(node->ports, &parts, node->loop, NODE_SOURCE_PORT);
 }

@@ -1,0 +1,104 @@
+/* Closes the node: first the threads, whose jobs use the memory of the components, and then the
+ * components, in the reverse order of open.c. */
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "node/internal.h"
+
+/* Waits for jobs in progress, because they use memory that is freed next, and for suspended
+ * commands. The number of rounds is limited: a command may wait for a stalled disk, or for LevelDB
+ * to be opened again, which only a turn can do. */
+static void wait_for_jobs(struct node *node)
+{
+    enum { ROUNDS_MAX = 20000, IDLE_ROUNDS_MAX = 64, ROUND_US = 100 };
+    int idle_rounds = 0;
+    for (int round = 0; round < ROUNDS_MAX; round++) {
+        idle_rounds = workers_job_count(&node->workers) > 0 ? 0 : idle_rounds + 1;
+        while (!node->options.has_threads && node_waiting_jobs(node) > 0)
+            node_run_job(node, 0);
+        node_handle_done_jobs(node);
+        while (exec_next_finished_request(node->exec) != NULL)
+            continue;
+        bool has_work = exec_has_work(node->exec) || exec_resumes_run_next_turn(node->exec);
+        if (workers_job_count(&node->workers) == 0 && (!has_work || idle_rounds >= IDLE_ROUNDS_MAX))
+            return;
+        exec_begin_turn(node->exec, node->now);
+        if (node->options.has_threads)
+            (void)usleep(ROUND_US);
+    }
+}
+
+/* Ends all worker threads. This happens before the components are freed, because jobs use their
+ * memory. */
+static void close_workers(struct node *node)
+{
+    /* Long jobs of commands end early, so that the process does not wait for them. */
+    if (node->exec != NULL)
+        exec_cancel_offloads(node->exec);
+    if (node->cuts != NULL)
+        cuts_stop(node->cuts);
+    if (node->server != NULL && server_is_open(node->server))
+        wait_for_jobs(node);
+    /* The cut of a job can be freed only after the job was taken back, however long this takes. */
+    while (node->workers.export != NULL && worker_job_count(node->workers.export) > 0) {
+        if (worker_complete_jobs(node->workers.export) == 0)
+            (void)usleep(100);
+    }
+    workers_close(&node->workers);
+    /* Until here, a job could use the memory of a suspended command. */
+    if (node->exec != NULL)
+        exec_abandon_runs(node->exec);
+}
+
+/* If all rows are in LevelDB, the log is shortened as well, which makes the next start faster. */
+void node_close_components(struct node *node)
+{
+    ports_detach(node->ports);
+    close_workers(node);
+    node_close_watchdog(node);
+    upstream_free(node->upstream);
+    server_free(node->server);
+    /* The memory of all requests is free now. */
+    ASSERT(node->exec == NULL || exec_blocked_count(node->exec) == 0);
+    exec_free(node->exec);
+    node_close_forwarding(node);
+    transfer_free(node->transfer);
+    upgrade_free(node->upgrade);
+    membership_free(node->membership);
+    health_free(node->health);
+    peers_close(node->peers);
+    read_index_free(node->read_index);
+    ports_disconnect(node->ports);
+    observe_free(node->observe);
+    admin_free(node->admin);
+    saves_free(node->saves);
+    archive_close(node->archive); /* after its readers */
+    cuts_free(node->cuts);        /* after the owners of cuts, and before the shards */
+    watermarks_free(node->watermarks);
+    resident_free(node->resident);
+    for (uint32_t id = 0; node->shards != NULL && id < node->shard_count; id++)
+        shard_close(node->shards[id]);
+    mem_free(node->shards);
+    startup_free(node->startup);
+    if (stopping_has_settled(node->stopping))
+        wal_shorten(node->wal);
+    wal_free(node->wal);
+    mem_free(node->published);
+    stopping_free(node->stopping);
+    metrics_free(node->metrics);
+    command_table_free(node->table);
+    loop_free(node->loop);
+    if (node->wake.fd >= 0)
+        (void)close(node->wake.fd);
+    directory_close(&node->directory);
+    mem_free(node);
+}
+
+void node_close(struct node *node)
+{
+    if (node == NULL)
+        return;
+    struct ports *ports = node->ports;
+    node_close_components(node);
+    ports_close(ports);
+}
