@@ -98,8 +98,9 @@ enum call_thread {
 
 /* The directives that command functions read. Plain data: node/limits.c fills it in. */
 struct call_limits {
-    uint64_t string_size_max; /* proto-max-bulk-len */
-    uint64_t hll_sparse_max;  /* hll-sparse-max-bytes */
+    uint64_t string_size_max;   /* proto-max-bulk-len */
+    uint64_t hll_sparse_max;    /* hll-sparse-max-bytes */
+    uint64_t sqs_in_flight_max; /* sqs-in-flight-max; 0: no limit */
 };
 
 /* Functions and settings that exec/ provides to commands. Plain data: exec/ fills it in, and
@@ -398,6 +399,10 @@ void call_retry_after(struct call *c, int64_t retry_ms);
  * finds no entry, exec/ does not run the others. Requests that can also claim pending entries
  * (`claims`) may find an entry when the others do not, so they have a queue of their own. */
 void call_set_awaited_group(struct call *c, struct bytes group, bool claims);
+
+/* Call this before call_block if the request waits for a message of the queue that it names. All
+ * such requests wait for the same time, so call_retry_after counts only for the first of them. */
+void call_set_awaited_queue(struct call *c);
 
 /* These functions write or delete a record of the cluster: an ACL user or a function library
  * (keyspace/records.h). Only RUN_CHANGES_RECORDS commands may call these functions; they run on the

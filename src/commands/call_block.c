@@ -36,6 +36,11 @@ void call_set_awaited_group(struct call *c, struct bytes group, bool claims)
     c->block.awaited_group = group;
 }
 
+void call_set_awaited_queue(struct call *c)
+{
+    c->block.awaited_type = TYPE_QUEUE;
+}
+
 void call_leave_data(struct call *c)
 {
     c->block.leaves_data = true;

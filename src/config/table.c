@@ -481,6 +481,8 @@ static const struct config_directive table[] = {
         "seconds for which the reply of a request with ONCE is stored"),
     INT("sqs-once-ttl", CLUSTER, sqs_once_ttl_s, 1, 31536000, "300",
         "seconds for which a repeated request of SQS gets the first reply"),
+    INT("sqs-in-flight-max", CLUSTER, sqs_in_flight_max, 0, INT32_MAX, "0",
+        "maximum number of messages of a queue that are in flight; 0: no limit"),
     INT("once-max", CLUSTER, once_max, 0, INT64_MAX, "10000000",
         "maximum number of replies of ONCE that a shard stores"),
     INT_ALIAS("slowlog-log-slower-than", "commandlog-execution-slower-than", NODE,

@@ -50,6 +50,7 @@
     GROUP(GROUP_STREAM, "stream", ACL_STREAM, "stream")                                            \
     COMMANDS(stream_commands)                                                                      \
                                                                                                    \
+    VALUE(TYPE_QUEUE, 7, queue_type, queue_codec)                                                  \
     GROUP(GROUP_SQS, "sqs", ACL_SQS, "sqs")                                                        \
     COMMANDS(queue_commands)
 /* clang-format on */

@@ -567,6 +567,10 @@ EXEMPT = {
         xinfo|help backup|help observe|help observe|events observe|history
         observe|bigkeys observe|hotkeys observe|slots
         hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop""",
+    "at most ten messages; tests/protocol/queue_costs.py counts their work in large queues": """
+        sqs|sendmessage sqs|sendmessagebatch sqs|receivemessage sqs|deletemessage
+        sqs|deletemessagebatch sqs|changemessagevisibility sqs|changemessagevisibilitybatch
+        sqs|peekmessages""",
     "for operators: as many as there are nodes, shards or slots": """
         cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports
         cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover

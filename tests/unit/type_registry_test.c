@@ -34,8 +34,10 @@ static void each_type_has_all_required_functions_and_its_own_name(void **state)
         const struct type *type = type_of(number);
         assert_int_equal(type_by_name(bytes_of_string(type->name)), number);
         assert_true(type->memory && type->copy && type->encoding && type->digest && type->check);
-        assert_true(type->inline_size && type->encode_inline && type->decode_inline);
-        assert_true(type->emit && type->begin_load && type->load_row && type->finish_load);
+        assert_true(type->inline_size && type->decode_inline);
+        bool is_always_paged = type->paged != NULL && type->begin_load == NULL;
+        assert_true(is_always_paged || (type->encode_inline && type->emit && type->begin_load &&
+                                        type->load_row && type->finish_load));
         assert_int_equal(type->encode_head == NULL, type->decode_head == NULL);
         assert_int_equal(type->due_ms == NULL, type->expire == NULL);
         struct value *empty = type->create(&env), *head = type->create_head(7);

@@ -1,6 +1,7 @@
 /* The definition of SQS, which has one subcommand for each action (COMMANDS.md). */
 #include "commands/command_rows.h"
 #include "commands/help.h"
+#include "commands/queue/message_commands.h"
 
 /* Each action runs on a fiber, because it may need keys that its arguments do not name: the
  * catalog, or a dead-letter queue. */
@@ -24,6 +25,31 @@ static void queue_help(struct call *c)
 }
 
 static const struct command actions[] = {
+    {ACTION("sendmessage", -3, CMD_WRITE | CMD_DENYOOM, 0, sqs_send_message, "O(log N)",
+            "Adds a message to a queue."),
+     QUEUE(KEY_RW | KEY_INSERT)},
+    {ACTION("sendmessagebatch", -3, CMD_WRITE | CMD_DENYOOM, 0, sqs_send_message_batch, "O(log N)",
+            "Adds up to ten messages to a queue."),
+     QUEUE(KEY_RW | KEY_INSERT)},
+    {ACTION("receivemessage", -3, CMD_WRITE | CMD_BLOCKING, RUN_MAKES_ROOM, sqs_receive_message,
+            "O(log N)", "Returns messages and hides them for a time. May wait for one."),
+     QUEUE(KEY_RW | KEY_ACCESS | KEY_UPDATE)},
+    {ACTION("deletemessage", -3, CMD_WRITE, RUN_MAKES_ROOM, sqs_delete_message, "O(log N)",
+            "Deletes a received message."),
+     QUEUE(KEY_RW | KEY_DELETE)},
+    {ACTION("deletemessagebatch", -3, CMD_WRITE, RUN_MAKES_ROOM, sqs_delete_message_batch,
+            "O(log N)", "Deletes up to ten received messages."),
+     QUEUE(KEY_RW | KEY_DELETE)},
+    {ACTION("changemessagevisibility", -3, CMD_WRITE, RUN_MAKES_ROOM, sqs_change_message_visibility,
+            "O(log N)", "Changes how long a received message is hidden."),
+     QUEUE(KEY_RW | KEY_UPDATE)},
+    {ACTION("changemessagevisibilitybatch", -3, CMD_WRITE, RUN_MAKES_ROOM,
+            sqs_change_message_visibility_batch, "O(log N)",
+            "Changes how long up to ten received messages are hidden."),
+     QUEUE(KEY_RW | KEY_UPDATE)},
+    {ACTION("peekmessages", -3, CMD_READONLY, 0, sqs_peek_messages, "O(log N)",
+            "Shows messages without receiving them."),
+     QUEUE(KEY_RO | KEY_ACCESS)},
     {
         .name = "help",
         .summary = "Explains the subcommands.",

@@ -253,7 +253,9 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
     if (c->block.has_new_state)
         note_block_state(es, request, c);
     ASSERT(block->shard == es->id && list_is_empty(&request->wait.link));
-    set_deadline(es->exec, request, c->block.retry_ms);
+    /* A request that becomes the first one is woken, and then sets its own time. */
+    bool retries = c->block.awaited_type != TYPE_QUEUE || waiter_is_first(&block->waiter);
+    set_deadline(es->exec, request, retries ? c->block.retry_ms : 0);
     ASSERT(block->deadline_us <= block->timeout_us);
     request->wait.stage = STAGE_BLOCKED;
     list_push_back(&es->exec->blocked.all, &request->wait.link);

@@ -207,6 +207,16 @@ void waiters_pass_on(struct waiters *waiters, const struct waiter *waiter)
         wake_place_after(waiters, CONTAINER_OF(at, struct place, in_waiter));
 }
 
+bool waiter_is_first(const struct waiter *waiter)
+{
+    for (struct list *at = waiter->places.next; at != &waiter->places; at = at->next) {
+        const struct place *place = CONTAINER_OF(at, struct place, in_waiter);
+        if (place->queue->places.next == &place->in_queue)
+            return true;
+    }
+    return false;
+}
+
 bool waiters_is_empty(const struct waiters *waiters)
 {
     ASSERT(waiters->by_key.count == waiters->by_awaited.count);

@@ -47,6 +47,9 @@ void waiters_remove(struct waiters *waiters, struct waiter *waiter);
  * woken. O(number of its keys). */
 void waiters_pass_on(struct waiters *waiters, const struct waiter *waiter);
 
+/* Returns whether the waiter is the first one in any of its queues. */
+bool waiter_is_first(const struct waiter *waiter);
+
 bool waiters_is_empty(const struct waiters *waiters);
 
 /* Wakes the waiters of a changed key. */

@@ -18,6 +18,8 @@ enum {
     QUEUE_MESSAGES_MAX = 500 * 1000 * 1000, /* so that value.count can count all rows */
     QUEUE_DEDUPLICATION_MS = 5 * 60 * 1000, /* also the lifetime of a receive attempt */
     QUEUE_SETTING_NAME_MAX = 1024,
+    QUEUE_MESSAGE_OVERHEAD =
+        4096, /* bytes that a message adds to a log entry besides its content */
 };
 
 /* ---- attributes: in the K row, so reading them causes no page fault ---- */
@@ -48,6 +50,7 @@ void queue_init(struct edit *edit, const struct queue_attributes *attributes, ui
 const struct queue_attributes *queue_attributes(const struct value *queue);
 void queue_set_attributes(struct edit *edit, const struct queue_attributes *attributes);
 uint64_t queue_secret(const struct value *queue);
+uint64_t queue_next_sequence(const struct value *queue); /* of the next message; never falls */
 
 /* ---- settings: named texts, one row each ---- */
 
@@ -84,7 +87,7 @@ struct queue_position {
     uint64_t sequence;
 };
 
-/* The part of a message that never changes. */
+/* The part of a message that never changes. Plain data: the caller of queue_add fills it in. */
 struct queue_content {
     uint8_t id[QUEUE_ID_SIZE];
     uint8_t body_md5[QUEUE_MD5_SIZE];
@@ -93,6 +96,12 @@ struct queue_content {
     struct bytes sender, deduplication_id, trace_header; /* each may be empty */
     struct bytes source; /* name of the queue from which a dead letter was moved; else empty */
 };
+
+static inline size_t queue_content_size(const struct queue_content *content)
+{
+    return content->body.size + content->attributes.size + content->sender.size +
+           content->deduplication_id.size + content->trace_header.size + content->source.size;
+}
 
 /* The part of a message that receives change. A copy, so it stays valid when the queue changes. */
 struct queue_message {
@@ -111,6 +120,13 @@ struct queue_message {
 static inline struct bytes queue_group_of(const struct queue_message *message)
 {
     return bytes_of(message->group, message->group_size);
+}
+
+/* Returns the number of receives in all queues. */
+static inline uint32_t queue_receive_count(const struct queue_message *message)
+{
+    uint64_t count = (uint64_t)message->receipts + message->earlier_receipts;
+    return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }
 
 /* Returns a message for queue_add that was sent at now_ms, and is visible at once. */
@@ -145,7 +161,7 @@ bool queue_has_expired(const struct value *queue, const struct queue_message *me
 bool queue_next(const struct value *queue, const struct queue_message *previous, int64_t now_ms,
                 struct queue_message *message);
 
-/* Returns the first time after now_ms at which a delay or a visibility timeout ends, or 0. */
+/* Returns the first time after now_ms at which a message may become available, or 0. */
 int64_t queue_next_change_ms(const struct value *queue, int64_t now_ms);
 
 /* These functions change a message that the queue has returned since its last change of this
@@ -176,6 +192,15 @@ bool queue_find_original(const struct value *queue, struct bytes group, struct b
 void queue_put_original(struct edit *edit, struct bytes group, struct bytes id, int64_t now_ms,
                         const struct queue_original *original);
 
+/* ---- loading pages in advance ---- */
+
+/* These functions note the scattered pages that adding or changing a message needs, and
+ * queue_await_expected loads them. They only save time: before the edit, other requests can use the
+ * shard during the load. `group` and `deduplication_id` may be empty. */
+void queue_expect_add(const struct value *queue, struct bytes group, struct bytes deduplication_id);
+void queue_expect_change(const struct value *queue, const struct queue_message *message);
+void queue_await_expected(const struct value *queue);
+
 /* ---- depth ---- */
 
 /* The three numbers add up to the messages that have not expired. */
@@ -189,5 +214,5 @@ struct queue_depth queue_depth(const struct value *queue, int64_t now_ms);
 /* Returns the number of stored messages, including expired ones. No page fault. */
 uint64_t queue_length(const struct value *queue);
 
-/* Returns whether at least `count` messages are in flight. */
-bool queue_has_in_flight(const struct value *queue, uint64_t count, int64_t now_ms);
+/* Returns how many messages one receive may take so that at most `max` are in flight. */
+uint64_t queue_room_in_flight(const struct value *queue, uint64_t max, int64_t now_ms);
