@@ -198,11 +198,12 @@ bool paged_box_end(struct paged_box *box, const struct edit *edit)
         paged_box_reload(box);
         return false;
     }
+    box->log_index++;
     if (box->value->object_id == 0) {
         value_set_object_id(box->value, PAGED_BOX_ID);
-        paged_write_all(paged, PAGED_BOX_ID, PAGED_BOX_INDEX_ID, ++box->log_index, &box->out);
+        paged_write_all(paged, PAGED_BOX_ID, PAGED_BOX_INDEX_ID, box->log_index, &box->out);
     }
-    paged_write_changes(paged, ++box->log_index, &box->out);
+    paged_write_changes(paged, box->log_index, &box->out);
     buf_append(&box->unapplied, buf_bytes(&box->out));
     buf_clear(&box->out);
     save_k_row(box, box->value, paged);

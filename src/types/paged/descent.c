@@ -101,10 +101,12 @@ static void pin(struct paged *paged, const struct descriptor *descriptor)
     struct pager *pager = paged->pager;
     struct page *page = descriptor->page;
     if (!page_is_pinned(paged, page)) {
+        page->is_reused |= page->command != 0 && page->command != pager->command;
         page->command = pager->command;
         page->pins = 0;
         page->used_at = pager->clock;
-        pager->pinned_size += descriptor_page_memory(descriptor, page->level);
+        page->pinned_size = (uint32_t)descriptor_page_memory(descriptor, page->level);
+        pager->pinned_size += page->pinned_size;
         list_remove(&page->recency);
         list_push_back(&paged->recency, &page->recency);
     }
@@ -117,11 +119,8 @@ void descent_unpin(struct paged *paged, const struct descent *path)
         struct page *page = path->steps[level]->page;
         if (page == NULL || !page_is_pinned(paged, page) || --page->pins > 0)
             continue;
-        /* The page may have grown since it was pinned. */
-        size_t size = descriptor_page_memory(path->steps[level], level);
-        size_t *pinned_size = &paged->pager->pinned_size;
-        *pinned_size -= size < *pinned_size ? size : *pinned_size;
-        if (level > 0)
+        paged->pager->pinned_size -= page->pinned_size;
+        if (level > 0 || page->is_reused)
             continue;
         /* A walk over the whole value must not displace the pages that other commands use. */
         list_remove(&page->recency);

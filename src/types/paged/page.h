@@ -40,8 +40,10 @@ struct page {
     uint64_t log_index;  /* of the last written change */
     uint64_t command;    /* the command that `pins` belongs to */
     uint32_t pins;
+    uint32_t pinned_size; /* what the page has added to pager.pinned_size */
     uint8_t order, level; /* leaves have level 0 */
     uint8_t width;
+    bool is_reused; /* more than one command has pinned the page */
 };
 
 /* A slotted page. New records are appended to `data`, and deleted records stay there until it is

@@ -221,6 +221,8 @@ static void delete_empty_page(struct paged *paged, struct descriptor *descriptor
         struct retired_page retired = {descriptor->id, as_inner(page)->stored_slots};
         buf_append(&paged->retired, bytes_of(&retired, sizeof(retired)));
     }
+    if (page_is_pinned(paged, page))
+        paged->pager->pinned_size -= page->pinned_size;
     page_free(paged, page);
     descriptor_set_first_key(paged, descriptor, bytes_of(NULL, 0));
     *descriptor = (struct descriptor){0};
