@@ -51,6 +51,8 @@
     X(evictions_are_not_logged)                                                                    \
     /* L7: Entries of another leader do not change the objects in memory. */                       \
     X(followers_keep_objects)                                                                      \
+    /* L7: A follower keeps a value, but does not apply the changes of its elements. */            \
+    X(followers_miss_element_rows)                                                                 \
     /* L7: Objects stay in memory although a received snapshot replaced their rows. */             \
     X(installs_keep_objects)                                                                       \
     /* L1: A reply is sent although another leader's entry has replaced its log entry. */          \

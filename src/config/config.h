@@ -231,6 +231,7 @@ struct config {
     int64_t maxmemory_samples;
     /* Limit of all keys and values, in memory or not; 0: see maxmemory_policy. */
     uint64_t maxdata;
+    bool warm_keys;
     uint64_t proto_max_bulk_len;
     uint64_t client_query_buffer_limit;
     struct config_output_limit client_output_buffer_limit[CONFIG_CLIENT_CLASSES];

@@ -430,6 +430,8 @@ static const struct config_directive table[] = {
            "memory for keys and values; 0: 60 % of the machine's memory"),
     MEMORY("maxdata", CLUSTER, maxdata, 0, INT64_MAX, "0",
            "limit of all keys and values, in memory or on disk; 0: see maxmemory-policy"),
+    BOOL("warm-keys", NODE, warm_keys, "yes",
+         "keep the keys that clients use in memory on followers, and load them after a start"),
     CHOICE("maxmemory-policy", CLUSTER, maxmemory_policy, policy_choices, "noeviction",
            "which keys are deleted when the limit is reached"),
     INT("maxmemory-samples", CLUSTER, maxmemory_samples, 1, INT_MAX, "5",

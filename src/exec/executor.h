@@ -23,6 +23,7 @@ struct exec_limits {
     /* Keys are evicted when the objects exceed memory_max. Otherwise objects are paged out. */
     bool evicts_from_memory;
     struct hot_policy policy;
+    bool keeps_warm; /* the directive warm-keys; false in the memory-only mode */
     /* Commands with at least this much work run on a helper thread (commands/call.h). 0:
      * CALL_LONG_WORK, or the number of DEBUG LONG-WORK. Simulators set a low number. */
     uint64_t long_work_min;

@@ -4,6 +4,7 @@
  * Runs that still use objects are aborted first. None of their changes was proposed, so their
  * requests are redirected as if they had never run. */
 #include "base/mutants.h"
+#include "exec/background/background.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
@@ -120,6 +121,7 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
         home_handle_snapshot(exec->home, shard, index);
     exec_forget_applied_terms(es);
     hot_replace_by_snapshot(es->hot, index, rows);
+    exec_note_dropped_objects(es);
     if (!NODE_MUTANT(snapshots_invalidate_nothing))
         exec_report_all_keys_changed(es);
 }

@@ -99,12 +99,15 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
     ASSERT(!es->hot->is_open);
     struct keyspace *before[HOT_KEYSPACES];
     memcpy(before, es->hot->databases, sizeof(before));
-    hot_apply_entry(es->hot, entry->index, rows);
+    struct hot_mirror *mirror = exec_get_mirror(es->exec);
+    hot_mirror_entry(es->hot, entry->index, rows, mirror, entry->elements_to == 0);
     if (entry->key_count > 0)
-        hot_drop_changed_objects(es->hot, exec_separate_key_rows(entry), entry->key_count);
-    for (int i = 0; i < HOT_KEYSPACES && !list_is_empty(&es->loads.all); i++) {
-        if (es->hot->databases[before[i]->database] != before[i])
-            exec_abandon_loads(es, before[i]);
+        hot_mirror_key_rows(es->hot, exec_separate_key_rows(entry), entry->key_count, mirror);
+    for (int i = 0; i < HOT_KEYSPACES; i++) {
+        if (es->hot->databases[before[i]->database] == before[i])
+            continue;
+        exec_abandon_loads(es, before[i]);
+        exec_note_dropped_objects(es);
     }
 }
 

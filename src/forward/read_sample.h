@@ -3,7 +3,12 @@
  * them as used. The sample has the first reads of each interval, so a key that is read often is
  * likely to be in it. A lost sample is not sent again.
  *
- *   sample := (database:le32 size:le16 key{size})* */
+ *   sample := (database:le32 size:le16 key{size})*
+ *
+ * In the other direction, and in the file that a node keeps for its next start, each key also has
+ * its last use (exec/warm/README.md). The bit 0 of `flags` is has_value; other bits are ignored.
+ *
+ *   uses := (idle:le32 counter:u8 flags:u8 database:le32 size:le16 key{size})* */
 #pragma once
 
 #include "base/assert.h"
@@ -15,6 +20,10 @@ enum {
     /* A leader keeps at most this many bytes for a shard that is busy, and drops further samples.
      */
     READ_SAMPLES_KEPT_MAX = 256 << 10,
+
+    KEY_USES_SIZE_MAX = 256 << 10, /* bytes of one list of uses */
+    KEY_USE_KEY_MAX = 1024,        /* longer keys are not listed */
+    KEY_USE_HEAD_SIZE = 4 + 1 + 1 + 4 + 2,
 };
 
 /* Adds the key if the sample has room for it. */
@@ -24,3 +33,15 @@ void read_sample_add(struct buf *sample, uint32_t database, struct bytes key);
 MUST_USE bool read_sample_next(struct bytes *rest, uint32_t *database, struct bytes *key);
 
 bool read_sample_is_valid(struct bytes sample);
+
+struct key_use {
+    uint32_t database;
+    struct bytes key;
+    uint32_t idle;   /* time since the last use, in units of 2^16 µs */
+    uint8_t counter; /* of the uses, at the last one (keyspace/use.h) */
+    bool has_value;  /* false: only the head of the value was needed */
+};
+
+/* Like read_sample_add and read_sample_next, for a list of uses. */
+void key_use_add(struct buf *uses, const struct key_use *use);
+MUST_USE bool key_use_next(struct bytes *rest, struct key_use *use);

@@ -253,7 +253,7 @@ struct object *hot_change_layout(struct hot *hot, struct keyspace *keyspace, str
 
 /* Frees a value, or adds it to the garbage if it is large: freeing many elements takes
  * milliseconds, so a helper thread does it. */
-static void free_value(struct hot *hot, struct keyspace *keyspace, struct value *value)
+void hot_free_detached_value(struct hot *hot, struct keyspace *keyspace, struct value *value)
 {
     size_t memory = value_memory(value);
     ASSERT(memory <= keyspace->memory);
@@ -269,7 +269,7 @@ static void free_value(struct hot *hot, struct keyspace *keyspace, struct value 
 void hot_value_free(struct hot *hot, struct keyspace *keyspace, struct object *object)
 {
     if (object->encoding == ENCODING_VALUE)
-        free_value(hot, keyspace, object_tail_pointer(object));
+        hot_free_detached_value(hot, keyspace, object_tail_pointer(object));
     if (object->encoding == ENCODING_RAW) {
         struct string_raw *raw = object_tail_pointer(object);
         ASSERT(string_raw_memory(raw) <= keyspace->memory);

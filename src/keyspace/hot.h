@@ -425,10 +425,25 @@ void hot_handle_own_applied_entry(struct hot *hot, uint64_t index, struct bytes 
 void hot_release_applied_changes(struct hot *hot);
 bool hot_has_applied_changes(const struct hot *hot);
 
+/* Lets a follower keep the objects of changed keys, and create those of new keys (hot_mirror.c).
+ * Plain data: the caller sets `room`, and may use one struct for several shards. */
+struct hot_mirror {
+    uint64_t room;    /* bytes for further objects; shrinks as the objects grow */
+    uint64_t updated; /* counts the K rows whose values are completely in memory afterwards */
+    struct prng prng;
+};
+
 /* Applies an entry that this node did not execute in its current leadership: during replay, or as a
  * follower. Watches of the changed keys are notified. The caller must abort loads that refer to a
- * database which the entry flushed. */
-void hot_apply_entry(struct hot *hot, uint64_t index, struct bytes rows);
+ * database which the entry flushed. mirror NULL: the objects of the changed keys are dropped.
+ * has_elements: `rows` has all element rows of the entry. */
+void hot_mirror_entry(struct hot *hot, uint64_t index, struct bytes rows, struct hot_mirror *mirror,
+                      bool has_elements);
+
+static inline void hot_apply_entry(struct hot *hot, uint64_t index, struct bytes rows)
+{
+    hot_mirror_entry(hot, index, rows, NULL, false);
+}
 
 /* An entry may have so many K rows that they must be processed in several turns. The caller then
  * passes the K rows not to the functions above, but to hot_update_filters: first to add the new
@@ -440,11 +455,12 @@ void hot_apply_entry(struct hot *hot, uint64_t index, struct bytes rows);
 bool hot_update_filters(struct hot *hot, enum row_op op, struct bytes *rows, size_t count);
 void hot_end_filter_update(struct hot *hot);
 
-/* Drops the objects whose K rows an entry of another leader has changed. To be called after
- * hot_apply_entry if the K rows were not passed to that function. If there are very many rows, all
+/* Applies the K rows of an entry of another leader to the objects. To be called after
+ * hot_mirror_entry if the K rows were not passed to that function. If there are very many rows, all
  * objects are dropped: each database that has some gets another struct keyspace, and the caller
  * must abort loads that refer to the old one. */
-void hot_drop_changed_objects(struct hot *hot, struct bytes rows, size_t count);
+void hot_mirror_key_rows(struct hot *hot, struct bytes rows, size_t count,
+                         struct hot_mirror *mirror);
 
 /* Drops all objects after an install has replaced the rows by those of a snapshot as of `index`.
  * `rows` contains the M and N rows with databases and counts; other rows are ignored. REQUIRES: the

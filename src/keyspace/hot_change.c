@@ -247,9 +247,8 @@ static bool overwrite_string(struct object *object, enum object_encoding encodin
     return true;
 }
 
-/* Returns how much room a new object needs after its key. A short string may be an integer, which
- * needs eight bytes. */
-static size_t room_for_string(struct bytes value, int64_t expire_ms)
+/* A short string may be an integer, which needs eight bytes. */
+size_t hot_room_for_string(struct bytes value, int64_t expire_ms)
 {
     size_t expiry_size = expire_ms != 0 ? sizeof(expire_ms) : 0;
     if (value.size > STRING_EMBEDDED_MAX)
@@ -268,7 +267,7 @@ struct object *hot_set_string(struct hot *hot, struct keyspace *keyspace, uint64
     if (hot_describes(hot, keyspace))
         hot_describe_string(hot, keyspace, key, value, expire_ms);
     if (object == NULL)
-        object = hot_object_new(keyspace, order, key, room_for_string(value, expire_ms));
+        object = hot_object_new(keyspace, order, key, hot_room_for_string(value, expire_ms));
     object = hot_get_or_create_object(hot, keyspace, order, key, object);
     int64_t number;
     enum object_encoding encoding =

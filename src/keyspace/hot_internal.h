@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/mem.h"
+#include "codec/row_key.h"
 #include "keyspace/head_row.h"
 #include "keyspace/hot.h"
 
@@ -98,3 +99,22 @@ struct object *hot_set_encoded_value(struct hot *hot, struct keyspace *keyspace,
 
 /* Removes all references to a flushed keyspace from the ring. */
 void hot_clear_ring_slots(struct hot *hot, const struct keyspace *keyspace);
+
+/* Returns how much room a new object for this string needs after its key. */
+size_t hot_room_for_string(struct bytes value, int64_t expire_ms);
+
+/* Frees a value that counts in keyspace->memory, but has no object. */
+void hot_free_detached_value(struct hot *hot, struct keyspace *keyspace, struct value *value);
+
+/* An entry whose K rows are being applied to the objects of a follower. */
+struct mirrored_entry {
+    struct hot_mirror *mirror;
+    struct bytes rows; /* contains all element rows of the entry; empty: they are not known */
+    struct buf ranges; /* an index of these rows, built at the first need; the caller frees it */
+};
+
+/* Applies a K row to the object of its key, which is NULL or not being loaded. Returns false, and
+ * changes nothing, if the key must become cold instead. */
+MUST_USE bool hot_mirror_key_row(struct hot *hot, struct mirrored_entry *entry,
+                                 struct keyspace *keyspace, struct object *object,
+                                 const struct row *row, const struct row_key *key);

@@ -2,8 +2,8 @@
  * entries, and restores the applied state when leadership is lost.
  *
  * On the leader an applied entry changes no object, because memory already contains its effect. It
- * only releases the slots of the ring. A follower has not executed the entry: it drops the objects
- * that an entry changes, and loads them again when a read needs them.
+ * only releases the slots of the ring. A follower has not executed the entry: it applies the rows
+ * to its objects (hot_mirror.c), or drops the objects and loads them again when they are needed.
  *
  * Rows that hot_apply_entry receives may come from another member, and are checked (L11). */
 #include "base/endian.h"
@@ -482,9 +482,10 @@ static void notify_watches(struct hot *hot, const struct row *row, int database,
         watch_notify_key(hot->signals.watches, database, key);
 }
 
-/* Drops the object of a changed key. An object that is being loaded is only marked as stale,
- * because the load still uses it. */
-static void drop_changed_object(struct hot *hot, const struct row *row, const struct row_key *key)
+/* Updates or drops the object of a changed key. An object that is being loaded is only marked as
+ * stale, because the load still uses it. */
+static void apply_key_row(struct hot *hot, struct mirrored_entry *entry, const struct row *row,
+                          const struct row_key *key)
 {
     ASSERT(hot->head == hot->tail); /* the ring is empty, so every object equals its applied rows */
     struct keyspace *keyspace = hot_find_keyspace(hot, key->ksid);
@@ -493,17 +494,23 @@ static void drop_changed_object(struct hot *hot, const struct row *row, const st
     notify_watches(hot, row, keyspace->database, key->name);
     uint64_t order = row_key_order(key);
     struct object *object = table_find(&keyspace->table, order, key->name);
-    keyspace->is_complete = false;
-    if (object == NULL)
+    bool is_loading =
+        object != NULL && (object->state == OBJECT_LOADING || object->state == OBJECT_LOADING_BODY);
+    if (entry->mirror != NULL && keyspace->database < HOT_DATABASES && !is_loading &&
+        hot_mirror_key_row(hot, entry, keyspace, object, row, key))
         return;
-    if (object->state == OBJECT_LOADING || object->state == OBJECT_LOADING_BODY)
+    keyspace->is_complete = false;
+    if (is_loading)
         object->is_stale = 1;
-    else
+    else if (object != NULL)
         hot_object_drop(hot, keyspace, object);
 }
 
-void hot_apply_entry(struct hot *hot, uint64_t index, struct bytes rows)
+void hot_mirror_entry(struct hot *hot, uint64_t index, struct bytes rows, struct hot_mirror *mirror,
+                      bool has_elements)
 {
+    struct mirrored_entry entry = {.mirror = mirror,
+                                   .rows = has_elements ? rows : bytes_of(NULL, 0)};
     ASSERT(hot->flushed_count == 0);
     ASSERT(hot->head == hot->tail && !hot->is_open && index > hot->released);
     hot->released = index;
@@ -518,9 +525,10 @@ void hot_apply_entry(struct hot *hot, uint64_t index, struct bytes rows)
             (void)apply_meta_row(hot, &row);
         } else if (kind == ROW_KIND_KEY && row_key_decode(row.key, &key)) {
             update_key_filter(hot, &row);
-            drop_changed_object(hot, &row, &key);
+            apply_key_row(hot, &entry, &row, &key);
         }
     }
+    buf_free(&entry.ranges);
     reset_to_applied_counts(hot);
 }
 
@@ -559,9 +567,11 @@ static void drop_all_objects(struct hot *hot, int database)
     garbage_add_keyspace(&hot->garbage, old);
 }
 
-void hot_drop_changed_objects(struct hot *hot, struct bytes rows, size_t count)
+void hot_mirror_key_rows(struct hot *hot, struct bytes rows, size_t count,
+                         struct hot_mirror *mirror)
 {
     ASSERT(hot->head == hot->tail && !hot->is_open);
+    struct mirrored_entry entry = {.mirror = mirror};
     struct row row;
     struct row_key key;
     for (int i = 0; i < HOT_KEYSPACES && count > DROPPED_AT_ONCE; i++) {
@@ -570,7 +580,7 @@ void hot_drop_changed_objects(struct hot *hot, struct bytes rows, size_t count)
     }
     while (count <= DROPPED_AT_ONCE && rows_next(&rows, &row) == ROWS_OK) {
         if (row_key_decode(row.key, &key))
-            drop_changed_object(hot, &row, &key);
+            apply_key_row(hot, &entry, &row, &key);
     }
 }
 

@@ -56,6 +56,8 @@ void node_close_components(struct node *node)
     ports_detach(node->ports);
     close_workers(node);
     node_close_watchdog(node);
+    if (stopping_has_settled(node->stopping))
+        warm_save(node->warm);
     upstream_free(node->upstream);
     server_free(node->server);
     /* The memory of all requests is free now. */
@@ -68,6 +70,7 @@ void node_close_components(struct node *node)
     health_free(node->health);
     peers_close(node->peers);
     read_index_free(node->read_index);
+    warm_free(node->warm);
     ports_disconnect(node->ports);
     observe_free(node->observe);
     admin_free(node->admin);

@@ -165,6 +165,7 @@ struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_wo
         .long_work_min = long_work_min,
         .databases = (int)limits->config->databases,
         .memory_max = limits->memory_max,
+        .keeps_warm = limits->config->warm_keys && !limits->config->memory_only,
         .busy_threshold_us =
             (uint64_t)(busy_ms < INT64_MAX / 1000 ? busy_ms : INT64_MAX / 1000) * 1000,
         .token_ttl_ms = (uint64_t)limits->config->once_ttl_s * 1000,

@@ -60,6 +60,8 @@ uint16_t rpc_kind_version(enum rpc_kind kind)
     case RPC_SENTINEL:
     case RPC_OBSERVE:
         return VERSION_0_2;
+    case RPC_KEY_USES:
+        return VERSION_0_3;
     }
     UNREACHABLE();
 }

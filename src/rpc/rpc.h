@@ -30,6 +30,7 @@ enum rpc_kind {
     RPC_WATERMARK = 13, /* sync/cut/watermarks.h */
     RPC_OBSERVE = 14,   /* observe/queries.h */
     RPC_SENTINEL = 15,  /* sentinel/monitor.h */
+    RPC_KEY_USES = 16,  /* exec/warm/leader_uses.h */
 };
 
 /* Identifies a request. Its answer has the same id. */

@@ -130,6 +130,15 @@ void value_encode_name(uint8_t prefix, struct bytes name, struct buf *element, s
 MUST_USE bool value_decode_name(struct bytes element, struct bytes row_value, uint8_t *prefix,
                                 struct bytes *name, struct bytes *rest);
 
+/* Finds the name in the key of a deleted element row with the prefix 0. Returns false if the key is
+ * malformed, or has only the digest of the name. */
+MUST_USE static inline bool value_decode_deleted_name(struct bytes element, struct bytes *name)
+{
+    uint8_t prefix;
+    struct bytes rest;
+    return value_decode_name(element, bytes_of(NULL, 0), &prefix, name, &rest) && prefix == 0;
+}
+
 enum digest_scope {
     /* For DEBUG DIGEST: only the elements. Two servers that have executed the same commands at
      * different times have equal digests, so it includes no times and no consumer groups. */
@@ -180,6 +189,11 @@ struct type {
     bool (*load_row)(struct value **value, struct bytes element, struct bytes row_value,
                      const struct type_env *env);
     bool (*finish_load)(struct value **value, const struct type_env *env);
+
+    /* Applies an element row of a log entry to a value that is completely in memory; row_value
+     * NULL: a delete. The edit has no rows. Returns false if the row is damaged or cannot be
+     * applied; the caller then frees the value. NULL: followers load a changed value again. */
+    bool (*apply_row)(struct edit *edit, struct bytes element, const struct bytes *row_value);
 
     /* due_ms returns the Unix time in ms before which no element expires, or 0 if no element has an
      * expiry. It works for any form. `expire` removes elements that have expired at now_ms and

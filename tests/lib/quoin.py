@@ -54,7 +54,7 @@ STOP_SECONDS = 30
 # What only Quoin knows; left out for others.
 QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entry-max",
               "disk-reserve", "reader-threads", "block-cache-size", "clock-skew-max",
-              "maxdata", "memory-only"}
+              "maxdata", "memory-only", "warm-keys"}
 
 # What Quoin's answers are compared with. valkey-server answers as Redis 7.2, redis-server of
 # Debian 12 as 7.0: without the former some differences must be allowed for.
@@ -180,6 +180,10 @@ class Server:
 
     def _launch(self, port):
         os.makedirs(self.data, exist_ok=True)
+        # Many tests restart a server to make its keys cold. Others name the directive.
+        hot_keys = os.path.join(self.data, "hot-keys")
+        if "warm-keys" not in self.directives and os.path.exists(hot_keys):
+            os.remove(hot_keys)
         self.log_begin = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
         command = self.command(port) + (self.companions.launch(port) if self.companions else [])
         with open(self.log_path, "ab") as log:

@@ -74,6 +74,7 @@ struct world {
     uint64_t past_index;
     struct buf since;
     struct buf since_sizes;
+    struct hot_mirror mirror;
 };
 
 /* ---- models ---- */
@@ -548,13 +549,46 @@ static void update_filters(struct world *world, struct hot *hot, enum row_op op,
     }
 }
 
+/* Returns a mirror with much, little or no room, or NULL. */
+static struct hot_mirror *draw_mirror(struct world *world)
+{
+    static const uint64_t ROOMS[] = {0, 3000, 1 << 30, 1 << 30};
+    world->mirror.room = ROOMS[prng_below(&world->prng, 4)];
+    return prng_chance(&world->prng, 900000) ? &world->mirror : NULL;
+}
+
+/* Begins to load a cold key on the follower, and returns whether there was one. */
+static bool begin_follower_load(struct world *world, struct hot_box_load *load)
+{
+    int k = (int)prng_below(&world->prng, KEYS);
+    struct keyspace *keyspace = world->follower->databases[prng_below(&world->prng, DATABASES)];
+    struct object *object;
+    if (hot_find(world->follower, keyspace, order_of(k), name_of(k), HOT_VALUE, &object) !=
+        HOT_COLD)
+        return false;
+    hot_box_load_begin(load, world->follower, keyspace, order_of(k), name_of(k), object, true);
+    hot_box_load_read(load, &world->rows);
+    return true;
+}
+
+/* Ends a load that began before an entry was applied, as exec/ does. */
+static void end_follower_load(struct world *world, struct hot_box_load *load)
+{
+    if (world->follower->databases[load->keyspace->database] != load->keyspace)
+        buf_free(&load->value);
+    else if (load->object->is_stale)
+        hot_box_load_cancel(load, world->follower);
+    else
+        hot_box_load_end(load, world->follower, &world->rows);
+}
+
 /* Applies the entry at once, or like an entry with very many K rows. */
 static void apply_rows(struct world *world, struct hot *hot, uint64_t index, struct bytes rows,
                        bool was_executed)
 {
     size_t count;
     struct bytes keys = find_key_rows(rows, &count);
-    bool is_large = count > 0 && prng_chance(&world->prng, 500000);
+    bool is_large = count > 0 && prng_chance(&world->prng, 300000);
     if (is_large) {
         update_filters(world, hot, ROW_PUT_NEW, keys);
         rows.size -= keys.size;
@@ -562,13 +596,13 @@ static void apply_rows(struct world *world, struct hot *hot, uint64_t index, str
     if (was_executed)
         hot_handle_own_applied_entry(hot, index, rows);
     else
-        hot_apply_entry(hot, index, rows);
+        hot_mirror_entry(hot, index, rows, draw_mirror(world), prng_chance(&world->prng, 900000));
     if (!is_large)
         return;
-    /* Only the follower has no loads, which would have to be aborted if all objects are dropped. */
+    /* The loads of the leader would have to be aborted if all objects were dropped. */
     bool drops_all = hot == world->follower && prng_chance(&world->prng, 300000);
     if (!was_executed)
-        hot_drop_changed_objects(hot, keys, drops_all ? SIZE_MAX : count);
+        hot_mirror_key_rows(hot, keys, drops_all ? SIZE_MAX : count, draw_mirror(world));
     update_filters(world, hot, ROW_DELETE, keys);
     hot_end_filter_update(hot);
 }
@@ -580,9 +614,13 @@ static void apply_entry(struct world *world, bool was_executed)
     struct closed closed = world->queue[0];
     world->queued--;
     memmove(world->queue, world->queue + 1, world->queued * sizeof(world->queue[0]));
+    struct hot_box_load load;
+    bool has_load = begin_follower_load(world, &load);
     row_map_fold(&world->rows, buf_bytes(&closed.rows));
     apply_rows(world, world->leader, closed.index, buf_bytes(&closed.rows), was_executed);
     apply_rows(world, world->follower, closed.index, buf_bytes(&closed.rows), false);
+    if (has_load)
+        end_follower_load(world, &load);
     buf_append(&world->since, buf_bytes(&closed.rows));
     buf_append(&world->since_sizes, bytes_of(&closed.rows.size, sizeof(size_t)));
     model_copy(&world->applied, &closed.after);
@@ -683,7 +721,8 @@ static void replay(struct world *world)
     for (size_t at = 0; at < world->since_sizes.size; at += sizeof(size_t)) {
         size_t size;
         memcpy(&size, world->since_sizes.data + at, sizeof(size_t));
-        hot_apply_entry(hot, ++world->past_index, bytes_of(rest.data, size));
+        hot_mirror_entry(hot, ++world->past_index, bytes_of(rest.data, size), draw_mirror(world),
+                         true);
         row_map_fold(&world->past, bytes_of(rest.data, size));
         rest = bytes_of(rest.data + size, rest.size - size);
         step_filter(world, hot, &slice, &world->past);
@@ -749,6 +788,7 @@ static void run(uint64_t seed)
     if (seed % 2 == 0) /* The counter of keyspace ids will soon wrap around. */
         world->leader->next_id = world->leader->applied_next_id = UINT32_MAX - 3;
     world->term = world->next_index = 1;
+    world->mirror.prng = prng_init(seed);
     hot_set_term(world->leader, 1);
     for (int d = 0; d < DATABASES; d++)
         world->executed.databases[d].ksid = world->leader->databases[d]->id;
@@ -760,6 +800,7 @@ static void run(uint64_t seed)
     step_down(world);
     replay(world);
     check_all(world);
+    assert_true(world->mirror.updated > 100);
     hot_box_slice_end(&world->slices[0], world->leader, false);
     hot_box_slice_end(&world->slices[1], world->follower, false);
     hot_free(world->leader);

@@ -67,6 +67,7 @@ struct world {
     struct buf since, since_sizes;
     uint64_t runs, changes; /* number of commands, and of those that changed something */
     const char *command_name;
+    struct hot_mirror mirror;
 };
 
 /* ---- comparing values ---- */
@@ -277,6 +278,25 @@ static void close_entry(struct world *world)
     world->next_index++;
 }
 
+/* Applies an entry of another leader. A replica read may have hidden the fields of a hash before.
+ */
+static void follow_entry(struct world *world, struct hot *hot, uint64_t index, struct bytes rows)
+{
+    struct keyspace *keyspace = hot->databases[0];
+    struct bytes key = random_key((int)prng_below(&world->prng, RANDOM_KEYS));
+    uint64_t order = hot_key_order(hot, slot_of_key(key), key);
+    struct object *object = table_find(&keyspace->table, order, key);
+    if (object != NULL && object->state == OBJECT_LOADED && object->type == TYPE_HASH &&
+        prng_chance(&world->prng, 300000))
+        hot_hide_expired_elements(hot, keyspace, object, INT64_MAX);
+    world->mirror.room = prng_chance(&world->prng, 900000) ? 1 << 30 : 0;
+    hot_mirror_entry(hot, index, rows, prng_chance(&world->prng, 950000) ? &world->mirror : NULL,
+                     true);
+    object = table_find(&hot->databases[0]->table, order, key);
+    if (object != NULL && object->is_pruned)
+        assert_true(hot_drop_key(hot, hot->databases[0], order, key));
+}
+
 static void apply_entry(struct world *world, bool was_executed)
 {
     if (world->queued == 0)
@@ -288,8 +308,8 @@ static void apply_entry(struct world *world, bool was_executed)
     if (was_executed)
         hot_handle_own_applied_entry(world->leader, closed.index, buf_bytes(&closed.rows));
     else
-        hot_apply_entry(world->leader, closed.index, buf_bytes(&closed.rows));
-    hot_apply_entry(world->follower, closed.index, buf_bytes(&closed.rows));
+        follow_entry(world, world->leader, closed.index, buf_bytes(&closed.rows));
+    follow_entry(world, world->follower, closed.index, buf_bytes(&closed.rows));
     buf_append(&world->since, buf_bytes(&closed.rows));
     buf_append(&world->since_sizes, bytes_of(&closed.rows.size, sizeof(size_t)));
     world->applied = closed.after;
@@ -373,7 +393,7 @@ static void replay(struct world *world)
         size_t size;
         memcpy(&size, world->since_sizes.data + at, sizeof(size_t));
         (void)look_at(hot, (int)prng_below(&world->prng, RANDOM_KEYS), &world->past);
-        hot_apply_entry(hot, ++world->past_index, bytes_of(rest.data, size));
+        follow_entry(world, hot, ++world->past_index, bytes_of(rest.data, size));
         row_map_fold(&world->past, bytes_of(rest.data, size));
         rest = bytes_of(rest.data + size, rest.size - size);
     }
@@ -434,6 +454,7 @@ static struct world *world_new(uint64_t seed)
     world->follower = hot_new(SEED);
     world->term = world->next_index = 1;
     world->now_ms = 1000;
+    world->mirror.prng = prng_init(seed);
     world->env = (struct call_env){.load_cold_key = never_cold,
                                    .notify = ignore_event,
                                    .databases = 16,
@@ -470,6 +491,7 @@ static void run(uint64_t seed)
     check_all(world);
     step_down(world);
     replay(world);
+    assert_true(world->mirror.updated > 1000);
     assert_true(world->changes >
                 world->runs / 3); /* otherwise the drawn commands would test too little */
     world_free(world);

@@ -17,7 +17,7 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PARTS = ["throughput", "fsync", "new", "volatile", "mixed", "types", "memory", "elements",
          "restart", "import", "beyond", "cold", "hits", "amplification", "queue", "pubsub",
-         "cluster", "forward", "iothreads", "backup", "watching"]
+         "cluster", "forward", "iothreads", "backup", "watching", "warm"]
 LONG_PARTS = ["hour"]  # measured only if --only names them
 
 

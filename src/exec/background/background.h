@@ -29,7 +29,9 @@ struct shard_background {
     struct filter_scan *filter;
     struct victim_search *victim_search;
     struct eviction *eviction;
-    bool is_full; /* The data have reached their limit, and the policy permits no eviction. */
+    bool is_full;   /* The data have reached their limit, and the policy permits no eviction. */
+    uint64_t uses;  /* see exec_use_stamp */
+    uint64_t drops; /* how often the objects of a database were dropped at once on a follower */
 };
 
 struct background {
@@ -39,11 +41,29 @@ struct background {
     struct big_key_search *big_keys; /* NULL: nobody requests them */
     uint64_t reserved_memory;        /* see exec_reserve_memory */
     bool expires_actively;
+    struct hot_mirror mirror; /* see exec_get_mirror */
+    uint64_t mirror_us;       /* the turn for which mirror.room was measured */
 };
 
 static inline struct shard_background *background_of(const struct exec_shard *es)
 {
     return &es->exec->parts.background->shards[es->id];
+}
+
+/* Returns a number above 0 that changes whenever keys of the shard may have been used. */
+static inline uint64_t exec_use_stamp(const struct exec_shard *es)
+{
+    return background_of(es)->uses + 1;
+}
+
+static inline void exec_note_uses(const struct exec_shard *es)
+{
+    background_of(es)->uses++;
+}
+
+static inline void exec_note_dropped_objects(const struct exec_shard *es)
+{
+    background_of(es)->drops++;
 }
 
 struct background *background_new(uint32_t shard_count);

@@ -97,6 +97,12 @@ static uint64_t memory_after_evictions(const struct exec_shard *es)
     return difference(memory.all - surplus, tombstone_memory(es));
 }
 
+/* The objects of other shards are paged out, and are no reason to evict keys (memory.c). */
+static uint64_t memory_if_led(const struct exec_shard *es)
+{
+    return exec_leads(es) ? memory_after_evictions(es) : 0;
+}
+
 static uint64_t data_of_shard(const struct exec_shard *es)
 {
     const struct eviction *eviction = background_of(es)->eviction;
@@ -114,14 +120,14 @@ uint64_t exec_memory_after_evictions(const struct exec *exec)
  * of a turn would grow with the square of the number of shards. */
 struct usage {
     uint64_t data;
-    uint64_t memory; /* 0 unless memory_max limits it */
+    uint64_t memory; /* of the shards that this node leads; 0 unless memory_max limits it */
 };
 
 static struct usage measure_usage(const struct exec *exec)
 {
     return (struct usage){
         .data = exec_sum_of_shards(exec, data_of_shard),
-        .memory = exec->limits.evicts_from_memory ? exec_memory_after_evictions(exec) : 0,
+        .memory = exec->limits.evicts_from_memory ? exec_sum_of_shards(exec, memory_if_led) : 0,
     };
 }
 
@@ -164,8 +170,8 @@ static struct excess find_excess(const struct exec_shard *es, const struct usage
         return excess;
     excess.data = find_share(data_of_shard(es), usage->data, difference(limits->data_max, reserve));
     if (limits->evicts_from_memory)
-        excess.memory = find_share(memory_after_evictions(es), usage->memory,
-                                   difference(limits->memory_max, reserve));
+        excess.memory =
+            find_share(memory_if_led(es), usage->memory, difference(limits->memory_max, reserve));
     return excess;
 }
 

@@ -16,6 +16,7 @@ enum {
      * limit by this part: on a full disk, for instance, no key can be evicted. */
     PAGE_OUT_SLACK_SHARE = 16,
     FULL_SHARE = 32,         /* The memory is full if less than this part is free. */
+    FOLLOWED_SHARE = 4,      /* see exec_may_replace_followed_objects */
     KEPT_SIZE_MIN = 1 << 20, /* A smaller value is loaded as fast as a few batches are applied. */
     KEPT_US = 5 * 1000 * 1000,
 };
@@ -106,29 +107,95 @@ static void page_out_of_shard(struct exec_shard *es, uint64_t bytes)
         hot_unpin_object(pinned_in, kept->order, buf_bytes(&kept->key));
 }
 
-/* Reduces the memory of all objects to the limit. Each shard pages out a part in proportion to its
- * memory. */
-static void page_out_objects(struct exec *exec)
+static uint64_t memory_if_followed(const struct exec_shard *es)
 {
-    uint64_t memory_max = object_memory_max(exec);
-    uint64_t memory = exec_memory_after_evictions(exec);
-    if (exec->limits.evicts_from_memory)
-        memory_max += memory_max / PAGE_OUT_SLACK_SHARE;
-    loader_set_memory_full(&exec->loader, memory > memory_max - memory_max / FULL_SHARE);
-    if (memory <= memory_max)
-        return;
-    uint64_t begin_us = exec_measure_us(exec);
-    double share = (double)(memory - memory_max) / (double)memory;
+    return exec_leads(es) ? 0 : exec_memory_of_shard(es).all;
+}
+
+/* Pages out this share of the memory of each shard, or only of those that other nodes lead. */
+static void page_out_share(struct exec *exec, double share, bool only_followed)
+{
     ASSERT(share > 0 && share <= 1);
+    uint64_t begin_us = exec_measure_us(exec);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (exec_has_objects_in_use(es))
+        if (exec_has_objects_in_use(es) || (only_followed && exec_leads(es)))
             continue;
         ASSERT(!exec_is_lent(es));
         page_out_of_shard(es, (uint64_t)((double)hot_memory(es->hot) * share) + 1);
     }
     if (exec->measure_us != NULL)
         delays_of(exec)->page_out_us += exec->measure_us() - begin_us;
+}
+
+/* No key is evicted to make room for the objects of shards that other nodes lead. These objects are
+ * paged out instead. Returns the memory of all objects afterwards. */
+static uint64_t page_out_followed_objects(struct exec *exec, uint64_t memory, uint64_t memory_max)
+{
+    uint64_t followed = memory > memory_max ? exec_sum_of_shards(exec, memory_if_followed) : 0;
+    if (followed == 0)
+        return memory;
+    uint64_t excess = memory - memory_max;
+    page_out_share(exec, excess < followed ? (double)excess / (double)followed : 1, true);
+    return exec_memory_after_evictions(exec);
+}
+
+/* Reduces the memory of all objects to the limit. Each shard pages out a part in proportion to its
+ * memory. */
+static void page_out_objects(struct exec *exec)
+{
+    uint64_t memory_max = object_memory_max(exec);
+    uint64_t memory = exec_memory_after_evictions(exec);
+    if (exec->limits.evicts_from_memory) {
+        memory = page_out_followed_objects(exec, memory, memory_max);
+        memory_max += memory_max / PAGE_OUT_SLACK_SHARE;
+    }
+    loader_set_memory_full(&exec->loader, memory > memory_max - memory_max / FULL_SHARE);
+    if (memory > memory_max)
+        page_out_share(exec, (double)(memory - memory_max) / (double)memory, false);
+}
+
+/* ---- memory for keys that no client waits for ---- */
+
+static uint64_t memory_below(const struct exec *exec, uint64_t limit)
+{
+    uint64_t memory = exec_memory_after_evictions(exec);
+    return memory < limit ? limit - memory : 0;
+}
+
+uint64_t exec_free_object_memory(const struct exec *exec)
+{
+    uint64_t memory_max = object_memory_max(exec);
+    return memory_below(exec, memory_max - memory_max / FULL_SHARE);
+}
+
+static uint64_t count_if_led(const struct exec_shard *es)
+{
+    return exec_leads(es);
+}
+
+bool exec_may_replace_followed_objects(const struct exec *exec)
+{
+    return exec->limits.evicts_from_memory || exec_sum_of_shards(exec, count_if_led) == 0 ||
+           exec_sum_of_shards(exec, memory_if_followed) < object_memory_max(exec) / FOLLOWED_SHARE;
+}
+
+/* Objects above the limit are paged out at the end of the turn. */
+struct hot_mirror *exec_get_mirror(struct exec *exec)
+{
+    struct background *background = exec->parts.background;
+    if (!exec->limits.keeps_warm)
+        return NULL;
+    if (background->mirror_us != exec->now.boot_us) {
+        uint64_t memory_max = object_memory_max(exec);
+        background->mirror_us = exec->now.boot_us;
+        background->mirror.prng = prng_init(prng_next(&exec->prng));
+        background->mirror.room =
+            exec_may_replace_followed_objects(exec)
+                ? memory_below(exec, memory_max + memory_max / PAGE_OUT_SLACK_SHARE)
+                : exec_free_object_memory(exec);
+    }
+    return &background->mirror;
 }
 
 /* ---- freeing garbage ---- */

@@ -12,3 +12,16 @@ void exec_reduce_memory(struct exec *exec);
  * maxmemory would otherwise be paged out after each batch, and be loaded again for the next one.
  * O(changes of the entry). */
 void exec_keep_largest_changed_value(struct exec_shard *es);
+
+/* ---- memory for keys that no client waits for; each function is O(shards) ---- */
+
+/* Returns how many bytes may be loaded before anything is paged out or evicted. */
+uint64_t exec_free_object_memory(const struct exec *exec);
+
+/* Returns whether shards that other nodes lead may get further objects although the memory is full.
+ * On a node that also leads shards, they may use only a part of the memory in this way. */
+bool exec_may_replace_followed_objects(const struct exec *exec);
+
+/* Returns the argument for hot_mirror_entry, with the room that is left in this turn; NULL without
+ * exec_limits.keeps_warm. */
+struct hot_mirror *exec_get_mirror(struct exec *exec);

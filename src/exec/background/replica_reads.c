@@ -1,5 +1,6 @@
 #include "exec/background/replica_reads.h"
 
+#include "exec/background/background.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "forward/home.h"
@@ -55,6 +56,7 @@ bool exec_use_sampled_keys(struct exec *exec, uint32_t shard, struct bytes sampl
     struct bytes key;
     if (!exec_may_change_shard(es))
         return !exec_leads(es);
+    exec_note_uses(es);
     while (read_sample_next(&sample, &database, &key)) {
         if (database < HOT_DATABASES)
             use_key(es, es->hot->databases[database], key);

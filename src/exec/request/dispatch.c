@@ -2,6 +2,7 @@
 
 #include "base/mutants.h"
 #include "commands/call_run.h"
+#include "exec/background/background.h"
 #include "exec/background/replica_reads.h"
 #include "exec/request/admit.h"
 #include "exec/request/once.h"
@@ -133,6 +134,7 @@ static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *
 {
     if (request->origin != NULL)
         exec_begin_forwarded(es, request);
+    exec_note_uses(es);
     if (request->wait.reads_replica)
         exec_sample_replica_read(es, request);
     if (!exec_needs_fiber(request))

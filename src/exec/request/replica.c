@@ -3,7 +3,7 @@
  * The reply shows the rows that this node has applied. They are committed (L1), but may be old,
  * because the leader is not queried (L9 applies to leaders only). Hot memory works as on the
  * leader, but has no open entry and no ahead ring. Keys are loaded and paged out, and applying an
- * entry removes the objects that the entry has changed (hot_apply_entry). Replica reads change
+ * entry updates or drops the objects of its keys (hot_mirror_entry). Replica reads change
  * nothing. Expired keys are hidden until the leader's delete is applied (L10).
  *
  * A command that runs within one turn reads one state of the shard. A run that can be suspended

@@ -721,6 +721,17 @@ static bool finish_load(struct value **value, const struct type_env *env)
     return true;
 }
 
+static bool apply_row(struct edit *edit, struct bytes element, const struct bytes *row_value)
+{
+    struct hash_item item;
+    if (row_value == NULL)
+        return value_decode_deleted_name(element, &item.field) && hash_remove(edit, item.field);
+    if (!hash_decode_row(element, *row_value, &item))
+        return false;
+    (void)hash_put(edit, item.field, item.value, item.expire_ms);
+    return true;
+}
+
 /* ---- copy, digest, check ---- */
 
 static struct value *copy(const struct value *value)
@@ -790,6 +801,7 @@ const struct type hash_type = {
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,
+    .apply_row = apply_row,
     .due_ms = earliest_expiry_ms,
     .expire = remove_expired_fields,
     .digest = compute_digest,

@@ -582,6 +582,14 @@ static bool finish_load(struct value **value, const struct type_env *env)
     return true;
 }
 
+static bool apply_row(struct edit *edit, struct bytes element, const struct bytes *row_value)
+{
+    struct bytes member;
+    if (row_value == NULL)
+        return value_decode_deleted_name(element, &member) && set_remove(edit, member);
+    return set_decode_row(element, *row_value, &member) && set_add(edit, member);
+}
+
 /* ---- copy, digest, check ---- */
 
 static struct value *copy(const struct value *value)
@@ -649,6 +657,7 @@ const struct type set_type = {
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,
+    .apply_row = apply_row,
     .digest = compute_digest,
     .check = check_invariants,
     .paged = &set_paged_type,

@@ -788,6 +788,7 @@ const struct type zset_type = {
     .begin_load = begin_load,
     .load_row = load_row,
     .finish_load = finish_load,
+    .apply_row = zset_apply_row,
     .digest = compute_digest,
     .check = check_invariants,
     .paged = &zset_paged_type,

@@ -23,6 +23,20 @@ bool zset_decode_row(struct bytes element, struct bytes row_value, struct zset_i
     return item->score == item->score;
 }
 
+/* zset_put does not distinguish 0 and -0 in every form, so a stored zero is compared. */
+bool zset_apply_row(struct edit *edit, struct bytes element, const struct bytes *row_value)
+{
+    struct zset_item item;
+    double stored;
+    if (row_value == NULL)
+        return value_decode_deleted_name(element, &item.member) && zset_remove(edit, item.member);
+    if (!zset_decode_row(element, *row_value, &item))
+        return false;
+    (void)zset_put(edit, item.member, item.score);
+    return item.score != 0 || (zset_score(edit->value, item.member, &stored) &&
+                               zset_score_to_bits(stored) == zset_score_to_bits(item.score));
+}
+
 void zset_put_row(struct edit *edit, struct bytes member, double score)
 {
     if (edit->rows == NULL)

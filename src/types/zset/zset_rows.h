@@ -26,6 +26,10 @@ void zset_encode_row(struct bytes member, double score, struct buf *element, str
 /* Returns false if the row is damaged (L11). *item points into the row. */
 MUST_USE bool zset_decode_row(struct bytes element, struct bytes row_value, struct zset_item *item);
 
+/* Implements type.apply_row. */
+MUST_USE bool zset_apply_row(struct edit *edit, struct bytes element,
+                             const struct bytes *row_value);
+
 /* These functions put or delete the row of a member, if the sorted set has element rows. */
 void zset_put_row(struct edit *edit, struct bytes member, double score);
 void zset_delete_row(struct edit *edit, struct bytes member);
