@@ -156,10 +156,10 @@ bool index_read_descriptor(const struct paged *paged, uint64_t parent_id, int le
 
 /* ---- writing changes ---- */
 
-/* Writes the descriptors that differ from their rows, and deletes the rows of former children. A
- * new child takes the lowest free slot, so the tombstones of a page never exceed its slots. */
-static void write_children(const struct paged *paged, uint64_t id, struct inner *inner,
-                           struct buf *rows)
+/* Gives each new child the lowest free slot, so that the tombstones of a page never exceed its
+ * slots. Deletes the remaining rows of former children. */
+static void assign_slots(const struct paged *paged, uint64_t id, struct inner *inner,
+                         struct buf *rows)
 {
     uint64_t slots = 0;
     for (uint32_t i = 0; i < inner->page.width; i++) {
@@ -168,15 +168,12 @@ static void write_children(const struct paged *paged, uint64_t id, struct inner 
     }
     for (uint32_t i = 0; i < inner->page.width; i++) {
         struct descriptor *child = &inner->children[i];
-        if (child->slot == SLOT_NONE) {
-            ASSERT(slots != UINT64_MAX);
-            child->slot = (uint8_t)__builtin_ctzll(~slots);
-            child->needs_row = true;
-            slots |= UINT64_C(1) << child->slot;
-        }
-        if (child->needs_row)
-            index_write_descriptor(paged, id, child, rows);
-        child->needs_row = false;
+        if (child->slot != SLOT_NONE)
+            continue;
+        ASSERT(slots != UINT64_MAX);
+        child->slot = (uint8_t)__builtin_ctzll(~slots);
+        child->needs_row = true;
+        slots |= UINT64_C(1) << child->slot;
     }
     delete_descriptors(paged, id, inner->stored_slots & ~slots, rows);
     inner->stored_slots = slots;
@@ -192,10 +189,17 @@ static void write_changed_page(const struct paged *paged, struct descriptor *des
     if (page->level == 0)
         return;
     struct inner *inner = as_inner(page);
-    write_children(paged, descriptor->id, inner, rows);
-    for (uint32_t i = 0; i < page->width; i++) {
-        if (inner->children[i].is_changed)
-            write_changed_page(paged, &inner->children[i], log_index, rows);
+    if (inner->changed_children == CHILDREN_REARRANGED)
+        assign_slots(paged, descriptor->id, inner, rows);
+    uint64_t changed = inner->changed_children & UINT64_MAX >> (PAGE_ROWS_MAX - page->width);
+    inner->changed_children = 0;
+    for (; changed != 0; changed &= changed - 1) {
+        struct descriptor *child = &inner->children[__builtin_ctzll(changed)];
+        if (child->needs_row)
+            index_write_descriptor(paged, descriptor->id, child, rows);
+        child->needs_row = false;
+        if (child->is_changed)
+            write_changed_page(paged, child, log_index, rows);
     }
 }
 

@@ -48,6 +48,7 @@ void descriptor_refresh(struct paged *paged, struct descriptor *descriptor)
         descriptor->size = as_leaf(page)->size;
         return;
     }
+    as_inner(page)->changed_children = CHILDREN_REARRANGED;
     descriptor->count = descriptor->size = 0;
     for (uint32_t i = 0; i < page->width; i++) {
         descriptor->count += as_inner(page)->children[i].count;

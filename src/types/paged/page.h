@@ -60,8 +60,13 @@ struct leaf {
 struct inner {
     struct page page;
     uint64_t stored_slots; /* a bit for each slot that has a row */
+    /* Since paged_write_changes: a bit for the position of each changed child. All bits are set if
+     * children were added or removed. */
+    uint64_t changed_children;
     struct descriptor children[PAGE_WIDTH_MAX];
 };
+
+#define CHILDREN_REARRANGED UINT64_MAX
 
 struct page_tree {
     struct descriptor root;

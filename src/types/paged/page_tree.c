@@ -49,6 +49,9 @@ static void count_change(struct paged *paged, const struct descent *path, uint64
         descriptor->size += size;
         descriptor->is_changed = true;
         descriptor->needs_row |= count != 0 || size != 0;
+        if (level < path->height)
+            descent_parent(path, level)->changed_children |= UINT64_C(1)
+                                                             << descent_position(path, level);
     }
     paged->version++;
     if (paged->pager != NULL)
@@ -106,6 +109,7 @@ static void add_leaf(struct paged *paged, const struct descent *path, struct des
         uint32_t width = ++parent->page.width;
         memmove(&parent->children[at + 1], &parent->children[at], (width - 1 - at) * sizeof(added));
         parent->children[at] = added;
+        parent->changed_children = CHILDREN_REARRANGED;
         path->steps[level + 1]->width = (uint8_t)width;
         path->steps[level + 1]->needs_row = true;
         if (width <= limits_of(paged).rows_max)
@@ -234,6 +238,7 @@ static void remove_child(struct paged *paged, const struct descent *path, int le
     struct inner *parent = descent_parent(path, level);
     delete_empty_page(paged, &parent->children[at]);
     path->steps[level + 1]->width = --parent->page.width;
+    parent->changed_children = CHILDREN_REARRANGED;
     memmove(&parent->children[at], &parent->children[at + 1],
             (parent->page.width - at) * sizeof(parent->children[0]));
     if (at == 0 && parent->page.width > 0)

@@ -147,6 +147,8 @@ static size_t check_page(const struct descriptor *descriptor, int level,
                bytes_compare(descriptor_first_key(child), descriptor_first_key(next)) < 0);
         ASSERT(descriptor->is_changed ||
                (!child->is_changed && !child->needs_row && child->slot != SLOT_NONE));
+        ASSERT((as_inner(page)->changed_children >> i & 1) != 0 ||
+               (!child->is_changed && !child->needs_row));
         page_count += check_page(child, level - 1, next);
         count += child->count;
         size += child->size;
