@@ -6,9 +6,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "base/version.h"
 #include "os/path.h"
 
-enum { VERSION = 1 };
+/* A cluster below version 0.3 gets the first format, which older programs can restore. */
+enum { FORMAT_OF_0_1 = 1, VERSION = 2 };
 
 /* The text that is not parsed yet. After the first mistake, nothing more is read. */
 struct parser {
@@ -63,10 +65,15 @@ static bool parse_chain(struct parser *parser, struct backup_manifest *manifest)
     return true;
 }
 
-static bool parse_body(struct parser *parser, struct backup_manifest *manifest)
+static bool parse_body(struct parser *parser, uint64_t format, struct backup_manifest *manifest)
 {
     manifest->cluster_id = read_number(parser, "\ncluster ");
     manifest->row_version = read_number(parser, "\nrows ");
+    if (format > FORMAT_OF_0_1) {
+        manifest->cluster_version = read_number(parser, "\nversion ");
+        if (manifest->cluster_version < VERSION_0_3)
+            return false;
+    }
     while (continues_with(parser, "\nshard ") && manifest->shard_count < BACKUP_SHARDS_MAX) {
         struct backup_position *position = &manifest->positions[manifest->shard_count];
         if (read_number(parser, "\nshard ") != manifest->shard_count++)
@@ -109,7 +116,7 @@ static enum backup_err parse(struct bytes text, const char *path, struct backup_
         buf_printf(error, "%s: format version %" PRIu64 " needs a newer program", path, version);
         return BACKUP_NEWER;
     }
-    if (version == VERSION && parse_body(&parser, out))
+    if (version >= FORMAT_OF_0_1 && parse_body(&parser, version, out))
         return BACKUP_OK;
     buf_printf(error, "%s: invalid content near byte %zu", path, text.size - parser.rest.size);
     return BACKUP_DAMAGED;
@@ -136,8 +143,11 @@ enum backup_err backup_manifest_read(struct disk *disk, const char *dir,
 
 static void append_text(struct buf *text, const struct backup_manifest *manifest)
 {
-    buf_printf(text, "quoin-backup %d\ncluster %" PRIu64 "\nrows %" PRIu64 "\n", VERSION,
-               manifest->cluster_id, manifest->row_version);
+    bool has_version = manifest->cluster_version >= VERSION_0_3;
+    buf_printf(text, "quoin-backup %d\ncluster %" PRIu64 "\nrows %" PRIu64 "\n",
+               has_version ? VERSION : FORMAT_OF_0_1, manifest->cluster_id, manifest->row_version);
+    if (has_version)
+        buf_printf(text, "version %" PRIu64 "\n", manifest->cluster_version);
     for (uint64_t shard = 0; shard < manifest->shard_count; shard++) {
         const struct backup_position *position = &manifest->positions[shard];
         buf_printf(text, "shard %" PRIu64 " index %" PRIu64 " term %" PRIu64 " stamp %" PRIu64 "\n",

@@ -36,6 +36,8 @@ struct backup_manifest {
     uint64_t cluster_id;
     uint64_t shard_count;
     uint64_t row_version; /* the highest version of store/FORMAT.md that a row may have */
+    /* The highest version of the cluster (base/version.h). One below 0.3 is read back as 0. */
+    uint64_t cluster_version;
     struct backup_position positions[BACKUP_SHARDS_MAX];
     struct backup_chain *chains; /* oldest first; freed by backup_manifest_fini */
     size_t chain_count;

@@ -43,13 +43,23 @@ static bool copy_records(const struct backup_restore *restore, struct dataset *w
     return step == ROW_STEP_END;
 }
 
+static bool add_key(const struct backup_restore *restore, int database,
+                    const struct dataset_key *key)
+{
+    struct builder *builder = restore->builder;
+    if (database == DATASET_TOKENS)
+        return builder_add_token(builder, key->shard, restore->shard_count, key->name,
+                                 key->row_value);
+    if (database == DATASET_QUEUES)
+        return builder_add_queue_key(builder, key->name, key->row_value);
+    return builder_add_key(builder, database, key->name, key->row_value);
+}
+
 static bool copy_key(const struct backup_restore *restore, struct dataset *walk, int database,
                      const struct dataset_key *key, uint64_t *size)
 {
     struct builder *builder = restore->builder;
-    if (database == DATASET_TOKENS ? !builder_add_token(builder, key->shard, restore->shard_count,
-                                                        key->name, key->row_value)
-                                   : !builder_add_key(builder, database, key->name, key->row_value))
+    if (!add_key(restore, database, key))
         return false;
     struct bytes element, value;
     enum row_step step;
@@ -65,7 +75,7 @@ static bool copy_key(const struct backup_restore *restore, struct dataset *walk,
 static bool copy_keys(const struct backup_restore *restore, struct dataset *walk)
 {
     uint64_t size = 0;
-    for (int database = 0; database <= DATASET_TOKENS; database++) {
+    for (int database = 0; database < DATASET_KEYSPACES; database++) {
         struct dataset_key key;
         enum row_step step;
         dataset_begin_database(walk, database);

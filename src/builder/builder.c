@@ -17,8 +17,10 @@ static struct identity draw_identity(const struct builder_options *options)
 {
     /* The caller may have drawn other ids from the same seed. */
     struct prng prng = prng_init(options->seed ^ UINT64_C(0x6275696c64657221));
-    /* The rows have the oldest formats, so the first start decides whether the version rises. */
-    struct identity identity = {.version = {VERSION_OLDEST, VERSION_OLDEST},
+    /* The first start decides whether the version rises further. */
+    uint16_t version = version_max(options->version, VERSION_OLDEST);
+    ASSERT(version <= VERSION_NEWEST);
+    struct identity identity = {.version = {version, version},
                                 .cluster_id = prng_next(&prng) | 1,
                                 .shards = options->shards,
                                 .has_log = 1,

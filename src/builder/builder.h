@@ -27,6 +27,9 @@ struct builder_options {
      * that quoin.id is replaced. Borrowed. */
     const char *dir;
     uint32_t shards;
+    /* The cluster version whose formats the rows and records have; 0: VERSION_OLDEST. Programs that
+     * do not know it refuse the directory. At most VERSION_NEWEST. */
+    uint16_t version;
     uint64_t seed; /* a random number, from which the ids of the cluster are drawn */
     /* The only member. node 0: the number is 1. store_id 0: a new one is drawn. The address may be
      * empty. */
@@ -57,6 +60,9 @@ const char *builder_error(const struct builder *builder);
  * left out. */
 bool builder_add_key(struct builder *builder, int database, struct bytes key, struct bytes head);
 bool builder_add_element(struct builder *builder, struct bytes element, struct bytes value);
+
+/* The same for a key of the keyspace of the queues. Raises the version of the directory to 0.3. */
+bool builder_add_queue_key(struct builder *builder, struct bytes key, struct bytes head);
 
 /* Adds a token of ONCE that shard `shard` of `shard_count` shards had; `head` and the E rows are as
  * in builder_add_key. The slot of its request is unknown, so each new shard that has slots of the
@@ -92,7 +98,7 @@ MUST_USE bool builder_finish(struct builder *builder);
 
 /* The content of the new quoin.id. Valid until builder_free. */
 const struct identity *builder_identity(const struct builder *builder);
-uint64_t builder_key_count(const struct builder *builder); /* without tokens */
+uint64_t builder_key_count(const struct builder *builder); /* without tokens and queues */
 
 /* If `dir` has the file BUILDING, deletes quoin.id, the log, the shards and then this file, and
  * sets *was_incomplete. Returns false and appends a line to `error` if a deletion fails. */

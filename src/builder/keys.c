@@ -76,6 +76,17 @@ bool builder_add_key(struct builder *builder, int database, struct bytes key, st
                             head_row_earliest_expiry_ms(value));
 }
 
+bool builder_add_queue_key(struct builder *builder, struct bytes key, struct bytes value)
+{
+    struct head head;
+    uint16_t version = version_max(builder->identity.version.used, VERSION_0_3);
+    builder->identity.version = (struct cluster_version){version, version};
+    return decode_head(builder, value, &head) &&
+           begin_in_shard(builder, key, 0, HOT_QUEUES_SLOT, head.object_id != 0) &&
+           put_key_rows(builder, HOT_QUEUES_ID, key, replace_object_id(builder, value, &head),
+                        head_row_earliest_expiry_ms(value));
+}
+
 bool builder_add_element(struct builder *builder, struct bytes element, struct bytes value)
 {
     const struct builder_key *current = &builder->current;

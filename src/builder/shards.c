@@ -37,7 +37,7 @@ struct writing {
     struct store *store;
     struct store_import import;
     struct buf filled, written; /* chunks; the job of the import reads the second one */
-    struct key_counts counts[HOT_KEYSPACES]; /* by ksid */
+    struct key_counts counts[HOT_KEYSPACES]; /* by ksid; the last ones are those of the queues */
 };
 
 /* ---- the jobs of the import ---- */
@@ -100,10 +100,12 @@ static void count_key(struct writing *writing, struct bytes row_key, struct byte
     struct head head;
     bool is_valid = head_row_decode(value, &head);
     uint32_t ksid = get_be32(row_key.data + 1);
-    ASSERT(is_valid && ksid < HOT_KEYSPACES); /* The sorter has verified its checksum. */
-    writing->counts[ksid].keys++;
-    writing->counts[ksid].expiring += head.expire_ms != 0;
-    writing->counts[ksid].size += head_row_recorded_size(row_key.size - ROW_KEY_K_SIZE, &head);
+    /* The sorter has verified its checksum. */
+    ASSERT(is_valid && (ksid < HOT_QUEUES || ksid == HOT_QUEUES_ID));
+    struct key_counts *counts = &writing->counts[ksid == HOT_QUEUES_ID ? HOT_QUEUES : ksid];
+    counts->keys++;
+    counts->expiring += head.expire_ms != 0;
+    counts->size += head_row_recorded_size(row_key.size - ROW_KEY_K_SIZE, &head);
 }
 
 /* Copies the rows of the shard whose kind is below `end_kind`. */
@@ -143,7 +145,7 @@ static void append_key_counts(const struct key_counts *counts, struct buf *rows)
         if (counts[ksid].keys == 0)
             continue;
         buf_clear(&key);
-        row_key_append_keyspace(&key, ksid);
+        row_key_append_keyspace(&key, ksid == HOT_QUEUES ? HOT_QUEUES_ID : ksid);
         uint8_t *value = rows_append_space(rows, ROW_PUT, buf_bytes(&key), 24);
         put_le64(value, counts[ksid].keys);
         put_le64(value + 8, counts[ksid].expiring);

@@ -10,7 +10,7 @@
 #include "keyspace/database_rows.h"
 
 _Static_assert((int)DATASET_DATABASES == (int)HOT_DATABASES &&
-                   (int)DATASET_TOKENS == (int)HOT_TOKENS,
+                   (int)DATASET_TOKENS == (int)HOT_TOKENS && (int)DATASET_QUEUES == (int)HOT_QUEUES,
                "the numbers of the databases are positions in the row M databases");
 
 struct walked_shard {
@@ -167,7 +167,7 @@ static void add_counts(struct dataset *walk, uint32_t shard, int database,
 
 bool dataset_read_counts(struct dataset *walk, int database, struct dataset_counts *out)
 {
-    ASSERT(database >= 0 && database <= DATASET_TOKENS);
+    ASSERT(database >= 0 && database < DATASET_KEYSPACES);
     *out = (struct dataset_counts){0};
     for (uint32_t id = 0; id < walk->shard_count && dataset_error(walk) == NULL; id++)
         add_counts(walk, id, database, out);
@@ -178,7 +178,7 @@ bool dataset_read_counts(struct dataset *walk, int database, struct dataset_coun
 
 void dataset_begin_database(struct dataset *walk, int database)
 {
-    ASSERT(database >= 0 && database <= DATASET_TOKENS);
+    ASSERT(database >= 0 && database < DATASET_KEYSPACES);
     leave_shard(walk);
     walk->database = database;
     walk->shard = 0;

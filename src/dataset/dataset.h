@@ -22,6 +22,8 @@ enum {
     /* The tokens of ONCE are walked like a database with this number. They are strings with an
      * expiry, and belong to their shard, not to the slot of their name (store/FORMAT.md). */
     DATASET_TOKENS = DATASET_DATABASES,
+    DATASET_QUEUES, /* the queues of SQS and their catalog, which are all in the first shard */
+    DATASET_KEYSPACES,
 };
 
 struct dataset;
@@ -54,11 +56,11 @@ struct dataset_counts {
     uint64_t size; /* approximate bytes of all keys and values */
 };
 
-/* Reads the counts of a database, 0 to DATASET_TOKENS. Does not move the walk. Returns false if the
+/* Reads the counts of a database, 0 to DATASET_QUEUES. Does not move the walk. Returns false if the
  * walk has failed. */
 MUST_USE bool dataset_read_counts(struct dataset *walk, int database, struct dataset_counts *out);
 
-/* Lets dataset_next_key return the keys of this database, 0 to DATASET_TOKENS, from the first one.
+/* Lets dataset_next_key return the keys of this database, 0 to DATASET_QUEUES, from the first one.
  * The databases may be walked in any order, and repeatedly. */
 void dataset_begin_database(struct dataset *walk, int database);
 

@@ -172,7 +172,11 @@ static void the_manifest_of_the_document_is_read_and_a_newer_one_is_refused(void
     assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD CHAIN), BACKUP_OK);
     assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD), BACKUP_OK);
     assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD CHAIN CHAIN), BACKUP_DAMAGED);
-    assert_int_equal(read_manifest_text("quoin-backup 2\nanything\n"), BACKUP_NEWER);
+#define HEAD_2 "cluster 7\nrows 6\nversion 3\nshard 0 index 90 term 2 stamp 2000\n"
+    assert_int_equal(read_manifest_text("quoin-backup 2\n" HEAD_2 CHAIN), BACKUP_OK);
+    assert_int_equal(read_manifest_text("quoin-backup 2\n" HEAD CHAIN), BACKUP_DAMAGED);
+    assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD_2 CHAIN), BACKUP_DAMAGED);
+    assert_int_equal(read_manifest_text("quoin-backup 3\nanything\n"), BACKUP_NEWER);
 }
 
 static void rows_that_a_restore_does_not_need_make_no_file(void **state)

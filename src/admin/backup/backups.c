@@ -75,7 +75,7 @@ static void reply_members(struct reply *reply, const struct cluster_state *clust
 static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
                       const struct backup_export *export, bool has_tls)
 {
-    reply_map(reply, 6);
+    reply_map(reply, 7);
     reply_bulk_string(reply, "cluster");
     reply_bulk_string(reply, metric_number(cluster->identity->cluster_id).text);
     reply_bulk_string(reply, "rows");
@@ -90,6 +90,9 @@ static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
         reply_int(reply, (int64_t)backup_export_last_index(export, shard));
     reply_bulk_string(reply, "members");
     reply_members(reply, cluster, has_tls);
+    /* A leader may have used this version already, even if this node does not yet. */
+    reply_bulk_string(reply, "version");
+    reply_int(reply, cluster->identity->version.required);
 }
 
 static bool is_wait_over(struct session *session, void *state)

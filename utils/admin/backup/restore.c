@@ -51,7 +51,8 @@ static enum tool_exit read_manifest(struct restoration *work)
     enum backup_err err = read_complete_manifest(dest, manifest, &work->error);
     if (err != BACKUP_OK)
         return exit_code_of(err);
-    if (manifest->row_version > meta_format_version()) {
+    if (manifest->cluster_version > VERSION_NEWEST ||
+        manifest->row_version > meta_format_version()) {
         buf_printf(&work->error, "%s: the data need a newer version of this program", dest);
         return TOOL_UNABLE;
     }
@@ -299,6 +300,7 @@ static enum tool_exit build(struct restoration *work)
     struct builder_options options = {.disk = disk_real(),
                                       .dir = work->dir,
                                       .shards = (uint32_t)work->shard_count,
+                                      .version = (uint16_t)work->manifest.cluster_version,
                                       .self = {.node = RESTORED_NODE},
                                       .stamp_us = work->time_us,
                                       .report_progress = report_writing,
@@ -391,10 +393,10 @@ const struct tool_command restore_command = {
     .name = "restore",
     .summary = "make a data directory from a backup",
     .description =
-        "The result is node 1 of a new cluster, with the keys, users, functions, scripts,\n"
-        "settings and tokens of that time. For a cluster, restore only on the machine of\n"
-        "node 1. Start the other nodes with empty directories, and all with the same list\n"
-        "in the directive 'cluster'.\n",
+        "The result is node 1 of a new cluster, with the keys, queues, users, functions,\n"
+        "scripts, settings and tokens of that time. For a cluster, restore only on the\n"
+        "machine of node 1. Start the other nodes with empty directories, and all with the\n"
+        "same list in the directive 'cluster'.\n",
     .operand = "DEST",
     .options = options,
     .run = run,

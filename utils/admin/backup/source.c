@@ -66,6 +66,7 @@ static bool parse_cut(const struct client_reply *reply, struct source_cut *cut)
         return false;
     cut->time_us = time_us == 0 ? 1 : (uint64_t)time_us; /* 0: nothing was ever written */
     cut->row_version = (uint64_t)client_field(reply, "rows")->integer;
+    cut->cluster_version = (uint64_t)client_field(reply, "version")->integer; /* 0 before 0.3 */
     cut->has_archive = client_field(reply, "archive")->integer != 0;
     cut->shard_count = indexes->count;
     for (size_t shard = 0; shard < indexes->count; shard++)

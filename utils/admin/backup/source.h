@@ -15,7 +15,7 @@ enum source_err {
 
 /* Plain data: the reply of BACKUP BEGIN. */
 struct source_cut {
-    uint64_t cluster_id, shard_count, row_version, time_us;
+    uint64_t cluster_id, shard_count, row_version, cluster_version, time_us;
     bool has_archive;
     uint64_t indexes[BACKUP_SHARDS_MAX];
 };
