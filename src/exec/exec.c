@@ -8,6 +8,7 @@
 #include "exec/records/owner.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/records/writer.h"
+#include "exec/request/move_driver.h"
 #include "exec/run/lend.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
@@ -135,6 +136,7 @@ static void create_parts(struct exec *exec)
     struct exec_parts parts = {
         .runs = runs_new(),
         .background = background_new(exec->shard_count),
+        .move_driver = move_driver_new(),
         .scripts = script_engine_new(),
         .record_owner = record_owner_new(exec_records(exec)),
     };
@@ -182,8 +184,12 @@ void exec_free(struct exec *exec)
 {
     if (exec == NULL)
         return;
+    struct request *step = move_driver_active_step(exec->parts.move_driver);
+    bool has_no_run = step == NULL || exec_cancel_request(exec, step);
+    ASSERT(has_no_run); /* The caller has abandoned all runs. */
     exec_free_runs(exec);
     exec_free_background(exec);
+    move_driver_free(exec->parts.move_driver);
     functions_free(exec->parts.functions);
     stored_scripts_free(exec->parts.stored_scripts);
     record_owner_free(exec->parts.record_owner);

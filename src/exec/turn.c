@@ -6,6 +6,7 @@
 #include "exec/commands/record_writes.h"
 #include "exec/records/owner.h"
 #include "exec/request/admit.h"
+#include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
 #include "exec/run/run.h"
 #include "exec/state/block.h"
@@ -83,6 +84,7 @@ void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     exec_execute_own_record_writes(exec);
+    exec_continue_move_tasks(exec);
     propose_change_stream(exec);
     record_owner_send_status(exec->parts.record_owner);
     exec_continue_background_work(exec);

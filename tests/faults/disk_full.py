@@ -23,10 +23,11 @@ if INSIDE not in os.environ:
 
 from following import (Traffic, check_copy, follow, full_syncs, master_of,  # noqa: E402
                        replication, wait_for_link, wait_for_problem)
+from managing_queues import create, drain, send  # noqa: E402
 from power_cut import folder_for  # noqa: E402
 from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from references import debian_redis  # noqa: E402
-from resp import Error  # noqa: E402
+from resp import Error, Map  # noqa: E402
 from writers import Writers  # noqa: E402
 
 MIB = 1 << 20
@@ -125,6 +126,20 @@ def writes_are_refused_before_the_disk_is_full_and_resume_by_themselves():
             with server.client() as after:
                 check_values(after, count)
                 ask(after, "GET after", b"x")
+
+
+@test
+def a_full_disk_refuses_messages_but_lets_consumers_drain_a_queue():
+    with SmallDisk() as disk, Server(directory=disk.root, **DIRECTIVES) as server, \
+            server.client(protocol=3) as client:
+        create(client, "jobs")
+        send(client, "jobs", range(30))
+        disk.take(leave=1 * MIB)
+        wait_until_refused(server)
+        asks(client, ("SQS SendMessage jobs MessageBody m", E("MISCONF …")),
+             ("SQS CreateQueue other", E("MISCONF …")))
+        same(len(drain(client, "jobs")), 30)
+        asks(client, ("ONCE a SQS PurgeQueue jobs", Map()), ("ONCE b SQS DeleteQueue jobs", Map()))
 
 
 @test

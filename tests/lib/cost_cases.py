@@ -517,8 +517,18 @@ STEPS = [
     ("getdel", strings, many("GETDEL k{}")),
 ]
 
+def with_queue(action, *member):
+    return lambda n: [["SQS", action, "managed", *member * n]]
+
+
+QUEUE_SETTINGS = [
+    (f"sqs|{action}", one("SQS CreateQueue managed"), with_queue(action, *member))
+    for action, *member in (("getqueueattributes", "AttributeNames", "QueueArn"),
+                            ("setqueueattributes", "Attributes", "DelaySeconds", 1),
+                            ("untagqueue", "TagKeys", "k"))]
+
 ALL = (STRINGS + KEYS + LISTS + SETS + ZSETS + HASHES + STREAMS + BLOCKING + TRANSACTIONS + SERVER
-       + CHANNELS + STEPS)
+       + CHANNELS + QUEUE_SETTINGS + STEPS)
 
 # --- Many clients: (name, what each of n sends first, requests of another one) ---
 
@@ -586,6 +596,11 @@ EXEMPT = {
         backup|base backup|log backup|read changes""",
     "for operators: as many as there are clients or pages of memory": """
         memory|doctor memory|malloc-stats memory|purge memory|stats""",
+    "a limited number of attributes, tags, names or tasks, and O(log n)": """
+        sqs|addpermission sqs|cancelmessagemovetask sqs|createqueue sqs|deletequeue
+        sqs|getqueueurl sqs|listdeadlettersourcequeues sqs|listmessagemovetasks sqs|listqueues
+        sqs|listqueuetags sqs|purgequeue sqs|removepermission sqs|startmessagemovetask
+        sqs|tagqueue""",
     "as SCAN, but only with cluster-enabled": "clusterscan",
     "for operators: as many as there are users, rules of a user or lines of the log": """
         acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|users""",

@@ -34,6 +34,25 @@ def pairs(names, value):
     return [word for number, name in enumerate(names) for word in (name, value(number))]
 
 
+def queue_states(tag):
+    """Messages expire after at most 14 days, so only the queues and their catalog are checked."""
+    dead, fifo = f"{tag}-dead.fifo", f"{tag}.fifo"
+    policy = '{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:%s","maxReceiveCount":3}'
+    is_fifo = ("Attributes", "FifoQueue", "true")
+    return [
+        State([("SQS", "CreateQueue", dead, *is_fifo),
+               ("SQS", "CreateQueue", fifo, *is_fifo, "Attributes", "RedrivePolicy", policy % dead),
+               ("SQS", "SendMessage", fifo, "MessageBody", "m", "MessageGroupId", "g",
+                "MessageDeduplicationId", "d")],
+              ("SQS", "GetQueueAttributes", fifo, "AttributeNames", "RedrivePolicy"),
+              [b"Attributes", [b"RedrivePolicy", (policy % dead).encode()]], "0.3.0"),
+        State([("SQS", "TagQueue", fifo, "Tags", "k", "v")], ("SQS", "ListQueueTags", fifo),
+              [b"Tags", [b"k", b"v"]], "0.3.0"),
+        State([], ("SQS", "ListDeadLetterSourceQueues", dead), [b"queueUrls", [fifo.encode()]],
+              "0.3.0"),
+    ]
+
+
 def states(tag):
     """The same states exist twice: as rows in LevelDB, and only in the log."""
     def key(name):
@@ -80,6 +99,7 @@ def states(tag):
               ("FCALL", tag, 0, 21), 42),
         State([("ACL", "SETUSER", tag, "on", ">secret", "~a*", "+get")],
               ("ACL", "DRYRUN", tag, "GET", "a"), b"OK"),
+        *queue_states(tag),
     ]
 
 

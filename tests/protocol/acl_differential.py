@@ -112,7 +112,7 @@ def main():
             names = sorted(name for name, row in ours.items()
                            if theirs.get(name) == row and name not in OTHERWISE)
             arities = {name: ours[name][0] for name in names}
-            categories = [name.decode() for name in b("ACL", "CAT")] + ["all"]
+            categories = [name.decode() for name in b("ACL", "CAT") if name != b"sqs"] + ["all"]
             numbers = [options.case] if options.case is not None else range(options.cases)
             for number in numbers:
                 steps = case(f"{options.seed}:{number}", arities, names, categories)

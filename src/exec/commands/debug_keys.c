@@ -73,7 +73,8 @@ static struct object *find_or_load_object(struct run *run, struct exec_shard *es
                                           struct bytes key)
 {
     ASSERT(!run->is_aborted);
-    uint64_t order = hot_key_order(es->hot, slot_of_key(key), key);
+    uint64_t order =
+        hot_key_order(es->hot, keyspace_slot_of_key(es->hot->databases[database], key), key);
     enum run_wake wake = RUN_WOKEN;
     while (wake == RUN_WOKEN) {
         exec_take_shard_back(es); /* If the run does not hold it, another one may have lent it. */
@@ -186,8 +187,9 @@ void debug_reload(struct call *c)
         /* Objects with changes that are not applied would stay in memory. */
         ASSERT(exec->shards[id].hot->head == exec->shards[id].hot->tail);
         counters_of(exec)->paged_out += hot_page_out_all(exec->shards[id].hot);
-        for (int database = 0; database < HOT_DATABASES && is_ok && !run->is_aborted; database++)
-            is_ok = exec->shards[id].hot->databases[database]->keys == 0 ||
+        for (int database = 0; database < HOT_KEYSPACES && is_ok && !run->is_aborted; database++)
+            is_ok = database == HOT_TOKENS ||
+                    exec->shards[id].hot->databases[database]->keys == 0 ||
                     load_database(run, &exec->shards[id], database);
     }
     if (is_ok && exec->counters.load_errors == errors)
@@ -244,7 +246,7 @@ static void reply_digest(struct reply *reply, const struct digest *digest)
     reply_simple(reply, text);
 }
 
-/* Replies a digest of all databases. It does not depend on the order of the keys. */
+/* Replies a digest of all databases and queues. It does not depend on the order of the keys. */
 void debug_digest(struct call *c)
 {
     struct run *run = run_of(c);
@@ -252,8 +254,8 @@ void debug_digest(struct call *c)
     struct digest sum = {0};
     for (uint32_t id = 0; id < run->exec->shard_count; id++) {
         struct exec_shard *es = &run->exec->shards[id];
-        for (int database = 0; database < HOT_DATABASES && es->holder == run; database++) {
-            if (es->hot->databases[database]->keys == 0 ||
+        for (int database = 0; database < HOT_KEYSPACES && es->holder == run; database++) {
+            if (database == HOT_TOKENS || es->hot->databases[database]->keys == 0 ||
                 add_database_to_digest(run, es, database, &sum))
                 continue;
             call_error(c, "IOERR keys could not be read from disk; see the log");

@@ -4,6 +4,7 @@
 
 #include "base/mutants.h"
 #include "exec/background/evict.h"
+#include "exec/request/move_driver.h"
 #include "exec/request/route.h"
 #include "exec/run/run.h"
 #include "exec/state/freshness.h"
@@ -235,11 +236,13 @@ static bool would_deadlock(const struct exec *exec, const struct request *reques
 }
 
 /* Returns whether this node may answer the request from its replica of the shard. Checks last
- * whether scripts only read, because this may have to compile a script. */
+ * whether scripts only read, because this may have to compile a script. Queues are only read at the
+ * leader: clients of SQS expect to see a queue that they have just created. */
 static bool may_read_replica(struct exec_shard *es, const struct request *request)
 {
     return request->accepts_stale && !request->wait.needs_leader && !exec_leads(es) &&
-           shard_is_readable(es->shard) && exec_request_only_reads(es->exec, request);
+           !command_uses_queues(request->command) && shard_is_readable(es->shard) &&
+           exec_request_only_reads(es->exec, request);
 }
 
 /* Returns whether the replica is too old for the request. Sets *is_late if the request must not
@@ -423,7 +426,7 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
 {
     const struct exec_callbacks *callbacks = &exec->callbacks;
     if (request->wait.stage == STAGE_NEW || request->wait.block.is_timed_out ||
-        callbacks->check_again == NULL)
+        callbacks->check_again == NULL || move_driver_is_step(request))
         return NULL;
     return callbacks->check_again(callbacks->context, request->session);
 }

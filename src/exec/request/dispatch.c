@@ -5,6 +5,7 @@
 #include "exec/background/background.h"
 #include "exec/background/replica_reads.h"
 #include "exec/request/admit.h"
+#include "exec/request/move_driver.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
 #include "exec/request/route.h"
@@ -276,7 +277,7 @@ static struct request *next_finished_request(struct exec *exec)
 
 /* Returns a finished request. If there is none, continues the requests whose wait has ended, in the
  * order in which they became ready, until one of them finishes. */
-struct request *exec_next_finished_request(struct exec *exec)
+static struct request *continue_until_finished(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     struct request *finished = next_finished_request(exec);
@@ -292,6 +293,21 @@ struct request *exec_next_finished_request(struct exec *exec)
             return request;
     }
     return next_finished_request(exec);
+}
+
+struct request *exec_next_finished_request(struct exec *exec)
+{
+    struct request *request = continue_until_finished(exec);
+    /* No client waits for the step of the move tasks, and there is at most one. */
+    return move_driver_end_step(exec->parts.move_driver, request) ? continue_until_finished(exec)
+                                                                  : request;
+}
+
+void exec_continue_move_tasks(struct exec *exec)
+{
+    struct request *step = move_driver_begin_step(exec->parts.move_driver, exec);
+    if (step != NULL && exec_run(exec, step) == EXEC_DONE)
+        (void)move_driver_end_step(exec->parts.move_driver, step);
 }
 
 bool exec_cancel_request(struct exec *exec, struct request *request)

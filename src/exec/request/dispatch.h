@@ -10,3 +10,6 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
 /* Resumes the aborted run that has locked the shard until it uses no objects any more. Afterwards
  * the objects may be freed. */
 void exec_end_aborted_run(struct exec_shard *es);
+
+/* Starts the next step of the move tasks of SQS, if one is due (move_driver.h). */
+void exec_continue_move_tasks(struct exec *exec);

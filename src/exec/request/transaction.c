@@ -89,6 +89,10 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     /* This offset remains valid while the command is suspended; see server/session/output.h. */
     size_t reply_begin = c->reply.out->size;
     ASSERT(!run->is_aborted && !c->is_aborted);
+    if (run->is_replica && command_uses_queues(c->command)) {
+        exec_redirect_run(run); /* Queues are only read at the leader. */
+        return;
+    }
     exec_report_script(run);
     bool may_continue = call_run_inner(c, prng_next(&run->exec->prng));
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */

@@ -60,8 +60,9 @@ struct write_refusal {
 
 /* The components of the higher layers. exec.c creates and frees them. */
 struct exec_parts {
-    struct runs *runs;             /* run/run.h */
-    struct background *background; /* background/background.h */
+    struct runs *runs;               /* run/run.h */
+    struct background *background;   /* background/background.h */
+    struct move_driver *move_driver; /* request/move_driver.h */
     struct script_engine *scripts;
     struct functions *functions;           /* records/functions.h */
     struct stored_scripts *stored_scripts; /* records/stored_scripts.h */

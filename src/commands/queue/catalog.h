@@ -1,0 +1,70 @@
+/* The catalog has everything that must be found without the name of a queue. It consists of keys in
+ * the keyspace of the queues, whose names begin with ':' and so are no names of queues
+ * (store/FORMAT.md). Functions are O(log n). They may load a key, so no edit may be open. */
+#pragma once
+
+#include "commands/queue/request.h"
+#include "types/zset/zset.h"
+
+/* A copy of the name of a queue, which stays valid when values change. Size 0: none. */
+struct sqs_name {
+    uint8_t size;
+    uint8_t data[QUEUE_NAME_MAX];
+};
+
+struct sqs_name sqs_copy_name(struct bytes name); /* none if the name is too long */
+
+static inline struct bytes sqs_name_bytes(const struct sqs_name *name)
+{
+    return bytes_of(name->data, name->size);
+}
+
+/* Returns whether the text has 1 to QUEUE_NAME_MAX letters, digits, hyphens and underscores. */
+bool sqs_is_identifier(struct bytes text);
+/* Returns whether the name is an identifier with the suffix ".fifo", which counts for its size. */
+bool sqs_is_fifo_name(struct bytes name);
+
+/* Finds the name in the ARN of a queue of SQS_ACCOUNT. Accepts any region, because clients may be
+ * configured for any. Returns false for other texts. */
+MUST_USE bool sqs_parse_arn(struct bytes arn, struct bytes *name);
+
+/* ---- sorted lists of names ---- */
+
+enum catalog_list {
+    CATALOG_QUEUES,  /* all queues */
+    CATALOG_SOURCES, /* the queues whose dead-letter queue is `owner`, which need not exist */
+    CATALOG_MOVING,  /* the queues from which a task is moving messages */
+};
+
+/* `owner` is empty except for CATALOG_SOURCES. */
+void catalog_add(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name);
+void catalog_remove(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name);
+
+/* The key of CATALOG_MOVING. It exists only while a task is running. */
+#define CATALOG_MOVING_KEY BYTES_LITERAL(":moving")
+
+/* An iterator over the names of a list. It is valid until the next change. */
+struct catalog_walk {
+    struct zset_walk members; /* value NULL: the list is empty */
+    struct sqs_name prefix;
+};
+
+/* Begins with the first name that has the prefix and is above `after`. Both may be empty. */
+struct catalog_walk catalog_begin_walk(struct call *c, enum catalog_list list, struct bytes owner,
+                                       struct bytes prefix, struct bytes after);
+/* Returns false after the last name with the prefix. */
+bool catalog_next_name(struct catalog_walk *walk, struct sqs_name *name);
+
+/* ---- notes about one queue ---- */
+
+enum catalog_note {
+    CATALOG_DELETED, /* the queue was deleted recently; the note is empty, and expires */
+    CATALOG_TASKS,   /* its move tasks (tasks.h) */
+};
+
+/* Appends the note to `text`, which may be NULL. Returns false if there is no such note. */
+bool catalog_read_note(struct call *c, enum catalog_note note, struct bytes name, struct buf *text);
+/* expire_ms is an absolute time or CALL_NO_EXPIRE. */
+void catalog_write_note(struct call *c, enum catalog_note note, struct bytes name,
+                        struct bytes text, int64_t expire_ms);
+void catalog_delete_note(struct call *c, enum catalog_note note, struct bytes name);

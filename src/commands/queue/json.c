@@ -1,0 +1,36 @@
+#include "commands/queue/json.h"
+
+#include "base/assert.h"
+
+struct json_object *sqs_parse_json_object(struct bytes text)
+{
+    if (text.size == 0 || text.size > SQS_JSON_SIZE_MAX)
+        return NULL;
+    struct json_tokener *parser = json_tokener_new();
+    ASSERT(parser != NULL);
+    json_tokener_set_flags(parser, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
+    struct json_object *value =
+        json_tokener_parse_ex(parser, (const char *)text.data, (int)text.size);
+    bool is_complete = json_tokener_get_parse_end(parser) == text.size;
+    json_tokener_free(parser);
+    if (is_complete && json_object_is_type(value, json_type_object))
+        return value;
+    json_object_put(value);
+    return NULL;
+}
+
+void sqs_write_json(struct json_object *value, struct buf *out)
+{
+    const int flags = JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE;
+    const char *text = json_object_to_json_string_ext(value, flags);
+    ASSERT(text != NULL);
+    buf_clear(out);
+    buf_append_string(out, text);
+}
+
+struct bytes sqs_json_text(struct json_object *value)
+{
+    if (!json_object_is_type(value, json_type_string))
+        return (struct bytes){0};
+    return bytes_of(json_object_get_string(value), (size_t)json_object_get_string_len(value));
+}

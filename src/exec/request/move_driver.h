@@ -1,0 +1,20 @@
+/* Drives the move tasks of SQS (commands/queue/tasks.h). While a task is running, the leader of the
+ * first shard executes their step ten times per second, as a request without a client. The driver
+ * knows nothing about the tasks: if a step is refused or lost, the next one does its work. */
+#pragma once
+
+#include "exec/state/request.h"
+
+struct move_driver *move_driver_new(void);
+void move_driver_free(struct move_driver *driver); /* after the runs of exec */
+
+/* Returns the next step, which the caller passes to exec_run, or NULL if none is due. */
+struct request *move_driver_begin_step(struct move_driver *driver, const struct exec *exec);
+
+/* If the complete request is a step, ends it and returns true. */
+bool move_driver_end_step(struct move_driver *driver, const struct request *request);
+
+/* Returns the step that exec has now, or NULL. */
+struct request *move_driver_active_step(struct move_driver *driver);
+
+bool move_driver_is_step(const struct request *request);
