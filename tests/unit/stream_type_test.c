@@ -5,7 +5,6 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -657,9 +656,9 @@ static void world_free(struct world *world)
 /* The stream becomes paged before the step paged_from. */
 static void run_random_edits(uint64_t seed, int paged_from)
 {
+    struct world *world = world_new(seed);
     struct type_env other = type_env_default(1);
     other.stream_node_max_entries = 2;
-    struct world *world = world_new(seed);
     for (int i = 0; i < STEPS; i++) {
         if (i == paged_from)
             paged_box_convert(&world->paged, world->box.value);

@@ -96,23 +96,6 @@ static bool load_page(struct paged *paged, const struct descent *path)
 
 /* ---- pins ---- */
 
-static void pin(struct paged *paged, const struct descriptor *descriptor)
-{
-    struct pager *pager = paged->pager;
-    struct page *page = descriptor->page;
-    if (!page_is_pinned(paged, page)) {
-        page->is_reused |= page->command != 0 && page->command != pager->command;
-        page->command = pager->command;
-        page->pins = 0;
-        page->used_at = pager->clock;
-        page->pinned_size = (uint32_t)descriptor_page_memory(descriptor, page->level);
-        pager->pinned_size += page->pinned_size;
-        list_remove(&page->recency);
-        list_push_back(&paged->recency, &page->recency);
-    }
-    page->pins += page->pins < UINT32_MAX;
-}
-
 void descent_unpin(struct paged *paged, const struct descent *path)
 {
     for (int level = path->level; level <= path->height; level++) {
@@ -123,8 +106,7 @@ void descent_unpin(struct paged *paged, const struct descent *path)
         if (level > 0 || page->is_reused)
             continue;
         /* A walk over the whole value must not displace the pages that other commands use. */
-        list_remove(&page->recency);
-        list_push_front(&paged->recency, &page->recency);
+        page_make_oldest(paged, page);
     }
 }
 
@@ -134,7 +116,7 @@ bool descent_enter(struct paged *paged, struct descent *path)
     if (descriptor->page == NULL && (path->mode != DESCENT_LOAD || !load_page(paged, path)))
         return false;
     if (path->mode != DESCENT_PEEK && paged->pager != NULL)
-        pin(paged, descriptor);
+        page_pin(paged, descriptor->page, descriptor_page_memory(descriptor, path->level));
     return true;
 }
 

@@ -72,8 +72,3 @@ static inline uint32_t descent_position(const struct descent *path, int level)
 {
     return (uint32_t)(path->steps[level] - descent_parent(path, level)->children);
 }
-
-static inline bool page_is_pinned(const struct paged *paged, const struct page *page)
-{
-    return paged->pager != NULL && page->command == paged->pager->command && page->pins > 0;
-}

@@ -2,6 +2,7 @@
 #include "types/paged/index_rows.h"
 
 #include "codec/row_key.h"
+#include "types/paged/chunk_pages.h"
 #include "types/paged/derived.h"
 
 enum {
@@ -205,6 +206,10 @@ static void write_changed_page(const struct paged *paged, struct descriptor *des
 
 void paged_write_changes(struct paged *paged, uint64_t log_index, struct buf *rows)
 {
+    if (paged->chunks != NULL) {
+        chunks_write_changes(paged, log_index, rows);
+        return;
+    }
     ASSERT(paged->index_id != 0);
     for (size_t at = 0; at < paged->retired.size; at += sizeof(struct retired_page)) {
         struct retired_page retired;

@@ -8,6 +8,7 @@
  * always form a valid tree, whatever the disk contains. */
 #include "types/paged/index_rows.h"
 #include "types/paged/descent.h"
+#include "types/paged/chunk_pages.h"
 
 enum { DROP_SKIPS_MAX = 128 };
 
@@ -101,6 +102,8 @@ enum page_install paged_install(struct paged *paged, const struct page_read *rea
                                 struct bytes rows)
 {
     ASSERT(read->ticket != 0);
+    if (paged->chunks != NULL)
+        return chunks_install(paged, read, rows);
     struct descent path;
     if (!find_missing_page(paged, read, &path))
         return PAGE_NOT_NEEDED;
@@ -135,6 +138,8 @@ static bool try_to_drop(struct paged *paged, struct page *page, uint64_t applied
     if (page_is_pinned(paged, page) || page->log_index > applied_index ||
         has_children_in_memory(page))
         return false;
+    if (paged->chunks != NULL)
+        return chunks_try_to_drop(paged, page);
     struct descent path;
     descent_init(&path, page->order, DESCENT_PEEK);
     path.lowest_level = page->level;

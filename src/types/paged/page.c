@@ -93,6 +93,28 @@ void page_free(struct paged *paged, struct page *page)
     paged->version++;
 }
 
+void page_pin(struct paged *paged, struct page *page, size_t size)
+{
+    struct pager *pager = paged->pager;
+    if (!page_is_pinned(paged, page)) {
+        page->is_reused |= page->command != 0 && page->command != pager->command;
+        page->command = pager->command;
+        page->pins = 0;
+        page->used_at = pager->clock;
+        page->pinned_size = (uint32_t)size;
+        pager->pinned_size += page->pinned_size;
+        list_remove(&page->recency);
+        list_push_back(&paged->recency, &page->recency);
+    }
+    page->pins += page->pins < UINT32_MAX;
+}
+
+void page_make_oldest(struct paged *paged, struct page *page)
+{
+    list_remove(&page->recency);
+    list_push_front(&paged->recency, &page->recency);
+}
+
 struct bytes page_first_key(const struct page *page)
 {
     ASSERT(page->width > 0);

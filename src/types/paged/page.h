@@ -89,6 +89,7 @@ struct paged {
     struct buf retired;  /* struct retired_page */
     struct buf expected; /* expect.c */
     uint64_t expected_in_command;
+    struct chunks *chunks; /* NULL, except in a long string (chunks.h), which has no trees */
     bool has_failed_alone; /* damage was reported while there was no pager */
     /* The orders of the type, and then the *directory* if the type is scanned. The directory maps
      * the id of each leaf of the element rows to its first key. */
@@ -137,6 +138,16 @@ struct page *page_new(struct paged *paged, int order, int level);
 /* Frees the page and all pages below it. */
 void page_free(struct paged *paged, struct page *page);
 struct bytes page_first_key(const struct page *page);
+
+/* Adds a pin of the command. The first one counts `size` bytes, and marks the page as used. */
+void page_pin(struct paged *paged, struct page *page, size_t size);
+/* Makes the page the next one to be dropped. */
+void page_make_oldest(struct paged *paged, struct page *page);
+
+static inline bool page_is_pinned(const struct paged *paged, const struct page *page)
+{
+    return paged->pager != NULL && page->command == paged->pager->command && page->pins > 0;
+}
 
 static inline struct leaf *as_leaf(struct page *page)
 {

@@ -1,6 +1,7 @@
 /* The life of a paged value and of its pager, and the check of its invariants. */
 #include "base/mem.h"
 #include "types/paged/page.h"
+#include "types/paged/chunk_pages.h"
 
 struct paged *paged_new(const struct paged_type *type)
 {
@@ -18,6 +19,8 @@ void paged_free(struct paged *paged)
 {
     if (paged == NULL)
         return;
+    if (paged->chunks != NULL)
+        chunks_free(paged);
     for (int order = 0; order < paged->tree_count; order++) {
         struct descriptor *root = &paged->trees[order].root;
         if (root->page != NULL)

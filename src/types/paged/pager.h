@@ -31,7 +31,8 @@ struct page_limits {
 
 /* The read that loads a missing page: the first row_count rows of the range [from, to), in the
  * applied state at any time after the fault. Unapplied changes never concern these rows. The read
- * should not step beyond its last row, because many tombstones may follow. One allocation, which
+ * should not step beyond its last row, because many tombstones may follow. The range of a string
+ * (chunks.h) may have fewer rows. One allocation, which
  * does not point into the value; mem_free frees it. */
 struct page_read {
     struct bytes from, to; /* complete row keys */

@@ -5,6 +5,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "codec/rows.h"
+#include "types/paged/chunks.h"
 
 enum {
     ELEMENT_KEY_SIZE = 13, /* 'E' object:be64 chunk:be32, store/FORMAT.md */
@@ -13,6 +14,8 @@ enum {
      * the new buffer consists of new pages, which the kernel fills with zeros. */
     LARGE_GAP_SIZE = 1 << 20,
 };
+
+_Static_assert((int)STRING_CHUNK_SIZE == (int)CHUNK_SIZE, "both forms have the same rows");
 
 struct string_raw *string_raw_new(struct bytes value, size_t capacity)
 {
@@ -41,6 +44,12 @@ struct string_raw *string_raw_new_head(size_t size)
     return raw;
 }
 
+void string_raw_add_pages(struct string_raw *head, struct pager *pager)
+{
+    ASSERT(head->data == NULL && head->pages == NULL && head->object_id != 0);
+    head->pages = chunks_new(pager, head->object_id, head->size);
+}
+
 void string_raw_set_stored(struct string_raw *raw, uint64_t object_id)
 {
     raw->object_id = object_id;
@@ -62,8 +71,11 @@ void string_raw_free(struct string_raw *raw)
 {
     if (raw == NULL)
         return;
+    if (raw->data == NULL)
+        paged_free(raw->pages);
+    else
+        mem_free(raw->dirty);
     mem_free(raw->data);
-    mem_free(raw->dirty);
     mem_free(raw);
 }
 
@@ -141,8 +153,13 @@ static void remember_gap(struct string_raw *raw, size_t offset, size_t end)
 void string_raw_write(struct string_raw *raw, size_t offset, struct bytes bytes)
 {
     ASSERT(offset <= STRING_SIZE_MAX && bytes.size <= STRING_SIZE_MAX - offset);
-    ASSERT(raw->data != NULL);
     size_t end = offset + bytes.size;
+    if (raw->data == NULL) {
+        ASSERT(raw->pages != NULL);
+        chunks_write(raw->pages, offset, bytes);
+        raw->size = end > raw->size ? (uint32_t)end : raw->size;
+        return;
+    }
     size_t changed_from = offset < raw->size ? offset : raw->size;
     remember_gap(raw, offset, end);
     if (end > raw->size)
@@ -153,6 +170,7 @@ void string_raw_write(struct string_raw *raw, size_t offset, struct bytes bytes)
 
 void string_raw_clear_dirty(struct string_raw *raw)
 {
+    ASSERT(string_raw_pages(raw) == NULL);
     mem_free(raw->dirty);
     raw->dirty = NULL;
     raw->dirty_words = 0;
@@ -199,6 +217,12 @@ void string_raw_append_changed_chunks(struct string_raw *raw, struct buf *rows)
     string_raw_clear_dirty(raw);
 }
 
+void string_raw_append_changed_pages(struct string_raw *raw, uint64_t log_index, struct buf *rows)
+{
+    paged_write_changes(string_raw_pages(raw), log_index, rows);
+    raw->logged_size = raw->size;
+}
+
 void string_raw_append_deletes(uint64_t object_id, uint32_t logged_size, struct buf *rows)
 {
     ASSERT(object_id != 0);
@@ -209,10 +233,52 @@ void string_raw_append_deletes(uint64_t object_id, uint32_t logged_size, struct 
     }
 }
 
+static void copy_changed_page(void *context, size_t offset, struct bytes bytes, bool is_unwritten)
+{
+    (void)is_unwritten;
+    struct string_raw *raw = context;
+    memcpy(raw->data + offset, bytes.data, bytes.size);
+    string_raw_mark_dirty(raw, offset, offset + bytes.size);
+}
+
+/* The pages are copied before the rows are read. Afterwards a page may be applied and dropped, and
+ * the read may still have found its old row. */
+struct string_raw *string_raw_begin_load(const struct string_raw *head)
+{
+    struct string_raw *raw = string_raw_new_zeros(head->size);
+    if (string_raw_pages(head) != NULL)
+        chunks_visit_changed(head->pages, copy_changed_page, raw);
+    return raw;
+}
+
+static void mark_unwritten_page(void *context, size_t offset, struct bytes bytes, bool is_unwritten)
+{
+    if (is_unwritten)
+        string_raw_mark_dirty(context, offset, offset + bytes.size);
+}
+
+void string_raw_end_load(struct string_raw *raw, const struct string_raw *head)
+{
+    ASSERT(raw->size == head->size);
+    raw->object_id = head->object_id;
+    raw->logged_size = head->logged_size;
+    string_raw_clear_dirty(raw);
+    if (string_raw_pages(head) != NULL)
+        chunks_visit_changed(head->pages, mark_unwritten_page, raw);
+}
+
+static bool is_dirty(const struct string_raw *raw, uint32_t chunk)
+{
+    return chunk / WORD_BITS < raw->dirty_words &&
+           (raw->dirty[chunk / WORD_BITS] >> (chunk % WORD_BITS) & 1) != 0;
+}
+
 bool string_raw_load_chunk(struct string_raw *raw, struct bytes element, struct bytes value)
 {
     if (element.size != sizeof(uint32_t))
         return false;
+    if (is_dirty(raw, get_be32(element.data)))
+        return true;
     uint64_t from = (uint64_t)get_be32(element.data) * STRING_CHUNK_SIZE;
     if (from >= raw->size || value.size > raw->size - from || value.size > STRING_CHUNK_SIZE)
         return false;
@@ -225,5 +291,7 @@ bool string_raw_load_chunk(struct string_raw *raw, struct bytes element, struct 
 
 size_t string_raw_memory(const struct string_raw *raw)
 {
+    if (string_raw_pages(raw) != NULL)
+        return mem_size(raw) + paged_memory(raw->pages);
     return mem_size(raw) + mem_size(raw->data) + mem_size(raw->dirty);
 }
