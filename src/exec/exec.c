@@ -14,6 +14,7 @@
 #include "exec/run/suspend.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
+#include "exec/warm/warm.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
@@ -131,12 +132,13 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
 
 /* ---- creating and freeing an exec ---- */
 
-static void create_parts(struct exec *exec)
+static void create_parts(struct exec *exec, const struct exec_options *options)
 {
     struct exec_parts parts = {
         .runs = runs_new(),
         .background = background_new(exec->shard_count),
         .move_driver = move_driver_new(),
+        .warm = warm_new(exec, &options->warm),
         .scripts = script_engine_new(),
         .record_owner = record_owner_new(exec_records(exec)),
     };
@@ -165,7 +167,7 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
                            .notify = record_keyspace_event,
                            .permits_key = permits_key};
     struct exec *exec = exec_state_new(options, env);
-    create_parts(exec);
+    create_parts(exec, options);
     *out = exec;
     for (uint32_t id = 0; id < options->shard_count; id++) {
         if (!restore_shard(&exec->shards[id], error))
@@ -180,6 +182,11 @@ void exec_set_home(struct exec *exec, struct home *home)
     record_writer_set_home(record_owner_writer(exec->parts.record_owner), home);
 }
 
+void exec_save_warm_keys(struct exec *exec)
+{
+    warm_save(exec->parts.warm);
+}
+
 void exec_free(struct exec *exec)
 {
     if (exec == NULL)
@@ -188,6 +195,7 @@ void exec_free(struct exec *exec)
     bool has_no_run = step == NULL || exec_cancel_request(exec, step);
     ASSERT(has_no_run); /* The caller has abandoned all runs. */
     exec_free_runs(exec);
+    warm_free(exec->parts.warm);
     exec_free_background(exec);
     move_driver_free(exec->parts.move_driver);
     functions_free(exec->parts.functions);

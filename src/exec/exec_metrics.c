@@ -2,6 +2,7 @@
 
 #include "exec/executor.h"
 #include "exec/state/counters.h"
+#include "exec/warm/warm.h"
 #include "metrics/metrics.h"
 
 /* ---- counters ---- */
@@ -159,4 +160,5 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
         {.section = SECTION_HISTOGRAMS, .rows = histogram_rows, .collect = collect_histograms},
     };
     metrics_add_all(metrics, tables, COUNT_OF(tables), exec);
+    warm_add_metrics(exec->parts.warm, metrics);
 }

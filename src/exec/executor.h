@@ -12,6 +12,9 @@
 #include "shard/shard.h"
 #include "types/value.h"
 
+struct disk;
+struct rpc;
+
 struct exec_limits {
     uint16_t cluster_version; /* decides which formats a leader may write (UPGRADES.md) */
     uint64_t entry_size_max;  /* the directive entry-max */
@@ -54,6 +57,14 @@ struct exec_limits {
     char events[16];
 };
 
+/* What exec/warm/ needs. All zero is legal if exec_limits.keeps_warm is never set. */
+struct exec_warm_options {
+    struct rpc *rpc; /* NULL: there are no other nodes */
+    struct disk *disk;
+    const char *dir;
+    struct worker *worker; /* reads and writes a file in `dir`; has a low priority */
+};
+
 struct exec_options {
     struct shard **shards; /* All pointers of this struct are borrowed. */
     uint32_t shard_count;
@@ -64,6 +75,7 @@ struct exec_options {
     struct worker *readers;
     struct worker *freer;
     struct worker *migrate_workers; /* threads that connect to other servers (MIGRATE) */
+    struct exec_warm_options warm;
     struct log *log;
     struct exec_limits limits;
     bool is_memory_only; /* the directive memory-only: no rows are written or read */
@@ -84,6 +96,9 @@ void exec_abandon_runs(struct exec *exec);
 /* Requests the helper threads of offloads (exec/run/offload.h) to stop early. To be called when the
  * process is about to end. */
 void exec_cancel_offloads(struct exec *exec);
+
+/* Writes the list of the keys in memory for the next start. Blocks. REQUIRES: no job is active. */
+void exec_save_warm_keys(struct exec *exec);
 
 void exec_set_limits(struct exec *exec, struct exec_limits limits);
 

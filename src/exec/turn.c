@@ -20,6 +20,7 @@
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
+#include "exec/warm/warm.h"
 
 enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
 
@@ -88,6 +89,7 @@ void exec_start_background_work(struct exec *exec)
     propose_change_stream(exec);
     record_owner_send_status(exec->parts.record_owner);
     exec_continue_background_work(exec);
+    warm_continue(exec->parts.warm);
     worker_start_short_jobs(exec->readers);
 }
 

@@ -201,15 +201,15 @@ static struct hot_body update_body(struct hot *hot, struct mirrored_entry *entry
                                    const struct head *head)
 {
     bool is_string = head->type == TYPE_STRING;
-    bool has_rows = entry->rows.size > 0 || NODE_MUTANT(followers_miss_element_rows);
-    if (head->object_id == 0 || !has_rows || (!is_string && type_of(head->type)->apply_row == NULL))
+    if (head->object_id == 0 || entry->rows.size == 0 ||
+        (!is_string && type_of(head->type)->apply_row == NULL))
         return (struct hot_body){0};
     uint64_t old_size = hot_recorded_size(object);
     if (is_string && head->size > old_size + entry->mirror->room)
         return (struct hot_body){0};
     struct hot_body old = take_body(keyspace, object, head);
     struct element_rows rows = find_element_rows(entry, head->object_id);
-    if (NODE_MUTANT(followers_miss_element_rows) && (old.raw != NULL || old.value != NULL))
+    if (NODE_MUTANT(followers_miss_element_rows) && old.value != NULL)
         return old;
     /* A value that is larger than the entry cannot have all its rows in the entry. */
     if (is_string && (old.raw != NULL || head->size <= entry->rows.size))

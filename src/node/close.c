@@ -57,7 +57,7 @@ void node_close_components(struct node *node)
     close_workers(node);
     node_close_watchdog(node);
     if (stopping_has_settled(node->stopping))
-        warm_save(node->warm);
+        exec_save_warm_keys(node->exec);
     upstream_free(node->upstream);
     server_free(node->server);
     /* The memory of all requests is free now. */
@@ -70,7 +70,6 @@ void node_close_components(struct node *node)
     health_free(node->health);
     peers_close(node->peers);
     read_index_free(node->read_index);
-    warm_free(node->warm);
     ports_disconnect(node->ports);
     observe_free(node->observe);
     admin_free(node->admin);

@@ -4,7 +4,6 @@
 
 #include "admin/admin.h"
 #include "archive/archive.h"
-#include "exec/warm/warm.h"
 #include "membership/cluster_list.h"
 #include "membership/membership.h"
 #include "membership/upgrade.h"
@@ -109,7 +108,6 @@ struct node {
     struct transfer *transfer;
     struct health *health;
     struct resident *resident;
-    struct warm *warm;
     struct shard_published *published; /* one for each shard */
     uint32_t first_shard;              /* the shard whose Raft output comes first in this turn */
 
@@ -200,10 +198,6 @@ void node_confirm_users(struct node *node);
 
 /* web.c: lets the loop serve the ports of ports.h. REQUIRES: all components are open. */
 void node_attach_ports(struct node *node);
-
-/* warm.c */
-void node_open_warm(struct node *node); /* after exec and the links were opened */
-void node_continue_warm(struct node *node);
 
 /* turn.c */
 void node_handle_done_jobs(struct node *node);

@@ -425,6 +425,8 @@ static bool open_exec(struct node *node, struct buf *error)
         .readers = node->workers.readers,
         .freer = node->workers.freer,
         .migrate_workers = node->workers.migrate,
+        .warm = {peers_rpc(node->peers), node->directory.disk, node->config->dir,
+                 node->workers.export},
         .log = node->log,
         .limits = limits_for_exec(&node->limits, node->options.long_work_min),
         .is_memory_only = node->config->memory_only,
@@ -599,7 +601,6 @@ static void add_metrics(struct node *node)
         metrics_add(node->metrics, &peers_metrics, node->peers);
     limits_add_metrics(&node->limits, node->metrics);
     resident_add_metrics(node->resident, node->metrics);
-    warm_add_metrics(node->warm, node->metrics);
     startup_add_metrics(node->startup, node->metrics);
     upstream_add_metrics(node->upstream, node->metrics);
 }
@@ -641,7 +642,6 @@ static bool open_components(struct node *node, struct buf *error)
     node_open_forwarding(node);
     open_read_index(node);
     open_saves(node);
-    node_open_warm(node);
     node_open_watchdog(node);
     node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);
     if (!open_admin(node, start_us, error))

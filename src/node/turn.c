@@ -285,7 +285,6 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_continue_upgrade(node);
     observe_update(node->observe);
     upstream_execute(node->upstream, stopping_phase(node->stopping) != STOPPING_NOT_YET);
-    node_continue_warm(node);
     exec_start_background_work(node->exec);
     if (node->read_index != NULL)
         read_index_exchange(node->read_index);

@@ -50,10 +50,10 @@ static inline struct shard_background *background_of(const struct exec_shard *es
     return &es->exec->parts.background->shards[es->id];
 }
 
-/* Returns a number above 0 that changes whenever keys of the shard may have been used. */
+/* Returns a number that begins at 0, and grows whenever keys of the shard may have been used. */
 static inline uint64_t exec_use_stamp(const struct exec_shard *es)
 {
-    return background_of(es)->uses + 1;
+    return background_of(es)->uses;
 }
 
 static inline void exec_note_uses(const struct exec_shard *es)

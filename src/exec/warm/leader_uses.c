@@ -21,7 +21,7 @@ struct pass {
     struct key_uses_cursor cursor;
     /* When this pass began, and exec_use_stamp of the leader at that time. */
     uint64_t begin_us, stamp;
-    uint64_t last_begin_us, last_stamp; /* the same for the last complete pass; 0: none */
+    uint64_t last_begin_us, last_stamp; /* the same for the last complete pass, if any */
     bool has_skipped;                   /* Some keys of this pass must be listed again. */
 };
 
@@ -87,7 +87,8 @@ static enum rpc_outcome answer_request(void *ctx, const struct rpc_message *requ
     put_u64(answer, number);
     if (!exec_leads(es) || exec_is_lent(es))
         return RPC_ANSWERED;
-    if (is_at_beginning(cursor) && last_stamp == exec_use_stamp(es))
+    if (is_at_beginning(cursor) && filter.idle_max != UINT32_MAX &&
+        last_stamp == exec_use_stamp(es))
         cursor.database = HOT_DATABASES;
     struct buf uses = {0};
     uint32_t examined = key_uses_append_slice(es->hot, &cursor, filter, &uses);

@@ -63,7 +63,6 @@ struct saved_uses *saved_uses_new(const struct saved_uses_options *options)
     struct saved_uses *saved = mem_zero(sizeof(*saved));
     saved->options = *options;
     saved->file = (struct uses_file){.disk = options->disk, .dir = options->dir};
-    saved->summary.stamp = exec_sum_of_shards(options->exec, exec_use_stamp);
     return saved;
 }
 
@@ -197,7 +196,7 @@ static bool continue_saving(struct saved_uses *saved)
     struct exec *exec = saved->options.exec;
     if (saved->err != DISK_OK) {
         log_write_error(saved);
-        saved->summary.stamp = 0;
+        saved->summary.stamp = UINT64_MAX; /* The file is out of date. */
     }
     if (saved->err != DISK_OK || saved->is_last) {
         saved->rested_us = exec->now.boot_us + saved->file.offset * PAUSE_PER_BYTE_US;

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "exec/background/background.h"
+#include "exec/run/run.h"
 #include "exec/warm/leader_uses.h"
 #include "exec/warm/saved_uses.h"
 
@@ -19,15 +20,15 @@ struct warm {
     uint64_t updates_before_reset;
 };
 
-struct warm *warm_new(const struct warm_options *options)
+struct warm *warm_new(struct exec *exec, const struct exec_warm_options *options)
 {
     struct warm *warm = mem_zero(sizeof(*warm));
-    warm->exec = options->exec;
-    warm->preloader = preloader_new(options->exec);
+    warm->exec = exec;
+    warm->preloader = preloader_new(exec);
     if (options->rpc != NULL)
-        warm->leader_uses = leader_uses_new(options->exec, options->rpc, warm->preloader);
+        warm->leader_uses = leader_uses_new(exec, options->rpc, warm->preloader);
     warm->saved_uses = saved_uses_new(&(struct saved_uses_options){
-        .exec = options->exec,
+        .exec = exec,
         .preloader = warm->preloader,
         .disk = options->disk,
         .dir = options->dir,
@@ -48,7 +49,7 @@ void warm_free(struct warm *warm)
 
 void warm_continue(struct warm *warm)
 {
-    if (!warm->exec->limits.keeps_warm)
+    if (!warm->exec->limits.keeps_warm || warm->exec->parts.runs->culprits.is_stopping)
         return;
     if (warm->leader_uses != NULL)
         warm->counts.passes += leader_uses_continue(warm->leader_uses);

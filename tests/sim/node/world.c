@@ -167,6 +167,7 @@ static void set_config(struct world *world)
         return;
     config->log_tail = world->options.log_tail;
     config->flush_bytes = world->options.flush_bytes;
+    config->warm_keys = world->seed % 5 != 0;
     config->read_lease = !world->options.reads_need_quorum;
 }
 
