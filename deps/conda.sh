@@ -1,5 +1,6 @@
 # Read by deps/install: the newest redis-server and valkey-server of conda-forge. The tests of migration use them
-# besides those of Debian, because newer versions have newer formats (tests/lib/references.py).
+# besides those of Debian, because newer versions have newer formats (tests/lib/references.py), and
+# `make bench` compares with them.
 #
 # They are installed only where micromamba is, into a folder that all checkouts share. Remove the folder to get newer
 # versions. Without them everything works: the tests say that they did not use them.

@@ -14,7 +14,7 @@ $(call objects,$(BENCH_SRC)): | $(BUILD)/packages-bench
 .PHONY: bench deps-bench format
 bench: deps-bench ## throughput, latency and memory, compared with Redis, Valkey and etcd
 	@$(MAKE) -s $(SERVER) $(ADMIN) $(BENCH)
-	@MAKEFLAGS= utils/bench
+	@MAKEFLAGS= utils/bench --chart utils/speed.svg
 
 deps-bench: ## install the packages that `make bench` needs; it does without those that are not available
 	@deps/install bench || true

@@ -8,16 +8,15 @@ import json
 import math
 import os
 import random
-import shutil
 import signal
 import statistics
 import subprocess
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PARTS = ["throughput", "fsync", "new", "volatile", "mixed", "types", "memory", "elements",
-         "restart", "import", "beyond", "cold", "hits", "amplification", "queue", "pubsub",
-         "cluster", "forward", "iothreads", "backup", "watching", "warm"]
+PARTS = ["throughput", "fsync", "new", "volatile", "mixed", "types", "bursts", "memory", "density",
+         "elements", "restart", "import", "beyond", "disk", "hits", "amplification", "queue",
+         "pubsub", "cluster", "replicas", "forward", "iothreads", "backup", "watching", "warm"]
 LONG_PARTS = ["hour"]  # measured only if --only names them
 
 
@@ -31,6 +30,7 @@ def read_options():
     parser.add_argument("--seconds", type=float,
                         help="of load: for each sample of queue and backup, for all of hour")
     parser.add_argument("--json", metavar="FILE", help="keep all samples there")
+    parser.add_argument("--chart", metavar="FILE", help="draw the rates beside the peers as SVG")
     return parser.parse_args()
 
 
@@ -39,6 +39,7 @@ del sys.argv[1:]  # otherwise the test library would read these options, too
 sys.path.insert(0, os.path.join(ROOT, "tests/lib"))
 
 from quoin import Server, die_with_parent  # noqa: E402
+from references import references  # noqa: E402
 from resp import Error, encode  # noqa: E402
 
 QUICK = OPTIONS.quick
@@ -48,11 +49,19 @@ MIB = 1 << 20
 MILLION = 200_000 if QUICK else 1_000_000  # number of keys in most tests
 LARGE_KEYS = 20_000 if QUICK else 100_000  # number of keys for large values and durable writes
 TITLES = {"redis-server": "Redis", "valkey-server": "Valkey", "quoin": "Quoin"}
-PEERS = [name for name in TITLES if shutil.which(name)]  # what Quoin is compared with
+with contextlib.redirect_stdout(sys.stderr):  # for the notes about missing servers
+    NEWEST = {f"{one.family}-server": one
+              for one in sorted(references(), key=lambda one: one.version)}
+PEERS = [name for name in TITLES if name in NEWEST]  # what Quoin is compared with
 NAMES = PEERS + ["quoin"]
 
 
 # --- Servers ------------------------------------------------------------------------------------
+
+def target_of(name):
+    """Returns the `target` of a Server: for a peer, its newest program on this machine."""
+    return name if name == "quoin" else NEWEST[name].program
+
 
 def server(target, fsync="everysec", **directives):
     directives = dict(directives, bind="127.0.0.1", appendfsync=fsync)
@@ -63,7 +72,7 @@ def server(target, fsync="everysec", **directives):
     else:
         directives.setdefault("auto_aof_rewrite_percentage", 0)
         directives.update(appendonly="yes")
-    return Server(target=target, **directives)
+    return Server(target=target_of(target), **directives)
 
 
 @contextlib.contextmanager

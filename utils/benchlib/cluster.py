@@ -27,10 +27,10 @@ THREE, ONE, ETCD = "Quoin, 3 nodes", "Quoin, 1 node", "etcd, 3 nodes"
 class Puts:
     """Runs put_load once. The fields are its results."""
 
-    def __init__(self, nodes, clients, shared=1):
+    def __init__(self, nodes, clients, shared=1, wait=0):
         words = [bench_tool("put_load"), *nodes.words(), "--clients", str(clients), "--size",
                  str(VALUE), "--keys", str(LARGE_KEYS), "--ms", str(int(1000 * SECONDS)),
-                 "--shared", str(shared)]
+                 "--shared", str(shared), "--wait", str(wait)]
         done = subprocess.run(words, capture_output=True, text=True, timeout=60,
                               preexec_fn=die_with_parent)
         assert done.returncode == 0, done.stderr

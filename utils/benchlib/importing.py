@@ -7,7 +7,7 @@ import statistics
 from quoin import Server, free_port
 
 from .base import (MIB, QUICK, ROUNDS, is_wanted, keep, load, ratio_text, say, say_headings,
-                   say_row, send_all)
+                   say_row, send_all, target_of)
 from .restarts import seconds_to_first_get
 
 SIZE = (128 if QUICK else 1024) * MIB  # about the memory that Redis needs for each data set
@@ -41,7 +41,7 @@ def children_seconds():
 
 def load_once(target, path):
     """Returns the seconds to the first GET, the processor seconds, and the peak memory."""
-    with Server(target=target, start=False, bind="127.0.0.1",
+    with Server(target=target_of(target), start=False, bind="127.0.0.1",
                 **({"maxmemory": MAXMEMORY} if target == "quoin" else {})) as one:
         os.makedirs(one.data)
         os.link(path, os.path.join(one.data, "dump.rdb"))
@@ -54,7 +54,7 @@ def load_once(target, path):
 
 
 def measure(what, fill):
-    with Server(target=REDIS, bind="127.0.0.1") as source:
+    with Server(target=target_of(REDIS), bind="127.0.0.1") as source:
         fill(source)
         with source.client(timeout=600) as client:
             client("SAVE")

@@ -47,6 +47,38 @@ def memory():
                 *[f"**{sizes['quoin'] / sizes[name]:.2f}**" for name in PEERS])
 
 
+CACHE_MB = 16
+# Round numbers, and sizes at which a header just fits into a size class of the allocator, or not.
+VALUE_SIZES = [10, 20, 32, 50, 64, 100, 128, 200, 256, 500, 512, 750, 1000, 1024, 2000, 4000, 4096,
+               10_000, 30_000, 100_000]
+
+
+def cached_keys(name, size):
+    """Returns how many keys a full cache holds."""
+    with server(name, maxmemory=f"{CACHE_MB}mb", maxmemory_policy="allkeys-lru",
+                memory_only="yes") as one:
+        # Small batches, because Redis counts the buffers of its clients.
+        load(one, 3 * CACHE_MB * MIB // 2 // (size + 40), size, batch=max(1, 8000 // (size + 40)))
+        with one.client() as client:
+            return client("DBSIZE")
+
+
+def density():
+    say("\n### Keys per megabyte\n")
+    say(f"Each server is a cache with maxmemory {CACHE_MB}mb and allkeys-lru, and receives more "
+        "keys `key:%012d` than fit. The table shows the keys that it then holds, divided by "
+        f"{CACHE_MB}. Redis and Valkey count all memory of the process, which is about 1 MB when "
+        "they are empty. Quoin counts keys, values and the table that finds them.\n")
+    say_headings("bytes of a value", *headings("{}"), *headings("to {}", PEERS))
+    for size in VALUE_SIZES:
+        if not is_wanted(f"{size} bytes"):
+            continue
+        keys = {name: cached_keys(name, size) for name in NAMES}
+        keep(f"keys of {size} bytes", {name: [count] for name, count in keys.items()})
+        say_row(f"{size:,}", *[f"{keys[name] / CACHE_MB:,.1f}" for name in NAMES],
+                *[f"**{keys['quoin'] / keys[name]:.2f}**" for name in PEERS])
+
+
 # In addition to the objects, up to a megabyte of rows remains in LevelDB's memory until its next
 # flush. With a million elements, that is one byte per element.
 ELEMENTS = 100_000 if QUICK else 1_000_000

@@ -67,7 +67,7 @@ class QuoinNodes(Nodes):
 
     def __init__(self, count=NODES, shards=1, **directives):
         self.shards = shards
-        directives = dict(directives, shards=shards, bind="127.0.0.1", appendfsync="always")
+        directives = dict({"appendfsync": "always"}, **directives, shards=shards, bind="127.0.0.1")
         self.servers = []
         for attempt in range(3):
             try:

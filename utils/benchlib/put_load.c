@@ -3,13 +3,13 @@
  * throughput and the latencies.
  *
  *   put_load PROTOCOL --ports P,P,… [--clients N] [--ms N] [--keys N] [--size BYTES] [--shared N]
- *            [--shards N]
+ *            [--shards N] [--wait REPLICAS]
  *
  * PROTOCOL is resp (SET; after MOVED, the client remembers the leader of that shard, see --shards),
  * reads (GET after READONLY; the clients are distributed over all ports) or grpc (Put of etcd, over
  * HTTP/2 without encryption). With grpc, --shared clients use the same connection, with a stream
  * for each request. The clients choose random keys out of --keys keys.
- * The values have --size bytes. The output is
+ * The values have --size bytes. With --wait, each SET is sent together with a WAIT. The output is
  *
  *   puts N seconds S p50 MS p99 MS worst MS cpu S errors N moved N last TEXT
  *
@@ -82,7 +82,7 @@ struct load {
     bool only_reads;
     uint16_t ports[PORTS_MAX];
     size_t port_count;
-    unsigned long long clients, ms, keys, size, shared, shards;
+    unsigned long long clients, ms, keys, size, shared, shards, wait;
     int epoll;
     struct client *client;
     struct prng prng;
@@ -234,6 +234,8 @@ static void send_request(struct load *load, struct client *client)
                    load->size);
         buf_append(&load->out, bytes_of(load->value, load->size));
         buf_append_string(&load->out, "\r\n");
+        if (load->wait > 0)
+            buf_printf(&load->out, "WAIT %llu 0\r\n", load->wait);
     }
     send_buffer(load, connection);
 }
@@ -320,7 +322,9 @@ static size_t handle_resp_reply(struct load *load, struct client *client, struct
     }
     if (line.data[0] == '$')
         return handle_value(load, client, line, in);
-    if (line.data[0] == '+')
+    if (line.data[0] == '+' && load->wait > 0)
+        return line.size + 1;
+    if (line.data[0] == '+' || line.data[0] == ':')
         finish_request(load, client);
     else if (bytes_start_with(line, BYTES_LITERAL("-MOVED ")))
         follow_redirect(load, client, line);
@@ -507,6 +511,7 @@ static void read_options(struct load *load, int argc, char **argv)
     const struct number_option options[] = {
         {"--clients", &load->clients}, {"--ms", &load->ms},         {"--keys", &load->keys},
         {"--size", &load->size},       {"--shared", &load->shared}, {"--shards", &load->shards},
+        {"--wait", &load->wait},
     };
     load->is_grpc = argc > 1 && strcmp(argv[1], "grpc") == 0;
     load->only_reads = argc > 1 && strcmp(argv[1], "reads") == 0;
@@ -527,6 +532,7 @@ int main(int argc, char **argv)
     ASSERT(load->port_count > 0 && load->keys > 0 && load->size < VALUE_MAX);
     ASSERT(load->shared > 0 && load->clients % load->shared == 0 && load->clients <= CLIENTS_MAX);
     ASSERT(load->is_grpc || load->shared == 1);
+    ASSERT(load->wait == 0 || load->port_count == 1); /* A SET and its WAIT are not redirected. */
     ASSERT(load->shards > 0 && load->shards <= SHARDS_MAX);
     memset(load->value, 'v', sizeof(load->value));
     load->prng = prng_init(clock_us(CLOCK_MONOTONIC));
