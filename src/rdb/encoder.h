@@ -12,7 +12,8 @@ struct rdb_encoder {
     /* Returns false if the row is damaged. */
     bool (*put_row)(struct rdb_writer *writer, struct bytes element, struct bytes row,
                     struct buf *out);
-    void (*end)(struct rdb_writer *writer, struct buf *out); /* NULL: nothing follows */
+    /* NULL: nothing follows. If it sets writer->from, put_row and `end` are called again. */
+    void (*end)(struct rdb_writer *writer, struct buf *out);
 };
 
 /* Declares list_type_encoder and the other implementations. */

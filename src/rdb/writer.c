@@ -23,7 +23,8 @@ uint8_t rdb_write_value(const struct rdb_style *style, const struct value *value
     struct rdb_writer writer = {.style = *style, .value = value, .memory = value_memory(value)};
     uint8_t format = writer.format = encoder->begin(&writer, out);
     encoder->put_elements(&writer, out);
-    bool is_complete = rdb_writer_end(&writer, out);
+    struct bytes from;
+    bool is_complete = rdb_writer_end_pass(&writer, out, &from) == RDB_VALUE_COMPLETE;
     ASSERT(is_complete || value_is_paged(value)); /* the output of a failed value is discarded */
     rdb_writer_fini(&writer);
     return format;
@@ -53,23 +54,38 @@ uint8_t rdb_writer_begin(struct rdb_writer *writer, const struct rdb_style *styl
     return writer->format;
 }
 
+bool rdb_writer_wants_row(const struct rdb_writer *writer, struct bytes element)
+{
+    return writer->to.size == 0 || bytes_compare(element, buf_bytes(&writer->to)) < 0;
+}
+
 bool rdb_writer_put_row(struct rdb_writer *writer, struct bytes element, struct bytes row,
                         struct buf *out)
 {
     return ENCODERS[writer->value->type]->put_row(writer, element, row, out);
 }
 
-bool rdb_writer_end(struct rdb_writer *writer, struct buf *out)
+enum rdb_pass_end rdb_writer_end_pass(struct rdb_writer *writer, struct buf *out,
+                                      struct bytes *from)
 {
     const struct rdb_encoder *encoder = ENCODERS[writer->value->type];
+    buf_clear(&writer->from);
     if (encoder->end != NULL)
         encoder->end(writer, out);
-    return writer->count == writer->value->count;
+    *from = buf_bytes(&writer->from);
+    if (writer->count != writer->value->count)
+        return RDB_VALUE_DAMAGED;
+    return from->size > 0 ? RDB_VALUE_NEEDS_PASS : RDB_VALUE_COMPLETE;
 }
 
 void rdb_writer_fini(struct rdb_writer *writer)
 {
     value_free(writer->head);
     buf_free(&writer->node.entries);
+    buf_free(&writer->group.owners);
+    buf_free(&writer->group.by_number);
+    buf_free(&writer->group.held);
+    buf_free(&writer->from);
+    buf_free(&writer->to);
     *writer = (struct rdb_writer){0};
 }

@@ -35,6 +35,16 @@ struct rdb_stream_node {
     uint32_t count, count_max, items;
 };
 
+/* The group of a stream that is being written; see write_stream.c. */
+struct rdb_stream_group {
+    enum { RDB_PASS_NONE, RDB_PASS_COUNT, RDB_PASS_LIST, RDB_PASS_OWNERS } pass;
+    uint32_t index;
+    uint64_t pending_count;
+    struct buf owners, by_number;
+    size_t batch_from, batch_to; /* the owners of this pass */
+    struct buf held;             /* the output for these owners, except the first one */
+};
+
 /* The fields are private. All zero: no value is being written. */
 struct rdb_writer {
     struct rdb_style style;
@@ -47,6 +57,9 @@ struct rdb_writer {
     int64_t earliest_ms;         /* of a hash: no field expires earlier */
     struct stream_id first_id;   /* of a stream */
     struct rdb_stream_node node; /* of a stream: the entries that are not written yet */
+    struct rdb_stream_group group;
+    /* The range of the elements that this pass reads. Empty: from the first, or to the last one. */
+    struct buf from, to;
 };
 
 /* Takes `head`, a value with VALUE_FORM_HEAD. `memory` is the size in its K row. Borrows `env`. */
@@ -54,10 +67,21 @@ uint8_t rdb_writer_begin(struct rdb_writer *writer, const struct rdb_style *styl
                          struct value *head, uint64_t memory, const struct type_env *env,
                          struct buf *out);
 
-/* Call rdb_writer_put_row for each E row in order, and then rdb_writer_end. They return false if
- * the rows are damaged, or do not fit to the head (L11). */
+/* A value is written in one or more passes over its E rows. The first pass begins with the first
+ * row. Call rdb_writer_put_row for each row in order, until the rows end or rdb_writer_wants_row
+ * returns false, and then rdb_writer_end_pass. rdb_writer_put_row returns false if the row is
+ * damaged. */
+bool rdb_writer_wants_row(const struct rdb_writer *writer, struct bytes element);
 MUST_USE bool rdb_writer_put_row(struct rdb_writer *writer, struct bytes element, struct bytes row,
                                  struct buf *out);
-MUST_USE bool rdb_writer_end(struct rdb_writer *writer, struct buf *out);
+
+enum rdb_pass_end {
+    RDB_VALUE_COMPLETE,
+    RDB_VALUE_DAMAGED,    /* the rows do not fit to the head (L11) */
+    RDB_VALUE_NEEDS_PASS, /* the next pass begins at the element *from, which is borrowed */
+};
+
+MUST_USE enum rdb_pass_end rdb_writer_end_pass(struct rdb_writer *writer, struct buf *out,
+                                               struct bytes *from);
 
 void rdb_writer_fini(struct rdb_writer *writer); /* at any time; the writer is then all zero */

@@ -13,8 +13,11 @@
 #include "rdb/crc64.h"
 #include "rdb/compress.h"
 #include "rdb/rdb.h"
+#include "rdb/value.h"
 #include "rows_in_memory.h"
 #include "sync/dump/dump.h"
+#include "types/all/types.h"
+#include "types/stream/stream.h"
 
 enum { STRING = 1, LIST = 2, OBJECT = 5, CHUNK = 4096 };
 
@@ -127,6 +130,66 @@ static void the_gaps_of_a_string_are_zeros_and_written_in_slices(void **state)
     assert_true(f->slice_max < DUMP_SLICE_SIZE + 2 * CHUNK);
 }
 
+/* Adds a group whose `count` pending entries belong to four consumers in turn. A few of them are
+ * released, and a fifth consumer has none. */
+static void add_group(struct edit *edit, const char *name, uint64_t count)
+{
+    static const char *const NAMES[] = {"d", "c", "b", "e", "a"};
+    struct stream_consumer *consumers[COUNT_OF(NAMES)];
+    struct stream_group *group =
+        stream_group_add(edit, bytes_of_string(name), (struct stream_id){0}, 0);
+    for (size_t i = 0; i < COUNT_OF(NAMES); i++) {
+        consumers[i] = stream_consumer_add(edit, group, bytes_of_string(NAMES[i]), 5);
+        stream_consumer_set_active(consumers[i], 5); /* The format has only one time. */
+    }
+    for (uint64_t i = 1; i <= count; i++)
+        stream_pending_put(edit, group, i % 1001 == 1 ? NULL : consumers[i % 4],
+                           (struct stream_id){i, 0}, (int64_t)i, i % 3);
+}
+
+static void put_value(struct fixture *f, struct value *value)
+{
+    struct buf rows = {0};
+    value_set_object_id(value, OBJECT);
+    type_of(value->type)->emit(value, &rows);
+    rows_in_memory_apply(f->source, buf_bytes(&rows));
+    buf_clear(&rows);
+    buf_append_u8(&rows, value->type);
+    buf_append_u8(&rows, ROW_VALUE_HAS_OBJECT);
+    value_encode(value, &rows);
+    row_key_append_key(&f->key, 1, 0, 7, BYTES_LITERAL("k"));
+    put(f, buf_bytes(&rows));
+    buf_free(&rows);
+}
+
+/* The ids of the large group need more than 8 MiB, so its consumers are written in two batches. */
+static void the_pending_entries_of_a_stream_are_written_in_slices(void **state)
+{
+    struct fixture *f = *state;
+    struct type_env env = type_env_default(1);
+    struct edit edit = edit_begin_detached(TYPE_STREAM, &env);
+    add_group(&edit, "small", 9);
+    add_group(&edit, "empty", 0);
+    add_group(&edit, "large", 540000);
+    put_value(f, edit.value);
+    assert_int_equal(write_file(f), DUMP_DONE);
+    assert_true(f->slice_max < DUMP_SLICE_SIZE + (8 << 20));
+
+    const uint8_t name[] = {RDB_STREAM_2, 1, 'k'};
+    const uint8_t *at = memmem(f->file.data, f->file.size, name, sizeof(name));
+    assert_non_null(at);
+    at += sizeof(name);
+    buf_append_u8(&f->key, RDB_STREAM_2);
+    buf_append(&f->key, bytes_of(at, f->file.size - 9 - (size_t)(at - f->file.data)));
+    rdb_put_footer(&f->key, RDB_VERSION_WRITTEN);
+    struct rdb_result result;
+    assert_int_equal(rdb_read_payload(buf_bytes(&f->key), &env, &result), RDB_OK);
+    assert_int_equal(stream_type.digest(result.value, DIGEST_EVERYTHING),
+                     stream_type.digest(edit.value, DIGEST_EVERYTHING));
+    rdb_result_free(&result);
+    value_free(edit.value);
+}
+
 static void rows_that_contradict_their_head_fail_the_dump_and_name_the_key(void **state)
 {
     struct fixture *f = *state;
@@ -187,6 +250,7 @@ int main(void)
         TEST(a_small_file_has_exactly_these_bytes),
         TEST(a_large_list_is_written_in_slices),
         TEST(the_gaps_of_a_string_are_zeros_and_written_in_slices),
+        TEST(the_pending_entries_of_a_stream_are_written_in_slices),
         TEST(rows_that_contradict_their_head_fail_the_dump_and_name_the_key),
         TEST(a_failed_read_never_gives_a_file_that_lacks_data),
         TEST(compressed_texts_are_read_back),

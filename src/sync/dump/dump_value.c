@@ -139,20 +139,27 @@ static bool continue_string(struct dump_value *value, struct dataset *walk, stru
 
 /* ---- other values ---- */
 
-static bool end_elements(struct dump_value *value, struct buf *out)
+static bool end_loading(struct dump_value *value, struct buf *out)
 {
-    if (value->state == DUMP_VALUE_LOADING) {
-        if (!type_of(value->loading->type)->finish_load(&value->loading, &value->env))
-            return false;
-        put_loaded(value, value->loading, out);
-        value->loading = NULL;
-    } else {
-        if (!rdb_writer_end(&value->writer, out))
-            return false;
-        rdb_writer_fini(&value->writer);
-    }
+    if (!type_of(value->loading->type)->finish_load(&value->loading, &value->env))
+        return false;
+    put_loaded(value, value->loading, out);
+    value->loading = NULL;
     value->state = DUMP_VALUE_NONE;
     return true;
+}
+
+static bool end_pass(struct dump_value *value, struct dataset *walk, struct buf *out)
+{
+    struct bytes from;
+    enum rdb_pass_end end = rdb_writer_end_pass(&value->writer, out, &from);
+    if (end == RDB_VALUE_NEEDS_PASS) {
+        dataset_seek_element(walk, from);
+    } else if (end == RDB_VALUE_COMPLETE) {
+        rdb_writer_fini(&value->writer);
+        value->state = DUMP_VALUE_NONE;
+    }
+    return end != RDB_VALUE_DAMAGED;
 }
 
 bool dump_value_continue(struct dump_value *value, struct dataset *walk, struct buf *out,
@@ -165,10 +172,15 @@ bool dump_value_continue(struct dump_value *value, struct dataset *walk, struct 
     }
     struct bytes element, row;
     enum row_step step = dataset_next_element(walk, &element, &row);
-    if (step != ROW_STEP_ROW)
-        return step == ROW_STEP_END && end_elements(value, out);
+    if (step == ROW_STEP_FAILED)
+        return false;
+    if (step == ROW_STEP_END)
+        return value->state == DUMP_VALUE_ROWS ? end_pass(value, walk, out)
+                                               : end_loading(value, out);
     *read_size += element.size + row.size;
     if (value->state == DUMP_VALUE_ROWS)
-        return rdb_writer_put_row(&value->writer, element, row, out);
+        return rdb_writer_wants_row(&value->writer, element)
+                   ? rdb_writer_put_row(&value->writer, element, row, out)
+                   : end_pass(value, walk, out);
     return type_of(value->loading->type)->load_row(&value->loading, element, row, &value->env);
 }

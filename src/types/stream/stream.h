@@ -65,6 +65,15 @@ bool stream_is_entry_row(struct bytes element);
 MUST_USE bool stream_decode_entry_row(struct bytes element, struct bytes row_value,
                                       struct stream_entry *entry);
 
+/* The rows of the pending entries follow those of all entries, groups and consumers.
+ * stream_append_pending_prefix appends the beginning of their keys: of all, if group is NULL, or of
+ * those of one group. stream_decode_pending_row returns false if the row is damaged. */
+struct stream_group;
+struct stream_pending;
+void stream_append_pending_prefix(const struct stream_group *group, struct buf *out);
+MUST_USE bool stream_decode_pending_row(struct bytes element, struct bytes row_value,
+                                        struct stream_pending *pending);
+
 /* ---- the stream ---- */
 
 struct stream_info {

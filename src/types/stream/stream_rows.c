@@ -326,12 +326,28 @@ static bool load_consumer(struct stream *stream, struct bytes element, struct by
     return true;
 }
 
-static bool load_pending(struct stream *stream, struct bytes element, struct bytes row_value)
+void stream_append_pending_prefix(const struct stream_group *group, struct buf *out)
+{
+    buf_append_u8(out, STREAM_ROW_PENDING);
+    if (group != NULL)
+        put_be32(buf_extend(out, 4), group->number);
+}
+
+bool stream_decode_pending_row(struct bytes element, struct bytes row_value,
+                               struct stream_pending *pending)
 {
     if (element.size != STREAM_PENDING_KEY || row_value.size != STREAM_PENDING_SIZE)
         return false;
+    *pending = stream_decode_pending(element, row_value);
+    return true;
+}
+
+static bool load_pending(struct stream *stream, struct bytes element, struct bytes row_value)
+{
+    struct stream_pending pending;
+    if (!stream_decode_pending_row(element, row_value, &pending))
+        return false;
     struct stream_group *group = stream_group_by_number(stream, get_be32(element.data + 1));
-    struct stream_pending pending = stream_decode_pending(element, row_value);
     struct stream_consumer *consumer =
         group == NULL ? NULL : stream_consumer_by_number(group, pending.consumer);
     return group != NULL && (consumer != NULL || pending.consumer == 0) &&
