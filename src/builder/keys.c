@@ -54,7 +54,8 @@ static bool decode_head(struct builder *builder, struct bytes value, struct head
     return head_row_decode(value, head) || builder_fail(builder, "the row of a key is damaged");
 }
 
-/* Returns the value of a K row with the object id of the current key. */
+/* Returns the value of a K row with the object id of the current key. A page index is not copied:
+ * the server builds it again if the value needs one. */
 static struct bytes replace_object_id(struct builder *builder, struct bytes value,
                                       const struct head *head)
 {
@@ -62,7 +63,7 @@ static struct bytes replace_object_id(struct builder *builder, struct bytes valu
         return value;
     size_t offset = head->expire_ms != 0 ? 10 : 2; /* after the type, the flags and the expiry */
     buf_clear(&builder->head);
-    buf_append(&builder->head, value);
+    head_row_append_without_index(&builder->head, value, head);
     put_le64(builder->head.data + offset, builder->current.object_id);
     return buf_bytes(&builder->head);
 }

@@ -44,7 +44,12 @@ void change_writer_consume(struct change_writer *writer, size_t size)
     ASSERT(size <= writer->bytes.size);
     if (size > 0)
         buf_consume(&writer->bytes, size);
-    change_writer_truncate(writer, writer->bytes.size);
+    if (writer->bytes.size == 0 || size > writer->selected_at) {
+        change_writer_truncate(writer, writer->bytes.size);
+        return;
+    }
+    writer->selected_at -= size;
+    writer->command_at -= size;
 }
 
 /* ---- commands ---- */

@@ -31,7 +31,8 @@ void change_writer_fini(struct change_writer *writer);
 void change_writer_select(struct change_writer *writer, int database, struct bytes key);
 
 /* change_writer_truncate keeps the first `size` bytes, and change_writer_consume removes them.
- * REQUIRES: a command ends there. */
+ * The commands of the selected key may be continued if none of them is removed. REQUIRES: a command
+ * ends there. */
 void change_writer_truncate(struct change_writer *writer, size_t size);
 void change_writer_consume(struct change_writer *writer, size_t size);
 

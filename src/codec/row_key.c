@@ -261,6 +261,15 @@ bool row_value_read_object_id(struct bytes value, uint64_t *object)
     return reader.ok;
 }
 
+uint64_t row_value_index_id(struct bytes value)
+{
+    enum { FLAGS_END = 2, FROM_END = sizeof(uint64_t) + sizeof(uint32_t) };
+    const int flags = ROW_VALUE_HAS_OBJECT | ROW_VALUE_HAS_SIZE | ROW_VALUE_HAS_INDEX;
+    if (value.size < FLAGS_END + FROM_END || (value.data[1] & flags) != flags)
+        return 0;
+    return get_le64(value.data + value.size - FROM_END);
+}
+
 bool row_value_is_string(struct bytes value)
 {
     const uint8_t string = 1; /* the type in FORMAT.md */

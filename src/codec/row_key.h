@@ -88,12 +88,20 @@ static inline uint64_t row_key_order(const struct row_key *key)
 }
 
 /* Flags in the value of a K row. Every such value begins with type, flags, [expire], [object], and
- * ends with [size] (FORMAT.md). */
-enum { ROW_VALUE_HAS_EXPIRE = 0x01, ROW_VALUE_HAS_OBJECT = 0x02, ROW_VALUE_HAS_SIZE = 0x04 };
+ * ends with [index], [size] (FORMAT.md). */
+enum {
+    ROW_VALUE_HAS_EXPIRE = 0x01,
+    ROW_VALUE_HAS_OBJECT = 0x02,
+    ROW_VALUE_HAS_SIZE = 0x04,
+    ROW_VALUE_HAS_INDEX = 0x08,
+};
 
 /* Reads the object id from the value of a K row; *object is 0 if the value has none. Returns false
  * if the value is shorter than its flags require. */
 MUST_USE bool row_value_read_object_id(struct bytes value, uint64_t *object);
+
+/* Returns the id of the page index from the value of a K row, or 0 if it has none. */
+uint64_t row_value_index_id(struct bytes value);
 
 /* True if this is the value of a K row of a string, or its head (KV_HEAD_SIZE). */
 bool row_value_is_string(struct bytes value);

@@ -3,7 +3,7 @@
 #include "commands/call.h"
 
 #include "commands/call_run.h"
-#include "keyspace/hot.h"
+#include "keyspace/hot_pages.h"
 #include "keyspace/records.h"
 #include "types/all/types.h"
 
@@ -114,16 +114,17 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
 static struct object *delete_expired_elements(struct call *c, struct object *object)
 {
     while (object != NULL && object->state == OBJECT_LOADED && object->encoding == ENCODING_VALUE) {
-        int64_t due_ms = value_earliest_expiry_ms(object_tail_pointer(object));
-        if (due_ms == 0 || due_ms > c->expired_ms || follows_upstream(c))
+        if (!value_has_expired_elements(object_tail_pointer(object), c->expired_ms) ||
+            follows_upstream(c) || c->is_aborted)
             break;
         struct bytes key = object_key(object);
         c->env->notify(c, 'h', "hexpired", key);
         uint64_t order = object->order;
         struct buf name = {0};
         buf_append(&name, key);
-        c->counts.expired_subkeys +=
-            hot_expire_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
+        uint32_t count = hot_expire_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
+        c->counts.expired_subkeys += keyspace_is_internal(c->shard.keyspace) ? 0 : count;
+        c->changes += c->is_aborted; /* A page fault has failed, so the run must be undone. */
         object = table_find(&c->shard.keyspace->table, order, buf_bytes(&name));
         if (object == NULL || !object_is_present(object))
             c->env->notify(c, 'g', "del", buf_bytes(&name));
@@ -135,8 +136,8 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
 
 /* Hides expired data from a command on a replica. Returns NULL if the key has expired, and
  * otherwise the object without its expired fields. The rows remain, because only the leader may
- * delete them (L10). */
-static struct object *hide_expired(struct call *c, struct object *object)
+ * delete them (L10). The fields of a paged value are only hidden with uses_pages. */
+static struct object *hide_expired(struct call *c, struct object *object, bool uses_pages)
 {
     if (object == NULL || !object_is_present(object))
         return object;
@@ -144,8 +145,8 @@ static struct object *hide_expired(struct call *c, struct object *object)
         return NULL;
     if (object->state != OBJECT_LOADED || object->encoding != ENCODING_VALUE)
         return object;
-    int64_t due_ms = value_earliest_expiry_ms(object_tail_pointer(object));
-    if (due_ms != 0 && due_ms <= c->now_ms)
+    bool may_hide = !object_is_paged(object) || uses_pages;
+    if (may_hide && value_has_expired_elements(object_tail_pointer(object), c->now_ms))
         hot_hide_expired_elements(c->shard.hot, c->shard.keyspace, object, c->now_ms);
     return value_must_be_deleted(object_tail_pointer(object)) ? NULL : object;
 }
@@ -178,8 +179,9 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
                  : hot_key_order(c->shard.hot, keyspace_slot_of_key(c->shard.keyspace, key), key);
     if (!find_in_memory(c, key, needs_value, *order, object))
         return false;
-    *object = c->is_replica ? hide_expired(c, *object)
-                            : delete_expired_elements(c, delete_if_expired(c, *object));
+    *object = c->is_replica ? hide_expired(c, *object, false) : delete_if_expired(c, *object);
+    if (*object != NULL && !c->is_replica && !object_is_paged(*object))
+        *object = delete_expired_elements(c, *object);
     cache_lookup(c, key, *order, needs_value, *object);
     return true;
 }
@@ -194,6 +196,28 @@ static bool check_key_is_in_shard(struct call *c, uint64_t order)
         return true;
     c->is_aborted = c->wrong_shard = true;
     return false;
+}
+
+/* Prepares a paged value for the command. A page fault inside an edit must suspend the command, so
+ * a command that may edit the value needs a fiber. It has changed nothing yet, because this lookup
+ * could still have ended with WRONGTYPE. */
+static struct object *use_paged_value(struct call *c, struct object *object, bool needs_value)
+{
+    struct hot *hot = c->shard.hot;
+    call_begin_page_use(c, hot);
+    hot_offer_for_conversion(hot, c->shard.keyspace, object);
+    if (!needs_value)
+        return object;
+    bool has_expired = value_has_expired_elements(object_tail_pointer(object), c->expired_ms);
+    bool may_edit = has_expired || (c->command->flags & CMD_WRITE) != 0;
+    if (may_edit && c->env->context == NULL && !hot->is_only_copy) {
+        ASSERT(c->changes == 0);
+        call_fail_pages(c, CALL_PAGES_NEED_FIBER);
+    } else if (has_expired) {
+        call_clear_lookups(c);
+        object = c->is_replica ? hide_expired(c, object, true) : delete_expired_elements(c, object);
+    }
+    return c->is_aborted ? NULL : object;
 }
 
 /* Looks up a key, and loads it first if it is cold. Returns its object, which may be that of a
@@ -214,6 +238,8 @@ static struct object *find_object(struct call *c, struct bytes key, bool needs_v
     }
     if (!check_key_is_in_shard(c, *order))
         return NULL;
+    if (object != NULL && object_is_paged(object))
+        object = use_paged_value(c, object, needs_value);
     make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
     return object;
 }
@@ -443,6 +469,8 @@ void call_edit_end(struct call *c, struct bytes key, struct edit *edit, bool has
 {
     struct object *object = edit->object;
     bool existed = object != NULL;
+    if (hot_has_page_failure(c->shard.hot))
+        has_changed = existed; /* The run must be undone. */
     if (!existed)
         object =
             table_find(&c->shard.keyspace->table, edit->order, key); /* a deleted key, or NULL */

@@ -21,6 +21,8 @@
 
 struct hot;
 struct keyspace;
+struct page_read;
+struct paged;
 struct session;
 struct call_env;
 struct command_table;
@@ -89,6 +91,25 @@ struct call_part {
     struct bytes bytes;
 };
 
+/* How a page fault has ended. Each result except the first aborts the call. */
+enum call_page_result {
+    CALL_PAGES_LOADED,
+    CALL_PAGES_AWAITED,    /* the request waits for loads, and the command then starts again */
+    CALL_PAGES_NEED_FIBER, /* the command starts again on a fiber */
+    CALL_PAGES_UNREADABLE,
+    CALL_PAGES_DAMAGED,
+    CALL_PAGES_TOO_MANY, /* the pages or the reply do not fit into memory */
+};
+
+/* The use of paged values by the present command (call_pages.c). */
+struct call_pages {
+    struct hot *hot; /* the command is the user of the pager of this shard; NULL: of none */
+    enum call_page_result result; /* the first failure */
+    size_t reply_begin;           /* size of the reply buffer before the first use */
+    /* Bytes of all pages of the shard, plus 1, before a transaction or script first used one. */
+    uint64_t memory_before;
+};
+
 /* Where a command continues that has announced long work. */
 enum call_thread {
     CALL_SAME_THREAD,
@@ -109,6 +130,10 @@ struct call_env {
     /* Suspends the run and reads the rows of a cold key. Returns false if the read failed; a later
      * call may succeed. */
     bool (*load_cold_key)(struct call *c, uint64_t order, struct bytes key, bool needs_value);
+    /* Loads pages as pager.fault does (types/paged/pager.h), and may suspend the run. */
+    enum call_page_result (*load_pages)(struct call *c, struct paged *paged,
+                                        struct page_read **reads, size_t count);
+    void (*report_damaged_pages)(struct call *c);
     /* begin_long_work: see call_expect_work; NULL: every command stays on its thread. end_long_work
      * is called after a command function has returned on a helper thread. */
     enum call_thread (*begin_long_work)(struct call *c);
@@ -168,10 +193,11 @@ struct call {
     /* Command functions do not use the fields below. */
     struct call_shard shard;
     bool has_reserved; /* call_check_edit_size has already checked the size of the arguments */
-    /* call_expect_work returned false, because the command must run on a fiber. */
+    /* The command must start again on a fiber, for long work or for a paged value. */
     bool needs_fiber;
     bool has_moved; /* call_expect_work has moved the command to a helper thread */
     struct call_counts counts;
+    struct call_pages pages;
     struct call_part part;
     struct call_missing_part missing_part;
     struct call_lookups lookups; /* the last field, because call_init does not clear its array */

@@ -15,7 +15,7 @@ bool call_should_examine_keys(struct call *c, int first, int count, enum object_
 
 bool call_block(struct call *c, int64_t timeout_ms, struct bytes state)
 {
-    if (c->block.is_timed_out || c->in_transaction || c->block.state_out == NULL)
+    if (c->block.is_timed_out || c->in_transaction || c->is_aborted || c->block.state_out == NULL)
         return false;
     ASSERT(timeout_ms >= 0 && !c->has_failed);
     c->block.is_blocked = true;

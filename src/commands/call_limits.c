@@ -89,6 +89,8 @@ bool call_has_long_key(const struct command *command, const struct bytes *argv, 
 
 bool call_begin_long_work(struct call *c)
 {
+    if (c->is_aborted)
+        return false;
     if (c->env->begin_long_work == NULL)
         return true;
     enum call_thread thread = c->env->begin_long_work(c);

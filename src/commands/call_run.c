@@ -26,6 +26,30 @@ static void fetch_keys(const struct call *c)
         table_prefetch_object(&c->shard.keyspace->table, orders[i]);
 }
 
+static const char *choose_abort_error(const struct call *c)
+{
+    if (c->wrong_shard)
+        return CALL_CROSS_SLOT;
+    if (c->pages.result == CALL_PAGES_TOO_MANY)
+        return "OOM the command needs more of a large value at once than maxmemory allows";
+    return "IOERR a value could not be read from disk; see the log";
+}
+
+/* `reply_begin` is the offset of the reply, which is discarded. */
+static void end_aborted_command(struct call *c, size_t reply_begin)
+{
+    c->is_aborted = false;
+    c->reply.out->size = reply_begin;
+    if (c->needs_fiber || call_awaits_pages(c)) {
+        c->counts.hits = c->counts.misses = 0; /* The next start repeats the lookups. */
+        return;
+    }
+    c->fails_run = true;
+    call_error(c, "%s", choose_abort_error(c));
+    c->wrong_shard = false;
+    c->pages.result = CALL_PAGES_LOADED;
+}
+
 void call_run(struct call *c)
 {
     ASSERT(!c->is_aborted);
@@ -38,16 +62,10 @@ void call_run(struct call *c)
         c->has_moved = false;
         c->env->end_long_work(c);
     }
-    if (!c->is_aborted)
-        return;
-    c->is_aborted = false;
-    c->fails_run = true;
-    c->reply.out->size = begin;
-    if (c->wrong_shard)
-        call_error(c, CALL_CROSS_SLOT);
-    else
-        call_error(c, "IOERR a value could not be read from disk; see the log");
-    c->wrong_shard = false;
+    if (c->pages.hot != NULL)
+        call_end_page_use(c);
+    if (c->is_aborted)
+        end_aborted_command(c, begin);
 }
 
 /* ---- while a command runs ---- */

@@ -108,7 +108,22 @@ void call_run(struct call *c);
  * because a watched key has changed, because this reply reveals the change. */
 void call_wait_for_all_changes(struct call *c);
 
+/* Returns whether the command has ended without a reply and without a change, because it starts
+ * again after the loads that its request has joined. */
+static inline bool call_awaits_pages(const struct call *c)
+{
+    return c->pages.result == CALL_PAGES_AWAITED;
+}
+
 /* ---- while a command runs ---- */
+
+/* A command may use the paged values of a shard between these calls. The lookups of call.h call the
+ * first function, and call_run calls the second one. Both may be repeated. */
+void call_begin_page_use(struct call *c, struct hot *hot);
+void call_end_page_use(struct call *c);
+
+/* Aborts the call, and fails its paged values. The first reason counts. */
+void call_fail_pages(struct call *c, enum call_page_result result);
 
 /* Clears the cached lookups. Necessary after anything that may move or free an object: a change, a
  * load, or a suspension of the run. */

@@ -232,6 +232,8 @@ struct config {
     /* Limit of all keys and values, in memory or not; 0: see maxmemory_policy. */
     uint64_t maxdata;
     bool warm_keys;
+    uint64_t paged_value_min; /* 0: the size depends on maxmemory and on the data */
+    int64_t page_max_elements;
     uint64_t proto_max_bulk_len;
     uint64_t client_query_buffer_limit;
     struct config_output_limit client_output_buffer_limit[CONFIG_CLIENT_CLASSES];

@@ -4,17 +4,20 @@
 
 #include "codec/row_key.h"
 #include "exec/background/background.h"
+#include "exec/paging/paging.h"
 #include "exec/records/functions.h"
 #include "exec/records/owner.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/records/writer.h"
 #include "exec/request/move_driver.h"
+#include "exec/run/faults.h"
 #include "exec/run/lend.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/events.h"
 #include "exec/state/state.h"
 #include "exec/warm/warm.h"
+#include "keyspace/hot_pages.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
@@ -60,13 +63,15 @@ static bool read_keys_blocking(struct shard *shard, const struct bytes *keys, si
     return read_rows_blocking(shard, read, error);
 }
 
-static void restore_database_map(struct hot *hot, const struct store_read *read)
+static void restore_meta_rows(struct hot *hot, const struct store_read *read)
 {
-    ASSERT(hot->is_replica && read->key_count == 1);
+    ASSERT(hot->is_replica && read->key_count == 2);
     struct bytes rest = buf_bytes(&read->rows);
     struct row row;
     if (rows_next(&rest, &row) == ROWS_OK && row.op != ROW_DELETE)
         hot_restore_keyspace_ids(hot, row.value);
+    if (rows_next(&rest, &row) == ROWS_OK)
+        hot_restore_unfinished_index(hot, row.value);
 }
 
 static void restore_key_counts(struct hot *hot, const struct store_read *read)
@@ -109,10 +114,12 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
     struct bytes views[HOT_KEYSPACES];
     struct store_read read;
     row_key_append_meta(&keys[0], HOT_MAP_NAME);
+    row_key_append_meta(&keys[1], HOT_UNFINISHED_INDEX_NAME);
     views[0] = buf_bytes(&keys[0]);
-    bool is_ok = read_keys_blocking(es->shard, views, 1, &read, error);
+    views[1] = buf_bytes(&keys[1]);
+    bool is_ok = read_keys_blocking(es->shard, views, 2, &read, error);
     if (is_ok)
-        restore_database_map(es->hot, &read);
+        restore_meta_rows(es->hot, &read);
     store_read_fini(&read);
     for (int i = 0; i < HOT_KEYSPACES; i++) {
         buf_clear(&keys[i]);
@@ -139,6 +146,7 @@ static void create_parts(struct exec *exec, const struct exec_options *options)
         .background = background_new(exec->shard_count),
         .move_driver = move_driver_new(),
         .warm = warm_new(exec, &options->warm),
+        .paging = paging_new(exec),
         .scripts = script_engine_new(),
         .record_owner = record_owner_new(exec_records(exec)),
     };
@@ -162,6 +170,8 @@ static bool restore_shard(struct exec_shard *es, struct buf *error)
 bool exec_new(struct exec **out, const struct exec_options *options, struct buf *error)
 {
     struct call_env env = {.load_cold_key = exec_load_cold_key,
+                           .load_pages = exec_load_pages,
+                           .report_damaged_pages = exec_report_damaged_pages,
                            .begin_long_work = exec_move_command_to_helper,
                            .end_long_work = exec_return_command_to_loop,
                            .notify = record_keyspace_event,
@@ -198,6 +208,7 @@ void exec_free(struct exec *exec)
     warm_free(exec->parts.warm);
     exec_free_background(exec);
     move_driver_free(exec->parts.move_driver);
+    exec_free_paging(exec);
     functions_free(exec->parts.functions);
     stored_scripts_free(exec->parts.stored_scripts);
     record_owner_free(exec->parts.record_owner);

@@ -2,6 +2,7 @@
 
 #include "exec/executor.h"
 #include "exec/state/counters.h"
+#include "exec/state/loan.h"
 #include "exec/warm/warm.h"
 #include "metrics/metrics.h"
 
@@ -28,6 +29,14 @@ static const struct metric counter_rows[] = {
      "Times that a command was suspended in the middle."},
     {"paged_out_objects", METRIC_COUNTER, UNIT_KEYS, AT(paged_out),
      "Keys removed from memory that remain on disk."},
+    {"page_faults", METRIC_COUNTER, UNIT_COUNT, AT(page_faults),
+     "Times that a command waited for pages of a large value."},
+    {"page_loads", METRIC_COUNTER, UNIT_COUNT, AT(page_loads),
+     "Pages of large values loaded from LevelDB into memory."},
+    {"page_index_builds", METRIC_COUNTER, UNIT_KEYS, AT(index_builds),
+     "Large values converted so that they are loaded in pages."},
+    {"page_index_removals", METRIC_COUNTER, UNIT_KEYS, AT(index_removals),
+     "Paged values converted so that they are loaded completely again."},
     {0},
 };
 #undef AT
@@ -142,6 +151,29 @@ static void collect_databases(void *exec, struct metric_output *out)
     }
 }
 
+/* ---- paged values ---- */
+
+#define AT(member) METRIC_AT(struct paged_totals, member)
+static const struct metric paged_rows[] = {
+    {"paged_values", METRIC_GAUGE, UNIT_KEYS, AT(values),
+     "Values in memory of which only the pages in use are loaded."},
+    {"page_memory", METRIC_GAUGE, UNIT_BYTES, AT(memory), "Memory of the loaded pages."},
+    {0},
+};
+#undef AT
+
+static void collect_paged_values(void *context, struct metric_output *out)
+{
+    const struct exec *exec = context;
+    struct paged_totals sum = {0};
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct paged_totals totals = exec_paged_totals_of_shard(&exec->shards[id]);
+        sum.values += totals.values;
+        sum.memory += totals.memory;
+    }
+    metrics_put(out, &sum);
+}
+
 void exec_add_metrics(struct exec *exec, struct metrics *metrics)
 {
     static const struct metric_table tables[] = {
@@ -151,6 +183,7 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .reset = reset_counters},
         {.section = SECTION_STATS, .rows = expiry_time_rows, .collect = collect_expiry_time},
         {.section = SECTION_MEMORY, .rows = memory_rows, .collect = collect_memory},
+        {.section = SECTION_MEMORY, .rows = paged_rows, .collect = collect_paged_values},
         {.section = SECTION_MEMORY, .rows = freeing_rows, .collect = collect_counters},
         {.section = SECTION_KEYSPACE,
          .rows = database_rows,

@@ -26,7 +26,9 @@ struct exec_limits {
     /* Keys are evicted when the objects exceed memory_max. Otherwise objects are paged out. */
     bool evicts_from_memory;
     struct hot_policy policy;
-    bool keeps_warm; /* the directive warm-keys; false in the memory-only mode */
+    bool keeps_warm;         /* the directive warm-keys; false in the memory-only mode */
+    uint64_t paged_size_min; /* the directive paged-value-min */
+    uint32_t page_rows_max;  /* the directive page-max-elements; 0: the default */
     /* Commands with at least this much work run on a helper thread (commands/call.h). 0:
      * CALL_LONG_WORK, or the number of DEBUG LONG-WORK. Simulators set a low number. */
     uint64_t long_work_min;
@@ -226,8 +228,10 @@ struct exec_counters {
     uint64_t loads, load_errors; /* cold keys that were loaded into memory, and failed attempts */
     uint64_t suspensions;        /* how often a run was suspended in the middle of a command */
     uint64_t paged_out, evicted_keys;
-    uint64_t changes; /* number of changed keys */
-    uint64_t freed;   /* big values and flushed objects that the helper thread has freed */
+    uint64_t page_faults, page_loads;      /* of paged values; one fault may load several pages */
+    uint64_t index_builds, index_removals; /* values that have got or lost a page index */
+    uint64_t changes;                      /* number of changed keys */
+    uint64_t freed; /* big values and flushed objects that the helper thread has freed */
     /* Big values and flushed objects that the helper thread still has to free; CONFIG RESETSTAT
      * does not reset this number. */
     uint64_t freeing;

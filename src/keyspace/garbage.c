@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "keyspace/hot.h"
+#include "keyspace/paging/paged_values.h"
 #include "types/all/types.h"
 
 void garbage_add_keyspace(struct garbage *garbage, struct keyspace *keyspace)
@@ -50,6 +51,7 @@ static void keyspace_free(struct keyspace *keyspace)
         object = table_next(&keyspace->table, &cursor);
     }
     table_free(&keyspace->table);
+    paged_values_free(keyspace->paged);
     key_filter_fini(&keyspace->filter);
     mem_free(keyspace);
 }

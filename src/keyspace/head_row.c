@@ -6,12 +6,14 @@
 #include "base/endian.h"
 #include "codec/row_key.h"
 #include "types/all/types.h"
+#include "types/paged/pager.h"
 #include "types/string/string.h"
 #include "types/value.h"
 
 enum {
     VALUE_FIXED_SIZE = 2,   /* bytes of the type and the flags */
     RECORDED_SIZE_SIZE = 4, /* bytes of the recorded size at the end of the row */
+    INDEX_FIXED_SIZE = 12,  /* bytes of the size of the roots, and of the index id */
 };
 
 static void put_key_prefix(uint8_t *out, uint32_t ksid, uint64_t order)
@@ -40,6 +42,15 @@ static uint8_t *append_row_with_key(struct buf *rows, enum row_op op, uint32_t k
     return at + ROWS_HEADER_SIZE + key_size;
 }
 
+static void append_index(struct buf *rows, const struct value *value)
+{
+    const struct paged *paged = type_of(value->type)->paged->paged_of(value);
+    size_t roots_begin = rows->size;
+    paged_encode(paged, rows);
+    put_u32(rows, (uint32_t)(rows->size - roots_begin));
+    put_u64(rows, paged_index_id(paged));
+}
+
 /* Appends the K row of a value that is not a string. The size of the encoded value is known only
  * after encoding, so it is written into the row header last. */
 static void append_non_string_row(struct buf *rows, enum row_op op, uint32_t ksid,
@@ -54,10 +65,13 @@ static void append_non_string_row(struct buf *rows, enum row_op op, uint32_t ksi
     buf_append_u8(rows, object->type);
     buf_append_u8(rows, (uint8_t)((object->has_expire ? ROW_VALUE_HAS_EXPIRE : 0) |
                                   (value->object_id != 0 ? ROW_VALUE_HAS_OBJECT : 0) |
+                                  (value_is_paged(value) ? ROW_VALUE_HAS_INDEX : 0) |
                                   ROW_VALUE_HAS_SIZE));
     if (object->has_expire)
         put_le64(buf_extend(rows, 8), (uint64_t)object_expire_ms(object));
     value_encode(value, rows);
+    if (value_is_paged(value))
+        append_index(rows, value);
     put_le32(buf_extend(rows, RECORDED_SIZE_SIZE), object->value_size);
     put_le32(rows->data + begin + 5, (uint32_t)(rows->size - value_begin));
 }
@@ -140,18 +154,42 @@ static bool take_recorded_size(struct bytes *rest, struct head *head)
     return true;
 }
 
+/* Removes the page index from the end of the row, which no longer has its recorded size. */
+static bool take_index(struct bytes *rest, struct head *head)
+{
+    if (rest->size < INDEX_FIXED_SIZE)
+        return false;
+    rest->size -= INDEX_FIXED_SIZE;
+    uint32_t roots_size = get_le32(rest->data + rest->size);
+    head->index_id = get_le64(rest->data + rest->size + sizeof(uint32_t));
+    if (roots_size > rest->size)
+        return false;
+    rest->size -= roots_size;
+    head->roots = bytes_of(rest->data + rest->size, roots_size);
+    return head->index_id != 0;
+}
+
+static bool are_flags_valid(uint8_t flags)
+{
+    const int others = flags & ~ROW_VALUE_HAS_EXPIRE;
+    return others == (ROW_VALUE_HAS_OBJECT | ROW_VALUE_HAS_SIZE | ROW_VALUE_HAS_INDEX) ||
+           (others & ~(ROW_VALUE_HAS_OBJECT | ROW_VALUE_HAS_SIZE)) == 0;
+}
+
 /* Checks every field, because the value may come from a peer or from a damaged disk (L11). */
 bool head_row_decode(struct bytes value, struct head *head)
 {
     if (value.size < VALUE_FIXED_SIZE ||
         (value.data[0] != TYPE_STRING && type_of(value.data[0]) == NULL) ||
-        (value.data[1] & ~(ROW_VALUE_HAS_EXPIRE | ROW_VALUE_HAS_OBJECT | ROW_VALUE_HAS_SIZE)) != 0)
+        !are_flags_valid(value.data[1]))
         return false;
     uint8_t flags = value.data[1];
     *head = (struct head){.type = value.data[0]};
     struct bytes rest = bytes_of(value.data + VALUE_FIXED_SIZE, value.size - VALUE_FIXED_SIZE);
     uint64_t expire_ms = 0;
     if ((flags & ROW_VALUE_HAS_SIZE) != 0 && !take_recorded_size(&rest, head))
+        return false;
+    if ((flags & ROW_VALUE_HAS_INDEX) != 0 && !take_index(&rest, head))
         return false;
     if ((flags & ROW_VALUE_HAS_EXPIRE) != 0 &&
         (!read_next_le64(&rest, &expire_ms) || expire_ms == 0 || expire_ms > INT64_MAX))
@@ -176,6 +214,18 @@ bool head_row_decode(struct bytes value, struct head *head)
     return read_next_le64(&rest, &head->object_id) && read_next_le64(&rest, &head->size) &&
            rest.size == 0 && head->object_id != 0 && head->size > STRING_INLINE_MAX &&
            head->size <= STRING_SIZE_MAX;
+}
+
+void head_row_append_without_index(struct buf *out, struct bytes value, const struct head *head)
+{
+    size_t begin = out->size;
+    if (head->index_id == 0) {
+        buf_append(out, value);
+        return;
+    }
+    buf_append(out, bytes_of(value.data, (size_t)(head->roots.data - value.data)));
+    buf_append(out, bytes_of(value.data + value.size - RECORDED_SIZE_SIZE, RECORDED_SIZE_SIZE));
+    out->data[begin + 1] &= (uint8_t)~ROW_VALUE_HAS_INDEX;
 }
 
 /* Decodes the whole value, because a field of a hash may expire before the key itself. The sweep of

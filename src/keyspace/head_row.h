@@ -25,11 +25,16 @@ struct head {
     /* Size of the string in bytes, inline or in chunks. For other types: the memory of the value
      * when the row was written, approximately. */
     uint64_t size;
+    uint64_t index_id;  /* 0: the value has no page index */
+    struct bytes roots; /* with index_id: the input of paged_decode */
 };
 
 /* Decodes the value of a K row. Returns false if head_row_append cannot have written these bytes
  * (L11). For types other than strings, only the common fields are checked. */
 MUST_USE bool head_row_decode(struct bytes value, struct head *head);
+
+/* Appends the value of a K row without its page index. `head` is the decoded value. */
+void head_row_append_without_index(struct buf *out, struct bytes value, const struct head *head);
 
 /* Returns the time in the T row of a key, computed from the value of its K row. Returns 0 if the
  * key has no T row or the value is damaged. Any thread may call this function. */

@@ -39,6 +39,7 @@ struct hot *hot_new(uint64_t hash_seed)
     hot->head = hot->open_from = hot->tail = 1;
     signals_init(&hot->signals, hash_seed);
     hot->records = records_new();
+    hot->pages = hot_pages_new();
     for (int i = 0; i < HOT_KEYSPACES; i++) {
         hot->applied_ids[i] = database_initial_keyspace_id(i);
         hot->databases[i] = hot_keyspace_new(hot->applied_ids[i], i);
@@ -69,6 +70,7 @@ void hot_free(struct hot *hot)
     ahead_order_free(hot->ahead_order);
     hot_set_change_stream(hot, false);
     records_free(hot->records);
+    hot_pages_free(hot->pages);
     cold_uses_free(hot->cold_uses);
     mem_free(hot->flushed);
     buf_free(&hot->open_rows);
@@ -258,7 +260,10 @@ void hot_free_detached_value(struct hot *hot, struct keyspace *keyspace, struct 
     size_t memory = value_memory(value);
     ASSERT(memory <= keyspace->memory);
     keyspace->memory -= memory;
-    if (memory >= HOT_GARBAGE_SIZE || value->count >= HOT_GARBAGE_COUNT)
+    bool is_paged = value_is_paged(value);
+    if (is_paged)
+        hot_remove_paged_value(keyspace, value);
+    if (memory >= HOT_GARBAGE_SIZE || (value->count >= HOT_GARBAGE_COUNT && !is_paged))
         garbage_add_value(&hot->garbage, value);
     else
         value_free(value);

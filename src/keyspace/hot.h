@@ -90,6 +90,7 @@ struct keyspace {
     uint64_t memory;          /* bytes of its objects; the table and the filter are not included */
     struct keyspace_expiry expiry; /* only with hot.is_only_copy */
     struct key_filter filter;      /* contains the hashes of its applied K rows */
+    struct paged_values *paged;    /* its paged values in memory; NULL: it never had one */
     struct keyspace *next;         /* next keyspace in hot->garbage */
 };
 
@@ -142,6 +143,7 @@ struct hot_savepoint {
 
 struct ahead_order;
 struct hot_changes;
+struct hot_pages;
 struct records;
 
 struct hot {
@@ -174,6 +176,7 @@ struct hot {
     struct buf open_rows; /* element rows and G rows of the open entry */
     struct hot_changes *changes; /* its commands for the C row; NULL: the change stream is off */
     struct hot_savepoint savepoint;
+    struct edit *edit; /* the edit in progress, which a page fault may suspend; NULL: none */
 
     struct hot_flushed *flushed; /* keyspaces whose flush is not applied yet, ordered by index */
     size_t flushed_count, flushed_capacity;
@@ -192,6 +195,7 @@ struct hot {
     struct records *records; /* records of the cluster; only the first shard has any */
     struct hot_policy policy;
     struct cold_uses *cold_uses; /* NULL until a key leaves memory while keys may be evicted */
+    struct hot_pages *pages;     /* hot_pages.h */
     struct signals signals;
     struct garbage garbage;
     struct type_env env; /* hot_new sets the defaults */
@@ -350,7 +354,7 @@ void hot_edit_begin(struct hot *hot, struct keyspace *keyspace, uint64_t order, 
 /* Ends the change: edit->value becomes the value of the object. If value_must_be_deleted returns
  * true for the value, the key is deleted. has_changed false: the caller has changed nothing; a
  * value that hot_edit_begin created is freed. Returns the object, or NULL if the key does not exist
- * afterwards. */
+ * afterwards. After hot_fail_page_use, an existing value always counts as changed. */
 struct object *hot_edit_end(struct hot *hot, struct keyspace *keyspace, uint64_t order,
                             struct bytes key, struct object *object, struct edit *edit,
                             bool has_changed);

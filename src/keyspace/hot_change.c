@@ -99,9 +99,7 @@ struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, str
     return object;
 }
 
-/* Adds a row to the open entry that makes each node delete the element rows of the object later (a
- * G row; store/sweep.h). */
-static void add_object_sweep(struct hot *hot, uint64_t object_id)
+void hot_sweep_object(struct hot *hot, uint64_t object_id)
 {
     ASSERT(hot->is_open && object_id != 0);
     struct buf key = {0};
@@ -124,19 +122,23 @@ static void delete_string_rows(struct hot *hot, const struct string_raw *raw)
     if (is_small && hot->open_size < DELETES_SIZE_MAX)
         string_raw_append_deletes(raw->object_id, raw->logged_size, &hot->open_rows);
     else
-        add_object_sweep(hot, raw->object_id);
+        hot_sweep_object(hot, raw->object_id);
     hot->open_size += hot->open_rows.size - before;
 }
 
-/* Adds a sweep for the element rows of a deleted value. A value that was emptied element by element
- * has no rows left, so it needs no sweep. */
-static void delete_value_rows(struct hot *hot, const struct value *value)
+/* Adds sweeps for the element rows and the page index of a deleted value. A value that was emptied
+ * element by element has no element rows left. */
+static void delete_value_rows(struct hot *hot, const struct object *object)
 {
     ASSERT(hot->is_open);
-    if (value->object_id == 0 || value_must_be_deleted(value) || NODE_MUTANT(forget_sweeps))
+    const struct value *value = object_tail_pointer(object);
+    if (value->object_id == 0 || NODE_MUTANT(forget_sweeps))
         return;
     size_t before = hot->open_rows.size;
-    add_object_sweep(hot, value->object_id);
+    if (!value_must_be_deleted(value))
+        hot_sweep_object(hot, value->object_id);
+    if (value_is_paged(value))
+        hot_sweep_object(hot, paged_index_id(hot_paged_of(object)));
     hot->open_size += hot->open_rows.size - before;
 }
 
@@ -146,7 +148,7 @@ void hot_discard_value(struct hot *hot, struct keyspace *keyspace, struct object
     if (object->encoding == ENCODING_RAW)
         delete_string_rows(hot, object_tail_pointer(object));
     else if (object->encoding == ENCODING_VALUE)
-        delete_value_rows(hot, object_tail_pointer(object));
+        delete_value_rows(hot, object);
     hot_value_free(hot, keyspace, object);
 }
 

@@ -32,7 +32,7 @@ static void *move_string(struct string_raw *raw)
  * value with element rows stays. */
 static struct value *move_value(struct value *value)
 {
-    if (value->object_id != 0 || value->form == VALUE_FORM_HEAD || value->count > MOVED_COUNT_MAX ||
+    if (value->object_id != 0 || value_is_paged(value) || value->count > MOVED_COUNT_MAX ||
         !mem_is_sparse(value))
         return value;
     struct value *copy = type_of(value->type)->copy(value);

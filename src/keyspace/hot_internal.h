@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "codec/row_key.h"
 #include "keyspace/head_row.h"
-#include "keyspace/hot.h"
+#include "keyspace/hot_pages.h"
 
 enum {
     HOT_GARBAGE_COUNT = 4096, /* a helper thread frees values with at least this many elements */
@@ -118,3 +118,29 @@ struct mirrored_entry {
 MUST_USE bool hot_mirror_key_row(struct hot *hot, struct mirrored_entry *entry,
                                  struct keyspace *keyspace, struct object *object,
                                  const struct row *row, const struct row_key *key);
+
+/* Returns a new object id. The id contains the term, so two leaders never assign the same id. */
+uint64_t hot_new_object_id(struct hot *hot);
+
+/* Adds a row to the open entry that makes each node delete the E rows with this id later (a G row;
+ * store/sweep.h). */
+void hot_sweep_object(struct hot *hot, uint64_t object_id);
+
+/* ---- paged values (hot_pages.c) ---- */
+
+struct hot_pages *hot_pages_new(void);
+void hot_pages_free(struct hot_pages *pages);
+
+/* To be called when an object gets a paged value, before it loses it, and after an edit. */
+void hot_add_paged_value(struct hot *hot, struct keyspace *keyspace, const struct value *value);
+void hot_remove_paged_value(struct keyspace *keyspace, const struct value *value);
+void hot_measure_paged_value(struct keyspace *keyspace, const struct value *value);
+
+/* Returns the value of a K row with a page index, or NULL if the row is damaged. */
+struct value *hot_decode_paged_value(const struct hot *hot, const struct head *head);
+
+/* Appends the rows of a changed paged value that its edits have not appended. */
+void hot_append_page_rows(struct hot *hot, struct value *value, struct buf *rows);
+
+/* Returns about how much memory all elements would need, whichever pages are in memory. */
+uint64_t hot_paged_value_size(const struct value *value);

@@ -96,7 +96,10 @@ static struct object *fill_value(struct hot *hot, struct keyspace *keyspace, str
                                  const struct head *head, struct value *body)
 {
     struct value *value = body;
-    if (value == NULL)
+    ASSERT(body == NULL || head->index_id == 0);
+    if (head->index_id != 0)
+        value = hot_decode_paged_value(hot, head);
+    else if (value == NULL)
         value = value_decode(head->type, head->object_id, head->inlined, &hot->env);
     if (value == NULL)
         return NULL;
@@ -106,6 +109,9 @@ static struct object *fill_value(struct hot *hot, struct keyspace *keyspace, str
                               bytes_of(&value, sizeof(struct value *)));
     object->value_size = (uint32_t)(head->size / OBJECT_SIZE_UNIT);
     object->state = value->form == VALUE_FORM_HEAD ? OBJECT_HEAD : OBJECT_LOADED;
+    if (value_is_paged(value))
+        hot_add_paged_value(hot, keyspace, value);
+    hot_offer_for_conversion(hot, keyspace, object);
     return object;
 }
 

@@ -53,26 +53,32 @@ static void append_key_counts(struct keyspace *keyspace, struct buf *rows)
     keyspace->counts_changed = false;
 }
 
-/* Returns a new object id. The id contains the term, so two leaders can never assign the same
- * id. */
-static uint64_t new_object_id(struct hot *hot)
+uint64_t hot_new_object_id(struct hot *hot)
 {
     ASSERT(hot->object_prefix != 0 && hot->object_count < OBJECTS_OF_TERM_MAX);
     return hot->object_prefix | ++hot->object_count;
 }
 
-/* Appends the element rows of a value that has become too large for its K row, and gives it an
- * object id. A value that already has element rows needs nothing here, because commands append
- * these rows immediately. */
-static void append_value_rows(struct hot *hot, struct value *value, struct buf *rows)
+/* Appends the element rows of a value that has become too large for its K row or needs a page
+ * index, and gives it an object id. A value that already has element rows needs nothing here,
+ * because commands append these rows immediately. */
+static void append_value_rows(struct hot *hot, const struct hot_slot *slot, struct buf *rows)
 {
-    ASSERT(value->type != TYPE_STRING);
-    const struct type *type = type_of(value->type);
-    if (value->object_id != 0 || value->form == VALUE_FORM_HEAD ||
-        type->inline_size(value) <= VALUE_INLINE_MAX)
+    struct value *value = object_tail_pointer(slot->object);
+    if (value_is_paged(value)) {
+        hot_append_page_rows(hot, value, rows);
         return;
-    value_set_object_id(value, new_object_id(hot));
-    type->emit(value, rows);
+    }
+    const struct type *type = type_of(value->type);
+    uint64_t size = object_value_size(slot->object);
+    bool needs_index =
+        size >= hot->pages->policy.hot_min && hot_needs_index_first(hot, value->type, size);
+    if (value->object_id == 0 && (needs_index || type->inline_size(value) > VALUE_INLINE_MAX)) {
+        value_set_object_id(value, hot_new_object_id(hot));
+        type->emit(value, rows);
+    }
+    if (needs_index)
+        hot_offer_for_conversion(hot, slot->keyspace, slot->object);
 }
 
 /* Forgets which chunks of a string have changed. Only a string with chunk rows needs to know. */
@@ -90,7 +96,7 @@ void hot_append_element_rows(struct hot *hot, const struct hot_slot *slot, struc
     if (object->encoding == ENCODING_RAW) {
         struct string_raw *raw = object_tail_pointer(object);
         if (raw->object_id == 0 && raw->size > STRING_INLINE_MAX)
-            string_raw_set_object_id(raw, new_object_id(hot));
+            string_raw_set_object_id(raw, hot_new_object_id(hot));
         if (raw->object_id != 0 && raw->data != NULL) {
             slot->keyspace->memory -= string_raw_memory(raw);
             string_raw_append_changed_chunks(raw, rows);
@@ -100,7 +106,7 @@ void hot_append_element_rows(struct hot *hot, const struct hot_slot *slot, struc
         }
     }
     if (object->encoding == ENCODING_VALUE)
-        append_value_rows(hot, object_tail_pointer(object), rows);
+        append_value_rows(hot, slot, rows);
 }
 
 void hot_append_expiry_rows(const struct hot_slot *slot, struct buf *rows)
@@ -165,7 +171,9 @@ static void close_entry_without_rows(struct hot *hot, struct buf *rows)
 uint64_t hot_measure_object(struct object *object)
 {
     if (object->encoding == ENCODING_VALUE && object->state == OBJECT_LOADED) {
-        size_t units = value_memory(object_tail_pointer(object)) / OBJECT_SIZE_UNIT;
+        const struct value *value = object_tail_pointer(object);
+        uint64_t size = value_is_paged(value) ? hot_paged_value_size(value) : value_memory(value);
+        uint64_t units = size / OBJECT_SIZE_UNIT;
         object->value_size = units < UINT32_MAX ? (uint32_t)units : UINT32_MAX;
     }
     return hot_recorded_size(object);
@@ -264,18 +272,20 @@ static void read_applied_key_counts(struct hot *hot, uint32_t ksid, struct bytes
     }
 }
 
-/* Applies a row with a record, with the keyspace ids of the databases (M row), or with the key
- * counts of a keyspace (N row). Returns false for all other rows. */
+/* Applies a row with a record, with the keyspace ids of the databases or an unfinished page index
+ * (M rows), or with the key counts of a keyspace (N row). Returns false for all other rows. */
 static bool apply_meta_row(struct hot *hot, const struct row *row)
 {
     ASSERT(row->key.size > 0); /* rows_next refuses empty keys. */
     struct row_key key;
     if (records_apply_row(hot->records, hot->released, row))
         return true;
-    if (row->op == ROW_DELETE ||
-        (row->key.data[0] != ROW_KIND_META && row->key.data[0] != ROW_KIND_KEYSPACE))
+    if ((row->key.data[0] != ROW_KIND_META && row->key.data[0] != ROW_KIND_KEYSPACE) ||
+        !row_key_decode(row->key, &key))
         return false;
-    if (!row_key_decode(row->key, &key))
+    if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_UNFINISHED_INDEX_NAME))
+        hot_restore_unfinished_index(hot, row->value);
+    if (row->op == ROW_DELETE)
         return false;
     if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_MAP_NAME))
         return database_decode_map(row->value, &hot->applied_next_id, hot->applied_ids);
@@ -561,6 +571,7 @@ static void drop_all_objects(struct hot *hot, int database)
     *fresh = *old;
     fresh->table = (struct table){0};
     fresh->memory = 0;
+    fresh->paged = NULL;
     fresh->ahead_from = hot->tail;
     hot->databases[database] = fresh;
     old->filter = (struct key_filter){0};
@@ -698,6 +709,7 @@ void hot_replace_by_snapshot(struct hot *hot, uint64_t index, struct bytes rows)
         return;
     hot->applied_next_id = HOT_DATABASES + 1; /* the initial value, which an M row may replace */
     records_clear(hot->records);
+    hot_restore_unfinished_index(hot, bytes_of(NULL, 0));
     for (int i = 0; i < HOT_KEYSPACES; i++)
         hot->applied_ids[i] = database_initial_keyspace_id(i);
     for (struct bytes rest = rows; rows_next(&rest, &row) == ROWS_OK;)

@@ -18,6 +18,9 @@ enum {
     /* The search ends after this many samples in a row without an object that may be dropped. Then
      * nearly all objects are ahead. */
     PAGE_OUT_MISSES_MAX = 64,
+    /* A value with more pages in memory loses single pages (hot_drop_pages), and not all at once.
+     */
+    PAGE_OUT_PAGES_MAX = 8,
 };
 
 uint64_t hot_memory(const struct hot *hot)
@@ -42,7 +45,7 @@ uint64_t hot_recorded_size(const struct object *object)
     char scratch[STRING_INT_TEXT_MAX];
     uint64_t size = HEAD_ROW_KEY_OVERHEAD + object->key_size + object_key_offset(object);
     if (object->encoding == ENCODING_VALUE)
-        return size + (uint64_t)object->value_size * OBJECT_SIZE_UNIT;
+        return size + object_value_size(object);
     if (object->encoding == ENCODING_RAW)
         return size + ((const struct string_raw *)object_tail_pointer(object))->size;
     return size + string_value(object, scratch).size;
@@ -103,6 +106,13 @@ static bool can_reload_object(const struct hot *hot, const struct object *object
 static bool may_drop_object(const struct hot *hot, const struct object *object)
 {
     return can_reload_object(hot, object) && object->pins == 0;
+}
+
+static bool may_page_out_object(const struct hot *hot, const struct object *object)
+{
+    return may_drop_object(hot, object) &&
+           (!object_is_paged(object) ||
+            paged_page_count(hot_paged_of(object)) <= PAGE_OUT_PAGES_MAX);
 }
 
 /* Chooses one of the first `count` keyspaces at random, weighted by its number of objects in
@@ -207,7 +217,7 @@ static void offer_random_objects(const struct hot *hot, struct prng *prng,
     table_random_objects(&keyspace->table, prng, objects, VICTIM_BATCH);
     for (int i = 0; i < VICTIM_BATCH; i++) {
         bool is_allowed = list->is_for_eviction ? hot_may_evict_object(hot, objects[i])
-                                                : may_drop_object(hot, objects[i]);
+                                                : may_page_out_object(hot, objects[i]);
         if (!is_allowed)
             continue;
         struct hot_victim victim = {.object = objects[i], .keyspace = keyspace};

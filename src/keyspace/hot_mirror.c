@@ -201,7 +201,7 @@ static struct hot_body update_body(struct hot *hot, struct mirrored_entry *entry
                                    const struct head *head)
 {
     bool is_string = head->type == TYPE_STRING;
-    if (head->object_id == 0 || entry->rows.size == 0 ||
+    if (head->object_id == 0 || head->index_id != 0 || entry->rows.size == 0 ||
         (!is_string && type_of(head->type)->apply_row == NULL))
         return (struct hot_body){0};
     uint64_t old_size = hot_recorded_size(object);

@@ -40,6 +40,7 @@ void hot_edit_begin(struct hot *hot, struct keyspace *keyspace, uint64_t order, 
         .due_before_ms = is_new ? 0 : hot_earliest_expiry_ms(object),
         .order = order,
     };
+    hot->edit = edit;
 }
 
 /* Returns how many bytes the change adds to the entry. If the value has element rows, the changed
@@ -67,6 +68,8 @@ static struct object *set_value(struct hot *hot, struct keyspace *keyspace, uint
     hot_discard_value(hot, keyspace, object);
     hot->open_size += value_rows_size(value);
     keyspace->memory += value_memory(value);
+    if (value_is_paged(value))
+        hot_add_paged_value(hot, keyspace, value);
     return hot_set_encoded_value(hot, keyspace, object, (enum object_type)value->type,
                                  ENCODING_VALUE, bytes_of(&value, sizeof(struct value *)),
                                  expire_ms);
@@ -83,29 +86,44 @@ static struct object *end_edit_of_new_key(struct hot *hot, struct keyspace *keys
     return object;
 }
 
+/* Makes the edited value that of its object. Its encoding, and so its size in memory, may change
+ * even if its content does not. */
+static void store_edited_value(struct keyspace *keyspace, const struct edit *edit)
+{
+    ASSERT(edit->memory_before <= keyspace->memory);
+    keyspace->memory += value_memory(edit->value);
+    keyspace->memory -= edit->memory_before;
+    memcpy(object_tail(edit->object), &edit->value, sizeof(struct value *));
+    if (value_is_paged(edit->value))
+        hot_measure_paged_value(keyspace, edit->value);
+}
+
 struct object *hot_edit_end(struct hot *hot, struct keyspace *keyspace, uint64_t order,
                             struct bytes key, struct object *object, struct edit *edit,
                             bool has_changed)
 {
     ASSERT(hot->is_open && edit->value != NULL);
     struct value *value = edit->value;
+    hot->edit = NULL;
+    /* After a failure, the value may have a part of a change. It enters the ahead ring, so that
+     * undoing the run drops it. */
+    bool has_failed = hot_has_page_failure(hot);
+    if (has_failed)
+        has_changed = edit->object != NULL;
     if (edit->changes != NULL)
         hot_describe_end_of_edit(hot, edit, has_changed);
     if (edit->object == NULL)
         return end_edit_of_new_key(hot, keyspace, order, key, object, edit, has_changed);
     ASSERT(edit->object == object);
     ASSERT(has_changed || hot->open_rows.size == edit->rows_before);
-    /* The encoding of the value, and so its size in memory, may change even if its content does
-     * not. */
-    ASSERT(edit->memory_before <= keyspace->memory);
-    keyspace->memory += value_memory(value);
-    keyspace->memory -= edit->memory_before;
-    memcpy(object_tail(object), &value, sizeof(struct value *));
+    store_edited_value(keyspace, edit);
     if (!has_changed)
         return object;
+    if (value->object_id == hot->pages->frozen_id)
+        hot_freeze_value(hot, 0);
     object = hot_record_change(hot, keyspace, object, edit->due_before_ms, edit->signals);
     hot->open_size += estimate_change_size(hot, edit);
-    if (!value_must_be_deleted(value))
+    if (!value_must_be_deleted(value) || has_failed)
         return object;
     hot_delete_key(hot, keyspace, object);
     return NULL;
@@ -129,11 +147,12 @@ void hot_hide_expired_elements(struct hot *hot, struct keyspace *keyspace, struc
     ASSERT(hot->is_replica && object->state == OBJECT_LOADED && type != NULL);
     ASSERT(!hot_is_ahead(hot, object));
     struct edit edit = {.value = object_tail_pointer(object), .env = &hot->env, .object = object};
-    keyspace->memory -= value_memory(edit.value);
-    for (int64_t due_ms; (due_ms = value_earliest_expiry_ms(edit.value)) != 0 && due_ms <= now_ms;)
+    edit.memory_before = value_memory(edit.value);
+    hot->edit = &edit;
+    while (value_has_expired_elements(edit.value, now_ms) && !hot_has_page_failure(hot))
         (void)type->expire(&edit, now_ms);
-    keyspace->memory += value_memory(edit.value);
-    memcpy(object_tail(object), &edit.value, sizeof(struct value *));
+    hot->edit = NULL;
+    store_edited_value(keyspace, &edit);
     object->is_pruned = 1;
 }
 

@@ -119,6 +119,12 @@ static inline void *object_tail_pointer(const struct object *object)
     return pointer;
 }
 
+/* Returns the size of a value with ENCODING_VALUE as its K row records it, in bytes. */
+static inline uint64_t object_value_size(const struct object *object)
+{
+    return (uint64_t)object->value_size * OBJECT_SIZE_UNIT;
+}
+
 /* Sets the result of a function of keyspace/use.h. */
 static inline void object_set_access(struct object *object, uint32_t access)
 {

@@ -166,6 +166,8 @@ struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_wo
         .databases = (int)limits->config->databases,
         .memory_max = limits->memory_max,
         .keeps_warm = limits->config->warm_keys && !limits->config->memory_only,
+        .paged_size_min = limits->config->paged_value_min,
+        .page_rows_max = (uint32_t)limits->config->page_max_elements,
         .busy_threshold_us =
             (uint64_t)(busy_ms < INT64_MAX / 1000 ? busy_ms : INT64_MAX / 1000) * 1000,
         .token_ttl_ms = (uint64_t)limits->config->once_ttl_s * 1000,

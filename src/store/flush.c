@@ -224,3 +224,10 @@ void store_flush_fini(struct store_flush *flush)
     ASSERT(flush->frozen == NULL);
     buf_free(&flush->error);
 }
+
+/* The job of a flush reads store->identity. */
+void store_set_cluster_version(struct store *store, uint16_t cluster_version)
+{
+    if (!store->flush_under_way)
+        store->identity.cluster_version = cluster_version;
+}

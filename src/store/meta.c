@@ -7,10 +7,12 @@
 #include <inttypes.h>
 
 #include "base/endian.h"
+#include "base/version.h"
 #include "codec/row_key.h"
 
 enum {
-    FORMAT_VERSION = 7,
+    FORMAT_VERSION = 8,
+    FORMAT_VERSION_BEFORE_0_3 = 7,
     FORMAT_VERSION_MIN = 5, /* Earlier formats did not record the size of the data. */
     APPLIED_SIZE = 24,
     IDENTITY_SIZE = 16,
@@ -48,9 +50,9 @@ struct store_meta meta_to_store_meta(const struct meta *meta)
                                .members = buf_bytes(&meta->members)};
 }
 
-uint32_t meta_format_version(void)
+uint32_t meta_format_version(uint16_t cluster_version)
 {
-    return FORMAT_VERSION;
+    return cluster_version >= VERSION_0_3 ? FORMAT_VERSION : FORMAT_VERSION_BEFORE_0_3;
 }
 
 bool meta_is_reserved_key(struct bytes key)
@@ -82,7 +84,7 @@ void meta_put_installed(struct kv *kv, struct kv_batch *batch, uint64_t index)
 void meta_put_identity(struct kv *kv, struct kv_batch *batch, const struct meta_identity *identity)
 {
     uint8_t value[IDENTITY_SIZE];
-    put_le32(value, FORMAT_VERSION);
+    put_le32(value, meta_format_version(identity->cluster_version));
     put_le32(value + 4, identity->shard);
     put_le64(value + 8, identity->identity);
     kv->ops->batch_put(batch, identity_key, bytes_of(value, sizeof(value)));

@@ -18,6 +18,7 @@ struct meta {
 struct meta_identity {
     uint64_t identity;
     uint32_t shard;
+    uint16_t cluster_version; /* decides the number of the format; 0: the oldest one */
 };
 
 void meta_free(struct meta *meta);
@@ -25,7 +26,8 @@ void meta_copy(struct meta *to, const struct meta *from); /* REQUIRES: *to is va
 /* Returns the fields of `meta` as a struct store_meta, which borrows meta->members. */
 struct store_meta meta_to_store_meta(const struct meta *meta);
 
-uint32_t meta_format_version(void); /* of the rows that this program writes */
+/* Returns the number of the format of the rows in a cluster with this version. */
+uint32_t meta_format_version(uint16_t cluster_version);
 
 /* True if only the store itself may write this key. REQUIRES: key is not empty. */
 bool meta_is_reserved_key(struct bytes key);

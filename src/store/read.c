@@ -10,6 +10,10 @@
 #include "codec/row_key.h"
 #include "store/store_state.h"
 
+/* A read of a known number of rows takes this many buffered deletes in addition, so that it seldom
+ * has to be continued. */
+enum { EXTRA_DELETES_MAX = 1024 };
+
 /* A buffered row. Its bytes are not copied: they stay in an entry that the row buffer retains. */
 struct buffered_row {
     struct bytes key;
@@ -53,13 +57,16 @@ static void add_buffered_rows_of_range(struct layer *layer, const struct store_r
         read->from.size == 0 ? tree_first(rows) : tree_seek(rows, read->from);
     struct tree_item item;
     size_t size = 0;
+    size_t count_max = read->rows_max;
     while (tree_next(&cursor, &item)) {
         if (read->to.size > 0 && bytes_compare(item.key, read->to) >= 0)
             return;
-        if (layer->count == read->rows_max || size >= read->bytes_max) {
+        if (layer->count == count_max || size >= read->bytes_max) {
             layer->bound = item.key;
             return;
         }
+        if (item.flag && read->is_count_known && count_max < read->rows_max + EXTRA_DELETES_MAX)
+            count_max++;
         size += item.key.size + item.value.size;
         enum store_found found = item.flag ? STORE_DELETED : STORE_PUT;
         add_row(layer, (struct buffered_row){.key = item.key, .value = item.value, .found = found});
@@ -218,6 +225,11 @@ static bool result_is_full(const struct store_read *read)
     return read->row_count == read->rows_max || read->rows.size >= read->bytes_max;
 }
 
+static bool has_all_known_rows(const struct store_read *read)
+{
+    return read->is_count_known && read->row_count == read->rows_max;
+}
+
 /* Ends the result before this key. The next read continues there. */
 static void end_result_before(struct store_read *read, struct bytes key)
 {
@@ -271,6 +283,8 @@ static bool add_lowest_row(struct merge *merge)
         append_range_row(read, buffered->key, buffered->value, buffered->value.size);
     else if (order > 0 && read->err == STORE_OK)
         append_range_row(read, key, value, find_value_size(merge, value));
+    if (has_all_known_rows(read))
+        return false;
     if (order >= 0)
         ops->next(merge->iterator);
     if (order <= 0)
@@ -292,7 +306,7 @@ static void read_range(struct store_read *read)
         read->err = store_err_from_kv(ops->iterator_err(merge.iterator, &read->error));
     ops->iterator_free(merge.iterator);
     bool was_cut = merge.bound.size > 0 && !bytes_equal(merge.bound, read->to);
-    if (read->complete && was_cut)
+    if (read->complete && was_cut && !has_all_known_rows(read))
         end_result_before(read, merge.bound);
     read->complete = read->complete && read->err == STORE_OK;
     ASSERT(read->complete || read->err != STORE_OK || read->next.size > 0);

@@ -165,6 +165,10 @@ uint64_t store_disk_space_needed(const struct store *store);
  * shows whether LevelDB has failed in the meantime. */
 void store_set_lacks_room(struct store *store, bool lacks_room);
 
+/* Sets the version of the cluster, which decides the number of the format that flushes write. Has
+ * no effect while a flush is in progress, so call it before each store_flush_begin. */
+void store_set_cluster_version(struct store *store, uint16_t cluster_version);
+
 /* From now on, store_maintenance_begin returns no jobs that only free disk space. They can take
  * minutes. The next process does this work. */
 void store_prepare_close(struct store *store);
@@ -212,6 +216,9 @@ struct store_read {
     /* True: of a large value, the rows of a range may contain only the first KV_HEAD_SIZE bytes.
      * This saves reading it from a value file. */
     bool heads_only;
+    /* True: the caller needs no more than rows_max rows, so a result with so many is complete. The
+     * read then does not search the next row, before which many tombstones may lie. */
+    bool is_count_known;
 
     /* The result, valid until store_read_fini. */
     enum store_err err;

@@ -96,12 +96,11 @@ static void add_edit(struct slice *slice, enum row_op op, struct bytes key)
     slice->sweep->edit_count++;
 }
 
-/* Adds a G row for the big object whose K row is being deleted. Does nothing if the K row names no
- * object. */
-static void add_sweep_row_of_object(struct slice *slice, struct bytes value)
+/* Adds a G row for the elements or the page index of a key whose K row is being deleted. Does
+ * nothing if the id is 0. */
+static void add_sweep_row_of_object(struct slice *slice, uint64_t object)
 {
-    uint64_t object = 0;
-    if (!row_value_read_object_id(value, &object) || object == 0)
+    if (object == 0)
         return;
     struct buf key = {0};
     row_key_append_sweep_object(&key, object);
@@ -146,14 +145,18 @@ static void extend_deleted_range(struct sweep *sweep, struct bytes key, size_t v
         end_deleted_range(sweep);
 }
 
-/* Deletes the T row of a K row that is being deleted, and adds a G row for its object. The expiry
+/* Deletes the T row of a K row that is being deleted, and adds G rows for its E rows. The expiry
  * of a string is in the head of the value, so the value is not read from a value file. Returns
  * false after an error of the iterator. */
 static bool delete_dependent_rows(struct slice *slice, struct bytes key, struct bytes value)
 {
     if (!row_value_is_string(value) && !slice->ops->row(slice->iterator, &key, &value))
         return false;
-    add_sweep_row_of_object(slice, value);
+    uint64_t object = 0;
+    if (row_value_read_object_id(value, &object)) {
+        add_sweep_row_of_object(slice, object);
+        add_sweep_row_of_object(slice, row_value_index_id(value));
+    }
     delete_expiry_row(slice, key, value);
     return true;
 }

@@ -79,7 +79,7 @@ static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
     reply_bulk_string(reply, "cluster");
     reply_bulk_string(reply, metric_number(cluster->identity->cluster_id).text);
     reply_bulk_string(reply, "rows");
-    reply_int(reply, meta_format_version());
+    reply_int(reply, meta_format_version(cluster->identity->version.used));
     reply_bulk_string(reply, "time");
     reply_int(reply, (int64_t)backup_export_time_us(export));
     reply_bulk_string(reply, "archive");

@@ -4,7 +4,7 @@
 #include "commands/call.h"
 #include "commands/generic/generic_commands.h"
 #include "commands/help.h"
-#include "keyspace/hot.h"
+#include "keyspace/hot_pages.h"
 #include "types/all/types.h"
 
 enum { EMBSTR_SIZE_MAX = 44 };
@@ -105,5 +105,6 @@ void memory_usage(struct call *c)
     if (object == NULL)
         reply_null(&c->reply);
     else
-        reply_int(&c->reply, (int64_t)hot_object_memory(object));
+        reply_int(&c->reply, (int64_t)(object_is_paged(object) ? hot_recorded_size(object)
+                                                               : hot_object_memory(object)));
 }

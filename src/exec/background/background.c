@@ -2,9 +2,12 @@
 
 #include "base/mem.h"
 #include "exec/background/big_keys.h"
+#include "exec/background/element_expiry.h"
 #include "exec/background/evict.h"
 #include "exec/background/expiry.h"
 #include "exec/background/filter_scan.h"
+#include "exec/paging/paging.h"
+#include "exec/run/run.h"
 #include "exec/state/state.h"
 
 struct background *background_new(uint32_t shard_count)
@@ -19,6 +22,7 @@ void exec_free_background(struct exec *exec)
 {
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         exec_free_expiry_scan(&exec->shards[id]);
+        exec_free_element_expiry(&exec->shards[id]);
         exec_free_filter_scan(&exec->shards[id]);
         exec_free_eviction(&exec->shards[id]);
     }
@@ -45,4 +49,8 @@ void exec_continue_background_work(struct exec *exec)
     }
     exec_evict_in_background(exec);
     exec_continue_big_key_search(exec);
+    exec_continue_paging(exec, exec->parts.runs->culprits.is_stopping);
+    for (uint32_t id = 0; id < exec->shard_count;
+         id++) /* last, because its run may hold the shard */
+        exec_continue_element_expiry(&exec->shards[id]);
 }

@@ -26,12 +26,14 @@ struct kept_value {
 /* The part of one shard. Each pointer is NULL until its component is first used. */
 struct shard_background {
     struct expiry_scan *expiry;
+    struct element_expiry *elements;
     struct filter_scan *filter;
     struct victim_search *victim_search;
     struct eviction *eviction;
     bool is_full;   /* The data have reached their limit, and the policy permits no eviction. */
     uint64_t uses;  /* see exec_use_stamp */
     uint64_t drops; /* how often the objects of a database were dropped at once on a follower */
+    uint64_t postponed_page_out; /* bytes that had to stay at the end of the last turn */
 };
 
 struct background {

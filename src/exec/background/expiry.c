@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "codec/row_key.h"
 #include "exec/background/background.h"
+#include "exec/background/element_expiry.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
 #include "exec/state/events.h"
@@ -95,12 +96,7 @@ static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspa
         hot_delete_expired_key(es->hot, keyspace, object);
         return;
     }
-    uint64_t order = object->order;
-    exec_record_event(es, keyspace->database, 'h', "hexpired", name);
-    counters_of(es->exec)->expired_subkeys +=
-        hot_expire_elements(es->hot, keyspace, object, now_ms);
-    if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
-        exec_record_event(es, keyspace->database, 'g', "del", name);
+    exec_expire_elements(es, keyspace, object, name);
 }
 
 /* ---- the memory-only mode ----

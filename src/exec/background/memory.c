@@ -96,7 +96,7 @@ static void page_out_tokens(struct exec_shard *es)
             es->hot, memory - memory_max, PAGE_OUT_TRIES_MAX, prng_next(&es->exec->prng));
 }
 
-static void page_out_of_shard(struct exec_shard *es, uint64_t bytes)
+static void page_out_whole_objects(struct exec_shard *es, uint64_t bytes)
 {
     struct exec *exec = es->exec;
     const struct kept_value *kept = &exec->parts.background->kept;
@@ -105,6 +105,33 @@ static void page_out_of_shard(struct exec_shard *es, uint64_t bytes)
         hot_page_out_objects(es->hot, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
     if (pinned_in != NULL)
         hot_unpin_object(pinned_in, kept->order, buf_bytes(&kept->key));
+}
+
+/* Pages and whole objects leave memory in proportion to their bytes. If one kind cannot free its
+ * part, the other one frees more. */
+static void page_out_of_shard(struct exec_shard *es, uint64_t bytes)
+{
+    struct hot *hot = es->hot;
+    uint64_t memory = hot_memory(hot), pages = hot_paged_totals(hot).memory;
+    if (pages == 0) {
+        page_out_whole_objects(es, bytes);
+        return;
+    }
+    uint64_t dropped =
+        hot_drop_pages(hot, (uint64_t)((double)bytes * (double)pages / (double)memory) + 1);
+    if (dropped < bytes)
+        page_out_whole_objects(es, bytes - dropped);
+    dropped = memory > hot_memory(hot) ? memory - hot_memory(hot) : 0;
+    if (dropped < bytes)
+        (void)hot_drop_pages(hot, bytes - dropped);
+}
+
+void exec_page_out_postponed(struct exec_shard *es)
+{
+    uint64_t bytes = background_of(es)->postponed_page_out;
+    background_of(es)->postponed_page_out = 0;
+    if (bytes > 0)
+        page_out_of_shard(es, bytes);
 }
 
 static uint64_t memory_if_followed(const struct exec_shard *es)
@@ -119,10 +146,13 @@ static void page_out_share(struct exec *exec, double share, bool only_followed)
     uint64_t begin_us = exec_measure_us(exec);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (exec_has_objects_in_use(es) || (only_followed && exec_leads(es)))
+        if (only_followed && exec_leads(es))
             continue;
-        ASSERT(!exec_is_lent(es));
-        page_out_of_shard(es, (uint64_t)((double)hot_memory(es->hot) * share) + 1);
+        uint64_t bytes = (uint64_t)((double)exec_memory_of_shard(es).all * share) + 1;
+        if (exec_has_objects_in_use(es))
+            background_of(es)->postponed_page_out = bytes;
+        else
+            page_out_of_shard(es, bytes);
     }
     if (exec->measure_us != NULL)
         delays_of(exec)->page_out_us += exec->measure_us() - begin_us;
@@ -241,8 +271,10 @@ static void start_garbage_job(struct exec_shard *es)
 void exec_reduce_memory(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    for (uint32_t id = 0; id < exec->shard_count; id++)
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        background_of(&exec->shards[id])->postponed_page_out = 0;
         page_out_tokens(&exec->shards[id]);
+    }
     page_out_objects(exec);
     for (uint32_t id = 0; id < exec->shard_count; id++)
         start_garbage_job(&exec->shards[id]);

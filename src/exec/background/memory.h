@@ -25,3 +25,7 @@ bool exec_may_replace_followed_objects(const struct exec *exec);
 /* Returns the argument for hot_mirror_entry, with the room that is left in this turn; NULL without
  * exec_limits.keeps_warm. */
 struct hot_mirror *exec_get_mirror(struct exec *exec);
+
+/* Pages out what had to stay at the end of the last turn, because a suspended run used the objects
+ * of the shard. REQUIRES: no run holds the shard. */
+void exec_page_out_postponed(struct exec_shard *es);

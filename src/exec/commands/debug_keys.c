@@ -200,6 +200,17 @@ void debug_reload(struct call *c)
 
 /* ---- DIGEST ---- */
 
+/* Lets the run read the pages of a paged value, until call_end_page_use. Aborts the call if the run
+ * does not hold the shard, because the value could change during a page fault. */
+static bool begin_reading_value(struct run *run, struct exec_shard *es, const struct object *object)
+{
+    if (object_is_paged(object) && es->holder != run)
+        call_abort(&run->call);
+    else if (object_is_paged(object))
+        call_begin_page_use(&run->call, es->hot);
+    return !run->call.is_aborted;
+}
+
 /* Adds the keys of the slice to the digest. Returns false if the run was aborted or a key could not
  * be read. */
 static bool add_keys_to_digest(struct run *run, struct exec_shard *es, int database,
@@ -211,9 +222,12 @@ static bool add_keys_to_digest(struct run *run, struct exec_shard *es, int datab
         if (!walked_key_is_alive(key, run->call.now_ms))
             continue;
         const struct object *object = find_or_load_object(run, es, database, key->key);
-        if (object == NULL)
+        if (object == NULL || !begin_reading_value(run, es, object))
             return false;
         digest_add_key(sum, database, key->key, object);
+        call_end_page_use(&run->call);
+        if (run->call.is_aborted)
+            return false;
     }
     return true;
 }
@@ -275,10 +289,11 @@ void debug_digest_value(struct call *c)
         struct digest digest = {0};
         struct exec_shard *es = shard_of_key(run->exec, c->argv[i]);
         struct object *object = find_or_load_object(run, es, c->database, c->argv[i]);
+        if (object != NULL && begin_reading_value(run, es, object))
+            digest = digest_of_value(object);
+        call_end_page_use(c);
         if (c->is_aborted)
             return;
-        if (object != NULL)
-            digest = digest_of_value(object);
         reply_digest(&c->reply, &digest);
     }
 }

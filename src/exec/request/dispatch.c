@@ -3,7 +3,10 @@
 #include "base/mutants.h"
 #include "commands/call_run.h"
 #include "exec/background/background.h"
+#include "exec/background/element_expiry.h"
+#include "exec/background/memory.h"
 #include "exec/background/replica_reads.h"
+#include "exec/paging/paging.h"
 #include "exec/request/admit.h"
 #include "exec/request/move_driver.h"
 #include "exec/request/once.h"
@@ -22,6 +25,7 @@
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
+#include "keyspace/hot_pages.h"
 #include "os/crash.h"
 
 /* ---- requests on fibers ---- */
@@ -36,6 +40,9 @@ static void execute_on_fiber(struct run *run)
         exec_run_transaction(run);
     else
         call_run(&run->call);
+    /* A page fault may fail after a part of the changes. */
+    if (run->call.fails_run && run->call.changes > 0)
+        exec_fail_run_with_reply(run, reply_begin);
     exec_keep_or_undo_changes(run, reply_begin);
     exec_end_once(&once, run->shard, run->request, &run->call);
 }
@@ -97,10 +104,8 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     ASSERT(request->queue == NULL && request->wait.run == NULL);
     struct exec *exec = es->exec;
     struct call c;
-    if (request->wait.block.is_waiting)
-        exec_check_block_state(es, request);
     exec_prepare_call(es, &c, request);
-    loader_begin_command(&exec->loader);
+    loader_begin_command(&exec->loader, request);
     if (!c.shard.keyspace->is_complete && !exec_load_call_keys(es, &c, request))
         return wait_for_keys(exec, request);
     exec_open_entry(es);
@@ -116,6 +121,8 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     counters_of(exec)->changes += c.changes;
     if (c.block.is_blocked)
         return wait_for_key_change(es, request, &c);
+    if (call_awaits_pages(&c))
+        return exec_wait_for_pages(request, c.random);
     if (c.missing_part.string != NULL) {
         exec_load_string_part(es, request, &c);
         return exec_wait_for_joined_loads(request);
@@ -133,6 +140,12 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
 
 static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *request)
 {
+    if (es->hot->pages->frozen_id != 0 && exec_would_disturb_conversion(es, request)) {
+        exec_join_load(exec_await_conversion(es), request);
+        return exec_wait_for_joined_loads(request);
+    }
+    if (request->wait.block.is_waiting)
+        exec_check_block_state(es, request);
     if (request->origin != NULL)
         exec_begin_forwarded(es, request);
     exec_note_uses(es);
@@ -227,13 +240,26 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     return exec_complete_request(exec, request, 0);
 }
 
+/* Under many page faults, a run holds the shard at the end of each turn. So the background work
+ * that needs the shard is also done between two such runs. */
+static enum exec_result resume_run(struct run *run)
+{
+    struct exec_shard *es = run->shard;
+    enum exec_result result = exec_resume_run(run);
+    if (es != NULL && es->holder == NULL && exec_leads(es)) {
+        exec_page_out_postponed(es);
+        exec_continue_conversion(es);
+    }
+    return result;
+}
+
 enum exec_result exec_start_or_resume(struct exec *exec, struct request *request)
 {
     ASSERT(list_is_empty(&request->wait.link));
     struct run *run = request->wait.run;
     const void *subject = crash_swap_subject(request);
     struct request *outer = exec_begin_step(&exec->parts.runs->culprits, request);
-    enum exec_result result = run != NULL ? exec_resume_run(run) : start_request(exec, request);
+    enum exec_result result = run != NULL ? resume_run(run) : start_request(exec, request);
     exec_end_step(&exec->parts.runs->culprits, outer);
     (void)crash_swap_subject(subject);
     ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
@@ -297,10 +323,12 @@ static struct request *continue_until_finished(struct exec *exec)
 
 struct request *exec_next_finished_request(struct exec *exec)
 {
-    struct request *request = continue_until_finished(exec);
-    /* No client waits for the step of the move tasks, and there is at most one. */
-    return move_driver_end_step(exec->parts.move_driver, request) ? continue_until_finished(exec)
-                                                                  : request;
+    struct request *request;
+    do /* No client waits for the requests of background work. */
+        request = continue_until_finished(exec);
+    while (request != NULL && (move_driver_end_step(exec->parts.move_driver, request) ||
+                               exec_take_expiry_request(exec, request)));
+    return request;
 }
 
 void exec_continue_move_tasks(struct exec *exec)

@@ -30,7 +30,8 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
         .reply = request->reply,
         .database = request->database,
         .now_us = now_us,
-        .random = prng_next(&exec->prng),
+        .random =
+            request->wait.kept_random != 0 ? request->wait.kept_random : prng_next(&exec->prng),
         .session = request->session,
         .is_replica = request->wait.reads_replica,
         .keeps_access = request->keeps_access,

@@ -96,7 +96,7 @@ void exec_run_inner_command(struct run *run, const struct command *container)
     exec_report_script(run);
     bool may_continue = call_run_inner(c, prng_next(&run->exec->prng));
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
-    if (!may_continue && exec_request_may_write(run->request))
+    if (!may_continue && (exec_request_may_write(run->request) || c->changes > 0))
         exec_fail_run_with_reply(run, reply_begin);
     if (command_publishes(c->command))
         exec_note_message_of_run(run);

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "commands/call_run.h"
+#include "exec/run/faults.h"
 #include "exec/run/fiber.h"
 #include "exec/run/outcome.h"
 #include "exec/run/run.h"
@@ -137,6 +138,19 @@ static bool load_cold_key_from_helper(struct call *c, uint64_t order, struct byt
     return true;
 }
 
+/* The same for pages. */
+static enum call_page_result load_pages_from_helper(struct call *c, struct paged *paged,
+                                                    struct page_read **reads, size_t count)
+{
+    struct run *run = run_of(c);
+    return_to_loop(run);
+    call_set_env(c, run->lend->loop_env);
+    enum call_page_result result = exec_load_pages(c, paged, reads, count);
+    if (result == CALL_PAGES_LOADED && move_to_helper(run))
+        call_set_env(c, &run->lend->env);
+    return result;
+}
+
 static void hold_event(struct call *c, char event_class, const char *event, struct bytes key)
 {
     struct lend *lend = run_of(c)->lend;
@@ -171,6 +185,7 @@ static void prepare_lent_call(struct lend *lend, struct call *c)
     lend->loop_env = c->env;
     lend->env = *c->env;
     lend->env.load_cold_key = load_cold_key_from_helper;
+    lend->env.load_pages = load_pages_from_helper;
     lend->env.notify = hold_event;
     lend->loop_reply = c->reply;
     if (c->reply.bound != NULL)
@@ -188,13 +203,14 @@ static void use_lent_call(struct lend *lend, struct call *c)
 
 /* A command without a fiber cannot be suspended. It returns at once and is started again on a fiber
  * (run_without_fiber). Two kinds of commands stay on the event loop: those that may wait for a key,
- * because a run cannot do this, and commands inside a run that uses all shards. */
+ * because their work is seldom long, and commands inside a run that uses all shards. */
 enum call_thread exec_move_command_to_helper(struct call *c)
 {
     struct run *run = run_of(c);
     if (run == NULL)
         return (c->command->flags & CMD_BLOCKING) == 0 ? CALL_NEEDS_FIBER : CALL_SAME_THREAD;
-    if (run->shard == NULL || !run->is_exclusive || run->lend != NULL)
+    if (run->shard == NULL || !run->is_exclusive || run->lend != NULL ||
+        ((c->command->flags & CMD_BLOCKING) != 0 && !c->in_transaction))
         return CALL_SAME_THREAD;
     ASSERT(c == &run->call);
     struct lend *lend = lend_new(run);
@@ -236,7 +252,7 @@ void exec_close_entry_of_run(struct run *run)
     bool has_entry = es != NULL && run->is_exclusive && !run->is_replica && !run->is_aborted;
     if (!has_entry)
         return;
-    bool is_large = es->hot->is_open && exec_run_has_changes(run) &&
+    bool is_large = es->hot->is_open && exec_run_has_changes(run) && !run->call.block.is_blocked &&
                     es->hot->open_size / ENTRY_BYTES_PER_WORK >= run->exec->env.long_work_min;
     /* The writes of earlier requests must be proposed in this turn (server/request/order.h). */
     if (is_large && !NODE_MUTANT(runs_delay_earlier_writes))

@@ -89,12 +89,39 @@ static enum exec_result restart_request(struct run *run)
     return EXEC_WAITING;
 }
 
+/* Ends a run that has changed nothing, and whose command starts again after its loads. */
+static enum exec_result wait_for_pages(struct run *run)
+{
+    struct request *request = run->request;
+    uint64_t random = run->call.random;
+    ASSERT(run->call.changes == 0 && !run->is_aborted);
+    exec_drop_held_events(request);
+    exec_unlock_shards_and_wake_queues(run);
+    run_free(run);
+    return exec_wait_for_pages(request, random);
+}
+
+/* Ends a run whose command waits for a key. Its changes remain, as without a fiber. */
+static enum exec_result wait_for_key_change(struct run *run)
+{
+    (void)exec_collect_outcome(run);
+    counters_of(run->exec)->changes += run->call.changes;
+    enum exec_result result = exec_block_request(run->shard, run->request, &run->call);
+    exec_unlock_shards_and_wake_queues(run);
+    run_free(run);
+    return result;
+}
+
 static enum exec_result end_run(struct run *run)
 {
     ASSERT(run->has_ended);
     struct exec *exec = run->exec;
     struct request *request = run->request;
     ASSERT(request->wait.run == run);
+    if (call_awaits_pages(&run->call))
+        return wait_for_pages(run);
+    if (run->call.block.is_blocked && !run->is_aborted && !run->is_replica)
+        return wait_for_key_change(run);
     if (run->call.block.is_blocked && !run->is_aborted)
         exec_redirect_run(run); /* Only the leader can wake a request that waits for a key. */
     if (run->is_aborted && run->is_replica && !run->is_redirected && !request->result.is_culprit)
@@ -167,14 +194,25 @@ bool exec_find_inner_command(const struct request *request, struct queued *inner
     return true;
 }
 
+/* Returns whether the run may fail after a part of its changes. A single command does this only
+ * after a page fault, which cannot happen in the memory-only mode. */
+static bool may_need_undo(const struct run *run)
+{
+    const struct request *request = run->request;
+    uint32_t runs = request->command->runs;
+    if (request->queue != NULL || (runs & RUN_SCRIPT) != 0)
+        return true;
+    return run->is_exclusive && !run->exec->is_memory_only &&
+           (runs & (RUN_ALL_SHARDS | RUN_CHANGES_RECORDS)) == 0;
+}
+
 /* Separates the changes of the run from those of earlier requests. A run with one shard notes where
  * its changes begin in the open entry of the shard. */
 static void separate_changes_of_run(struct run *run)
 {
     ASSERT(!run->has_ended);
     if (run->shard != NULL) {
-        const struct request *request = run->request;
-        bool can_undo = request->queue != NULL || (request->command->runs & RUN_SCRIPT) != 0;
+        bool can_undo = may_need_undo(run);
         /* Without a savepoint the entry cannot be divided if the run is suspended. Earlier writes
          * would then reach the log after later writes to other shards (server/request/order.h). */
         if (!can_undo && run->is_exclusive && run->exec->shard_count > 1)

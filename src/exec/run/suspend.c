@@ -2,6 +2,7 @@
 
 #include "base/mutants.h"
 #include "commands/call_run.h"
+#include "exec/run/faults.h"
 #include "exec/run/fiber.h"
 #include "exec/run/run.h"
 #include "exec/state/counters.h"
@@ -14,8 +15,10 @@ bool exec_run_has_changes(const struct run *run)
 {
     const struct hot *hot = run->shard->hot;
     /* The ahead ring does not show every change by a new position. If an earlier request has
-     * changed a key in the same entry, a second change of the key uses the same position. */
-    return run->call.changes > 0 || hot->tail != run->changes_from || hot->map_changed;
+     * changed a key in the same entry, a second change of the key uses the same position. An
+     * edit that a page fault suspends enters the ring only at its end. */
+    return run->call.changes > 0 || hot->tail != run->changes_from || hot->map_changed ||
+           hot->edit != NULL;
 }
 
 /* Divides the open entry of a run that has changed data, if the entry still has its savepoint. */
@@ -165,6 +168,11 @@ bool exec_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool n
     }
     ASSERT(c == &run->call && !run->is_aborted);
     struct object *object = table_find(&c->shard.keyspace->table, order, key);
+    if (exec_request_index(run->shard, c->shard.keyspace, object) && exec_may_restart_run(run)) {
+        exec_join_load(exec_await_conversion(run->shard), run->request);
+        call_fail_pages(c, CALL_PAGES_AWAITED);
+        return false;
+    }
     enum run_wake wake =
         exec_load_key_and_wait(run, run->shard, c->shard.keyspace, order, key, object, needs_value);
     if (wake == RUN_FAILED && run->is_replica)

@@ -93,7 +93,7 @@ static void replace_reply_by_error(struct run *run, size_t reply_begin)
     reply_error(&c->reply, "%s%.*s", is_transaction ? EXEC_DISCARDED : "",
                 (int)run->undo.error.size, (const char *)run->undo.error.data);
     call_discard_result(c, run->request->database);
-    call_set_error_counted(c, !is_transaction && !run->undo.is_killed);
+    call_set_error_counted(c, run->has_scripts && !is_transaction && !run->undo.is_killed);
 }
 
 void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)

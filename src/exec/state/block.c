@@ -257,6 +257,8 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
     bool retries = c->block.awaited_type != TYPE_QUEUE || waiter_is_first(&block->waiter);
     set_deadline(es->exec, request, retries ? c->block.retry_ms : 0);
     ASSERT(block->deadline_us <= block->timeout_us);
+    request->wait.load_rounds = 0;
+    request->wait.kept_random = 0;
     request->wait.stage = STAGE_BLOCKED;
     list_push_back(&es->exec->blocked.all, &request->wait.link);
     return EXEC_WAITING;

@@ -4,10 +4,12 @@
 #include "base/mem.h"
 #include "codec/row_key.h"
 #include "exec/state/counters.h"
+#include "exec/state/load_internal.h"
 #include "exec/state/loan.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "keyspace/head_row.h"
+#include "keyspace/hot_pages.h"
 #include "keyspace/signals/watch.h"
 #include "types/all/types.h"
 
@@ -42,46 +44,12 @@ struct load_waiter {
     struct load *load;
 };
 
-struct load {
-    struct list link;           /* list es->loads.all */
-    struct hash_node by_object; /* in es->loads.by_object, while `object` is not NULL */
-    struct list deferred;       /* list exec->loader.deferred, until the read can start */
-    struct exec_shard *es;
-    struct keyspace *keyspace; /* NULL: the load was abandoned */
-    /* The key's object in memory, in the state LOADING; NULL: only a part of a string is loaded, or
-     * the load has ended. */
-    struct object *object;
-    /* Strings up to this size are loaded with their value; UINT64_MAX: all types and sizes. */
-    uint64_t value_max;
-    uint64_t part_id;     /* id of the string of which only a part is loaded; 0: a key is loaded */
-    uint32_t first_chunk; /* number of the first chunk of that part */
-    struct list watches;  /* contains the watch that reports changes of this string */
-    bool is_part_stale;   /* The watch has found that the string has changed. */
-    struct list waiters;
-    uint64_t begin_us; /* when the load was requested (clock measure_us) */
-
-    struct store_read read;
-    void (*read_run)(struct job *job);
-    bool is_running;
-    bool is_finished;
-    bool is_pinned;
-    bool reads_body;
-    bool is_damaged;            /* The element rows do not match the K row. */
-    struct buf key_row;         /* the LevelDB key of the K row */
-    struct bytes requested_key; /* points to key_row, for `read` */
-    struct buf from, to;        /* range of the element rows */
-    struct buf value;           /* value of the K row, after it was read */
-    bool has_row;               /* The K row exists. */
-    struct hot_body body;       /* the value that the reader thread builds */
-    struct type_env env; /* copy for the reader thread, because the settings may change meanwhile */
-};
-
 /* ---- requests that wait for a load ---- */
 
 void exec_join_load(struct load *load, struct request *request)
 {
     ASSERT(!load->is_finished);
-    ASSERT(load->keyspace != NULL); /* The load was not abandoned. */
+    ASSERT(load->keyspace != NULL || load == load->es->loads.conversion); /* not abandoned */
     struct load_waiter *waiter = mem_zero(sizeof(*waiter));
     waiter->request = request;
     waiter->load = load;
@@ -95,7 +63,7 @@ void exec_note_load_failure(struct request *request)
     request->wait.has_load_failed = true;
 }
 
-/* Ends the connection between the load and its object. Called when the object is loaded or has left
+/* Ends the connection between the load and its object or page. Called when it is loaded or has left
  * memory. */
 static void detach_object(struct load *load)
 {
@@ -103,6 +71,7 @@ static void detach_object(struct load *load)
     if (load->object != NULL)
         hash_index_remove(&load->es->loads.by_object, &load->by_object);
     load->object = NULL;
+    load_forget_page(load);
 }
 
 static void load_free(struct load *load)
@@ -186,9 +155,7 @@ static void record_load_delay(const struct load *load)
         delays_of(exec)->load_us = took_us;
 }
 
-/* Ends the load, and wakes its requests that wait for no other load. The load is freed when the
- * last request leaves it. */
-static void end_load(struct load *load, bool has_failed)
+void load_end(struct load *load, bool has_failed)
 {
     ASSERT(!load->is_finished && !load->is_running);
     struct list *at, *after;
@@ -211,15 +178,13 @@ static void end_load(struct load *load, bool has_failed)
 
 /* ---- completing a load ---- */
 
-/* Ends the load with an error. exec_admit and exec_wait_for_loads decide what the waiting requests
- * do. */
-static void fail_load(struct load *load)
+void load_fail(struct load *load)
 {
     ASSERT(!load->is_finished && !load->is_running);
     if (load->keyspace != NULL && load->object != NULL)
         hot_cancel_load(load->es->hot, load->keyspace, load->object);
     counters_of(load->es->exec)->load_errors++;
-    end_load(load, true);
+    load_end(load, true);
 }
 
 static void fail_damaged_load(struct load *load)
@@ -228,7 +193,7 @@ static void fail_damaged_load(struct load *load)
     log_write_limited(load->es->exec->log, load->es->exec->now.boot_us, LOG_LEVEL_WARNING,
                       "Shard %u: the row of a key is damaged (%zu bytes)", load->es->id,
                       load->value.size);
-    fail_load(load);
+    load_fail(load);
 }
 
 /* Returns whether the key has changed since the load began. On a leader this happens only if a part
@@ -246,12 +211,12 @@ static void store_loaded_value(struct load *load)
     struct exec_shard *es = load->es;
     if (load->part_id != 0) {
         counters_of(es->exec)->loads++;
-        end_load(load, false);
+        load_end(load, false);
         return;
     }
     if (has_key_changed(load)) {
         hot_cancel_load(es->hot, load->keyspace, load->object);
-        end_load(load, false); /* The requests load the key again. */
+        load_end(load, false); /* The requests load the key again. */
         return;
     }
     struct hot_body body = load->body;
@@ -270,7 +235,7 @@ static void store_loaded_value(struct load *load)
     }
     ASSERT(object->state != OBJECT_LOADING && object->state != OBJECT_LOADING_BODY);
     load->is_pinned = !list_is_empty(&load->waiters) && hot_pin_object(object);
-    end_load(load, false);
+    load_end(load, false);
 }
 
 /* Wakes the requests that wait for a read whose result will be discarded. A slow disk may need
@@ -313,7 +278,7 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
         if (load->is_running)
             release_waiters(load);
         else if (!load->is_finished)
-            end_load(load, false);
+            load_end(load, false);
         else
             free_load_if_unused(load); /* The process may have ended during a loan. */
     }
@@ -394,15 +359,15 @@ static bool has_room_for_read(const struct exec *exec)
 
 static void end_load_job(struct job *job);
 
-/* Starts the next read. If LevelDB is not open or too many reads are in progress, the load is
- * deferred. */
-static void start_read(struct load *load)
+void load_start_read(struct load *load)
 {
     ASSERT(!load->is_running && !load->is_finished);
     struct exec *exec = load->es->exec;
     store_read_fini(&load->read);
     load->read = (struct store_read){0};
-    if (load->reads_body) {
+    if (load->page.read != NULL) {
+        load_prepare_page_read(load);
+    } else if (load->reads_body) {
         load->read.from = buf_bytes(&load->from);
         load->read.to = buf_bytes(&load->to);
         load->read.rows_max = BODY_SLICE_ROWS;
@@ -435,7 +400,7 @@ static void start_element_read(struct load *load, uint64_t object_id)
     row_key_append_element_prefix(&load->from, object_id);
     row_key_append_element_prefix(&load->to, object_id);
     row_key_advance_past_prefix(&load->to);
-    start_read(load);
+    load_start_read(load);
 }
 
 /* Starts to read all chunks of a string. */
@@ -483,6 +448,9 @@ static void start_read_of_known_head(struct load *load, const struct object *obj
 static bool must_read_elements(const struct load *load, const struct head *head)
 {
     ASSERT(head->object_id != 0);
+    if (head->index_id != 0 || type_is_always_paged(head->type) ||
+        hot_needs_index_first(load->es->hot, head->type, head->size))
+        return false;
     if (load->value_max == UINT64_MAX)
         return true;
     return head->type == TYPE_STRING && head->size <= load->value_max;
@@ -520,7 +488,7 @@ static void handle_key_read(struct load *load)
     struct bytes rest = buf_bytes(&load->read.rows);
     struct row row;
     if (rows_next(&rest, &row) != ROWS_OK) {
-        fail_load(load);
+        load_fail(load);
         return;
     }
     (void)process_key_row(load, row.op != ROW_DELETE, row.value);
@@ -538,7 +506,7 @@ static void handle_element_read(struct load *load)
     if (load->is_damaged) {
         log_write_limited(load->es->exec->log, load->es->exec->now.boot_us, LOG_LEVEL_WARNING,
                           "Shard %u: the element rows of a value are damaged", load->es->id);
-        fail_load(load);
+        load_fail(load);
         return;
     }
     if (load->read.complete) {
@@ -547,7 +515,7 @@ static void handle_element_read(struct load *load)
     }
     buf_clear(&load->from);
     buf_append(&load->from, buf_bytes(&load->read.next));
-    start_read(load);
+    load_start_read(load);
 }
 
 static void continue_load(struct job *job)
@@ -558,12 +526,14 @@ static void continue_load(struct job *job)
     load->is_running = false;
     enum store_err err = shard_read_end(load->es->shard, &load->read);
     if (load->keyspace == NULL) {
-        end_load(load, false);
+        load_end(load, false);
     } else if (err != STORE_OK) {
         log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
                           "Shard %u: a key could not be read from LevelDB: %.*s", load->es->id,
                           (int)load->read.error.size, (const char *)load->read.error.data);
-        fail_load(load);
+        load_fail(load);
+    } else if (load->page.read != NULL) {
+        load_handle_page_read(load);
     } else if (load->reads_body) {
         handle_element_read(load);
     } else {
@@ -588,9 +558,9 @@ static void start_deferred_read(struct load *load)
     if (exec_is_lent(load->es))
         defer_load(load);
     else if (load->keyspace != NULL && shard_store_is_lost(load->es->shard))
-        fail_load(load);
+        load_fail(load);
     else
-        start_read(load);
+        load_start_read(load);
 }
 
 void exec_allow_reads_now(struct exec *exec)
@@ -626,7 +596,7 @@ static struct load *find_load(struct exec_shard *es, const struct object *object
     return CONTAINER_OF(at, struct load, by_object);
 }
 
-static struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
+struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
 {
     struct load *load = mem_zero(sizeof(*load));
     load->es = es;
@@ -686,6 +656,22 @@ void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
             es->hot, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
 }
 
+/* A run that holds the shard must not wait for a conversion, which needs the shard. */
+static struct load *load_elements(struct exec_shard *es, struct keyspace *keyspace,
+                                  struct object *object, uint64_t size_max)
+{
+    if (exec_request_index(es, keyspace, object) && es->holder == NULL)
+        return exec_await_conversion(es);
+    if (type_is_always_paged(object->type)) {
+        counters_of(es->exec)->load_errors++;
+        return NULL;
+    }
+    struct load *load =
+        load_new_for_key(es, keyspace, object->order, object_key(object), object, size_max);
+    start_read_of_known_head(load, object);
+    return load;
+}
+
 struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keyspace,
                                     uint64_t order, struct bytes key, struct object *object,
                                     uint64_t size_max)
@@ -694,11 +680,9 @@ struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keys
     ASSERT(object == NULL || object->order == order);
     if (object != NULL && (object->state == OBJECT_LOADING || object->state == OBJECT_LOADING_BODY))
         return find_load(es, object);
-    struct load *load = load_new_for_key(es, keyspace, order, key, object, size_max);
-    if (object != NULL) {
-        start_read_of_known_head(load, object);
-        return load;
-    }
+    if (object != NULL)
+        return load_elements(es, keyspace, object, size_max);
+    struct load *load = load_new_for_key(es, keyspace, order, key, NULL, size_max);
     struct bytes value;
     bool is_finished = false;
     switch (shard_find_buffered_row(es->shard, buf_bytes(&load->key_row), &value)) {
@@ -712,10 +696,15 @@ struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keys
         if (read_row_now(load))
             is_finished = process_key_row(load, true, buf_bytes(&es->exec->loader.row_read_now));
         else
-            start_read(load);
+            load_start_read(load);
         break;
     }
-    return is_finished ? NULL : load;
+    if (!is_finished || size_max != UINT64_MAX)
+        return is_finished ? NULL : load;
+    object = table_find(&keyspace->table, order, key); /* It may need its index first. */
+    return object != NULL && object->state == OBJECT_HEAD
+               ? load_elements(es, keyspace, object, size_max)
+               : NULL;
 }
 
 /* ---- parts of long strings ---- */
@@ -754,7 +743,7 @@ static struct load *start_string_part_read(struct exec_shard *es, struct keyspac
               object_key(object), false);
     append_chunk_key(&load->from, head->object_id, load->first_chunk);
     append_chunk_key(&load->to, head->object_id, end_chunk);
-    start_read(load);
+    load_start_read(load);
     return load;
 }
 

@@ -6,6 +6,9 @@
  * value. When the database is flushed or the leadership is lost, the load is abandoned: its result
  * is discarded, and the requests that wait for it are admitted again.
  *
+ * Of a paged value, only the K row is loaded with the key. Each of its pages has a load of its own.
+ * A value that is too large to load gets a page index first, and the requests wait for that.
+ *
  * A command may also need only a part of a long string. Such a part is loaded without an object in
  * memory and belongs to the request. If the string changes before the request has run, the part is
  * loaded again. */
@@ -17,6 +20,8 @@
 
 struct exec_shard;
 struct load;
+struct page_read;
+struct paged;
 
 /* A replica read whose keys changed during this many loads continues on a fiber. A command that
  * reads a part of a long string loads the whole string after this many loads. */
@@ -26,6 +31,8 @@ enum { LOAD_ROUNDS_MAX = 4 };
 struct shard_loads {
     struct list all;
     struct hash_index by_object;
+    struct hash_index by_ticket; /* the active loads of pages */
+    struct load *conversion;     /* see exec_await_conversion; NULL: nobody waits */
 };
 
 /* Limits the reads of the loads of all shards. */
@@ -34,13 +41,15 @@ struct loader {
     struct list deferred;
     size_t reads_in_progress;
     size_t read_now_left;    /* bytes that the loop itself may still read in this turn */
+    struct request *request; /* of the last command without a fiber; valid while it runs */
     struct buf row_read_now; /* the last row that the loop has read */
     bool has_read_now;       /* The loop has read a key since loader_begin_command. */
     bool is_memory_full; /* In the last turn, the objects needed more memory than they may use. */
 };
 
-static inline void loader_begin_command(struct loader *loader)
+static inline void loader_begin_command(struct loader *loader, struct request *request)
 {
+    loader->request = request;
     loader->has_read_now = false;
 }
 
@@ -72,6 +81,22 @@ uint64_t exec_partial_load_threshold(const struct exec *exec);
  * exec_get_loaded_part returns the part. */
 void exec_load_string_part(struct exec_shard *es, struct request *request, const struct call *c);
 struct call_part exec_get_loaded_part(const struct request *request);
+
+/* Starts to load a page of a value in memory, or returns the load that is already active. Takes
+ * `read`. */
+struct load *exec_load_page(struct exec_shard *es, struct keyspace *keyspace, struct paged *paged,
+                            struct page_read *read);
+void exec_log_damaged_pages(struct exec_shard *es);
+
+/* Returns whether the object is a head whose value must get a page index before it is used. If so,
+ * it becomes the next value that is converted (exec/paging/). `object` may be NULL. */
+bool exec_request_index(struct exec_shard *es, const struct keyspace *keyspace,
+                        const struct object *object);
+
+/* Returns a load that ends with exec_end_conversion_wait, which is called whenever a conversion has
+ * ended or none is possible. The run that holds the shard must not wait for this load. */
+struct load *exec_await_conversion(struct exec_shard *es);
+void exec_end_conversion_wait(struct exec_shard *es);
 
 /* Makes the request wait for an unfinished load. The loaded object stays in memory until
  * exec_leave_loads is called. This happens when the request has run, waits for something else, or

@@ -20,6 +20,7 @@ struct loan {
     struct shard_memory memory;
     uint64_t data_size, garbage_count, last_change_index;
     struct hot_filters filters;
+    struct paged_totals paged;
     struct exec_database_counts databases[HOT_DATABASES];
 };
 
@@ -36,6 +37,7 @@ void exec_lend_shard(struct exec_shard *es, struct job *job, struct request *req
         .garbage_count = exec_garbage_count_of_shard(es),
         .last_change_index = exec_last_change_index(es),
         .filters = exec_filters_of_shard(es),
+        .paged = exec_paged_totals_of_shard(es),
     };
     for (int i = 0; i < HOT_DATABASES; i++)
         loan->databases[i] = exec_database_counts_of_shard(es, i);
@@ -120,6 +122,11 @@ uint64_t exec_garbage_count_of_shard(const struct exec_shard *es)
 struct hot_filters exec_filters_of_shard(const struct exec_shard *es)
 {
     return exec_is_lent(es) ? es->loan->filters : hot_filter_statistics(es->hot);
+}
+
+struct paged_totals exec_paged_totals_of_shard(const struct exec_shard *es)
+{
+    return exec_is_lent(es) ? es->loan->paged : hot_paged_totals(es->hot);
 }
 
 struct exec_database_counts exec_database_counts_of_shard(const struct exec_shard *es, int database)

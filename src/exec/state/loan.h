@@ -10,6 +10,7 @@
 #pragma once
 
 #include "exec/state/state.h"
+#include "keyspace/hot_pages.h"
 
 /* Submits the job of the request, whose run holds the shard, to the readers. The `done` function of
  * the job must call exec_end_loan. REQUIRES: the job queue has room. */
@@ -38,6 +39,7 @@ struct shard_memory exec_memory_of_shard(const struct exec_shard *es);
 uint64_t exec_data_size_of_shard(const struct exec_shard *es); /* hot_data_size */
 uint64_t exec_garbage_count_of_shard(const struct exec_shard *es);
 struct hot_filters exec_filters_of_shard(const struct exec_shard *es);
+struct paged_totals exec_paged_totals_of_shard(const struct exec_shard *es);
 
 /* The result has no average TTL. */
 struct exec_database_counts exec_database_counts_of_shard(const struct exec_shard *es,

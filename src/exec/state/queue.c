@@ -58,6 +58,12 @@ enum exec_result exec_wait_for_joined_loads(struct request *request)
     return EXEC_WAITING;
 }
 
+enum exec_result exec_wait_for_pages(struct request *request, uint64_t random)
+{
+    request->wait.kept_random = random;
+    return exec_wait_for_joined_loads(request);
+}
+
 enum exec_result exec_wait_in_run(struct request *request)
 {
     request->wait.stage = STAGE_RUNNING;

@@ -30,6 +30,9 @@ void exec_add_finished_request(struct exec *exec, struct request *request);
 /* Makes a request without a run wait for the loads that it has joined (load.h). */
 enum exec_result exec_wait_for_joined_loads(struct request *request);
 
+/* The same after call_awaits_pages. The command starts again with the same call.random. */
+enum exec_result exec_wait_for_pages(struct request *request, uint64_t random);
+
 /* Records that the run of the request is suspended. */
 enum exec_result exec_wait_in_run(struct request *request);
 

@@ -93,6 +93,9 @@ struct request_wait {
     /* When a replica first checked the request, in microseconds since boot; 0: never. */
     uint64_t replica_since_us;
     uint32_t load_rounds; /* how often the request has waited until cold keys were loaded */
+    /* call.random of a command that starts again after a page fault; 0: none. With another number
+     * it would choose other elements, which need other pages. */
+    uint64_t kept_random;
     bool has_load_failed;
     /* The request was admitted as a replica read: another node leads its shard. */
     bool reads_replica;

@@ -68,7 +68,9 @@ static void free_shard(struct exec_shard *es)
     ASSERT(es->holder == NULL);
     exec_abandon_loads(es, NULL);
     exec_forget_large_entry(es);
+    exec_end_conversion_wait(es);
     hash_index_fini(&es->loads.by_object);
+    hash_index_fini(&es->loads.by_ticket);
     hash_index_fini(&es->blocking.tokens);
     hot_free(es->hot);
     exec_free_events(es);

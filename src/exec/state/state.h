@@ -64,6 +64,7 @@ struct exec_parts {
     struct background *background;   /* background/background.h */
     struct move_driver *move_driver; /* request/move_driver.h */
     struct warm *warm;               /* warm/warm.h */
+    struct paging *paging;           /* paging/paging.h */
     struct script_engine *scripts;
     struct functions *functions;           /* records/functions.h */
     struct stored_scripts *stored_scripts; /* records/stored_scripts.h */

@@ -1,6 +1,7 @@
 #include "types/all/types.h"
 
 #include "base/endian.h"
+#include "types/paged/paged.h"
 
 enum { COUNT_SIZE = 4 };
 
@@ -30,6 +31,12 @@ enum object_type type_by_name(struct bytes name)
     return TYPE_NONE;
 }
 
+bool type_is_always_paged(uint8_t object_type)
+{
+    const struct type *type = type_of(object_type);
+    return type != NULL && type->begin_load == NULL;
+}
+
 static const struct type *type_of_value(const struct value *value)
 {
     const struct type *type = type_of(value->type);
@@ -49,13 +56,23 @@ size_t value_memory(const struct value *value)
 
 uint64_t value_rows_size(const struct value *value)
 {
-    return value_memory(value) + (uint64_t)value->count * VALUE_ROW_OVERHEAD;
+    if (!value_is_paged(value))
+        return value_memory(value) + (uint64_t)value->count * VALUE_ROW_OVERHEAD;
+    const struct paged *paged = type_of_value(value)->paged->paged_of(value);
+    return paged_size(paged, PAGED_ELEMENTS) +
+           paged_count(paged, PAGED_ELEMENTS) * VALUE_ROW_OVERHEAD;
 }
 
 int64_t value_earliest_expiry_ms(const struct value *value)
 {
     const struct type *type = type_of_value(value);
     return type->due_ms == NULL ? 0 : type->due_ms(value);
+}
+
+bool value_has_expired_elements(const struct value *value, int64_t now_ms)
+{
+    int64_t due_ms = value_earliest_expiry_ms(value);
+    return due_ms != 0 && due_ms <= now_ms;
 }
 
 void value_free(struct value *value)
@@ -98,6 +115,18 @@ static struct value *decode_head(const struct type *type, uint64_t object_id, st
         return value;
     value_free(value);
     return NULL;
+}
+
+struct value *value_copy_head(const struct value *value, const struct type_env *env)
+{
+    ASSERT(value->object_id != 0);
+    struct buf bytes = {0};
+    value_encode(value, &bytes);
+    struct bytes rest = bytes_of(bytes.data + sizeof(uint64_t), bytes.size - sizeof(uint64_t));
+    struct value *head = value_decode(value->type, value->object_id, rest, env);
+    ASSERT(head != NULL);
+    buf_free(&bytes);
+    return head;
 }
 
 struct value *value_decode(uint8_t object_type, uint64_t object_id, struct bytes bytes,

@@ -37,3 +37,13 @@ void value_encode(const struct value *value, struct buf *out);
  * NULL if the bytes are damaged. */
 struct value *value_decode(uint8_t object_type, uint64_t object_id, struct bytes bytes,
                            const struct type_env *env);
+
+/* Returns a new value with VALUE_FORM_HEAD for a value that has element rows. */
+struct value *value_copy_head(const struct value *value, const struct type_env *env);
+
+/* Returns whether type.expire has work at this time. */
+bool value_has_expired_elements(const struct value *value, int64_t now_ms);
+
+/* Returns whether values of this type cannot be loaded completely, so that they need a page index.
+ * Such a type has no begin_load. */
+bool type_is_always_paged(uint8_t object_type);

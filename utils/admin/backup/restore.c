@@ -12,6 +12,7 @@
 #include "backup/fold.h"
 #include "backup/reader.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "commands.h"
 #include "os/clock.h"
 #include "os/disk_read_only.h"
@@ -52,7 +53,7 @@ static enum tool_exit read_manifest(struct restoration *work)
     if (err != BACKUP_OK)
         return exit_code_of(err);
     if (manifest->cluster_version > VERSION_NEWEST ||
-        manifest->row_version > meta_format_version()) {
+        manifest->row_version > meta_format_version(VERSION_NEWEST)) {
         buf_printf(&work->error, "%s: the data need a newer version of this program", dest);
         return TOOL_UNABLE;
     }

@@ -1,0 +1,167 @@
+#include "exec/background/element_expiry.h"
+
+#include "base/mem.h"
+#include "exec/background/background.h"
+#include "exec/run/undo.h"
+#include "exec/state/counters.h"
+#include "exec/state/entry.h"
+#include "exec/state/following.h"
+#include "keyspace/hot_pages.h"
+#include "types/all/types.h"
+
+enum { RUNS_MAX = 8 }; /* in one turn; each deletes about a hundred elements */
+
+struct element_expiry {
+    struct candidates keys; /* paged values with expired elements */
+    bool is_running;        /* exec uses `request` */
+    struct candidate_key key;
+    struct request request;
+    struct buf reply;
+};
+
+static void delete_elements(struct exec_shard *es, struct keyspace *keyspace, struct object *object,
+                            struct bytes name)
+{
+    uint64_t order = object->order;
+    exec_open_entry(es);
+    exec_record_event(es, keyspace->database, 'h', "hexpired", name);
+    uint32_t count = hot_expire_elements(es->hot, keyspace, object, (int64_t)(es->now_us / 1000));
+    if (hot_has_page_failure(es->hot))
+        return;
+    counters_of(es->exec)->expired_subkeys += keyspace_is_internal(keyspace) ? 0 : count;
+    if (hot_find(es->hot, keyspace, order, name, HOT_HEAD, &object) == HOT_MISSING)
+        exec_record_event(es, keyspace->database, 'g', "del", name);
+}
+
+void exec_expire_elements(struct exec_shard *es, struct keyspace *keyspace, struct object *object,
+                          struct bytes name)
+{
+    struct element_expiry **expiry = &background_of(es)->elements;
+    const struct value *value = object_tail_pointer(object);
+    if (value->object_id != 0 && value->object_id == es->hot->pages->frozen_id)
+        return; /* A later pass finds the value again, after its conversion. */
+    if (!value_is_paged(value) || es->hot->is_only_copy) {
+        delete_elements(es, keyspace, object, name);
+        return;
+    }
+    if (*expiry == NULL)
+        *expiry = mem_zero(sizeof(**expiry));
+    (void)candidates_add(&(*expiry)->keys, keyspace->id, object->order, name, false);
+}
+
+/* ---- runs ---- */
+
+/* Returns the paged value of the key if it is in memory and has expired elements, or NULL. */
+static struct object *find_due_object(struct exec_shard *es, const struct candidate_key *key)
+{
+    struct keyspace *keyspace = hot_find_keyspace(es->hot, key->keyspace_id);
+    struct object *object =
+        keyspace == NULL ? NULL : table_find(&keyspace->table, key->order, buf_bytes(&key->name));
+    if (object == NULL || !object_is_paged(object))
+        return NULL;
+    const struct value *value = object_tail_pointer(object);
+    return value->object_id != es->hot->pages->frozen_id &&
+                   value_has_expired_elements(value, (int64_t)(es->now_us / 1000))
+               ? object
+               : NULL;
+}
+
+static void expire_some_elements(struct call *c)
+{
+    struct exec_shard *es = run_of(c)->shard;
+    struct element_expiry *expiry = background_of(es)->elements;
+    const struct candidate_key *key = &expiry->key;
+    call_begin_page_use(c, es->hot);
+    delete_elements(es, hot_find_keyspace(es->hot, key->keyspace_id), find_due_object(es, key),
+                    buf_bytes(&key->name));
+    if (!c->is_aborted && find_due_object(es, key) != NULL)
+        (void)candidates_add(&expiry->keys, key->keyspace_id, key->order, buf_bytes(&key->name),
+                             false);
+}
+
+static const struct command expiry_command = {.name = "expire-elements",
+                                              .arity = 1,
+                                              .flags = CMD_WRITE,
+                                              .runs = RUN_SUSPENDS,
+                                              .function = expire_some_elements};
+
+static void execute_expiry(struct run *run)
+{
+    call_run(&run->call);
+    if (run->call.fails_run)
+        exec_fail_run_with_reply(run, 0);
+    exec_keep_or_undo_changes(run, 0);
+}
+
+static void end_request(struct element_expiry *expiry)
+{
+    buf_free(&expiry->key.name);
+    buf_free(&expiry->reply);
+    buf_free(&expiry->request.result.unpublished);
+    expiry->is_running = false;
+}
+
+static void start_run(struct exec_shard *es, struct element_expiry *expiry)
+{
+    static const struct bytes argv[] = {{(const uint8_t *)"expire-elements", 15}};
+    struct exec *exec = es->exec;
+    struct request *request = &expiry->request;
+    *request = (struct request){.command = &expiry_command,
+                                .argv = argv,
+                                .argc = 1,
+                                .reply = {.out = &expiry->reply, .protocol = 2}};
+    request_begin(request);
+    expiry->is_running = true;
+    struct run *run = exec_create_run(exec, request, es, false, execute_expiry);
+    call_init(&run->call, &(struct call_setup){.argv = argv,
+                                               .argc = 1,
+                                               .command = &expiry_command,
+                                               .reply = request->reply,
+                                               .now_us = es->now_us,
+                                               .env = &exec->env});
+    call_use_shard(&run->call, es->hot);
+    if (exec_resume_run(run) == EXEC_DONE)
+        end_request(expiry);
+}
+
+static bool may_start_run(const struct exec_shard *es, const struct element_expiry *expiry)
+{
+    const struct exec *exec = es->exec;
+    return !expiry->is_running && expiry->keys.count > 0 && exec_may_change_shard(es) &&
+           !exec->env.keeps_expired && exec->refusal.error == NULL && !exec_follows_upstream(es) &&
+           !exec->parts.runs->culprits.is_stopping &&
+           shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
+}
+
+void exec_continue_element_expiry(struct exec_shard *es)
+{
+    struct element_expiry *expiry = background_of(es)->elements;
+    for (int runs = 0; expiry != NULL && runs < RUNS_MAX && may_start_run(es, expiry); runs++) {
+        expiry->key = candidates_take(&expiry->keys);
+        if (find_due_object(es, &expiry->key) != NULL)
+            start_run(es, expiry);
+        else
+            buf_free(&expiry->key.name);
+    }
+}
+
+bool exec_take_expiry_request(struct exec *exec, struct request *request)
+{
+    if (request->command != &expiry_command)
+        return false;
+    end_request(CONTAINER_OF(request, struct element_expiry, request));
+    exec_wake_now(exec);
+    return true;
+}
+
+void exec_free_element_expiry(struct exec_shard *es)
+{
+    struct element_expiry *expiry = background_of(es)->elements;
+    if (expiry == NULL)
+        return;
+    if (expiry->is_running)
+        list_remove(&expiry->request.wait.link);
+    end_request(expiry);
+    candidates_clear(&expiry->keys);
+    mem_free(expiry);
+}

@@ -1,0 +1,18 @@
+/* Deletes the expired elements of values. Doing this for a paged value may cause page faults, so
+ * exec executes it as a run with a request of its own, for a few elements at a time. */
+#pragma once
+
+#include "exec/state/state.h"
+
+/* Deletes expired elements of a loaded value, and its key if no element is left. The elements of a
+ * paged value are deleted later, by exec_continue_element_expiry. `name` is a copy of the key. */
+void exec_expire_elements(struct exec_shard *es, struct keyspace *keyspace, struct object *object,
+                          struct bytes name);
+
+/* Starts the next runs. To be called in each turn. */
+void exec_continue_element_expiry(struct exec_shard *es);
+
+/* Returns true if a complete request belongs to this component, and not to a client. */
+bool exec_take_expiry_request(struct exec *exec, struct request *request);
+
+void exec_free_element_expiry(struct exec_shard *es);

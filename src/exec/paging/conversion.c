@@ -1,0 +1,317 @@
+#include "exec/paging/conversion.h"
+
+#include "exec/state/counters.h"
+#include "exec/state/entry.h"
+#include "keyspace/hot_pages.h"
+#include "types/all/types.h"
+#include "types/paged/builder.h"
+
+enum {
+    /* The loop processes such a slice in about a millisecond. */
+    SLICE_ROWS = 4096,
+    SLICE_SIZE = 1 << 20,
+    HEAD_LOADS_MAX = 8,
+    STEPS_MAX = 16, /* in one call; most candidates need no work at all */
+    REFUSED_US = 10 * 1000 * 1000,
+};
+
+static void take_slice(struct row_scan *rows, enum store_err err)
+{
+    struct conversion *conversion = CONTAINER_OF(rows, struct conversion, rows);
+    if (conversion->stage != CONVERSION_READING)
+        return;
+    conversion->read_err = err;
+    if (err != STORE_OK)
+        return;
+    conversion->has_slice = true;
+    conversion->is_last_slice = rows->read.complete;
+    conversion->slice = row_scan_take_rows(rows);
+    row_scan_advance(rows);
+}
+
+void conversion_init(struct conversion *conversion, struct exec_shard *es)
+{
+    static const struct row_scan_kind kind = {.on_slice = take_slice, .slice_size_max = SLICE_SIZE};
+    *conversion = (struct conversion){0};
+    row_scan_init(&conversion->rows, &kind, es);
+}
+
+static void free_value_state(struct conversion *conversion)
+{
+    paged_builder_free(conversion->builder);
+    conversion->builder = NULL;
+    buf_free(&conversion->slice);
+    buf_free(&conversion->key.name);
+    conversion->has_slice = false;
+    conversion->read_err = STORE_OK;
+}
+
+void conversion_fini(struct conversion *conversion)
+{
+    free_value_state(conversion);
+    row_scan_fini(&conversion->rows);
+}
+
+uint64_t conversion_refused_id(const struct conversion *conversion)
+{
+    bool is_refused = conversion->rows.es->exec->now.boot_us < conversion->refused_until_us;
+    return is_refused ? conversion->refused_id : 0;
+}
+
+/* ---- ending ---- */
+
+/* Ends the conversion, whether it is complete or not. */
+static void become_idle(struct conversion *conversion)
+{
+    struct exec_shard *es = conversion->rows.es;
+    free_value_state(conversion);
+    conversion->stage = CONVERSION_IDLE;
+    hot_freeze_value(es->hot, 0);
+    exec_end_conversion_wait(es);
+}
+
+/* Ends a conversion that would probably fail again. Requests load the whole value meanwhile. */
+static void refuse_value(struct conversion *conversion, const char *why)
+{
+    struct exec_shard *es = conversion->rows.es;
+    struct paging_policy policy = es->hot->pages->policy;
+    log_write_limited(es->exec->log, es->exec->now.boot_us, LOG_LEVEL_WARNING,
+                      "Shard %u: a large value could not be converted for paging: %s", es->id, why);
+    conversion->refused_id = policy.refused_id = conversion->object_id;
+    conversion->refused_until_us = es->exec->now.boot_us + REFUSED_US;
+    hot_set_paging_policy(es->hot, &policy);
+    become_idle(conversion);
+}
+
+/* Proposes the open entry. The next stage waits until it is applied. */
+static void propose_changes(struct conversion *conversion)
+{
+    exec_close_entry(conversion->rows.es);
+    conversion->awaited_index = shard_last_index(conversion->rows.es->shard);
+}
+
+/* ---- finding the value ---- */
+
+struct found_value {
+    enum hot_found found;
+    struct keyspace *keyspace;
+    struct object *object;
+};
+
+/* After FINDING, another value under the same key counts as missing. */
+static struct found_value find_value(const struct conversion *conversion)
+{
+    struct hot *hot = conversion->rows.es->hot;
+    const struct candidate_key *key = &conversion->key;
+    struct found_value at = {HOT_MISSING, hot_find_keyspace(hot, key->keyspace_id), NULL};
+    if (at.keyspace != NULL)
+        at.found =
+            hot_find(hot, at.keyspace, key->order, buf_bytes(&key->name), HOT_HEAD, &at.object);
+    if (at.found != HOT_PRESENT)
+        return at;
+    const struct value *value =
+        at.object->encoding == ENCODING_VALUE ? object_tail_pointer(at.object) : NULL;
+    if (value == NULL ||
+        (conversion->stage != CONVERSION_FINDING && value->object_id != conversion->object_id))
+        at.found = HOT_MISSING;
+    return at;
+}
+
+/* Returns true if the next step is possible at once. */
+static bool load_head(struct conversion *conversion, struct found_value at)
+{
+    if (at.object != NULL)
+        return false; /* A load is in progress. */
+    if (++conversion->head_loads > HEAD_LOADS_MAX) {
+        become_idle(conversion);
+        return true;
+    }
+    return exec_load_key(conversion->rows.es, at.keyspace, conversion->key.order,
+                         buf_bytes(&conversion->key.name), NULL, false) == NULL;
+}
+
+/* ---- the stages; each returns true if the next step is possible at once ---- */
+
+static bool take_candidate(struct conversion *conversion)
+{
+    struct exec_shard *es = conversion->rows.es;
+    struct hot_pages *pages = es->hot->pages;
+    if (pages->unfinished_index_id != 0) {
+        exec_open_entry(es);
+        hot_discard_unfinished_index(es->hot);
+        propose_changes(conversion);
+        return false;
+    }
+    if (pages->candidates.count == 0) {
+        exec_end_conversion_wait(es);
+        return false;
+    }
+    conversion->key = candidates_take(&pages->candidates);
+    conversion->head_loads = 0;
+    conversion->stage = CONVERSION_FINDING;
+    return true;
+}
+
+static bool freeze_value(struct conversion *conversion, const struct object *object)
+{
+    struct exec_shard *es = conversion->rows.es;
+    if (!hot_should_convert_object(es->hot, object)) {
+        become_idle(conversion);
+        return true;
+    }
+    const struct value *value = object_tail_pointer(object);
+    conversion->object_id = value->object_id;
+    conversion->has_expiring_elements = value_earliest_expiry_ms(value) != 0;
+    conversion->stage = CONVERSION_FROZEN;
+    hot_freeze_value(es->hot, value->object_id);
+    propose_changes(conversion);
+    return true;
+}
+
+/* Returns false after the last pass. */
+static bool begin_pass(struct conversion *conversion)
+{
+    struct bytes from, to;
+    if (!paged_builder_range(conversion->builder, &from, &to))
+        return false;
+    buf_clear(&conversion->rows.from);
+    buf_append(&conversion->rows.from, from);
+    buf_clear(&conversion->rows.to);
+    buf_append(&conversion->rows.to, to);
+    conversion->stage = CONVERSION_READING;
+    return true;
+}
+
+static bool convert_frozen_value(struct conversion *conversion, struct found_value at)
+{
+    struct exec_shard *es = conversion->rows.es;
+    exec_open_entry(es);
+    if (object_is_paged(at.object)) {
+        hot_remove_index(es->hot, at.keyspace, at.object);
+        counters_of(es->exec)->index_removals++;
+        become_idle(conversion);
+        return true;
+    }
+    conversion->builder =
+        paged_builder_new(type_of(at.object->type)->paged, conversion->object_id,
+                          hot_begin_index(es->hot), es->hot->pages->policy.limits);
+    propose_changes(conversion);
+    bool has_pass = begin_pass(conversion);
+    ASSERT(has_pass);
+    return true;
+}
+
+/* Passes the slice to the builder, and logs the rows that it makes. Returns false if the rows are
+ * damaged. */
+static bool log_index_rows(struct conversion *conversion)
+{
+    struct exec_shard *es = conversion->rows.es;
+    struct buf rows = {0};
+    bool is_valid =
+        paged_builder_add(conversion->builder, buf_bytes(&conversion->slice), &rows) &&
+        (!conversion->is_last_slice || paged_builder_end_pass(conversion->builder, &rows));
+    buf_free(&conversion->slice);
+    conversion->has_slice = false;
+    if (is_valid && rows.size > 0) {
+        exec_close_entry(es); /* Both parts together could exceed entry-max. */
+        exec_open_entry(es);
+        hot_add_index_rows(es->hot, buf_bytes(&rows));
+        propose_changes(conversion);
+    }
+    buf_free(&rows);
+    return is_valid;
+}
+
+static bool continue_pass(struct conversion *conversion)
+{
+    bool has_ended = conversion->has_slice && conversion->is_last_slice;
+    if (conversion->read_err == STORE_DAMAGED ||
+        (conversion->has_slice && !log_index_rows(conversion))) {
+        refuse_value(conversion, "its rows are damaged");
+        return true;
+    }
+    if (has_ended)
+        conversion->stage = CONVERSION_APPLYING;
+    else
+        (void)row_scan_read(&conversion->rows, SLICE_ROWS);
+    return has_ended;
+}
+
+static bool finish_index(struct conversion *conversion, struct found_value at)
+{
+    struct exec_shard *es = conversion->rows.es;
+    exec_open_entry(es);
+    hot_finish_index(es->hot, at.keyspace, at.object, paged_builder_finish(conversion->builder));
+    conversion->builder = NULL;
+    counters_of(es->exec)->index_builds++;
+    propose_changes(conversion);
+    become_idle(conversion);
+    return false;
+}
+
+/* ---- choosing the next step ---- */
+
+static bool must_wait(const struct conversion *conversion)
+{
+    const struct exec_shard *es = conversion->rows.es;
+    return !exec_may_change_shard(es) || conversion->rows.is_running ||
+           (conversion->stage != CONVERSION_READING &&
+            shard_applied_index(es->shard) < conversion->awaited_index) ||
+           shard_backlog_bytes(es->shard) >= es->exec->limits.backlog_max;
+}
+
+static bool continue_with_value(struct conversion *conversion, struct found_value at)
+{
+    if (conversion->stage == CONVERSION_READING)
+        return continue_pass(conversion);
+    if (conversion->stage == CONVERSION_APPLYING && begin_pass(conversion))
+        return true;
+    if (at.found == HOT_COLD)
+        return load_head(conversion, at);
+    conversion->head_loads = 0;
+    if (conversion->stage == CONVERSION_FINDING)
+        return freeze_value(conversion, at.object);
+    return conversion->stage == CONVERSION_FROZEN ? convert_frozen_value(conversion, at)
+                                                  : finish_index(conversion, at);
+}
+
+static bool do_step(struct conversion *conversion)
+{
+    if (must_wait(conversion))
+        return false;
+    if (conversion->stage == CONVERSION_IDLE)
+        return take_candidate(conversion);
+    struct found_value at = find_value(conversion);
+    if (at.found == HOT_MISSING)
+        become_idle(conversion);
+    else if (conversion->stage != CONVERSION_FINDING &&
+             conversion->rows.es->hot->pages->frozen_id == 0)
+        refuse_value(conversion, "a command that does not declare its key has changed it");
+    else
+        return continue_with_value(conversion, at);
+    return true;
+}
+
+void conversion_continue(struct conversion *conversion)
+{
+    struct exec_shard *es = conversion->rows.es;
+    struct hot_pages *pages = es->hot->pages;
+    bool is_idle = conversion->stage == CONVERSION_IDLE;
+    if (is_idle && pages->candidates.count == 0 && pages->unfinished_index_id == 0 &&
+        es->loads.conversion == NULL)
+        return;
+    bool is_new_term = conversion->term != es->leadership.term;
+    if (is_new_term) { /* The entries of the old term may never be applied. */
+        conversion->term = es->leadership.term;
+        conversion->awaited_index = 0;
+    }
+    if (!pages->policy.converts || !exec_leads(es) || (is_new_term && !is_idle)) {
+        become_idle(conversion);
+        return;
+    }
+    int steps = 0;
+    while (steps < STEPS_MAX && do_step(conversion))
+        steps++;
+    if (steps == STEPS_MAX)
+        exec_wake_now(es->exec);
+}

@@ -1,0 +1,155 @@
+#include "exec/paging/paging.h"
+
+#include "base/mem.h"
+#include "base/version.h"
+#include "commands/call_run.h"
+#include "exec/paging/conversion.h"
+#include "exec/paging/search.h"
+#include "exec/state/following.h"
+#include "exec/state/loan.h"
+#include "keyspace/hot_pages.h"
+
+enum {
+    /* A smaller value is loaded in about a millisecond, and never gets an index by its size. */
+    PAGED_SIZE_MIN = 256 << 10,
+    /* While all data fit into maxmemory, a value is paged if it exceeds the first of these parts of
+     * it. Otherwise a value that clients keep in memory may have the second part. */
+    SHARE_IF_DATA_FIT = 2,
+    SHARE_IF_DATA_EXCEED = 16,
+    /* A value loses its index below this part of the size at which it gets one. */
+    KEPT_SHARE = 4,
+};
+
+struct shard_paging {
+    struct conversion conversion;
+    struct paging_search search;
+};
+
+struct paging {
+    uint32_t shard_count;
+    struct shard_paging shards[];
+};
+
+struct paging *paging_new(struct exec *exec)
+{
+    struct paging *paging =
+        mem_zero(sizeof(*paging) + exec->shard_count * sizeof(struct shard_paging));
+    paging->shard_count = exec->shard_count;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        conversion_init(&paging->shards[id].conversion, &exec->shards[id]);
+        paging_search_init(&paging->shards[id].search, &exec->shards[id]);
+    }
+    return paging;
+}
+
+void exec_free_paging(struct exec *exec)
+{
+    struct paging *paging = exec->parts.paging;
+    for (uint32_t id = 0; id < paging->shard_count; id++) {
+        conversion_fini(&paging->shards[id].conversion);
+        paging_search_fini(&paging->shards[id].search);
+    }
+    mem_free(paging);
+}
+
+static struct shard_paging *paging_of(const struct exec_shard *es)
+{
+    return &es->exec->parts.paging->shards[es->id];
+}
+
+/* ---- the policy ---- */
+
+static uint64_t share_of_memory(const struct exec *exec, uint64_t share)
+{
+    uint64_t size = exec->limits.memory_max / share;
+    return size > PAGED_SIZE_MIN ? size : PAGED_SIZE_MIN;
+}
+
+/* Between half of maxmemory and all of it, values keep the form that they have. So data that vary
+ * around the limit are not converted back and forth. */
+static struct paging_policy choose_sizes(const struct exec *exec)
+{
+    const struct exec_limits *limits = &exec->limits;
+    struct paging_policy policy = {0};
+    if (limits->paged_size_min != 0) {
+        policy.hot_min = policy.cold_min = limits->paged_size_min;
+        policy.kept_min = limits->paged_size_min / KEPT_SHARE;
+        return policy;
+    }
+    if (limits->evicts_from_memory) /* All data are in memory. */
+        return (struct paging_policy){
+            .hot_min = UINT64_MAX, .cold_min = UINT64_MAX, .kept_min = UINT64_MAX};
+    uint64_t data_size = exec_data_size(exec), large = share_of_memory(exec, SHARE_IF_DATA_FIT);
+    bool fits = data_size <= limits->memory_max;
+    policy.hot_min = fits ? large : share_of_memory(exec, SHARE_IF_DATA_EXCEED);
+    policy.cold_min = fits ? large : PAGED_SIZE_MIN;
+    policy.kept_min = (data_size <= limits->memory_max / 2 ? large : PAGED_SIZE_MIN) / KEPT_SHARE;
+    return policy;
+}
+
+static struct paging_policy choose_policy(const struct exec *exec, bool is_stopping)
+{
+    struct paging_policy policy = choose_sizes(exec);
+    policy.converts = exec->limits.cluster_version >= VERSION_0_3 && !exec->is_memory_only &&
+                      exec->refusal.error == NULL && !is_stopping;
+    policy.limits = PAGE_LIMITS_DEFAULT;
+    if (exec->limits.page_rows_max != 0)
+        policy.limits.rows_max = exec->limits.page_rows_max;
+    return policy;
+}
+
+/* ---- each turn ---- */
+
+/* The commands of an upstream cannot wait for a conversion, so each of them would cancel it. */
+void exec_continue_paging(struct exec *exec, bool is_stopping)
+{
+    const struct paging_policy common = choose_policy(exec, is_stopping);
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (exec_is_lent(es))
+            continue;
+        struct paging_policy policy = common;
+        policy.converts &= exec_leads(es) && es->stall.reason == NULL && !exec_follows_upstream(es);
+        policy.refused_id = conversion_refused_id(&paging_of(es)->conversion);
+        hot_set_paging_policy(es->hot, &policy);
+        conversion_continue(&paging_of(es)->conversion);
+        paging_search_continue(&paging_of(es)->search);
+    }
+}
+
+void exec_continue_conversion(struct exec_shard *es)
+{
+    conversion_continue(&paging_of(es)->conversion);
+}
+
+/* ---- requests that wait ---- */
+
+static bool uses_elements_of_key(const struct queued *command, struct bytes key)
+{
+    if (!call_needs_values(command->command, command->argv, command->argc))
+        return false;
+    struct command_key_list list;
+    bool is_found = false;
+    command_key_list_init(&list, command->command, command->argv, command->argc);
+    for (int i = 0; i < list.count && !is_found; i++)
+        is_found = bytes_equal(command->argv[list.keys[i].position], key);
+    command_key_list_fini(&list);
+    return is_found;
+}
+
+/* Keys of other databases with the same name wait as well, because a transaction or script may
+ * select another database. A read changes a value if it finds expired elements. */
+bool exec_would_disturb_conversion(const struct exec_shard *es, const struct request *request)
+{
+    const struct conversion *conversion = &paging_of(es)->conversion;
+    if (!exec_request_may_write(request) && !conversion->has_expiring_elements)
+        return false;
+    const struct queued only = {request->command, request->argv, request->argc};
+    const struct queued *commands = request->queue == NULL ? &only : request->queue;
+    int count = request->queue == NULL ? 1 : request->queue_count;
+    for (int i = 0; i < count; i++) {
+        if (uses_elements_of_key(&commands[i], buf_bytes(&conversion->key.name)))
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,19 @@
+/* Decides which values have a page index, and converts them in the background (README.md). */
+#pragma once
+
+#include "exec/state/state.h"
+
+struct paging *paging_new(struct exec *exec);
+void exec_free_paging(struct exec *exec); /* No read may be active. */
+
+/* Updates the policy of each shard, and continues its conversion and its search. To be called after
+ * the requests of each turn. While the process is stopping, nothing is converted. */
+void exec_continue_paging(struct exec *exec, bool is_stopping);
+
+/* Continues only the conversion of one shard. To be called when a suspended run has ended, because
+ * the next run may hold the shard again before the turn ends. */
+void exec_continue_conversion(struct exec_shard *es);
+
+/* Returns whether the request would change the elements of the value that is being converted. It
+ * must then join exec_await_conversion. REQUIRES: hot->pages->frozen_id is not 0. */
+bool exec_would_disturb_conversion(const struct exec_shard *es, const struct request *request);

@@ -1,0 +1,67 @@
+/* What the loads of keys (load.c) and the loads of pages (load_pages.c) share. */
+#pragma once
+
+#include "exec/state/state.h"
+
+/* The part of a load that reads a page of a paged value. All zero: the load reads no page. */
+struct page_load {
+    struct page_read *read;
+    struct paged *paged;        /* may be freed during the load (hot_install_page) */
+    struct hash_node by_ticket; /* in es->loads.by_ticket, while `read` is not NULL */
+    struct buf rows;            /* the rows that were read so far */
+    size_t row_count;
+};
+
+struct load {
+    struct list link;           /* list es->loads.all */
+    struct hash_node by_object; /* in es->loads.by_object, while `object` is not NULL */
+    struct list deferred;       /* list exec->loader.deferred, until the read can start */
+    struct exec_shard *es;
+    struct keyspace *keyspace; /* NULL: the load was abandoned */
+    /* The key's object in memory, in the state LOADING; NULL: only a part of a string is loaded, or
+     * the load has ended. */
+    struct object *object;
+    /* Strings up to this size are loaded with their value; UINT64_MAX: all types and sizes. */
+    uint64_t value_max;
+    uint64_t part_id;     /* id of the string of which only a part is loaded; 0: a key is loaded */
+    uint32_t first_chunk; /* number of the first chunk of that part */
+    struct list watches;  /* contains the watch that reports changes of this string */
+    bool is_part_stale;   /* The watch has found that the string has changed. */
+    struct page_load page;
+    struct list waiters;
+    uint64_t begin_us; /* when the load was requested (clock measure_us) */
+
+    struct store_read read;
+    void (*read_run)(struct job *job);
+    bool is_running;
+    bool is_finished;
+    bool is_pinned;
+    bool reads_body;
+    bool is_damaged;            /* The element rows do not match the K row. */
+    struct buf key_row;         /* the LevelDB key of the K row */
+    struct bytes requested_key; /* points to key_row, for `read` */
+    struct buf from, to;        /* range of the element rows */
+    struct buf value;           /* value of the K row, after it was read */
+    bool has_row;               /* The K row exists. */
+    struct hot_body body;       /* the value that the reader thread builds */
+    struct type_env env; /* copy for the reader thread, because the settings may change meanwhile */
+};
+
+struct load *load_new(struct exec_shard *es, struct keyspace *keyspace);
+
+/* Starts the next read. If LevelDB is not open or too many reads are in progress, the load is
+ * deferred. */
+void load_start_read(struct load *load);
+
+/* Ends the load, and wakes its requests that wait for no other load. The load is freed when the
+ * last request leaves it. */
+void load_end(struct load *load, bool has_failed);
+
+/* Ends the load with an error. exec_admit and exec_wait_for_loads decide what the waiting requests
+ * do. */
+void load_fail(struct load *load);
+
+/* These functions fill in load->read, process its result, and free load->page. */
+void load_prepare_page_read(struct load *load);
+void load_handle_page_read(struct load *load);
+void load_forget_page(struct load *load); /* legal for any load */

@@ -1,0 +1,332 @@
+/* Connects paged values with hot memory: accounts for their pages, writes the rows of their page
+ * indexes to the open entry, and replaces a value when its conversion ends. */
+#include "keyspace/hot_pages.h"
+
+#include "base/endian.h"
+#include "codec/row_key.h"
+#include "keyspace/hot_internal.h"
+#include "types/all/types.h"
+
+enum {
+    /* This many bytes of one value are dropped before the values are compared again. */
+    DROPPED_AT_ONCE = 32 << 10,
+    DROP_MISSES_MAX = 16, /* values in a row whose pages must stay */
+    ROW_OVERHEAD = 24,    /* bytes that each element counts in the recorded size */
+};
+
+static void handle_fault(struct pager *pager, struct paged *paged, struct page_read **reads,
+                         size_t count)
+{
+    const struct page_user *user = &CONTAINER_OF(pager, struct hot_pages, pager)->user;
+    ASSERT(pager->is_running);
+    user->fault(user->context, paged, reads, count);
+}
+
+static void handle_damage(struct pager *pager, struct paged *paged)
+{
+    (void)paged;
+    const struct page_user *user = &CONTAINER_OF(pager, struct hot_pages, pager)->user;
+    ASSERT(pager->is_running);
+    user->report_damage(user->context);
+}
+
+struct hot_pages *hot_pages_new(void)
+{
+    struct hot_pages *pages = mem_zero(sizeof(*pages));
+    pager_init(&pages->pager, handle_fault, handle_damage);
+    return pages;
+}
+
+void hot_pages_free(struct hot_pages *pages)
+{
+    candidates_clear(&pages->candidates);
+    mem_free(pages);
+}
+
+/* ---- the values in memory ---- */
+
+static struct paged *paged_of_value(const struct value *value)
+{
+    return type_of(value->type)->paged->paged_of(value);
+}
+
+struct paged *hot_paged_of(const struct object *object)
+{
+    return object_is_paged(object) ? paged_of_value(object_tail_pointer(object)) : NULL;
+}
+
+void hot_add_paged_value(struct hot *hot, struct keyspace *keyspace, const struct value *value)
+{
+    if (keyspace->paged == NULL)
+        keyspace->paged = paged_values_new();
+    paged_attach(paged_of_value(value), &hot->pages->pager);
+    paged_values_add(keyspace->paged, paged_of_value(value));
+}
+
+void hot_remove_paged_value(struct keyspace *keyspace, const struct value *value)
+{
+    paged_values_remove(keyspace->paged, paged_of_value(value));
+}
+
+void hot_measure_paged_value(struct keyspace *keyspace, const struct value *value)
+{
+    paged_values_measure(keyspace->paged, paged_of_value(value));
+}
+
+struct keyspace *hot_find_keyspace_of_paged(const struct hot *hot, const struct paged *paged)
+{
+    for (int i = 0; i < HOT_KEYSPACES; i++) {
+        if (paged_values_has(hot->databases[i]->paged, paged))
+            return hot->databases[i];
+    }
+    UNREACHABLE();
+}
+
+struct paged_totals hot_paged_totals(const struct hot *hot)
+{
+    struct paged_totals sum = {0};
+    for (int i = 0; i < HOT_KEYSPACES; i++) {
+        struct paged_totals totals = paged_values_totals(hot->databases[i]->paged);
+        sum.values += totals.values;
+        sum.memory += totals.memory;
+    }
+    return sum;
+}
+
+/* ---- rows ---- */
+
+struct value *hot_decode_paged_value(const struct hot *hot, const struct head *head)
+{
+    const struct paged_type *type = type_of(head->type)->paged;
+    struct fields roots = fields_of(head->roots);
+    struct paged *paged =
+        type == NULL ? NULL : paged_decode(type, head->object_id, head->index_id, &roots);
+    struct value *value = paged != NULL && fields_are_complete(&roots)
+                              ? value_decode(head->type, head->object_id, head->inlined, &hot->env)
+                              : NULL;
+    if (value != NULL)
+        return type->adopt(value, paged, &hot->env);
+    paged_free(paged);
+    return NULL;
+}
+
+void hot_append_page_rows(struct hot *hot, struct value *value, struct buf *rows)
+{
+    if (value->object_id != 0) {
+        paged_write_changes(paged_of_value(value), hot->open_index, rows);
+        return;
+    }
+    value_set_object_id(value, hot_new_object_id(hot));
+    paged_write_all(paged_of_value(value), value->object_id, hot_new_object_id(hot),
+                    hot->open_index, rows);
+}
+
+uint64_t hot_paged_value_size(const struct value *value)
+{
+    const struct paged *paged = paged_of_value(value);
+    return paged_size(paged, PAGED_ELEMENTS) + paged_count(paged, PAGED_ELEMENTS) * ROW_OVERHEAD;
+}
+
+/* ---- pages ---- */
+
+void hot_begin_page_use(struct hot *hot, struct page_user user)
+{
+    ASSERT(!hot->pages->pager.is_running);
+    hot->pages->user = user;
+    pager_begin_command(&hot->pages->pager, hot->clock);
+}
+
+void hot_end_page_use(struct hot *hot)
+{
+    ASSERT(hot->edit == NULL);
+    pager_end_command(&hot->pages->pager);
+}
+
+void hot_fail_page_use(struct hot *hot)
+{
+    pager_fail(&hot->pages->pager);
+}
+
+/* Accounts for pages that were installed or dropped. If a suspended command is editing the value,
+ * hot_edit_end must not count them again. */
+static void count_pages(struct hot *hot, struct keyspace *keyspace, const struct paged *paged,
+                        size_t memory_before)
+{
+    size_t memory = paged_memory(paged);
+    keyspace->memory = keyspace->memory + memory - memory_before;
+    paged_values_measure(keyspace->paged, paged);
+    struct edit *edit = hot->edit;
+    if (edit != NULL && value_is_paged(edit->value) && paged_of_value(edit->value) == paged)
+        edit->memory_before = edit->memory_before + memory - memory_before;
+}
+
+bool hot_install_page(struct hot *hot, struct keyspace *keyspace, struct paged *paged,
+                      const struct page_read *read, struct bytes rows)
+{
+    if (!paged_values_has(keyspace->paged, paged))
+        return true;
+    size_t before = paged_memory(paged);
+    enum page_install result = paged_install(paged, read, rows);
+    count_pages(hot, keyspace, paged, before);
+    return result != PAGE_DAMAGED;
+}
+
+static uint64_t drop_pages_of_keyspace(struct hot *hot, struct keyspace *keyspace, uint64_t bytes)
+{
+    uint64_t dropped = 0;
+    for (int misses = 0; dropped < bytes && misses < DROP_MISSES_MAX;) {
+        struct paged *paged = paged_values_choose_oldest(keyspace->paged);
+        if (paged == NULL)
+            break;
+        size_t before = paged_memory(paged);
+        size_t wanted = bytes - dropped < DROPPED_AT_ONCE ? bytes - dropped : DROPPED_AT_ONCE;
+        size_t freed = paged_drop_pages(paged, hot->released, wanted);
+        count_pages(hot, keyspace, paged, before);
+        dropped += freed;
+        misses = freed == 0 ? misses + 1 : 0;
+    }
+    return dropped;
+}
+
+/* Each keyspace drops a part in proportion to its pages. */
+uint64_t hot_drop_pages(struct hot *hot, uint64_t bytes)
+{
+    uint64_t memory = hot_paged_totals(hot).memory, dropped = 0;
+    if (hot->is_only_copy || memory == 0 || bytes == 0)
+        return 0;
+    for (int i = 0; i < HOT_KEYSPACES; i++) {
+        struct keyspace *keyspace = hot->databases[i];
+        double share = (double)paged_values_totals(keyspace->paged).memory / (double)memory;
+        if (share > 0)
+            dropped += drop_pages_of_keyspace(hot, keyspace, (uint64_t)((double)bytes * share) + 1);
+    }
+    return dropped;
+}
+
+/* ---- which values are converted ---- */
+
+void hot_set_paging_policy(struct hot *hot, const struct paging_policy *policy)
+{
+    ASSERT(policy->kept_min <= policy->cold_min && policy->cold_min <= policy->hot_min);
+    hot->pages->policy = *policy;
+    pager_set_limits(&hot->pages->pager, policy->limits);
+}
+
+static bool may_convert(const struct hot *hot, uint8_t type)
+{
+    return hot->pages->policy.converts && !hot->is_replica && type != TYPE_STRING &&
+           type_of(type)->paged != NULL;
+}
+
+bool hot_needs_index_first(const struct hot *hot, uint8_t type, uint64_t size)
+{
+    return may_convert(hot, type) &&
+           (size >= hot->pages->policy.hot_min || type_is_always_paged(type));
+}
+
+bool hot_should_convert(const struct hot *hot, uint8_t type, uint64_t size, bool has_index)
+{
+    if (!may_convert(hot, type))
+        return false;
+    if (type_is_always_paged(type))
+        return !has_index;
+    return has_index ? size < hot->pages->policy.kept_min : size >= hot->pages->policy.cold_min;
+}
+
+bool hot_should_convert_object(const struct hot *hot, const struct object *object)
+{
+    if (object->encoding != ENCODING_VALUE)
+        return false;
+    const struct value *value = object_tail_pointer(object);
+    return value->object_id != 0 && value->object_id != hot->pages->policy.refused_id &&
+           hot_should_convert(hot, object->type, object_value_size(object), value_is_paged(value));
+}
+
+void hot_offer_for_conversion(struct hot *hot, const struct keyspace *keyspace,
+                              const struct object *object)
+{
+    if (hot_should_convert_object(hot, object))
+        (void)candidates_add(&hot->pages->candidates, keyspace->id, object->order,
+                             object_key(object), false);
+}
+
+/* ---- converting ---- */
+
+/* Puts the M row with this id, or deletes the row if the id is 0. */
+static void write_unfinished_index(struct hot *hot, uint64_t index_id)
+{
+    struct buf key = {0}, value = {0};
+    ASSERT(hot->is_open && !hot_has_savepoint(hot));
+    row_key_append_meta(&key, HOT_UNFINISHED_INDEX_NAME);
+    if (index_id != 0)
+        put_u64(&value, index_id);
+    rows_append(&hot->open_rows, index_id != 0 ? ROW_PUT : ROW_DELETE, buf_bytes(&key),
+                buf_bytes(&value));
+    hot->open_size += ROWS_HEADER_SIZE + key.size + value.size;
+    buf_free(&key);
+    buf_free(&value);
+}
+
+void hot_restore_unfinished_index(struct hot *hot, struct bytes value)
+{
+    hot->pages->unfinished_index_id = value.size == sizeof(uint64_t) ? get_le64(value.data) : 0;
+}
+
+uint64_t hot_begin_index(struct hot *hot)
+{
+    ASSERT(hot->pages->unfinished_index_id == 0);
+    uint64_t index_id = hot_new_object_id(hot);
+    write_unfinished_index(hot, index_id);
+    return index_id;
+}
+
+void hot_add_index_rows(struct hot *hot, struct bytes rows)
+{
+    ASSERT(hot->is_open && !hot_has_savepoint(hot));
+    buf_append(&hot->open_rows, rows);
+    hot->open_size += rows.size;
+}
+
+void hot_discard_unfinished_index(struct hot *hot)
+{
+    hot_sweep_object(hot, hot->pages->unfinished_index_id);
+    write_unfinished_index(hot, 0);
+}
+
+/* Replaces the value of an object by its head, or by a paged value if `paged` is not NULL. The
+ * content stays the same, so no watch and no blocked request is notified. */
+static void replace_value(struct hot *hot, struct keyspace *keyspace, struct object *object,
+                          struct paged *paged)
+{
+    ASSERT(!hot_has_savepoint(hot) && object->encoding == ENCODING_VALUE);
+    object = hot_record_change(hot, keyspace, object, hot_earliest_expiry_ms(object),
+                               EDIT_SIGNALS_NOBODY);
+    uint32_t recorded_size = object->value_size;
+    struct value *value = value_copy_head(object_tail_pointer(object), &hot->env);
+    hot_value_free(hot, keyspace, object);
+    if (paged != NULL) {
+        value = type_of(object->type)->paged->adopt(value, paged, &hot->env);
+        hot_add_paged_value(hot, keyspace, value);
+    }
+    keyspace->memory += value_memory(value);
+    memcpy(object_tail(object), &value, sizeof(struct value *));
+    object->encoding = ENCODING_VALUE;
+    object->value_size = recorded_size;
+    object->state = paged != NULL ? OBJECT_LOADED : OBJECT_HEAD;
+}
+
+void hot_finish_index(struct hot *hot, struct keyspace *keyspace, struct object *object,
+                      struct paged *paged)
+{
+    ASSERT(!object_is_paged(object) && paged_index_id(paged) == hot->pages->unfinished_index_id);
+    write_unfinished_index(hot, 0);
+    replace_value(hot, keyspace, object, paged);
+}
+
+/* The next command must load the value, so the keyspace is not complete in memory. */
+void hot_remove_index(struct hot *hot, struct keyspace *keyspace, struct object *object)
+{
+    hot_sweep_object(hot, paged_index_id(hot_paged_of(object)));
+    replace_value(hot, keyspace, object, NULL);
+    keyspace->is_complete = false;
+}
