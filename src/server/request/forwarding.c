@@ -504,9 +504,10 @@ void forwarding_keep_request(struct session *session, int database)
 static void set_properties_of_repeat(const struct sessions *sessions, struct kept_request *kept)
 {
     struct forward_request *request = &kept->request;
-    struct bytes name =
-        request->command_count > 0 ? request->commands[0].argv[0] : (struct bytes){0};
-    const struct command *command = command_table_find(sessions->table, name);
+    const struct command *command = NULL, *container;
+    if (request->command_count > 0) /* A subcommand may block, such as SQS RECEIVEMESSAGE. */
+        command = command_table_resolve(sessions->table, request->commands[0].argv,
+                                        request->commands[0].argc, &container);
     if (is_sent_only_once(command))
         request->flags |= FORWARD_IS_SENT_ONCE;
     request->may_block = may_block(command);
