@@ -11,8 +11,24 @@
     .group = GROUP_SQS, .arity = (arity_), .flags = (flags_),                                      \
     .runs = RUN_SQS | RUN_SUSPENDS | (runs_), .function = (function_)
 
-/* The first argument of the action is the name of a queue. */
-#define QUEUE(key_flags) .key_specs = {KEY_AT(2, KEY_NOT_KEY | (key_flags))}
+static const struct argument member_parts[] = {
+    ARGUMENT("member", ARG_STRING),
+    {.name = "value", .type = ARG_STRING, .flags = ARG_OPTIONAL | ARG_MULTIPLE},
+    ARGUMENTS_END,
+};
+
+static const struct argument arguments[] = {
+    ARGUMENT("queue", ARG_STRING),
+    {.name = "members",
+     .type = ARG_BLOCK,
+     .flags = ARG_OPTIONAL | ARG_MULTIPLE,
+     .parts = member_parts},
+    ARGUMENTS_END,
+};
+
+/* The first argument of the action is the name of a queue, or already a member. */
+#define QUEUE(key_flags) .key_specs = {KEY_AT(2, KEY_NOT_KEY | (key_flags))}, .arguments = arguments
+#define NO_QUEUE         .arguments = (arguments + 1)
 
 static void queue_help(struct call *c)
 {
@@ -55,7 +71,8 @@ static const struct command actions[] = {
             "Adds a statement to the policy of a queue."),
      QUEUE(KEY_RW | KEY_UPDATE)},
     {ACTION("cancelmessagemovetask", -2, CMD_WRITE, RUN_MAKES_ROOM, sqs_cancel_message_move_task,
-            "O(1)", "Stops a task that moves messages.")},
+            "O(1)", "Stops a task that moves messages."),
+     NO_QUEUE},
     {ACTION("createqueue", -3, CMD_WRITE | CMD_DENYOOM, 0, sqs_create_queue,
             "O(log N) for N queues", "Creates a queue."),
      QUEUE(KEY_RW | KEY_INSERT)},
@@ -73,10 +90,10 @@ static const struct command actions[] = {
      QUEUE(KEY_RO), .traits = TRAIT_LISTS_QUEUES},
     {ACTION("listmessagemovetasks", -2, CMD_READONLY, 0, sqs_list_message_move_tasks, "O(1)",
             "Lists the last tasks that have moved messages from a queue."),
-     .traits = TRAIT_LISTS_QUEUES},
+     NO_QUEUE, .traits = TRAIT_LISTS_QUEUES},
     {ACTION("listqueues", -2, CMD_READONLY, 0, sqs_list_queues, "O(N) for N examined queues",
             "Lists the queues that the user may use."),
-     .traits = TRAIT_LISTS_QUEUES},
+     NO_QUEUE, .traits = TRAIT_LISTS_QUEUES},
     {ACTION("listqueuetags", -3, CMD_READONLY, 0, sqs_list_queue_tags, "O(1)",
             "Returns the tags of a queue."),
      QUEUE(KEY_RO)},
@@ -91,7 +108,8 @@ static const struct command actions[] = {
      QUEUE(KEY_RW | KEY_UPDATE)},
     {ACTION("startmessagemovetask", -2, CMD_WRITE, 0, sqs_start_message_move_task,
             "O(N) for N queues that use the dead-letter queue",
-            "Starts to move the messages of a dead-letter queue.")},
+            "Starts to move the messages of a dead-letter queue."),
+     NO_QUEUE},
     {ACTION("tagqueue", -3, CMD_WRITE | CMD_DENYOOM, 0, sqs_tag_queue, "O(1)",
             "Adds tags to a queue."),
      QUEUE(KEY_RW | KEY_UPDATE)},

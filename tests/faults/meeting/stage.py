@@ -13,6 +13,7 @@ from nodes import fields, free_ports
 from quoin import Server, parse_info, wait_for
 from resp import Error
 
+from . import queues
 from .settings import PASSWORD
 from .wire import CLOSED, PATIENCE, Wire
 
@@ -287,7 +288,9 @@ class Stage:
 
 def read_digests(wire):
     """(database, key): digest, or None after an error."""
-    data = {}
+    data = queues.read_state(wire)
+    if data is None:
+        return None
     for database in range(16):
         selected, keys = wire.exchange([["SELECT", database], ["KEYS", "*"]])
         if isinstance(selected, Error) or isinstance(keys, Error):
