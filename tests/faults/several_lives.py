@@ -2,7 +2,7 @@
 """Random commands to a reference, which goes on living, and to a Quoin that passes from life to
 life: the replies must be equal.
 
-    several_lives.py [--only alone|three] [--cases N] [--seed S] [--case K]
+    several_lives.py [--only alone|three] [--cases N] [--seed S] [--case K] [--paged]
 
 A case takes the commands of protocol/differential.py and puts lives among them (lib/lives.py):
 clean restarts, kill -9, power cuts, values that left memory; other leaders, members that are
@@ -34,7 +34,7 @@ from churn import CHURNS, churn, flood  # noqa: E402
 from differential import CONNECTIONS, Draw, first_difference, show, state_of  # noqa: E402
 from families import _valkey  # noqa: E402
 from lives import Alone, Three, draw_life  # noqa: E402
-from quoin import OPTIONS_REST, Server, StartFailed, main, test  # noqa: E402
+from quoin import OPTIONS, OPTIONS_REST, Server, StartFailed, main, test  # noqa: E402
 from resp import ConnectionClosed, Error, encode  # noqa: E402
 
 SOAK = 60 if os.environ.get("QUOIN_SOAK") else 1
@@ -219,6 +219,7 @@ def run_cases(lives, options):
         found = lives.difference(steps, is_new=False)
         if found:
             replay = f"{sys.argv[0]} --only {name} --seed {options.seed}"
+            replay += " --paged" if OPTIONS.paged else ""
             again = lives.difference(steps)
             if not again:
                 return show(steps, *found, f"{replay} --cases {case + 1}  (not by this case alone)")

@@ -54,7 +54,12 @@ STOP_SECONDS = 30
 # What only Quoin knows; left out for others.
 QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entry-max",
               "disk-reserve", "reader-threads", "block-cache-size", "clock-skew-max",
-              "maxdata", "memory-only", "warm-keys"}
+              "maxdata", "memory-only", "warm-keys", "paged-value-min", "page-max-elements"}
+
+# With --paged. Without the small encodings, each hash, set and sorted set has element rows, and so
+# can be paged. The reference gets these limits too, because some replies depend on the encoding.
+PAGED = {"paged-value-min": 1, "page-max-elements": 4, "hash-max-listpack-entries": 0,
+         "set-max-intset-entries": 0, "set-max-listpack-entries": 0, "zset-max-listpack-entries": 0}
 
 # What Quoin's answers are compared with. valkey-server answers as Redis 7.2, redis-server of
 # Debian 12 as 7.0: without the former some differences must be allowed for.
@@ -96,6 +101,8 @@ class Server:
         self.directives = {key.replace("_", "-"): value for key, value in directives.items()}
         if OPTIONS.memory_only:
             self.directives.setdefault("memory-only", "yes")
+        if OPTIONS.paged:
+            self.directives = PAGED | self.directives
         if "node" in self.directives or self.directives.get("cluster-enabled") == "yes":
             builds_cluster()
         self.owns_directory = directory is None
@@ -489,6 +496,8 @@ def read_options():
     parser.add_argument("--only", default="", help="tests whose name contains this")
     parser.add_argument("--memory-only", action="store_true",
                         help="memory-only yes for all servers; only tests of the shared one run")
+    parser.add_argument("--paged", action="store_true",
+                        help="all servers page each value that has element rows, in tiny pages")
     parser.add_argument("--via-follower", action="store_true",
                         help="each single server is a follower in a cluster of three")
     options, OPTIONS_REST[:] = parser.parse_known_args()

@@ -2,6 +2,7 @@
 """Random commands to a reference and to Quoin: the replies must be equal.
 
     differential.py [--commands N] [--seed S] [--case K] [--family NAME ...] [--protocol 2|3]
+                    [--paged]
 
 Commands come in cases of a few hundred, each from empty servers over three connections: right and
 wrong arities and options, numbers at their edges, binary and empty strings, expiries with margins
@@ -12,6 +13,8 @@ sequence that still shows it, and a line is printed that replays its case.
 
 Commands on strings and keys are made here; those of other families by the files in families/, of
 which each case draws a few, so that they meet often on the same keys.
+
+With --paged, Quoin has nearly no memory, and loads each collection in pages of four elements.
 
 The reference is valkey-server, which answers as Redis 7.2 but for what families/_valkey.py lists.
 Without it redis-server takes its place; where Debian's is 7.0, what 7.2 changed is allowed for.
@@ -29,7 +32,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import families  # noqa: E402
 from families import _valkey  # noqa: E402
-from quoin import IS_OLD_REFERENCE, OPTIONS, OPTIONS_REST, REFERENCE, Server, shorten  # noqa: E402
+from quoin import (IS_OLD_REFERENCE, OPTIONS, OPTIONS_REST, REFERENCE, Server,  # noqa: E402
+                   parse_info, shorten)
 from resp import ConnectionClosed, Error, encode, to_bytes, typed  # noqa: E402
 
 CASE_COMMANDS = 400
@@ -391,6 +395,8 @@ def same_greeting(left, right):
 
 
 def same_encoding(left, right):
+    if OPTIONS.paged and (left, right) == (b"listpack", b"quicklist"):
+        return True  # no directive makes each list of the reference a quicklist
     for sizes in ENCODINGS if isinstance(left, bytes) else []:
         if left in sizes and right in sizes:
             return IS_OLD_REFERENCE or sizes.index(right) <= sizes.index(left)
@@ -533,9 +539,17 @@ def run_cases(pair, options):
     return None
 
 
+def check_that_pages_were_used(quoin):
+    with quoin.leader.client() as client:
+        info = parse_info(client("INFO", "everything"))
+    print(f"# {info['page_index_builds']} values were paged, {info['page_faults']} page faults")
+    return "# no page was loaded" if info["page_faults"] == "0" else None
+
+
 def replay_line(options, case):
     words = "".join(f" --family {name}" for name in options.family)
     words += f" --protocol {options.protocol}" if options.protocol else ""
+    words += " --paged" if OPTIONS.paged else ""
     return f"{sys.argv[0]} --seed {options.seed} --case {case}{words}"
 
 
@@ -554,11 +568,15 @@ def main():
     options = parser.parse_args(OPTIONS_REST)
     known = KNOWN + [row for family in FAMILIES for row in family.known]
     known += [] if IS_OLD_REFERENCE else _valkey.KNOWN
+    known = [] if OPTIONS.paged else known  # several of them need the small encodings
     print(f"1..{1 + len(known)}")
     failures = 0
-    with Server(target="redis") as redis, \
-            Server(target="redis" if options.with_itself else "quoin", appendfsync="no") as quoin:
+    memory = {"maxmemory": "1kb"} if OPTIONS.paged else {}  # pages leave memory after each use
+    with Server(target="redis") as redis, Server(target="redis" if options.with_itself else "quoin",
+                                                 appendfsync="no", **memory) as quoin:
         difference = run_cases(Pair(redis, quoin), options)
+        if OPTIONS.paged and not difference:
+            difference = check_that_pages_were_used(quoin)
         name = f"differential_{options.commands}_commands_of_seed_{options.seed}_are_answered_alike"
         print(f"{'not ok' if difference else 'ok'} 1 - {name}")
         if difference:

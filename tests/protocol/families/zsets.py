@@ -1,6 +1,7 @@
 """Sorted sets. With 7.0, scores are compared as numbers, because 7.0 prints 17 digits and 7.2 the
 shortest form."""
 
+from quoin import OPTIONS
 from resp import Double, Error
 
 from families import both_lists, in_order, pairs, same, timeouts, unordered
@@ -139,7 +140,7 @@ MAKERS = [
     lambda d: ["ZREMRANGEBYRANK", d.key(), index(d), index(d)],
     lambda d: ["ZREMRANGEBYSCORE", d.key(), bound(d), bound(d)],
     lambda d: ["ZREMRANGEBYLEX", lex_key(d), lex(d), lex(d)],
-    mixed, mixed,
+    *([] if OPTIONS.paged else [mixed, mixed]),
     lambda d: [d.one(["ZPOPMIN", "ZPOPMAX"]), d.key()] + ([count(d)] if d.chance(0.4) else []),
     lambda d: ["ZMPOP", d.one([1, 2, 2, 0])] + d.keys(2) + [d.one(["MIN", "MAX", "x"])] +
     d.some([["COUNT", count(d)]], 1),
