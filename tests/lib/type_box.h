@@ -23,8 +23,7 @@ void type_box_fini(struct type_box *box);
 struct edit type_box_begin(struct type_box *box);
 void type_box_end(struct type_box *box, const struct edit *edit);
 
-/* Gives the value element rows, even if it is small. Not for lists, because small lists have
- * none. */
+/* Gives the value element rows, even if it is small. */
 void type_box_get_rows(struct type_box *box);
 
 /* Asserts that a copy is equal, that the inline form and the rows decode to an equal value, also

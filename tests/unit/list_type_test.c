@@ -180,6 +180,22 @@ static void random_edits_agree_with_an_array(void **state)
     }
 }
 
+static void a_small_list_that_gets_element_rows_keeps_them_up_to_date(void **state)
+{
+    (void)state;
+    struct type_env env = type_env_default(1);
+    for (uint64_t seed = 1; seed <= 200; seed++) {
+        struct world world = {.prng = prng_init(seed), .most = 10};
+        type_box_init(&world.box, TYPE_LIST, &env);
+        while (world.count < 4)
+            change(&world);
+        type_box_get_rows(&world.box);
+        change(&world);
+        type_box_check(&world.box, &env);
+        type_box_fini(&world.box);
+    }
+}
+
 /* A thousand insertions in one place force renumbering, and the rows must follow. */
 static void elements_are_renumbered_when_order_numbers_are_exhausted(void **state)
 {
@@ -279,6 +295,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_edits_agree_with_an_array),
+        cmocka_unit_test(a_small_list_that_gets_element_rows_keeps_them_up_to_date),
         cmocka_unit_test(elements_are_renumbered_when_order_numbers_are_exhausted),
         cmocka_unit_test(nodes_of_a_long_list_fill_their_allocations),
         cmocka_unit_test(inconsistent_rows_are_refused),

@@ -13,7 +13,7 @@
 #include "types/paged/collections.h"
 
 enum {
-    FORM_PACK = 1, /* small enough for the K row; elements have no order numbers */
+    FORM_PACK = 1, /* small enough for the K row; order numbers are index * LIST_STRIDE */
     FORM_NODES = 2,
     FLAG_QUICKLIST = 1, /* OBJECT ENCODING replies quicklist, not listpack */
     INLINE_HEAD = 2,
@@ -203,11 +203,19 @@ static bool fits_inline(const struct list_value *list, struct bytes element)
     return INLINE_HEAD + pack_size(list->pack) + pack_entry_size(element) <= VALUE_INLINE_MAX;
 }
 
+/* A small list gets element rows if it is to be paged. Only nodes can keep its order numbers. */
+static void convert_list_with_rows(struct edit *edit)
+{
+    if (edit->rows != NULL && edit->value->form == FORM_PACK)
+        convert_to_nodes(as_list(edit->value), edit->env);
+}
+
 /* Converts the pack to nodes if the list would not fit into its K row with this element. */
 static void convert_list_for_element(struct edit *edit, struct bytes element)
 {
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
     struct list_value *list = as_list(edit->value);
+    convert_list_with_rows(edit);
     if (list->value.form == FORM_PACK &&
         (element.size > VALUE_INLINE_MAX || !fits_inline(list, element)))
         convert_to_nodes(list, edit->env);
@@ -409,6 +417,7 @@ void list_remove(struct edit *edit, uint64_t from, uint64_t count)
         list_paged_remove(edit, from, count);
         return;
     }
+    convert_list_with_rows(edit);
     if (list->value.form == FORM_PACK) {
         pack_position at = pack_at(list->pack, (int64_t)from);
         list->pack = pack_remove(list->pack, at, (uint32_t)count);
@@ -483,6 +492,7 @@ static uint64_t remove_equal_in_memory(struct edit *edit, struct bytes element, 
     ASSERT(edit->value->form != VALUE_FORM_HEAD);
     struct list_value *list = as_list(edit->value);
     uint64_t removed = 0;
+    convert_list_with_rows(edit);
     if (list->value.form == FORM_PACK) {
         removed = remove_equal_packed(list, element, most, from_tail);
     } else {
@@ -521,12 +531,25 @@ static void describe_list(const struct value *value, struct change_writer *chang
 
 /* ---- rows ---- */
 
+static void append_packed_rows(const struct value *value, struct buf *rows)
+{
+    uint8_t key[LIST_KEY_SIZE];
+    struct list_walk walk = list_walk_begin(value, 0, false);
+    struct list_item item;
+    for (int64_t order = 0; list_next(&walk, &item); order += LIST_STRIDE)
+        value_put_row(rows, value->object_id, list_encode_order(order, key), item.element);
+}
+
 static void append_element_rows(const struct value *value, struct buf *rows)
 {
     char scratch[LIST_SCRATCH];
     uint8_t key[LIST_KEY_SIZE];
     if (value_is_paged(value)) {
         list_paged_append_rows(value, rows);
+        return;
+    }
+    if (value->form == FORM_PACK) {
+        append_packed_rows(value, rows);
         return;
     }
     ASSERT(value->form == FORM_NODES);
@@ -641,7 +664,7 @@ static void check_invariants(const struct value *value)
     }
     const struct list_value *list = as_list(value);
     if (value->form == FORM_PACK) {
-        ASSERT(pack_count(list->pack) == value->count && value->object_id == 0);
+        ASSERT(pack_count(list->pack) == value->count);
         return;
     }
     list_nodes_check(list->nodes);
