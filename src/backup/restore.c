@@ -10,7 +10,7 @@
 static bool is_inherited(enum record_kind kind)
 {
     return kind == RECORD_USER || kind == RECORD_LIBRARY || kind == RECORD_SCRIPT ||
-           kind == RECORD_SETTING;
+           kind == RECORD_SETTING || kind == RECORD_ACCESS_KEY;
 }
 
 /* The record of a script has the log index at which it was stored, and the script of EVAL with the

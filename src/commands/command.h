@@ -102,6 +102,7 @@ enum command_trait {
     /* RUN_LOCAL, only shows the state of this node, and never waits. OBSERVE NODE may run it. */
     TRAIT_REPORTS = 1 << 19,
     TRAIT_LISTS_QUEUES = 1 << 20, /* its reply depends on call_permits_queue (SQS LISTQUEUES) */
+    TRAIT_CHANGES_ACCESS_KEYS = 1 << 21, /* needs the same cluster version as SQS */
 };
 
 /* Which arguments may be passwords or user names. SLOWLOG, MONITOR and the log hide them. */

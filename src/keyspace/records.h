@@ -32,8 +32,9 @@ enum record_kind {
     /* The next two records have empty names (codec/upstream.h). Each shard has its own position. */
     RECORD_UPSTREAM = 'U',
     RECORD_UPSTREAM_POSITION = 'P',
+    RECORD_ACCESS_KEY = 'k', /* server/access/access_keys.h */
 };
-enum { RECORD_KIND_COUNT = 11 };
+enum { RECORD_KIND_COUNT = 12 };
 
 enum { RECORD_NAME_MAX = 64 * 1024 };
 

@@ -574,7 +574,7 @@ EXEMPT = {
         latency|help latency|histogram latency|history latency|latest latency|reset
         memory|help module|help module|list object|help raft|help script|help slowlog|get
         slowlog|help slowlog|len slowlog|reset sqs|help xgroup|help
-        xinfo|help backup|help observe|help observe|events observe|history
+        xinfo|help accesskey|help backup|help observe|help observe|events observe|history
         observe|bigkeys observe|hotkeys observe|slots
         hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop""",
     "at most ten messages; tests/protocol/queue_costs.py counts their work in large queues": """
@@ -603,7 +603,8 @@ EXEMPT = {
         sqs|tagqueue""",
     "as SCAN, but only with cluster-enabled": "clusterscan",
     "for operators: as many as there are users, rules of a user or lines of the log": """
-        acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|users""",
+        acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|users
+        accesskey|create accesskey|delete accesskey|list""",
     "for operators: as many as there are libraries and functions": """
         function|delete function|dump function|flush function|kill function|list function|load
         function|restore function|stats""",

@@ -15,6 +15,14 @@ static void add_to_acl_log(struct session *session, struct acl_event event)
     buf_free(&info);
 }
 
+void denials_log_failed_login(struct session *session, struct bytes object, struct bytes user)
+{
+    stats_count(session->sessions->stats, STAT_WRONG_PASSWORDS, 1);
+    struct acl_event event = {
+        .denial = ACL_DENIED_AUTH, .context = "toplevel", .object = object, .user = user};
+    add_to_acl_log(session, event);
+}
+
 struct user *denials_check_password(struct session *session, struct bytes name,
                                     struct bytes password)
 {
@@ -27,12 +35,7 @@ struct user *denials_check_password(struct session *session, struct bytes name,
     bool is_right = acl_user_has_password(permissions, password);
     if (user != NULL && is_right && permissions->is_on)
         return user;
-    stats_count(sessions->stats, STAT_WRONG_PASSWORDS, 1);
-    struct acl_event event = {.denial = ACL_DENIED_AUTH,
-                              .context = "toplevel",
-                              .object = session->request->argv[0],
-                              .user = name};
-    add_to_acl_log(session, event);
+    denials_log_failed_login(session, session->request->argv[0], name);
     return NULL;
 }
 

@@ -8,6 +8,9 @@
 struct user *denials_check_password(struct session *session, struct bytes name,
                                     struct bytes password);
 
+/* Counts and logs a refused login. object: the command, or the id of an access key. */
+void denials_log_failed_login(struct session *session, struct bytes object, struct bytes user);
+
 /* denials_log adds the denial to ACL LOG; context is "toplevel", "multi" or "lua".
  * users_append_denial_text appends the error text of Redis. */
 void denials_log(struct session *session, const struct acl_request *request, enum acl_denial denial,

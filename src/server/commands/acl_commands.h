@@ -4,7 +4,10 @@
 
 #include "commands/command.h"
 
-extern const struct command acl_commands[];
+extern const struct command acl_commands[], access_key_commands[];
+
+/* Deletes the access keys of a user, in a command with RUN_CHANGES_RECORDS. O(records). */
+void acl_delete_access_keys(struct call *c, struct bytes user);
 
 /* These subcommands change ACL users, which are records of the cluster. The first shard stores all
  * records, so the subcommands run on that shard. */

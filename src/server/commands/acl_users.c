@@ -10,6 +10,7 @@
 #include "keyspace/records.h"
 #include "os/text_file.h"
 #include "server/commands/acl_commands.h"
+#include "server/request/once.h"
 #include "server/session/server_owner.h"
 #include "server/session/session.h"
 
@@ -32,12 +33,17 @@ static bool check_version(struct call *c, struct bytes name, const struct acl_us
     return command == NULL;
 }
 
+/* A new user inherits no access keys. They remain if an earlier user with this name was only
+ * removed from the configuration. */
 static void write_user_record(struct call *c, struct bytes name, const struct acl_user *user)
 {
     ASSERT(!c->has_failed);
     struct buf rules = {0};
+    bool is_new = !users_append_newest_rules(&c->session->sessions->users, name, &rules);
+    buf_clear(&rules);
     acl_user_append_rules(user, true, &rules);
-    (void)call_put_record(c, RECORD_USER, name, buf_bytes(&rules));
+    if (call_put_record(c, RECORD_USER, name, buf_bytes(&rules)) && is_new)
+        acl_delete_access_keys(c, name);
     buf_free(&rules);
 }
 
@@ -137,8 +143,8 @@ void acl_setuser(struct call *c)
 
 /* ---- DELUSER ---- */
 
-/* Deletes the user. Returns false if there is no such user. If the configuration defines the user,
- * writes a record that marks the user as deleted. */
+/* Deletes the user and its access keys. Returns false if there is no such user. If the
+ * configuration defines the user, writes a record that marks the user as deleted. */
 static bool delete_user(struct call *c, struct bytes name)
 {
     ASSERT(!c->has_failed);
@@ -149,10 +155,13 @@ static bool delete_user(struct call *c, struct bytes name)
     buf_free(&rules);
     if (!exists)
         return false;
-    if (users_is_configured(&sessions->users, name))
-        return call_put_record(c, RECORD_USER, name, bytes_of_string(users_deleted));
-    if (records_find(exec_records(sessions->exec), RECORD_USER, name, &data))
+    if (users_is_configured(&sessions->users, name)) {
+        if (!call_put_record(c, RECORD_USER, name, bytes_of_string(users_deleted)))
+            return false;
+    } else if (records_find(exec_records(sessions->exec), RECORD_USER, name, &data)) {
         call_delete_record(c, RECORD_USER, name);
+    }
+    acl_delete_access_keys(c, name);
     return true;
 }
 
@@ -299,9 +308,11 @@ void acl_dryrun(struct call *c)
                    (const char *)c->argv[2].data);
         return;
     }
-    if (!check_dry_run(c, user, &request))
+    const struct command_table *table = c->session->sessions->table;
+    bool is_free = once_is_for_queues(table, request.argv, request.argc);
+    if (!is_free && !check_dry_run(c, user, &request))
         return;
-    if ((request.command->runs & RUN_WRAPS) != 0) {
+    if (is_free || (request.command->runs & RUN_WRAPS) != 0) {
         request.argv += ONCE_ARGUMENTS;
         request.argc -= ONCE_ARGUMENTS;
         if (!check_dry_run(c, user, &request))

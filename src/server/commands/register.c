@@ -23,5 +23,6 @@ void server_commands_add(struct command_table *table, struct config_context *con
     command_table_add(table, server_commands, NULL);
     command_table_add(table, pubsub_commands, NULL);
     command_table_add(table, acl_commands, owner);
+    command_table_add(table, access_key_commands, NULL);
     command_table_add(table, readonly_commands, NULL);
 }

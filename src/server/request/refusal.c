@@ -79,7 +79,10 @@ static bool is_denied_by_acl(struct refusal *refusal, const struct session *sess
         return is_record_write_denied(refusal, session);
     const struct request *request = session->request;
     struct acl_request own = {refusal->command, refusal->container, request->argv, request->argc};
-    if (request->token == NULL)
+    if (request->token == NULL && (own.command->runs & RUN_WRAPS) != 0 &&
+        once_is_for_queues(session->sessions->table, own.argv, own.argc))
+        return false;
+    if (request->token == NULL || command_uses_queues(own.command))
         return is_denied(refusal, session, own);
     const struct bytes *argv = request->argv - ONCE_ARGUMENTS;
     struct acl_request once = {command_table_find(session->sessions->table, argv[0]), NULL, argv,
@@ -168,6 +171,12 @@ static enum refusal_reason find_sentinel_refusal(const struct session *session,
     return is_refused_while_subscribed(session, command) ? REFUSAL_SUBSCRIBED : REFUSAL_NONE;
 }
 
+/* Returns whether the command writes queues or access keys, which older nodes do not know. */
+static bool needs_queues(const struct command *command)
+{
+    return command_uses_queues(command) || command_has_trait(command, TRAIT_CHANGES_ACCESS_KEYS);
+}
+
 static enum refusal_reason find_refusal_reason(struct refusal *refusal,
                                                const struct session *session)
 {
@@ -191,7 +200,7 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_NO_MULTI;
     if (is_denied_by_acl(refusal, session))
         return REFUSAL_ACL;
-    if (command_uses_queues(command) && !exec_has_queues(session->sessions->exec))
+    if (needs_queues(command) && !exec_has_queues(session->sessions->exec))
         return REFUSAL_VERSION;
     if (requests_of(session)->loading_error != NULL && !is_permitted_while_loading(command))
         return REFUSAL_LOADING;

@@ -1,0 +1,228 @@
+/* The command ACCESSKEY (server/access/access_keys.h). */
+#include <ctype.h>
+
+#include "commands/call.h"
+#include "commands/command_rows.h"
+#include "commands/help.h"
+#include "os/random.h"
+#include "server/access/access_keys.h"
+#include "server/commands/acl_commands.h"
+#include "server/session/session.h"
+
+static const struct records *records_of(const struct call *c)
+{
+    return exec_records(c->session->sessions->exec);
+}
+
+/* Returns the user's key after `record`, also one that is not applied yet. NULL begins and ends. */
+static const struct record *next_key_of_user(const struct call *c, struct bytes user,
+                                             const struct record *record)
+{
+    struct access_key key;
+    while ((record = records_next(records_of(c), RECORD_ACCESS_KEY, record)) != NULL) {
+        if (access_key_parse(record_newest_data(record), &key) && bytes_equal(key.user, user))
+            break;
+    }
+    return record;
+}
+
+void acl_delete_access_keys(struct call *c, struct bytes user)
+{
+    const struct record *record = NULL;
+    while ((record = next_key_of_user(c, user, record)) != NULL)
+        call_delete_record(c, RECORD_ACCESS_KEY, buf_bytes(&record->name));
+}
+
+/* ---- CREATE ---- */
+
+/* Each character has five random bits. */
+static struct bytes generate_text(uint8_t *out, size_t size)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+    random_fill(out, size);
+    for (size_t i = 0; i < size; i++)
+        out[i] = (uint8_t)digits[out[i] % 32];
+    return bytes_of(out, size);
+}
+
+static bool is_valid_id(struct bytes id)
+{
+    for (size_t i = 0; i < id.size; i++) {
+        if (!isalnum(id.data[i]) && id.data[i] != '-' && id.data[i] != '_')
+            return false;
+    }
+    return id.size > 0 && id.size <= ACCESS_KEY_ID_MAX;
+}
+
+static bool check_new_key(struct call *c, struct bytes id, const struct access_key *key)
+{
+    struct buf rules = {0};
+    struct bytes data;
+    size_t count = 0;
+    bool has_user = users_append_newest_rules(&c->session->sessions->users, key->user, &rules);
+    buf_free(&rules);
+    for (const struct record *at = NULL; (at = next_key_of_user(c, key->user, at)) != NULL;)
+        count++;
+    if (!has_user)
+        call_error(c, "ERR User '%.*s' not found", (int)key->user.size,
+                   (const char *)key->user.data);
+    else if (!is_valid_id(id))
+        call_error(c, "ERR The id of an access key has 1 to %d letters, digits, '-' and '_'",
+                   ACCESS_KEY_ID_MAX);
+    else if (key->secret.size == 0 || key->secret.size > ACCESS_KEY_SECRET_MAX)
+        call_error(c, "ERR The secret of an access key has 1 to %d bytes", ACCESS_KEY_SECRET_MAX);
+    else if (records_find(records_of(c), RECORD_ACCESS_KEY, id, &data))
+        call_error(c, "ERR An access key with this id exists");
+    else if (count >= ACCESS_KEYS_PER_USER_MAX)
+        call_error(c, "ERR The user has %d access keys; delete one first",
+                   ACCESS_KEYS_PER_USER_MAX);
+    return !c->has_failed;
+}
+
+static void access_key_create(struct call *c)
+{
+    enum { ID_SIZE = 20, SECRET_SIZE = 40 }; /* as at AWS */
+    uint8_t id_text[ID_SIZE], secret_text[SECRET_SIZE];
+    if (c->argc != 3 && c->argc != 5) {
+        call_error(c, "ERR wrong number of arguments for 'accesskey|create' command");
+        return;
+    }
+    struct bytes id = c->argc == 5 ? c->argv[3] : generate_text(id_text, ID_SIZE);
+    struct access_key key = {.user = c->argv[2],
+                             .secret = c->argc == 5 ? c->argv[4]
+                                                    : generate_text(secret_text, SECRET_SIZE)};
+    if (!check_new_key(c, id, &key))
+        return;
+    struct buf data = {0};
+    access_key_append(&key, &data);
+    if (call_put_record(c, RECORD_ACCESS_KEY, id, buf_bytes(&data))) {
+        reply_array(&c->reply, 2);
+        reply_bulk(&c->reply, id);
+        reply_bulk(&c->reply, key.secret);
+    }
+    buf_free(&data);
+}
+
+/* ---- DELETE, LIST, HELP ---- */
+
+static void access_key_delete(struct call *c)
+{
+    struct bytes data;
+    bool exists = records_find(records_of(c), RECORD_ACCESS_KEY, c->argv[2], &data);
+    if (exists)
+        call_delete_record(c, RECORD_ACCESS_KEY, c->argv[2]);
+    reply_int(&c->reply, exists);
+}
+
+static void access_key_list(struct call *c)
+{
+    size_t mark = reply_defer(&c->reply), count = 0;
+    const struct record *record = NULL;
+    struct access_key key;
+    while ((record = records_next_applied(records_of(c), RECORD_ACCESS_KEY, record)) != NULL) {
+        if (!access_key_parse(buf_bytes(&record->data), &key))
+            continue;
+        reply_bulk(&c->reply, buf_bytes(&record->name));
+        reply_bulk(&c->reply, key.user);
+        count++;
+    }
+    reply_defer_map(&c->reply, mark, count);
+}
+
+static void access_key_help(struct call *c)
+{
+    static const char *const lines[] = {
+        "CREATE <username> [<id> <secret>]",
+        "    Give the user an access key for sqs-port, a random one unless given. Return the id "
+        "and",
+        "    the secret, which no other command shows.",
+        "DELETE <id>",
+        "    Delete an access key.",
+        "LIST",
+        "    List the ids of all access keys with their users.",
+        NULL,
+    };
+    help_reply(c, "ACCESSKEY", lines);
+}
+
+static const struct argument key_parts[] = {ARGUMENT("id", ARG_STRING),
+                                            ARGUMENT("secret", ARG_STRING), ARGUMENTS_END};
+
+static const struct argument create_arguments[] = {
+    ARGUMENT("username", ARG_STRING),
+    {.name = "access-key", .type = ARG_BLOCK, .flags = ARG_OPTIONAL, .parts = key_parts},
+    ARGUMENTS_END,
+};
+
+static const struct argument id_arguments[] = {ARGUMENT("id", ARG_STRING), ARGUMENTS_END};
+
+#define KEY_FLAGS (CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_ADMIN)
+
+static const struct command subcommands[] = {
+    {
+        .name = "create",
+        .summary = "Creates an access key of a user, for sqs-port.",
+        .complexity = "O(N) where N is the number of records of the cluster",
+        .since = "7.2.0",
+        .group = GROUP_SERVER,
+        .arity = -3,
+        .flags = KEY_FLAGS,
+        .runs = RUN_CHANGES_RECORDS,
+        .traits = TRAIT_CHANGES_ACCESS_KEYS,
+        .secrets = SECRETS_ARGUMENTS,
+        .secrets_at = 2,
+        .function = access_key_create,
+        .arguments = create_arguments,
+    },
+    {
+        .name = "delete",
+        .summary = "Deletes an access key.",
+        .complexity = "O(1)",
+        .since = "7.2.0",
+        .group = GROUP_SERVER,
+        .arity = 3,
+        .flags = KEY_FLAGS,
+        .runs = RUN_CHANGES_RECORDS,
+        .traits = TRAIT_CHANGES_ACCESS_KEYS,
+        .function = access_key_delete,
+        .arguments = id_arguments,
+    },
+    {
+        .name = "list",
+        .summary = "Lists the access keys with their users.",
+        .complexity = "O(N) where N is the number of records of the cluster",
+        .since = "7.2.0",
+        .group = GROUP_SERVER,
+        .arity = 2,
+        .flags = KEY_FLAGS,
+        .runs = RUN_LOCAL,
+        .function = access_key_list,
+    },
+    {
+        .name = "help",
+        .summary = "Explains the subcommands.",
+        .complexity = "O(1)",
+        .since = "7.2.0",
+        .group = GROUP_SERVER,
+        .arity = 2,
+        .flags = CMD_LOADING | CMD_STALE,
+        .runs = RUN_LOCAL,
+        .function = access_key_help,
+    },
+    {0},
+};
+
+const struct command access_key_commands[] = {
+    {
+        .name = "accesskey",
+        .summary = "A container for the commands of access keys.",
+        .complexity = "Depends on subcommand.",
+        .since = "7.2.0",
+        .group = GROUP_SERVER,
+        .arity = -2,
+        .runs = RUN_LOCAL,
+        .traits = TRAIT_REVEALS,
+        .subcommands = subcommands,
+    },
+    {0},
+};
