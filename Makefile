@@ -13,6 +13,7 @@ NO_REP  := $(shell $(CC) -Werror -mstringop-strategy=libcall -E - </dev/null >/d
 OPT     ?= -O2 $(NO_REP)
 MALLOC  ?= -ljemalloc
 HTTP_PORT ?= 6390
+SQS_PORT ?= 9324
 WARN    := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Wswitch-enum -Werror
 CFLAGS_ALL := -std=c11 -D_GNU_SOURCE -Isrc -Itests/lib -g $(OPT) $(WARN) -fno-omit-frame-pointer -pthread $(SANITIZE) $(CFLAGS)
 # Lua is linked statically, so that lua_wrappers.c and table_growth.c can replace some of its functions.
@@ -40,7 +41,8 @@ run: deps-build ## build and start a server on port 6379 with its data in ./data
 	@$(MAKE) -s $(SERVER) $(ADMIN)
 	@echo "quoin-server on 127.0.0.1:6379, data in ./data; connect with: redis-cli -p 6379 (Ctrl-C stops)"
 	@[ $(HTTP_PORT) = 0 ] || echo "its web page: http://127.0.0.1:$(HTTP_PORT)/ (another port: make run HTTP_PORT=N; 0: none)"
-	@exec $(SERVER) conf/quoin.conf --http-port $(HTTP_PORT)
+	@[ $(SQS_PORT) = 0 ] || echo "its queues: aws --endpoint-url http://127.0.0.1:$(SQS_PORT) sqs list-queues (another port: SQS_PORT=N; 0: none)"
+	@exec $(SERVER) conf/quoin.conf --http-port $(HTTP_PORT) --sqs-port $(SQS_PORT)
 
 clean: ## remove what was built
 	rm -rf $(BUILD) $(SERVER) $(ADMIN)

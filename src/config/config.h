@@ -125,6 +125,10 @@ struct config {
     bool http_tls;
     struct config_list http_hosts;
 
+    /* SQS */
+    int64_t sqs_port; /* 0: none */
+    bool sqs_tls;
+
     /* Sentinel */
     int64_t sentinel_port; /* 0: none */
     bool sentinel_tls;

@@ -577,7 +577,9 @@ static bool open_admin(struct node *node, uint64_t start_us, struct buf *error)
         .peers = node->peers,
         .home = node->home,
     };
-    ports_connect(node->ports, &cluster, node->server, peers_rpc(node->peers), node->options.seed);
+    if (!ports_connect(node->ports, &cluster, node->server, peers_rpc(node->peers),
+                       node->options.seed, error))
+        return false;
     cluster.named_master = sentinel_named_master(ports_sentinel(node->ports));
     admin_open(node->admin, &cluster, node->server, node->options.seed);
     observe_open(node->observe, &(struct observe_options){.cluster = &cluster,

@@ -1,5 +1,5 @@
-/* The ports of a node besides those for the Redis protocol and for other nodes: http-port and
- * sentinel-port. Each of them may be missing.
+/* The ports of a node besides those for the Redis protocol and for other nodes: http-port,
+ * sentinel-port and sqs-port. Each of them may be missing.
  *
  *   ports_open --> ports_connect --> ports_attach --> ports_detach --> ports_close
  *
@@ -26,9 +26,11 @@ MUST_USE struct ports *ports_open(const struct config *config, struct log *log, 
 /* See web_set_start_phase. */
 void ports_set_start_phase(struct ports *ports, const char *phase);
 
-/* Creates the components that need the server. The arguments are those of sentinel_new. */
-void ports_connect(struct ports *ports, const struct cluster_state *cluster, struct server *server,
-                   struct rpc *rpc, uint64_t seed);
+/* Creates the components that need the server, with the arguments of sentinel_new. Fails like
+ * ports_open. */
+MUST_USE bool ports_connect(struct ports *ports, const struct cluster_state *cluster,
+                            struct server *server, struct rpc *rpc, uint64_t seed,
+                            struct buf *error);
 
 /* Returns NULL without sentinel-port. */
 const struct sentinel *ports_sentinel(const struct ports *ports);

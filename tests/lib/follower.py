@@ -19,7 +19,8 @@ FRONT = 1
 LEADERS = (2, 3, FRONT)
 LEADER_SECONDS = 30
 # What names a resource of one process; the other nodes start without it.
-OF_ONE_PROCESS = ("unixsocket", "tls-port", "http-port", "pidfile", "logfile", "bind", "daemonize",
+OF_ONE_PROCESS = ("unixsocket", "tls-port", "http-port", "sqs-port", "sqs-tls",
+                  "pidfile", "logfile", "bind", "daemonize",
                   "supervised", "syslog-enabled")
 
 

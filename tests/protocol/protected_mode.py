@@ -19,6 +19,7 @@ if INSIDE not in os.environ:
 from quoin import (E, Server, ask, asks, builds_cluster, free_port, is_error,  # noqa: E402
                    main, same, test)
 from resp import Client  # noqa: E402
+from sqs import SqsServer  # noqa: E402
 from web import WebServer, get, post, resp  # noqa: E402
 
 REMOTE = "192.0.2.1"
@@ -82,6 +83,17 @@ def http_serves_other_machines_only_the_probes_until_there_is_a_password(_):
         pong, debug = resp(port, ("PING",), ("DEBUG", "SLEEP", 0), host=REMOTE, auth=("", "pw"))
         same(pong, b"PONG")
         is_error(debug, "ERR DEBUG command not allowed…")
+
+
+@test(only="quoin")
+def sqs_serves_other_machines_only_when_there_is_a_password(_):
+    with SqsServer(bind=BIND) as server, server.client() as r, server.sqs(host=REMOTE) as sqs:
+        ask(r, "ACCESSKEY CREATE default id secret", [b"id", b"secret"])
+        for sqs.key in (("any", "key"), ("id", "secret")):
+            error = sqs.error("ListQueues")
+            assert error.code == "AccessDenied" and "protected mode" in error.message, error
+        ask(r, "CONFIG SET requirepass pw", "OK")
+        same(sqs("ListQueues"), {})
 
 
 @test(only="quoin")

@@ -26,7 +26,7 @@ EXCLUDED_COMMANDS = {
 EXCLUDED_DIRECTIVES = {
     "bind|port|unixsocket.*|node|cluster|cluster-(port|secret|announce-.*)|dir|aclfile":
         "stage.py decides where the nodes are",
-    "(http|sentinel)-port": "a drawn port may belong to another program",
+    "(http|sentinel|sqs)-port": "a drawn port may belong to another program",
     "replicaof": "replaces all data by those of a drawn address",
     "tls-.*|.*-tls": "needs certificates",
     "daemonize|pidfile|logfile|syslog-.*|supervised": "the test needs the process and its log",
