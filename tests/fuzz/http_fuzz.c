@@ -3,11 +3,12 @@
  * input is also used as a list of changes to a valid stream. */
 #include "base/mem.h"
 #include "base/prng.h"
+#include "changed_sample.h"
 #include "http/parser.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { BODY_MAX = 24, CHANGES_MAX = 4 };
+enum { BODY_MAX = 24 };
 
 static const char valid_stream[] =
     "GET /a?b=c HTTP/1.1\r\nHost: h:1\r\nAuthorization: Basic dTpw\r\nEmpty:\r\n\r\n"
@@ -104,32 +105,11 @@ static int check_stream(struct bytes stream)
     return count;
 }
 
-/* A change has three bytes: its kind and its position, and a byte to write or insert. */
-static void change_stream(struct buf *stream, const uint8_t change[static 3])
-{
-    static const char special[] = "\r\n \t:;0f/?";
-    size_t at = ((size_t)(change[0] >> 3) << 8 | change[1]) % stream->size;
-    size_t rest = stream->size - at;
-    if ((change[0] & 3) == 0) {
-        memmove(stream->data + at, stream->data + at + 1, rest - 1);
-        stream->size--;
-        return;
-    }
-    if ((change[0] & 3) == 1) {
-        buf_append_u8(stream, 0);
-        memmove(stream->data + at + 1, stream->data + at, rest);
-    }
-    stream->data[at] = change[0] & 4 ? change[2] : (uint8_t)special[change[2] % sizeof(special)];
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct buf stream = {0};
-    buf_append_string(&stream, valid_stream);
-    for (size_t i = 0; i < CHANGES_MAX && 3 * i + 3 <= size; i++)
-        change_stream(&stream, data + 3 * i);
+    struct buf stream = change_sample(valid_stream, "\r\n \t:;0f/?", bytes_of(data, size));
     int count = check_stream(buf_bytes(&stream));
-    ASSERT(size >= 3 || count == 5);
+    ASSERT(size >= SAMPLE_CHANGE_SIZE || count == 5);
     buf_free(&stream);
     (void)check_stream(bytes_of(data, size));
     return 0;

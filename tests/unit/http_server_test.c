@@ -17,6 +17,7 @@
 enum {
     CONNECTIONS_MAX = 4,
     BODY_MAX = 1000,
+    MEMORY_MAX = 80000,
     BIG_SIZE = 32 << 20, /* more than the buffers of two sockets */
     SECOND_US = 1000 * 1000,
     REQUEST_S = 10,
@@ -105,20 +106,30 @@ static bool listen_on_free_port(struct bench *bench)
     return http_server_listen(bench->server, options, &bench->received);
 }
 
-static int open_bench(void **state)
+static int open_limited_bench(void **state, size_t body_max, size_t memory_max)
 {
     struct bench *bench = mem_zero(sizeof(*bench));
     bench->server = http_server_new(&(struct http_options){
         .routes = routes,
         .context = bench,
         .headers = "Always: yes\r\n",
-        .limits = {CONNECTIONS_MAX, BODY_MAX, REQUEST_S * SECOND_US, WRITE_S * SECOND_US,
-                   IDLE_S * SECOND_US, .memory_max = 0},
+        .limits = {CONNECTIONS_MAX, body_max, REQUEST_S * SECOND_US, WRITE_S * SECOND_US,
+                   IDLE_S * SECOND_US, memory_max},
     });
     for (int attempt = 0; !listen_on_free_port(bench); attempt++)
         assert_true(attempt < 10);
     *state = bench;
     return 0;
+}
+
+static int open_bench(void **state)
+{
+    return open_limited_bench(state, BODY_MAX, 0);
+}
+
+static int open_bench_with_little_memory(void **state)
+{
+    return open_limited_bench(state, MEMORY_MAX, MEMORY_MAX);
 }
 
 static void release(struct bench *bench)
@@ -501,6 +512,34 @@ static void a_handler_is_notified_once_of_a_hangup_and_still_responds(void **sta
     (void)close(half);
 }
 
+/* Sends `size` bytes of a body that is one byte longer. */
+static int begin_large_request(struct bench *bench, int size)
+{
+    struct buf request = {0};
+    buf_printf(&request, POST "Content-Length: %d\r\n\r\n%*s%c", size + 1, size, "", 0);
+    int fd = connect_and_send(bench, (const char *)request.data);
+    buf_free(&request);
+    return fd;
+}
+
+static void at_the_limit_of_memory_only_large_bodies_are_refused(void **state)
+{
+    struct bench *bench = *state;
+    int first = begin_large_request(bench, MEMORY_MAX / 2);
+    int second = begin_large_request(bench, MEMORY_MAX / 2);
+    serve_until(bench, &counters(bench)->memory, MEMORY_MAX);
+    expect(bench, POST "Content-Length: 2\r\n\r\nab", 200, "[h||ab]");
+    send_text(second, "x");
+    expect_text(receive(bench, second, NULL), "HTTP/1.1 503 ");
+    send_text(first, "x");
+    expect_text(receive(bench, first, "x]"), "HTTP/1.1 200 ");
+    send_text(first, GET("/big"));
+    serve_until(bench, &counters(bench)->dropped, 2);
+    assert_int_equal(counters(bench)->memory, 0);
+    (void)close(first);
+    (void)close(second);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_bench, close_bench)
 
 int main(void)
@@ -520,6 +559,8 @@ int main(void)
         TEST(clients_that_do_not_read_cannot_make_new_connections_close_each_other),
         TEST(requests_that_wait_for_handlers_are_never_closed),
         TEST(a_handler_is_notified_once_of_a_hangup_and_still_responds),
+        cmocka_unit_test_setup_teardown(at_the_limit_of_memory_only_large_bodies_are_refused,
+                                        open_bench_with_little_memory, close_bench),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
