@@ -41,7 +41,7 @@ run: deps-build ## build and start a server on port 6379 with its data in ./data
 	@$(MAKE) -s $(SERVER) $(ADMIN)
 	@echo "quoin-server on 127.0.0.1:6379, data in ./data; connect with: redis-cli -p 6379 (Ctrl-C stops)"
 	@[ $(HTTP_PORT) = 0 ] || echo "its web page: http://127.0.0.1:$(HTTP_PORT)/ (another port: make run HTTP_PORT=N; 0: none)"
-	@[ $(SQS_PORT) = 0 ] || echo "its queues: aws --endpoint-url http://127.0.0.1:$(SQS_PORT) sqs list-queues (another port: SQS_PORT=N; 0: none)"
+	@[ $(SQS_PORT) = 0 ] || echo "its queues: aws --endpoint-url http://127.0.0.1:$(SQS_PORT) --region us-east-1 --no-sign-request sqs list-queues (SQS_PORT=N; 0: none)"
 	@exec $(SERVER) conf/quoin.conf --http-port $(HTTP_PORT) --sqs-port $(SQS_PORT)
 
 clean: ## remove what was built

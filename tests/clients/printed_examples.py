@@ -58,6 +58,7 @@ class Terminal:
         self.servers = []  # (command, process, path of its output)
         admin = os.path.join(ROOT, os.environ.get("QUOIN_ADMIN", "utils/quoin-admin"))
         links = {"src/quoin-server": program("quoin"), "utils/quoin-admin": admin,
+                 "bin/aws": "/usr/bin/aws",
                  "bin/python3": "/usr/bin/python3"}  # python3-redis is installed for it
         for pattern in ("Makefile", "*/*.mk", "tests/counting", "conf", "deps"):
             links |= {path: os.path.join(ROOT, path) for path in glob.glob(pattern, root_dir=ROOT)}
@@ -72,7 +73,7 @@ class Terminal:
         self.environment = {**os.environ, "PATH": f"{self.path('bin')}:{os.environ['PATH']}",
                             "NODE_PATH": f"{ROOT}/build/clients/node_modules", "LC_ALL": "C",
                             "QUOIN_SERVER": program("quoin"), "MAKEFLAGS": "MAKE=true",
-                            "NO_COLOR": "1"}
+                            "NO_COLOR": "1", "AWS_PAGER": ""}
 
     def path(self, name):
         return os.path.join(self.directory, name)
