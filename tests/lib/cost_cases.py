@@ -577,7 +577,7 @@ EXEMPT = {
         xinfo|help accesskey|help backup|help observe|help observe|events observe|history
         observe|bigkeys observe|hotkeys observe|slots
         hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop""",
-    "at most ten messages; tests/protocol/queue_costs.py counts their work in large queues": """
+    "at most ten messages; tests/protocol/sqs_costs.py counts their work in large queues": """
         sqs|sendmessage sqs|sendmessagebatch sqs|receivemessage sqs|deletemessage
         sqs|deletemessagebatch sqs|changemessagevisibility sqs|changemessagevisibilitybatch
         sqs|peekmessages""",
