@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A new leader and a restarted node have the keys that clients use in memory (src/exec/warm)."""
 
+import itertools
 import os
 import sys
 
@@ -104,6 +105,22 @@ def a_follower_applies_writes_to_its_values():
 
     with Nodes(3, cluster_enabled="no", **WARM) as nodes:
         wait_for(lambda: is_read_without_loads(nodes), PATIENCE, "a round without an election")
+
+
+@test(waits=True)
+def a_follower_keeps_no_old_pages_of_a_changed_value():
+    with Nodes(3, cluster_enabled="no", paged_value_min=1, page_max_elements=4, **WARM) as nodes:
+        def has_pages(change):
+            nodes.on_leader("HSET", "hash", *[word for i in range(300) for word in (i, change)])
+            nodes.wait_until_alike()
+            follower = nodes[nodes.leader() % 3 + 1]
+            with follower.client(timeout=PATIENCE) as client:
+                ask(client, "READONLY", "OK")
+                same(client("HVALS", "hash"), [b"%d" % change] * 300)
+            return count(follower, "page_loads") > 0
+        changes = itertools.count()
+        for _ in range(3):
+            wait_for(lambda: has_pages(next(changes)), PATIENCE, "pages on a follower")
 
 
 @test(waits=True)

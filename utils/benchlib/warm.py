@@ -33,12 +33,20 @@ def read_for(one, keys, seconds):
     return hits / taken, max(0, 1 - loads / max(1, hits))
 
 
+def find_successor(nodes, victim):
+    for one in nodes.servers:
+        lines = [] if one is victim else nodes.raft(one)
+        if lines and lines[0]["role"] == "leader":
+            return one
+    return None
+
+
 def fail_over(nodes, keys):
     read_for(nodes.leader(), keys, WARM_UP_SECONDS)
     before = read_for(nodes.leader(), keys, 1)
     victim = nodes.kill_leader()
-    wait_for(nodes.is_ready, 60, "a new leader")
-    after = read_for(nodes.leader(), keys, 1)
+    leader = wait_for(lambda: find_successor(nodes, victim), 60, "a new leader")
+    after = read_for(leader, keys, 1)
     nodes.revive(victim)
     return (*before, *after)
 
