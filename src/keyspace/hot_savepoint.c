@@ -64,11 +64,26 @@ bool hot_has_earlier_changes(const struct hot *hot)
     return hot->savepoint.from > hot->open_from || hot->savepoint.rows_size > 0;
 }
 
+/* Pipelined commands on one paged value save its rows again and again. They are written to the open
+ * entry first, where they replace those of the previous savepoint. Such rows are before the present
+ * savepoint, so they belong to the earlier changes if the entry is divided. */
+static void save_page_rows(struct hot *hot, struct paged *paged)
+{
+    size_t before = hot->open_rows.size;
+    paged_save_changes(paged, hot->open_index, &hot->open_rows);
+    if (hot->open_rows.size > before)
+        buf_append(&hot->savepoint.rows,
+                   bytes_of(hot->open_rows.data + before, hot->open_rows.size - before));
+}
+
 /* Encoding element rows changes the value: it gets an object id, and its chunks count as written.
  * So these rows are also added to the open entry, which needs them if it is never divided. */
 static void save_rows(struct hot *hot, struct hot_slot *slot)
 {
     struct hot_savepoint *savepoint = &hot->savepoint;
+    struct paged *paged = hot_paged_of(slot->object);
+    if (paged != NULL)
+        save_page_rows(hot, paged);
     size_t before = savepoint->rows.size;
     hot_append_element_rows(hot, slot, &savepoint->rows);
     if (savepoint->rows.size > before)

@@ -170,8 +170,11 @@ static void run_changes(struct world *world)
 {
     struct buf changes = {0};
     struct edit edit = paged_box_begin(&world->box);
-    for (uint64_t left = 1 + below(world, CHANGES_MAX); left > 0; left--)
+    for (uint64_t left = 1 + below(world, CHANGES_MAX); left > 0; left--) {
         change_one_row(world, &edit, &changes);
+        if (below(world, 2) == 0)
+            paged_save_changes(paged_of(world), world->box.log_index + 1, &world->box.out);
+    }
     if (paged_box_end(&world->box, &edit))
         model_apply(world, buf_bytes(&changes));
     buf_free(&changes);

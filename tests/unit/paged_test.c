@@ -155,6 +155,26 @@ static void an_entry_has_one_descriptor_row_for_each_changed_page(void **state)
     paged_box_fini(&box);
 }
 
+static void savepoints_in_one_entry_overwrite_their_descriptor_rows(void **state)
+{
+    (void)state;
+    struct paged_box box;
+    init_plain(&box, SMALL);
+    put_numbers(&box, 0, 1, 8 * 8 * 8 + 1);
+    struct edit edit = paged_box_begin(&box);
+    for (uint32_t i = 0; i < 5; i++) {
+        put_number(&box, &edit, 1000 + i, VALUE_SIZE);
+        paged_save_changes(paged_box_paged(&box), box.log_index + 1, &box.out);
+    }
+    assert_int_equal(count_rows(buf_bytes(&box.out)), 5 + 3);
+    assert_true(paged_box_end(&box, &edit));
+    paged_box_reload(&box);
+    edit = paged_box_begin(&box);
+    delete_rank(&box, &edit, 8 * 8 * 8 + 5);
+    assert_true(paged_box_end(&box, &edit));
+    paged_box_fini(&box);
+}
+
 static void a_huge_row_is_alone_in_its_leaf(void **state)
 {
     (void)state;
@@ -444,6 +464,7 @@ int main(void)
         cmocka_unit_test(rows_that_descend_towards_a_full_leaf_get_no_leaf_each),
         cmocka_unit_test(pages_merge_when_most_rows_are_deleted),
         cmocka_unit_test(an_entry_has_one_descriptor_row_for_each_changed_page),
+        cmocka_unit_test(savepoints_in_one_entry_overwrite_their_descriptor_rows),
         cmocka_unit_test(a_huge_row_is_alone_in_its_leaf),
         cmocka_unit_test(expected_pages_are_loaded_with_one_fault_for_each_level),
         cmocka_unit_test(a_transient_cursor_reads_ahead_and_pins_only_its_path),

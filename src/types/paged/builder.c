@@ -91,7 +91,7 @@ static void close_page(struct paged_builder *builder, struct open_tree *tree, in
     page->slot = parent->width++;
     parent->count += page->count;
     parent->size += page->size;
-    index_write_descriptor(builder->paged, parent->id, page, out);
+    index_write_descriptor(builder->paged, parent->id, page, &(struct page_log){.rows = out});
     descriptor_set_first_key(builder->paged, page, bytes_of(NULL, 0));
     *page = (struct descriptor){0};
 }

@@ -5,7 +5,7 @@
 #include "types/paged/page.h"
 
 void chunks_free(struct paged *paged); /* frees the pages and paged->chunks */
-void chunks_write_changes(struct paged *paged, uint64_t log_index, struct buf *rows);
+void chunks_write_changes(struct paged *paged, const struct page_log *log);
 enum page_install chunks_install(struct paged *paged, const struct page_read *read,
                                  struct bytes rows);
 

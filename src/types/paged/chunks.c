@@ -266,20 +266,22 @@ void chunks_write(struct paged *paged, size_t offset, struct bytes bytes)
     }
 }
 
-void chunks_write_changes(struct paged *paged, uint64_t log_index, struct buf *rows)
+void chunks_write_changes(struct paged *paged, const struct page_log *log)
 {
-    ASSERT(log_index > 0);
+    ASSERT(log->index > 0);
     struct chunks *chunks = paged->chunks;
     while (!list_is_empty(&chunks->unwritten)) {
         struct chunk *chunk = CONTAINER_OF(chunks->unwritten.next, struct chunk, unwritten);
         uint8_t buffer[CHUNK_KEY_SIZE];
         struct bytes key = encode_key(buffer, paged->object_id, chunk->number);
         struct bytes bytes = bytes_of_chunk(chunks, chunk);
-        if (memcmp(bytes.data, ZEROS, bytes.size) != 0)
-            rows_append(rows, ROW_PUT, key, bytes);
-        else
-            rows_append(rows, ROW_DELETE, key, bytes_of(NULL, 0));
-        chunk->page.log_index = log_index;
+        if (memcmp(bytes.data, ZEROS, bytes.size) != 0) {
+            memcpy(page_log_row(log, &chunk->page, key, bytes.size), bytes.data, bytes.size);
+        } else {
+            rows_append(log->rows, ROW_DELETE, key, bytes_of(NULL, 0));
+            chunk->page.saved_in = 0;
+        }
+        chunk->page.log_index = log->index;
         list_remove(&chunk->unwritten);
     }
 }

@@ -115,7 +115,7 @@ static bool read_counts(const struct paged *paged, int level, struct fields *fie
 }
 
 void index_write_descriptor(const struct paged *paged, uint64_t parent_id,
-                            const struct descriptor *child, struct buf *rows)
+                            const struct descriptor *child, const struct page_log *log)
 {
     ASSERT(child->slot < PAGE_ROWS_MAX);
     uint8_t key[DESCRIPTOR_KEY_SIZE];
@@ -123,7 +123,7 @@ void index_write_descriptor(const struct paged *paged, uint64_t parent_id,
     key[CHILDREN_PREFIX_SIZE] = child->slot;
     struct bytes first_key = descriptor_first_key(child);
     uint8_t *value =
-        rows_append_space(rows, ROW_PUT, bytes_of(key, sizeof(key)), COUNTS_SIZE + first_key.size);
+        page_log_row(log, child->page, bytes_of(key, sizeof(key)), COUNTS_SIZE + first_key.size);
     put_counts(child, value);
     memcpy(value + COUNTS_SIZE, first_key.data, first_key.size);
 }
@@ -174,6 +174,8 @@ static void assign_slots(const struct paged *paged, uint64_t id, struct inner *i
         ASSERT(slots != UINT64_MAX);
         child->slot = (uint8_t)__builtin_ctzll(~slots);
         child->needs_row = true;
+        if (child->page != NULL)
+            child->page->saved_in = 0;
         slots |= UINT64_C(1) << child->slot;
     }
     delete_descriptors(paged, id, inner->stored_slots & ~slots, rows);
@@ -181,46 +183,58 @@ static void assign_slots(const struct paged *paged, uint64_t id, struct inner *i
 }
 
 static void write_changed_page(const struct paged *paged, struct descriptor *descriptor,
-                               uint64_t log_index, struct buf *rows)
+                               const struct page_log *log)
 {
     struct page *page = descriptor->page;
     descriptor->is_changed = false;
-    if (log_index > page->log_index)
-        page->log_index = log_index;
+    if (log->index > page->log_index)
+        page->log_index = log->index;
     if (page->level == 0)
         return;
     struct inner *inner = as_inner(page);
     if (inner->changed_children == CHILDREN_REARRANGED)
-        assign_slots(paged, descriptor->id, inner, rows);
+        assign_slots(paged, descriptor->id, inner, log->rows);
     uint64_t changed = inner->changed_children & UINT64_MAX >> (PAGE_ROWS_MAX - page->width);
     inner->changed_children = 0;
     for (; changed != 0; changed &= changed - 1) {
         struct descriptor *child = &inner->children[__builtin_ctzll(changed)];
         if (child->needs_row)
-            index_write_descriptor(paged, descriptor->id, child, rows);
+            index_write_descriptor(paged, descriptor->id, child, log);
         child->needs_row = false;
         if (child->is_changed)
-            write_changed_page(paged, child, log_index, rows);
+            write_changed_page(paged, child, log);
     }
 }
 
-void paged_write_changes(struct paged *paged, uint64_t log_index, struct buf *rows)
+static void write_changes(struct paged *paged, const struct page_log *log)
 {
     if (paged->chunks != NULL) {
-        chunks_write_changes(paged, log_index, rows);
+        chunks_write_changes(paged, log);
         return;
     }
     ASSERT(paged->index_id != 0);
     for (size_t at = 0; at < paged->retired.size; at += sizeof(struct retired_page)) {
         struct retired_page retired;
         memcpy(&retired, paged->retired.data + at, sizeof(retired));
-        delete_descriptors(paged, retired.id, retired.stored_slots, rows);
+        delete_descriptors(paged, retired.id, retired.stored_slots, log->rows);
     }
     buf_free(&paged->retired);
     for (int order = 0; order < paged->tree_count; order++) {
         if (paged->trees[order].root.is_changed)
-            write_changed_page(paged, &paged->trees[order].root, log_index, rows);
+            write_changed_page(paged, &paged->trees[order].root, log);
     }
+}
+
+void paged_write_changes(struct paged *paged, uint64_t log_index, struct buf *rows)
+{
+    write_changes(paged, &(struct page_log){rows, log_index, false});
+}
+
+void paged_save_changes(struct paged *paged, uint64_t log_index, struct buf *entry_rows)
+{
+    ASSERT(log_index > 0);
+    if (paged->object_id != 0)
+        write_changes(paged, &(struct page_log){entry_rows, log_index, true});
 }
 
 static void write_leaves(const struct paged *paged, struct page *page, struct buf *rows)

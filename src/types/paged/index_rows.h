@@ -14,7 +14,7 @@ void index_append_children_prefix(const struct paged *paged, uint64_t page_id, s
 void index_write_row(const struct paged *paged, enum row_op op, int order, struct paged_row row,
                      struct buf *rows);
 void index_write_descriptor(const struct paged *paged, uint64_t parent_id,
-                            const struct descriptor *child, struct buf *rows);
+                            const struct descriptor *child, const struct page_log *log);
 
 /* Reads the first of `rows` as a row of the order, and checks it. The result points into `rows`. */
 MUST_USE bool index_read_row(const struct paged *paged, int order, struct bytes *rows,

@@ -2,6 +2,7 @@
 #include "types/paged/page.h"
 
 #include "base/mem.h"
+#include "codec/rows.h"
 
 enum {
     LEAF_SPARE_MIN = 64,
@@ -121,6 +122,26 @@ struct bytes page_first_key(const struct page *page)
     if (page->level == 0)
         return leaf_row((const struct leaf *)page, 0).key;
     return descriptor_first_key(&((const struct inner *)page)->children[0]);
+}
+
+uint8_t *page_log_row(const struct page_log *log, struct page *page, struct bytes key,
+                      size_t value_size)
+{
+    struct buf *rows = log->rows;
+    if (page != NULL && log->is_rewritable && page->saved_in == log->index) {
+        ASSERT(page->saved_at < rows->size);
+        struct bytes rest = bytes_of(rows->data + page->saved_at, rows->size - page->saved_at);
+        struct row saved;
+        enum rows_err err = rows_next(&rest, &saved);
+        ASSERT(err == ROWS_OK && saved.op == ROW_PUT && bytes_equal(saved.key, key));
+        if (saved.value.size == value_size)
+            return rows->data + page->saved_at + ROWS_HEADER_SIZE + key.size;
+    }
+    if (page != NULL) {
+        page->saved_in = log->is_rewritable ? log->index : 0;
+        page->saved_at = rows->size;
+    }
+    return rows_append_space(rows, ROW_PUT, key, value_size);
 }
 
 /* ---- the rows of a leaf ---- */

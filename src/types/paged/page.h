@@ -39,6 +39,10 @@ struct page {
     uint64_t used_at;    /* pager.clock */
     uint64_t log_index;  /* of the last written change */
     uint64_t command;    /* the command that `pins` belongs to */
+    /* The entry in which paged_save_changes has written the row that describes the page, or 0, and
+     * the offset of this row. */
+    uint64_t saved_in;
+    size_t saved_at;
     uint32_t pins;
     uint32_t pinned_size; /* what the page has added to pager.pinned_size */
     uint8_t order, level; /* leaves have level 0 */
@@ -148,6 +152,18 @@ static inline bool page_is_pinned(const struct paged *paged, const struct page *
 {
     return paged->pager != NULL && page->command == paged->pager->command && page->pins > 0;
 }
+
+/* Where the rows that describe changed pages are written. */
+struct page_log {
+    struct buf *rows;
+    uint64_t index;
+    bool is_rewritable; /* `rows` is the buffer of paged_save_changes */
+};
+
+/* Like rows_append_space, for the put that describes the page, which may be NULL. If possible, it
+ * returns the value of the earlier row in the same entry instead. */
+uint8_t *page_log_row(const struct page_log *log, struct page *page, struct bytes key,
+                      size_t value_size);
 
 static inline struct leaf *as_leaf(struct page *page)
 {

@@ -113,8 +113,14 @@ uint64_t paged_index_id(const struct paged *paged); /* 0 until a new value has r
  * unchanged. Causes no fault. REQUIRES: paged_index_id is not 0. */
 void paged_write_changes(struct paged *paged, uint64_t log_index, struct buf *rows);
 
-/* The same for a value from paged_new that has no rows yet: gives it its ids, and appends ALL its
- * rows, including the element rows. Until then, edit.rows must be NULL, and no page is dropped. */
+/* The same for a savepoint inside the entry. `entry_rows` must be the same buffer in all calls with
+ * one log index, and must keep its rows. A row that an earlier call has appended is overwritten, so
+ * that many commands on one page log one descriptor. Does nothing if the value has no rows yet. */
+void paged_save_changes(struct paged *paged, uint64_t log_index, struct buf *entry_rows);
+
+/* paged_write_changes for a value from paged_new that has no rows yet: gives it its ids, and
+ * appends ALL its rows, including the element rows. Until then, edit.rows must be NULL, and no page
+ * is dropped. */
 void paged_write_all(struct paged *paged, uint64_t object_id, uint64_t index_id, uint64_t log_index,
                      struct buf *rows);
 
