@@ -237,6 +237,28 @@ static void a_transient_cursor_reads_ahead_and_pins_only_its_path(void **state)
     paged_box_fini(&box);
 }
 
+static void pops_at_either_end_read_ahead_across_commands(void **state)
+{
+    (void)state;
+    for (int at_tail = 0; at_tail <= 1; at_tail++) {
+        struct paged_box box;
+        init_plain(&box, PAGE_LIMITS_DEFAULT);
+        put_numbers(&box, 0, 1, 80 * PAGE_ROWS_MAX);
+        paged_box_drop_all(&box);
+        for (uint64_t left = 80 * PAGE_ROWS_MAX; left > 0; left -= 16) {
+            struct edit edit = paged_box_begin(&box);
+            paged_expect_rank(paged_box_paged(&box), PAGED_ELEMENTS, at_tail ? left - 1 : 0);
+            paged_await_expected(paged_box_paged(&box));
+            assert_true(left < 80 * PAGE_ROWS_MAX || box.read_count == 3); /* only its path */
+            for (uint64_t i = 1; i <= 16; i++)
+                delete_rank(&box, &edit, at_tail ? left - i : 0);
+            assert_true(paged_box_end(&box, &edit));
+        }
+        assert_true(box.fault_count < 12 && box.read_count == 83);
+        paged_box_fini(&box);
+    }
+}
+
 static void deleted_pages_do_not_count_as_pinned(void **state)
 {
     (void)state;
@@ -468,6 +490,7 @@ int main(void)
         cmocka_unit_test(a_huge_row_is_alone_in_its_leaf),
         cmocka_unit_test(expected_pages_are_loaded_with_one_fault_for_each_level),
         cmocka_unit_test(a_transient_cursor_reads_ahead_and_pins_only_its_path),
+        cmocka_unit_test(pops_at_either_end_read_ahead_across_commands),
         cmocka_unit_test(deleted_pages_do_not_count_as_pinned),
         cmocka_unit_test(the_least_recently_used_page_that_is_applied_is_dropped_first),
         cmocka_unit_test(a_walk_does_not_displace_the_pages_that_other_commands_use),

@@ -116,7 +116,8 @@ static void close_tree(struct paged_builder *builder, struct open_tree *tree, in
 {
     for (int level = 0; level < tree->height; level++)
         close_page(builder, tree, level, out);
-    builder->paged->trees[order] = (struct page_tree){tree->pages[tree->height], tree->height};
+    builder->paged->trees[order] =
+        (struct page_tree){.root = tree->pages[tree->height], .height = tree->height};
     *tree = (struct open_tree){0};
 }
 

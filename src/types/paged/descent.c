@@ -1,10 +1,15 @@
 /* Searches in a tree, pins, and page faults. See descent.h. */
 #include "types/paged/descent.h"
 
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "types/paged/index_rows.h"
 
-enum { READ_AHEAD_SIZE_MAX = 256 * 1024 };
+enum { READ_AHEAD_MAX = 32, READ_AHEAD_SIZE_MAX = 256 * 1024 };
+
+/* In struct read_ahead: the next missing leaf has another parent. */
+#define OTHER_PARENT UINT64_MAX
 
 /* ---- faults ---- */
 
@@ -17,7 +22,7 @@ static struct bytes append_copy(uint8_t **at, struct bytes bytes)
     return copy;
 }
 
-struct page_read *descent_new_read(struct paged *paged, const struct descent *path)
+static struct page_read *new_read(struct paged *paged, const struct descent *path)
 {
     struct descriptor *missing = path->steps[path->level];
     ASSERT(missing->page == NULL && paged->pager != NULL);
@@ -51,27 +56,59 @@ struct page_read *descent_new_read(struct paged *paged, const struct descent *pa
     return read;
 }
 
-/* Describes the reads of the missing neighbours of a leaf, and returns their number. */
-static size_t read_ahead(struct paged *paged, const struct descent *path, struct page_read **reads)
+/* Returns the id plus 1 of the first missing leaf after this position, in the direction `step`. */
+static uint64_t next_missing_id(const struct inner *parent, int position, int step)
 {
-    ASSERT(path->read_ahead > -PAGE_READS_MAX && path->read_ahead < PAGE_READS_MAX);
+    for (position += step; position >= 0 && position < parent->page.width; position += step) {
+        if (parent->children[position].page == NULL)
+            return parent->children[position].id + 1;
+    }
+    return OTHER_PARENT;
+}
+
+/* Returns how many leaves to read ahead. The number doubles while the faults are sequential, as
+ * those of a cursor, or of consumers that drain a queue. All waiting consumers fault on the same
+ * leaf, and then get the same reads. */
+static int choose_read_ahead(const struct read_ahead *last, const struct descent *path)
+{
+    uint64_t id = path->steps[0]->id + 1;
+    uint32_t position = descent_position(path, 0);
+    int count = 2 * abs(last->count) + 2;
+    count = count < READ_AHEAD_MAX ? count : READ_AHEAD_MAX;
+    if (id == last->last_id)
+        return last->count;
+    if (id == last->after_id || (last->after_id == OTHER_PARENT && position == 0))
+        return count;
+    bool is_last = position + 1 == descent_parent(path, 0)->page.width;
+    return id == last->before_id || (last->before_id == OTHER_PARENT && is_last) ? -count : 0;
+}
+
+size_t descent_new_reads(struct paged *paged, const struct descent *path,
+                         struct page_read *reads[PAGE_READS_MAX])
+{
+    size_t count = 0;
+    reads[count++] = new_read(paged, path);
+    if (path->level > 0 || path->height == 0)
+        return count;
+    struct read_ahead *state = &paged->trees[path->order].read_ahead;
     struct inner *parent = descent_parent(path, 0);
     struct descent neighbour = *path;
-    int position = (int)descent_position(path, 0);
-    int step = path->read_ahead > 0 ? 1 : -1;
-    size_t count = 0;
+    int ahead = choose_read_ahead(state, path), step = ahead < 0 ? -1 : 1;
+    int first = (int)descent_position(path, 0), last = first;
     uint64_t size = 0;
-    for (int left = path->read_ahead * step; left > 0; left--) {
-        position += step;
-        if (position < 0 || position >= parent->page.width)
-            break;
-        neighbour.steps[0] = &parent->children[position];
+    while (last - first != ahead && last + step >= 0 && last + step < parent->page.width) {
+        neighbour.steps[0] = &parent->children[last + step];
         size += neighbour.steps[0]->size;
         if (size > READ_AHEAD_SIZE_MAX)
             break;
         if (neighbour.steps[0]->page == NULL)
-            reads[count++] = descent_new_read(paged, &neighbour);
+            reads[count++] = new_read(paged, &neighbour);
+        last += step;
     }
+    *state = (struct read_ahead){.last_id = path->steps[0]->id + 1,
+                                 .before_id = next_missing_id(parent, step < 0 ? last : first, -1),
+                                 .after_id = next_missing_id(parent, step > 0 ? last : first, 1),
+                                 .count = ahead};
     return count;
 }
 
@@ -82,11 +119,7 @@ static bool load_page(struct paged *paged, const struct descent *path)
     uint64_t command = pager->command;
     while (path->steps[path->level]->page == NULL) {
         struct page_read *reads[PAGE_READS_MAX];
-        size_t count = 1;
-        reads[0] = descent_new_read(paged, path);
-        if (path->level == 0 && path->height > 0)
-            count += read_ahead(paged, path, reads + 1);
-        pager->fault(pager, paged, reads, count);
+        pager->fault(pager, paged, reads, descent_new_reads(paged, path, reads));
         if (pager->has_failed)
             return false;
         ASSERT(pager->command == command); /* Otherwise the path would have lost its pins. */

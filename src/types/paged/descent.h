@@ -16,7 +16,6 @@ struct descent {
     enum descent_mode mode;
     int order;
     int lowest_level; /* the search ends at this level */
-    int read_ahead; /* a fault also loads so many leaves after this leaf; if negative, before it */
 
     int height;
     int level;     /* where the search has ended; `steps` are set from here up to `height` */
@@ -30,7 +29,7 @@ static inline void descent_init(struct descent *path, int order, enum descent_mo
 {
     path->mode = mode;
     path->order = order;
-    path->lowest_level = path->read_ahead = 0;
+    path->lowest_level = 0;
     path->at = 0;
     path->is_found = false;
 }
@@ -54,8 +53,10 @@ uint64_t descent_rank(const struct descent *path); /* the number of rows before 
  * the same key. Returns NULL at the end of the tree. */
 const struct descriptor *descent_successor(const struct descent *path);
 
-/* Describes the read of the missing page at which the path ends. The caller frees the result. */
-struct page_read *descent_new_read(struct paged *paged, const struct descent *path);
+/* Describes the read of the missing page at which the path ends, and those of the leaves that will
+ * probably be needed next. Returns their number, which is at least 1. The caller frees them. */
+size_t descent_new_reads(struct paged *paged, const struct descent *path,
+                         struct page_read *reads[PAGE_READS_MAX]);
 
 static inline struct leaf *descent_leaf(const struct descent *path)
 {

@@ -2,6 +2,7 @@
  *
  * A *wish* is a key or rank. It is followed from the root as far as the pages are in memory, and is
  * kept if it ends at a missing page. Each round loads these pages, and follows the wishes again. */
+#include "base/mem.h"
 #include "types/paged/derived.h"
 #include "types/paged/descent.h"
 
@@ -79,13 +80,27 @@ static void load_batch(struct paged *paged, struct batch *batch)
         paged->pager->fault(paged->pager, paged, batch->reads, count);
 }
 
-static void add_to_batch(struct paged *paged, const struct descent *path, struct batch *batch)
+static bool is_in_batch(const struct batch *batch, uint64_t ticket)
 {
     for (size_t i = 0; i < batch->count; i++) {
-        if (batch->reads[i]->ticket == path->steps[path->level]->ticket)
-            return;
+        if (batch->reads[i]->ticket == ticket)
+            return true;
     }
-    batch->reads[batch->count++] = descent_new_read(paged, path);
+    return false;
+}
+
+static void add_to_batch(struct paged *paged, const struct descent *path, struct batch *batch)
+{
+    if (is_in_batch(batch, path->steps[path->level]->ticket))
+        return;
+    struct page_read *reads[PAGE_READS_MAX];
+    size_t count = descent_new_reads(paged, path, reads);
+    for (size_t i = 0; i < count; i++) {
+        if (batch->count < PAGE_READS_MAX && !is_in_batch(batch, reads[i]->ticket))
+            batch->reads[batch->count++] = reads[i];
+        else
+            mem_free(reads[i]); /* It was only read ahead. */
+    }
     if (batch->count == PAGE_READS_MAX)
         load_batch(paged, batch);
 }

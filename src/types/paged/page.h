@@ -72,9 +72,18 @@ struct inner {
 
 #define CHILDREN_REARRANGED UINT64_MAX
 
+/* Detects faults on consecutive leaves, also across commands (descent.c). The ids are those of
+ * leaves, plus 1. */
+struct read_ahead {
+    uint64_t last_id;             /* of the last fault */
+    uint64_t before_id, after_id; /* the nearest leaves that this fault has left missing */
+    int count;                    /* leaves that it has read ahead; negative: backwards */
+};
+
 struct page_tree {
     struct descriptor root;
     int height; /* the level of the root */
+    struct read_ahead read_ahead;
 };
 
 /* A deleted inner page whose rows must still be deleted. */

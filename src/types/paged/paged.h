@@ -104,8 +104,7 @@ struct paged_cursor {
     uint64_t rank; /* number of rows before the position */
     struct page *page;
     uint32_t at;
-    uint32_t page_count; /* pages that it has entered; it reads ahead as many */
-    uint64_t version;    /* of the value, when `page` was found */
+    uint64_t version; /* of the value, when `page` was found */
 };
 
 /* These functions return the position before the first row whose key is not below `key`, and the

@@ -2,8 +2,6 @@
 #include "base/hash.h"
 #include "types/paged/descent.h"
 
-enum { READ_AHEAD_MAX = 16 };
-
 static const struct descriptor *root_of(const struct paged *paged, int order)
 {
     ASSERT(order >= 0 && order < paged->tree_count);
@@ -76,7 +74,6 @@ static void set_leaf(struct paged_cursor *cursor, const struct descent *path)
     cursor->page = path->steps[0]->page;
     cursor->at = path->at;
     cursor->version = cursor->paged->version;
-    cursor->page_count += cursor->page_count <= READ_AHEAD_MAX;
 }
 
 struct paged_cursor paged_seek(struct paged *paged, int order, struct bytes key)
@@ -108,7 +105,6 @@ static bool enter_leaf(struct paged_cursor *cursor, int direction)
     cursor->page = NULL;
     struct descent path;
     descent_init(&path, cursor->order, DESCENT_LOAD);
-    path.read_ahead = cursor->page_count > 1 ? direction * ((int)cursor->page_count - 1) : 0;
     if (!descent_to_rank(cursor->paged, &path, cursor->rank - (direction < 0)))
         return false;
     path.at += direction < 0;
