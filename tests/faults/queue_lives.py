@@ -12,7 +12,7 @@ from following import FakeMaster, full_sync, string_item, wait_for_link  # noqa:
 from managing_queues import (ARN, PATIENCE, attributes_of, create, depth, drain,  # noqa: E402
                              make_dead_letters, names, receive, refuse, send, sqs,
                              start_task, wait_for_task)
-from nodes import Nodes  # noqa: E402
+from nodes import Nodes, shard_line  # noqa: E402
 from quoin import E, Server, ask, asks, flush, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 
@@ -142,7 +142,7 @@ def lead(nodes, number):
 
 @test
 def each_node_of_a_redis_cluster_serves_queues_and_a_task_outlives_its_leaders():
-    with Nodes(3, 4, shards=2, forward_timeout=60000) as nodes:
+    with Nodes(3, 4, shards=2, forward_timeout=60000, log_tail=0) as nodes:
         with nodes[nodes.leader() % 3 + 1].client(protocol=3, timeout=90) as client:
             handle = fill(client)
             make_dead_letters(client, "source", "slow", [])
@@ -153,7 +153,9 @@ def each_node_of_a_redis_cluster_serves_queues_and_a_task_outlives_its_leaders()
             for number in nodes.formed:
                 with nodes[number].client() as other:
                     flush(other)
+                wait_for(lambda: int(shard_line(nodes.raft(number))["base"]) > 0, PATIENCE)
             nodes.add(4, nodes.formed)
+            assert int(nodes[4].info()["snapshots_received"]) > 0
             start_task(client, "slow", "DestinationArn", ARN + "source",
                        "MaxNumberOfMessagesPerSecond", 50)
             wait_for(lambda: depth(client, "source") > 0, PATIENCE)

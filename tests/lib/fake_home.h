@@ -19,7 +19,7 @@ struct fake_sent {
     uint64_t watch, waited_us;
     struct forward_note note;
     struct buf text; /* the commands as "SET a 1" or "SET a 1; GET a" */
-    bool is_answered;
+    bool may_block, is_answered;
 };
 
 struct home {
@@ -77,6 +77,7 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client,
                                .protocol = request->protocol,
                                .database = request->database,
                                .watch = request->watch,
+                               .may_block = request->may_block,
                                .note = request->note};
     for (int i = 0; i < request->command_count; i++)
         fake_append_command(&sent->text, &request->commands[i]);

@@ -288,6 +288,26 @@ static void a_replaced_write_is_sent_to_the_new_leader_before_later_requests(voi
     expect_replies(r, "+OK\r\n");
 }
 
+static void a_repeated_subcommand_may_block_like_the_first_one(void **state)
+{
+    static const struct command inner[] = {
+        {.name = "set", .arity = 3, .flags = CMD_WRITE | CMD_BLOCKING, .function = fake_function},
+        {0}};
+    static const struct command outer[] = {{.name = "outer", .arity = -2, .subcommands = inner},
+                                           {0}};
+    struct remote *r = *state;
+    size_t from = 0;
+    command_table_add(r->box.table, outer, NULL);
+    r->box.exec->elsewhere = NULL;
+    feed(r, "OUTER SET 1\r\n");
+    lose_leadership(r, EXEC_GATE_REPLACED);
+    box_turn(&r->box);
+    EXPECT_SENT(r, &from, "OUTER SET 1");
+    assert_true(r->home->sent[0].may_block);
+    (void)fake_home_answer(r->home, "+OK\r\n");
+    expect_replies(r, "+OK\r\n");
+}
+
 /* The memory of a large request is kept, not copied. */
 static void a_large_request_is_repeated_as_well(void **state)
 {
@@ -645,6 +665,7 @@ int main(void)
         REMOTE_TEST(a_watch_on_this_node_fails_after_the_leadership_was_lost),
         REMOTE_TEST(errors_of_the_home_have_the_codes_of_redis),
         REMOTE_TEST(a_replaced_write_is_sent_to_the_new_leader_before_later_requests),
+        REMOTE_TEST(a_repeated_subcommand_may_block_like_the_first_one),
         REMOTE_TEST(a_large_request_is_repeated_as_well),
         REMOTE_TEST(a_committed_write_is_not_sent_again),
         REMOTE_TEST(a_write_with_an_unknown_result_is_not_sent_again),
