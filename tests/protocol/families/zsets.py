@@ -84,12 +84,18 @@ def mixed(d):
         ["ZREMRANGEBYLEX", b"mixed", "(b", upper]])
 
 
+def offset(d):
+    """With a negative offset, the reference replies nothing only if the sorted set is a listpack."""
+    drawn = count(d)
+    return 0 if OPTIONS.paged and isinstance(drawn, int) and drawn < 0 else drawn
+
+
 def range_words(d, kinds=("rank", "rank", "score")):
     kind = d.one(kinds)
     words = [index(d), index(d)] if kind == "rank" else [bound(d), bound(d)] \
         if kind == "score" else [lex(d), lex(d)]
     words += [] if kind == "rank" else ["BYSCORE"] if kind == "score" else ["BYLEX"]
-    return words + d.some([["REV"], ["LIMIT", count(d), count(d)]], 2)
+    return words + d.some([["REV"], ["LIMIT", offset(d), count(d)]], 2)
 
 
 def algebra_options(d, keys):
@@ -134,9 +140,9 @@ MAKERS = [
     lambda d: ["ZREVRANGE", d.key(), index(d), index(d)] + d.some([["WITHSCORES"], ["LIMIT", 0, 1]],
                                                                  1),
     lambda d: [d.one(["ZRANGEBYSCORE", "ZREVRANGEBYSCORE"]), d.key(), bound(d), bound(d)] +
-    d.some([["WITHSCORES"], ["LIMIT", count(d), count(d)]], 2),
+    d.some([["WITHSCORES"], ["LIMIT", offset(d), count(d)]], 2),
     lambda d: [d.one(["ZRANGEBYLEX", "ZREVRANGEBYLEX"]), lex_key(d), lex(d), lex(d)] +
-    d.some([["LIMIT", count(d), count(d)]], 1),
+    d.some([["LIMIT", offset(d), count(d)]], 1),
     lambda d: ["ZREMRANGEBYRANK", d.key(), index(d), index(d)],
     lambda d: ["ZREMRANGEBYSCORE", d.key(), bound(d), bound(d)],
     lambda d: ["ZREMRANGEBYLEX", lex_key(d), lex(d), lex(d)],
