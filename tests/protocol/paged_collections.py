@@ -101,8 +101,8 @@ def a_scan_misses_no_member_while_its_value_gets_and_loses_its_index(_):
         seen, cursor = collections.Counter(), b"0"
         for size, paged in ((0, 0), (1, 1), (0, 0), (1, 1)):
             same(r("CONFIG", "SET", "paged-value-min", size), b"OK")
-            wait_for(lambda: r("SISMEMBER", "set", "m1") and figure(server, "paged_values") == paged,
-                     120, "the conversion")
+            wait_for(lambda: r("SISMEMBER", "set", "m1")
+                     and figure(server, "paged_values") == paged, 60, "the conversion")
             cursor, members = r("SSCAN", "set", cursor, "COUNT", 100)
             seen.update(members)
             assert cursor != b"0"

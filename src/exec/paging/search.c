@@ -77,6 +77,9 @@ void paging_search_continue(struct paging_search *search)
 {
     const struct exec_shard *es = search->rows.es;
     uint64_t now_us = es->exec->now.boot_us;
+    /* Values below a higher limit may lose their indexes, so the last search no longer counts. */
+    if (!search->is_active && es->hot->pages->policy.cold_min > search->size_min)
+        search->size_min = es->hot->pages->policy.cold_min;
     if (now_us < search->due_us || search->rows.is_running || !es->hot->pages->policy.converts ||
         !shard_may_execute(es->shard))
         return;
