@@ -130,6 +130,9 @@ PROTOCOL_RUN := $(sort $(wildcard tests/protocol/*.py))
 MEMORY_ONLY_RUN := "tests/protocol/differential.py --memory-only --commands 50000" \
                    $(foreach file,databases dump events expiry functions hash_expiry keys \
                    scripts strings tracking transactions,"tests/protocol/$(file).py --memory-only")
+# The same comparisons with nearly each collection in tiny pages.
+PAGED_DIFF   := "tests/protocol/differential.py --paged --commands 8000"
+PAGED_LIVES  := "tests/faults/several_lives.py --paged --cases 2"
 CLIENTS_RUN  := $(sort $(wildcard tests/clients/*.py))
 # `make test` runs one of SHARES parts of these programs through a follower. The commit decides which.
 FOLLOWER_ALL := $(PROTOCOL_RUN) $(CLIENTS_RUN)
@@ -166,7 +169,7 @@ test: ## everything that must hold before a commit; ends with "N passed, N faile
 	@$(MAKE) -s deps-clients $(FAULTS_BUILT) $(UNIT) $(FUZZ) $(SIM) $(FORWARD_TRACE) $(BENCH)
 	@echo "Part $(SHARE) of $(SHARES) also runs through a follower; alone: make follower SHARE=$(SHARE)"
 	@$(RUN) $(filter-out $(COMPUTING),$(TIDY_RUN) $(UNIT) $(PROTOCOL_RUN) $(CLIENTS_RUN) $(FAULTS_RUN)) \
-	    $(MEMORY_ONLY_RUN) $(call via_follower,$(FOLLOWER_SHARE)) \
+	    $(MEMORY_ONLY_RUN) $(PAGED_DIFF) $(PAGED_LIVES) $(call via_follower,$(FOLLOWER_SHARE)) \
 	    --background $(COMPUTING) $(FUZZ) $(SIM_RUN) $(TLA_RUN) $(MATRIX_RUN) $(OR_NAME)
 
 tidy: all ## the house style and the structure, as far as a tool can check them
@@ -187,7 +190,7 @@ tla: deps-test ## the models in tla/, and traces of the C against them
 	@$(RUN) $(TLA_RUN) $(OR_NAME)
 
 protocol: $(SERVER) $(ADMIN) $(COUNTING) ## the protocol and every command against a running server
-	@$(RUN) $(PROTOCOL_RUN) $(MEMORY_ONLY_RUN) $(OR_NAME)
+	@$(RUN) $(PROTOCOL_RUN) $(MEMORY_ONLY_RUN) $(PAGED_DIFF) $(OR_NAME)
 
 clients: deps-clients ## redis-cli, client libraries, job queues and web sessions against a running server
 	@$(MAKE) -s all
@@ -198,7 +201,7 @@ follower: deps-clients ## all protocol and client tests through a follower of th
 	@$(RUN) $(call via_follower,$(if $(filter file,$(origin SHARE)),$(FOLLOWER_ALL),$(FOLLOWER_SHARE))) $(OR_NAME)
 
 faults: $(FAULTS_BUILT) ## kill -9, full disk, damaged files, data beyond memory
-	@$(RUN) $(FAULTS_RUN) --background $(MATRIX_RUN) $(OR_NAME)
+	@$(RUN) $(FAULTS_RUN) $(PAGED_LIVES) --background $(MATRIX_RUN) $(OR_NAME)
 
 COMMANDS ?= 1000000
 FAMILIES ?= $(patsubst tests/protocol/families/%.py,%,$(wildcard tests/protocol/families/[a-z]*.py))
@@ -224,6 +227,7 @@ soak: deps-clients ## the fault tests at full size, more seeds, a long compariso
 	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(OR_NAME)
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) $(MATRIX_RUN) tests/protocol/churn.py \
 	    "tests/protocol/differential.py --commands $(COMMANDS)" \
+	    "tests/protocol/differential.py --paged --commands $(COMMANDS)" "tests/faults/several_lives.py --paged" \
 	    tests/protocol/changes_replay.py $(BUILD)/unit/exec_changes_test \
 	    "tests/protocol/connections_differential.py --cases $(CASES)" \
 	    "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace 3:40" "tla/trace Forwarding $(FORWARD_TRACE) 7:200" \
