@@ -56,8 +56,8 @@ QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entr
               "disk-reserve", "reader-threads", "block-cache-size", "clock-skew-max",
               "maxdata", "memory-only", "warm-keys", "paged-value-min", "page-max-elements"}
 
-# With --paged. A paged value behaves like a large encoding: it has no insertion order, and keeps the
-# score -0. So the small encodings are turned off, also at the reference.
+# With --paged. A paged value behaves like a large encoding: it has no insertion order, and keeps
+# the score -0. So the small encodings are turned off, also at the reference.
 PAGED = {"paged-value-min": 1, "page-max-elements": 4, "hash-max-listpack-entries": 0,
          "set-max-intset-entries": 0, "set-max-listpack-entries": 0, "zset-max-listpack-entries": 0}
 

@@ -50,7 +50,7 @@ def fill(client, command, key, count, words):
 
 
 def wait_until_paged(server, count):
-    wait_for(lambda: figure(server, "paged_values") == count, 120, f"{count} paged values")
+    wait_for(lambda: figure(server, "page_index_builds") == count, 120, f"{count} paged values")
 
 
 @test(only="quoin")

@@ -85,7 +85,7 @@ def mixed(d):
 
 
 def offset(d):
-    """With a negative offset, the reference replies nothing only if the sorted set is a listpack."""
+    """With a negative offset, the reference replies nothing only for a listpack."""
     drawn = count(d)
     return 0 if OPTIONS.paged and isinstance(drawn, int) and drawn < 0 else drawn
 
