@@ -6,6 +6,7 @@
 #include "keyspace/hot_pages.h"
 #include "keyspace/records.h"
 #include "types/all/types.h"
+#include "types/paged/chunks.h"
 
 enum {
     /* Maximum number of attempts to read a cold key, because a disk error may be temporary. */
@@ -151,6 +152,25 @@ static struct object *hide_expired(struct call *c, struct object *object, bool u
     return value_must_be_deleted(object_tail_pointer(object)) ? NULL : object;
 }
 
+static bool takes_string_parts(const struct call *c)
+{
+    return (c->command->runs & RUN_PARTS) != 0;
+}
+
+/* The commands of an upstream must not fail, so they load a string of any size. */
+static bool is_string_too_long(const struct call *c, const struct object *object)
+{
+    return hot_is_string_too_long(c->shard.hot, c->shard.keyspace, object) &&
+           c->expired_ms == c->now_ms;
+}
+
+/* Returns whether the object is the head of a string that is not loaded for this command. */
+static bool stays_on_disk(const struct call *c, const struct object *object)
+{
+    return takes_string_parts(c) ? hot_may_page_string(c->shard.hot, c->shard.keyspace, object)
+                                 : is_string_too_long(c, object);
+}
+
 /* Finds the object of a key in memory and updates its access time. Returns false if the key is
  * cold. */
 static bool find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t order,
@@ -160,7 +180,7 @@ static bool find_in_memory(struct call *c, struct bytes key, bool needs_value, u
     enum hot_found found = hot_find(c->shard.hot, c->shard.keyspace, order, key, need, object);
     if (*object != NULL && !c->keeps_access && (c->command->runs & RUN_NO_TOUCH) == 0)
         hot_touch_object(c->shard.hot, *object, c->random ^ order << 16);
-    return found != HOT_COLD;
+    return found != HOT_COLD || (*object != NULL && stays_on_disk(c, *object));
 }
 
 bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uint64_t *order,
@@ -316,20 +336,36 @@ struct object *call_find_without_event(struct call *c, struct bytes key)
     return object;
 }
 
-/* Returns true if the command may read parts of a string. A run that can be suspended
- * (env->context) always loads complete values. */
-static bool may_read_string_parts(const struct call *c)
+/* Prepares the head of a string for a command that needs its bytes. */
+static struct object *use_long_string(struct call *c, struct object *object)
 {
-    return (c->command->runs & RUN_PARTS) != 0 && c->env->context == NULL;
+    if (!takes_string_parts(c)) {
+        call_fail_pages(c, CALL_PAGES_TOO_MANY);
+        return NULL;
+    }
+    call_begin_page_use(c, c->shard.hot);
+    hot_page_string(c->shard.hot, c->shard.keyspace, object);
+    return object;
+}
+
+static struct object *use_bytes(struct call *c, struct object *object)
+{
+    return object != NULL && object->state == OBJECT_HEAD ? use_long_string(c, object) : object;
 }
 
 struct object *call_find(struct call *c, struct bytes key)
 {
-    bool needs_value = call_needs_values(c->command, c->argv, c->argc) && !may_read_string_parts(c);
-    return find_object_and_count_lookup(c, key, needs_value);
+    bool needs_value = call_needs_values(c->command, c->argv, c->argc);
+    struct object *object = find_object_and_count_lookup(c, key, needs_value);
+    return needs_value ? use_bytes(c, object) : object;
 }
 
 struct object *call_find_again(struct call *c, struct bytes key)
+{
+    return use_bytes(c, call_peek(c, key));
+}
+
+struct object *call_peek(struct call *c, struct bytes key)
 {
     return find_existing_object(c, key, true);
 }
@@ -348,36 +384,19 @@ bool call_find_string(struct call *c, struct bytes key, struct object **object)
     return false;
 }
 
-bool call_read_string_part(struct call *c, struct object *string, size_t from, size_t to,
-                           char *scratch, struct bytes *part)
+/* A fault after a change must suspend the command. */
+bool call_expect_string_writes(struct call *c, const struct object *string)
 {
-    ASSERT(from <= to);
-    struct bytes known = c->part.bytes;
-    size_t known_from = c->part.from;
-    if (string->state == OBJECT_LOADED) {
-        known = string_value(string, scratch);
-        known_from = 0;
-    } else {
-        const struct string_raw *head = object_tail_pointer(string);
-        bool is_known = c->part.object_id == head->object_id && from >= known_from &&
-                        to <= known_from + known.size;
-        if (!is_known) {
-            ASSERT(may_read_string_parts(c) && to <= head->size);
-            c->counts.hits--; /* the command runs again and counts the lookup again */
-            c->missing_part.string = string;
-            c->missing_part.from = from;
-            c->missing_part.to = to;
-            return false;
-        }
-    }
-    *part = from == to ? bytes_of(NULL, 0) : bytes_of(known.data + (from - known_from), to - from);
-    return true;
+    if (string != NULL && string->state == OBJECT_HEAD && c->env->context == NULL)
+        call_fail_pages(c, CALL_PAGES_NEED_FIBER);
+    return !c->is_aborted;
 }
 
 bool call_find_value(struct call *c, struct bytes key, enum object_type type,
                      const struct value **value)
 {
-    const struct object *object = call_find(c, key);
+    const struct object *object =
+        find_object_and_count_lookup(c, key, call_needs_values(c->command, c->argv, c->argc));
     *value = NULL;
     if (object == NULL)
         return true;
@@ -430,10 +449,13 @@ void call_set_string(struct call *c, struct bytes key, struct bytes value, int64
 void call_write_string(struct call *c, struct bytes key, size_t offset, struct bytes bytes)
 {
     uint64_t order;
-    struct object *object = find_object(c, key, true, &order);
+    struct object *object = use_bytes(c, find_object(c, key, true, &order));
     if (c->is_aborted)
         return;
     ASSERT(object != NULL && object_is_present(object));
+    if (object->state == OBJECT_HEAD &&
+        !chunks_prepare_write(hot_paged_of(object), offset, bytes.size))
+        return;
     (void)hot_write_string(c->shard.hot, c->shard.keyspace, object, offset, bytes);
     finish_change(c);
 }

@@ -76,21 +76,6 @@ struct call_block {
     int64_t retry_ms; /* see call_retry_after; 0: no retry */
 };
 
-/* The part of a string that must be read from LevelDB, after call_read_string_part returned
- * false. */
-struct call_missing_part {
-    struct object *string; /* NULL if no part is missing */
-    size_t from, to;
-};
-
-/* A part of a string that was read from LevelDB for this run, because the string is not in
- * memory. */
-struct call_part {
-    uint64_t object_id; /* 0 if no part was read */
-    size_t from;
-    struct bytes bytes;
-};
-
 /* How a page fault has ended. Each result except the first aborts the call. */
 enum call_page_result {
     CALL_PAGES_LOADED,
@@ -198,8 +183,6 @@ struct call {
     bool has_moved; /* call_expect_work has moved the command to a helper thread */
     struct call_counts counts;
     struct call_pages pages;
-    struct call_part part;
-    struct call_missing_part missing_part;
     struct call_lookups lookups; /* the last field, because call_init does not clear its array */
 };
 
@@ -291,14 +274,19 @@ bool call_is_word(const struct call *c, int position, const char *word);
 
 /* Looks up a key. Returns NULL if the key does not exist. An expired key is deleted, and the reply
  * waits until the deletion is committed. The value is in memory unless the command is
- * RUN_HEAD_ONLY. */
+ * RUN_HEAD_ONLY or RUN_PARTS. A string that is too long to be loaded aborts the call. */
 struct object *call_find(struct call *c, struct bytes key);
 
 /* Like call_find, but the lookup is neither counted in keyspace_hits and keyspace_misses nor
  * reported as the event "keymiss". The value is loaded. */
 struct object *call_find_again(struct call *c, struct bytes key);
 
-/* Like call_find, but a missing key is not reported as the event "keymiss". */
+/* Like call_find_again, for a caller that does not read the bytes of a string. Of a string that is
+ * too long to be loaded, it returns the head. */
+struct object *call_peek(struct call *c, struct bytes key);
+
+/* Like call_find, but a missing key is not reported as the event "keymiss". Of a string that is
+ * too long to be loaded, it returns the head. */
 struct object *call_find_without_event(struct call *c, struct bytes key);
 
 /* Like call_find, but never loads the value. Callers may use type, expiry and size of the
@@ -313,12 +301,10 @@ uint64_t call_count_elements(struct call *c, struct bytes key);
  * NULL if there is no such key. string_size and string_value (keyspace/object.h) read it. */
 bool call_find_string(struct call *c, struct bytes key, struct object **object);
 
-/* For RUN_PARTS commands: finds the bytes [from, to) of a string, which need not be in memory. `to`
- * must not exceed string_size. Returns false if the part must be read from LevelDB. The command
- * function must then return at once without a reply; it is called again after the read. *part is
- * valid until the next change. */
-bool call_read_string_part(struct call *c, struct object *string, size_t from, size_t to,
-                           char *scratch, struct bytes *part);
+/* A RUN_PARTS command may find a paged string, which it reads with string/string_parts.h. If it
+ * uses the string again after its first change, it calls this function before. If the result is
+ * false, the command must return at once, and starts again on a fiber. `string` may be NULL. */
+bool call_expect_string_writes(struct call *c, const struct object *string);
 
 /* Looks up a value of this type. Replies WRONGTYPE and returns false if the key has another type.
  * *value is NULL if there is no such key. For RUN_HEAD_ONLY commands, only the head of the value

@@ -2,7 +2,7 @@
  * between the commands of a transaction or script. Command functions use call.h instead.
  *
  *   call_init -> call_use_shard -> call_run -> the caller reads has_failed, changes, shard.gate,
- *                (if it has keys)              block, needs_fiber and missing_part
+ *                (if it has keys)              block, needs_fiber and pages
  *
  * A call owns no memory, and needs no cleanup. */
 #pragma once
@@ -29,7 +29,6 @@ struct call_setup {
     uint64_t entry_size_max;
     bool was_blocked, is_timed_out;
     struct buf *block_state; /* is read and replaced; NULL: the command must not block */
-    struct call_part part;
     struct bytes hashed_key;
     uint64_t hashed_order;
 };
@@ -61,7 +60,6 @@ static inline void call_init(struct call *c, const struct call_setup *setup)
     if (setup->block_state != NULL)
         c->block.state = buf_bytes(setup->block_state);
     c->block.state_out = setup->block_state;
-    c->part = setup->part;
     c->lookups.hashed_key = setup->hashed_key;
     c->lookups.hashed_order = setup->hashed_order;
 }

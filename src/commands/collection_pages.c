@@ -11,7 +11,7 @@ static struct paged *pages_of(const struct value *value)
 
 const struct value *collection_find_paged(struct call *c, struct bytes key, enum object_type type)
 {
-    const struct object *object = call_find_again(c, key);
+    const struct object *object = call_peek(c, key);
     if (object == NULL || object->type != (uint8_t)type)
         return NULL;
     const struct value *value = object_tail_pointer(object);

@@ -54,7 +54,7 @@ enum command_run {
     RUN_INTERLEAVED = 1 << 4, /* a suspended run does not block its shards, like SCAN */
     RUN_SCRIPT = 1 << 5,      /* runs other commands; may write unless it is CMD_READONLY */
     RUN_HEAD_ONLY = 1 << 6,   /* needs only type, expiry and size of its keys, not their values */
-    RUN_PARTS = 1 << 7,       /* reads parts of strings with call_read_string_part */
+    RUN_PARTS = 1 << 7,       /* uses a long string in pages (string/string_parts.h) */
     RUN_NO_TOUCH = 1 << 8,    /* does not update the access time of its keys */
     RUN_MAKES_ROOM = 1 << 9,  /* only deletes data, so it is accepted while the disk is full */
     RUN_UNQUEUED = 1 << 10,   /* executed immediately between MULTI and EXEC, not queued */

@@ -279,7 +279,9 @@ void hot_value_free(struct hot *hot, struct keyspace *keyspace, struct object *o
         struct string_raw *raw = object_tail_pointer(object);
         ASSERT(string_raw_memory(raw) <= keyspace->memory);
         keyspace->memory -= string_raw_memory(raw);
-        if (raw->capacity >= HOT_GARBAGE_SIZE)
+        if (string_raw_pages(raw) != NULL)
+            paged_values_remove(keyspace->paged, string_raw_pages(raw));
+        if (string_raw_memory(raw) >= HOT_GARBAGE_SIZE)
             garbage_add_string(&hot->garbage, raw);
         else
             string_raw_free(raw);

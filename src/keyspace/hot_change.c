@@ -324,9 +324,10 @@ struct object *hot_write_string(struct hot *hot, struct keyspace *keyspace, stru
                                 size_t offset, struct bytes bytes)
 {
     ASSERT(offset + bytes.size <= UINT32_MAX);
-    ASSERT(object->state == OBJECT_LOADED && object->type == TYPE_STRING);
+    ASSERT(object->type == TYPE_STRING);
+    ASSERT(object->state == OBJECT_LOADED || hot_paged_of(object) != NULL);
     char scratch[STRING_INT_TEXT_MAX];
-    size_t old_size = string_value(object, scratch).size;
+    size_t old_size = string_size(object);
     size_t size = offset + bytes.size > old_size ? offset + bytes.size : old_size;
     if (hot_describes(hot, keyspace))
         hot_describe_string_part(hot, keyspace, object, offset, bytes);
@@ -353,6 +354,8 @@ struct object *hot_write_string(struct hot *hot, struct keyspace *keyspace, stru
     string_raw_write(raw, offset, bytes);
     ASSERT(raw->size == size);
     keyspace->memory += string_raw_memory(raw);
+    if (string_raw_pages(raw) != NULL)
+        paged_values_measure(keyspace->paged, string_raw_pages(raw));
     return object;
 }
 

@@ -94,10 +94,11 @@ void hot_describe_string_part(struct hot *hot, const struct keyspace *keyspace,
 {
     struct change_writer *writer = hot_begin_description(hot, keyspace, object_key(object));
     char scratch[STRING_INT_TEXT_MAX];
-    struct bytes value = string_value(object, scratch);
-    if (offset >= HLL_HEADER_SIZE && hll_is_valid(value))
-        write_hyperloglog_flag(writer, value);
-    bool is_at_end = offset == value.size;
+    /* The commands of HyperLogLogs load their strings, so a paged string needs no flag. */
+    if (object->state == OBJECT_LOADED && offset >= HLL_HEADER_SIZE &&
+        hll_is_valid(string_value(object, scratch)))
+        write_hyperloglog_flag(writer, string_value(object, scratch));
+    bool is_at_end = offset == string_size(object);
     change_begin(writer, is_at_end ? "APPEND" : "SETRANGE");
     if (!is_at_end)
         change_add_int(writer, (int64_t)offset);

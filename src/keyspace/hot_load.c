@@ -200,8 +200,7 @@ void hot_end_body_load(struct hot *hot, struct keyspace *keyspace, struct object
     struct string_raw *raw = body.raw;
     ASSERT(object->encoding == ENCODING_RAW);
     struct string_raw *head = object_tail_pointer(object);
-    ASSERT(raw->size == head->size && head->logged_size == head->size);
-    string_raw_set_stored(raw, head->object_id);
+    string_raw_end_load(raw, head);
     hot_value_free(hot, keyspace, object);
     keyspace->memory += string_raw_memory(raw);
     memcpy(object_tail(object), &raw, sizeof(struct string_raw *));

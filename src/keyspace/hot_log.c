@@ -101,6 +101,8 @@ void hot_append_element_rows(struct hot *hot, const struct hot_slot *slot, struc
             slot->keyspace->memory -= string_raw_memory(raw);
             string_raw_append_changed_chunks(raw, rows);
             slot->keyspace->memory += string_raw_memory(raw);
+        } else if (string_raw_pages(raw) != NULL) {
+            string_raw_append_changed_pages(raw, hot->open_index, rows);
         } else if (raw->object_id == 0) {
             forget_changed_chunks(slot->keyspace, raw);
         }

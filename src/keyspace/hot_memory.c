@@ -111,7 +111,7 @@ static bool may_drop_object(const struct hot *hot, const struct object *object)
 static bool may_page_out_object(const struct hot *hot, const struct object *object)
 {
     return may_drop_object(hot, object) &&
-           (!object_is_paged(object) ||
+           (hot_paged_of(object) == NULL ||
             paged_page_count(hot_paged_of(object)) <= PAGE_OUT_PAGES_MAX);
 }
 

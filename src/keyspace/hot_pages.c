@@ -33,6 +33,7 @@ static void handle_damage(struct pager *pager, struct paged *paged)
 struct hot_pages *hot_pages_new(void)
 {
     struct hot_pages *pages = mem_zero(sizeof(*pages));
+    pages->policy.string_min = pages->policy.string_loaded_max = UINT64_MAX;
     pager_init(&pages->pager, handle_fault, handle_damage);
     return pages;
 }
@@ -52,15 +53,22 @@ static struct paged *paged_of_value(const struct value *value)
 
 struct paged *hot_paged_of(const struct object *object)
 {
+    if (object->encoding == ENCODING_RAW)
+        return string_raw_pages(object_tail_pointer(object));
     return object_is_paged(object) ? paged_of_value(object_tail_pointer(object)) : NULL;
+}
+
+static void add_paged(struct hot *hot, struct keyspace *keyspace, struct paged *paged)
+{
+    if (keyspace->paged == NULL)
+        keyspace->paged = paged_values_new();
+    paged_attach(paged, &hot->pages->pager);
+    paged_values_add(keyspace->paged, paged);
 }
 
 void hot_add_paged_value(struct hot *hot, struct keyspace *keyspace, const struct value *value)
 {
-    if (keyspace->paged == NULL)
-        keyspace->paged = paged_values_new();
-    paged_attach(paged_of_value(value), &hot->pages->pager);
-    paged_values_add(keyspace->paged, paged_of_value(value));
+    add_paged(hot, keyspace, paged_of_value(value));
 }
 
 void hot_remove_paged_value(struct keyspace *keyspace, const struct value *value)
@@ -201,6 +209,42 @@ uint64_t hot_drop_pages(struct hot *hot, uint64_t bytes)
             dropped += drop_pages_of_keyspace(hot, keyspace, (uint64_t)((double)bytes * share) + 1);
     }
     return dropped;
+}
+
+/* ---- long strings ---- */
+
+/* The server itself reads the strings of its own keyspaces, and always completely. */
+bool hot_pages_string(const struct hot *hot, const struct keyspace *keyspace, uint64_t size)
+{
+    return size >= hot->pages->policy.string_min && !keyspace_is_internal(keyspace);
+}
+
+bool hot_may_page_string(const struct hot *hot, const struct keyspace *keyspace,
+                         const struct object *object)
+{
+    if (object->state != OBJECT_HEAD || object->type != TYPE_STRING)
+        return false;
+    const struct string_raw *raw = object_tail_pointer(object);
+    return string_raw_pages(raw) != NULL ||
+           (raw->object_id != 0 && hot_pages_string(hot, keyspace, raw->size));
+}
+
+bool hot_is_string_too_long(const struct hot *hot, const struct keyspace *keyspace,
+                            const struct object *object)
+{
+    return hot_may_page_string(hot, keyspace, object) &&
+           string_size(object) > hot->pages->policy.string_loaded_max;
+}
+
+void hot_page_string(struct hot *hot, struct keyspace *keyspace, struct object *object)
+{
+    ASSERT(object->state == OBJECT_HEAD && object->encoding == ENCODING_RAW);
+    struct string_raw *raw = object_tail_pointer(object);
+    if (string_raw_pages(raw) != NULL)
+        return;
+    string_raw_add_pages(raw, &hot->pages->pager);
+    keyspace->memory += paged_memory(string_raw_pages(raw));
+    add_paged(hot, keyspace, string_raw_pages(raw));
 }
 
 /* ---- which values are converted ---- */

@@ -3,7 +3,10 @@
  *
  * An object whose K row has a page index is OBJECT_LOADED as soon as this row is loaded. Its pages
  * count in keyspace.memory. A page without unapplied changes equals its rows (L7), so it may leave
- * memory while its object is in the ahead ring. */
+ * memory while its object is in the ahead ring.
+ *
+ * A long string needs no index (types/paged/chunks.h). Its object stays OBJECT_HEAD and gets pages
+ * when a command uses a part of it. A command that needs all of it loads it like any other head. */
 #pragma once
 
 #include "keyspace/hot.h"
@@ -21,6 +24,9 @@ struct paging_policy {
     uint64_t cold_min;   /* A value of this size gets an index if it is found on disk. */
     uint64_t kept_min;   /* A smaller value loses its index. */
     uint64_t refused_id; /* object id of a value that is left as it is; 0: none */
+    /* A cold string of at least the first size is only loaded for commands that need all of it.
+     * Above the second size, these commands fail. `converts` has no effect on strings. */
+    uint64_t string_min, string_loaded_max;
     struct page_limits limits;
 };
 
@@ -41,9 +47,10 @@ struct hot_pages {
     uint64_t unfinished_index_id; /* the applied M row; 0: there is none */
 };
 
-/* Returns the orders of a paged value, or NULL for any other object. */
+/* Returns the pages of a paged value or string, or NULL for any other object. */
 struct paged *hot_paged_of(const struct object *object);
 
+/* Returns false for all strings. */
 static inline bool object_is_paged(const struct object *object)
 {
     return object->encoding == ENCODING_VALUE && value_is_paged(object_tail_pointer(object));
@@ -77,6 +84,22 @@ MUST_USE bool hot_install_page(struct hot *hot, struct keyspace *keyspace, struc
 uint64_t hot_drop_pages(struct hot *hot, uint64_t bytes);
 
 struct paged_totals hot_paged_totals(const struct hot *hot);
+
+/* ---- long strings ---- */
+
+/* Returns whether a string of this size is used in pages, unless it is in memory completely. */
+bool hot_pages_string(const struct hot *hot, const struct keyspace *keyspace, uint64_t size);
+
+/* Returns whether the object is the head of a string that is too long to be loaded. */
+bool hot_is_string_too_long(const struct hot *hot, const struct keyspace *keyspace,
+                            const struct object *object);
+
+/* Returns whether the object is the head of a string that has pages or should get them. */
+bool hot_may_page_string(const struct hot *hot, const struct keyspace *keyspace,
+                         const struct object *object);
+
+/* Makes such a string paged, unless it already is. */
+void hot_page_string(struct hot *hot, struct keyspace *keyspace, struct object *object);
 
 /* ---- conversions ---- */
 

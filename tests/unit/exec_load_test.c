@@ -203,7 +203,7 @@ static void keys_larger_than_the_budget_are_pinned_for_their_command(void **stat
     box_restart(&f->box);
     box_call(&f->box, &f->a, "MGET one two");
     assert_int_equal(f->a.out.size, 4 + 300000 + 11 + 400000 + 11);
-    assert_int_equal(exec_counters(f->box.exec).loads, 2);
+    assert_int_equal(exec_counters(f->box.exec).loads, 4); /* each head, and then its chunks */
     box_turns(&f->box, 20);
     assert_true(exec_hot_memory(f->box.exec) < 300000);
     fixture_free(f);
@@ -235,7 +235,7 @@ static void a_part_of_a_long_string_is_read_without_the_rest(void **state)
     assert_string_equal(box_call(&f->box, &f->a, "GETBIT k 3997694"), ":0\r\n");
     assert_string_equal(box_call(&f->box, &f->a, "GETBIT k 8000000"), ":0\r\n");
     assert_string_equal(box_call(&f->box, &f->a, "STRLEN k"), ":1000000\r\n");
-    assert_true(exec_hot_memory(f->box.exec) < 10000);
+    assert_true(exec_hot_memory(f->box.exec) < 3 * 4096 + 10000); /* The three chunks stay. */
     box_exec(&f->box, &f->a, "GETRANGE k 499711 499713\nGETBIT k 3997695");
     box_wait(&f->box, &f->a);
     assert_string_equal(box_reply(&f->a), "*2\r\n$3\r\nabc\r\n:1\r\n");
@@ -247,10 +247,11 @@ static void a_part_is_what_was_written_last_though_not_flushed(void **state)
     (void)state;
     struct fixture *f = long_string_fixture();
     box_call(&f->box, &f->a, "SETRANGE k 499712 XYZ");
-    box_turns(&f->box, 20); /* The value is paged out again. */
+    box_turns(&f->box, 20);
+    assert_true(hot_page_out_all(f->box.exec->shards[0].hot) > 0);
     assert_true(exec_hot_memory(f->box.exec) < 10000);
     assert_string_equal(box_call(&f->box, &f->a, "GETRANGE k 499710 499715"), "$6\r\nxaXYZx\r\n");
-    assert_true(exec_hot_memory(f->box.exec) < 10000);
+    assert_true(exec_hot_memory(f->box.exec) < 2 * 4096 + 10000);
     fixture_free(f);
 }
 
@@ -293,8 +294,7 @@ static void a_part_is_read_once_more_when_another_long_string_gets_the_name(void
     fixture_free(f);
 }
 
-/* EXPIRE changes the key, but needs only its head. So the string never comes into memory by itself.
- */
+/* EXPIRE changes the key, but not its chunks. So their read stays valid. */
 static void a_part_is_read_even_if_the_key_changes_during_each_load(void **state)
 {
     (void)state;
@@ -303,15 +303,37 @@ static void a_part_is_read_even_if_the_key_changes_during_each_load(void **state
     f->box.holds_readers = true;
     send(f, &f->a, "GETRANGE k 499710 499714");
     for (int i = 0; i < 20 && !f->a.is_done; i++) {
-        send(f, &f->c, "EXPIRE k 1000"); /* waits while the whole string is loaded */
+        send(f, &f->c, "EXPIRE k 1000");
         f->box.holds_readers = false;
         box_turn(&f->box);
         f->box.holds_readers = true;
         box_wait(&f->box, &f->c);
     }
     assert_string_equal(box_reply(&f->a), "$5\r\nxabcx\r\n");
-    assert_true(exec_counters(f->box.exec).loads > 2);
+    assert_int_equal(exec_counters(f->box.exec).page_loads, 1);
     f->box.holds_readers = false;
+    fixture_free(f);
+}
+
+/* The rows have neither the new bytes nor the new length of the last chunk. */
+static void a_long_string_is_loaded_with_the_changes_that_are_not_applied(void **state)
+{
+    (void)state;
+    struct fixture *f = long_string_fixture();
+    box_call(&f->box, &f->a, "GETRANGE k -1 -1");
+    const struct hot *hot = f->box.exec->shards[0].hot;
+    uint64_t applied = hot->released;
+    f->box.holds_wal = true;
+    send(f, &f->a, "APPEND k end");
+    box_turns(&f->box, 5);
+    send(f, &f->b, "GET k");
+    box_turns(&f->box, 20);
+    assert_int_equal(hot->released, applied);
+    assert_true(exec_hot_memory(f->box.exec) > LONG);
+    f->box.holds_wal = false;
+    box_wait(&f->box, &f->b);
+    assert_int_equal(f->b.out.size, strlen("$1000003\r\n") + LONG + 5);
+    assert_memory_equal(f->b.out.data + f->b.out.size - 6, "xend\r\n", 6);
     fixture_free(f);
 }
 
@@ -507,6 +529,7 @@ int main(void)
         cmocka_unit_test(a_part_of_what_was_replaced_meanwhile_is_not_shown),
         cmocka_unit_test(a_part_is_read_once_more_when_another_long_string_gets_the_name),
         cmocka_unit_test(a_part_is_read_even_if_the_key_changes_during_each_load),
+        cmocka_unit_test(a_long_string_is_loaded_with_the_changes_that_are_not_applied),
         cmocka_unit_test(a_flush_ends_the_reading_of_a_part),
         cmocka_unit_test(a_read_that_fails_is_an_error_and_not_a_missing_key),
         cmocka_unit_test(rows_that_are_gone_for_good_are_an_error_at_once),

@@ -168,11 +168,13 @@ static void a_part_of_a_string_that_changes_while_it_loads_is_read_anew(void **s
     (void)state;
     struct pair *p = new_pair();
     struct buf line = {0};
-    p->replica.limits.memory_max = 64000;
+    p->replica.limits.memory_max = p->replica.limits.paged_size_min = 64000;
     exec_set_limits(p->replica.exec, p->replica.limits);
     box_set_big(&p->leader, &p->writer, "k", 100000);
     pair_write_both(p, "SETRANGE k 99899 y");
     assert_string_equal(pair_read(p, "GETRANGE k -101 -101"), "$1\r\ny\r\n");
+    pair_page_out(p);
+    assert_string_equal(pair_read(p, "STRLEN k"), ":100000\r\n");
     begin_read(p, "GETRANGE k -101 -101");
     buf_printf(&line, "SETRANGE k 99999 z%0100d", 0);
     pair_write_both(p, (const char *)line.data);

@@ -5,6 +5,7 @@
 #include "commands/bitmap/bitmap_commands.h"
 #include "commands/call.h"
 #include "commands/string/string_commands.h"
+#include "commands/string/string_parts.h"
 #include "types/string/bits.h"
 
 enum field_kind { FIELD_GET, FIELD_SET, FIELD_INCRBY };
@@ -125,23 +126,25 @@ static void extend_string(struct call *c, size_t old_size, uint64_t new_size, bo
         call_write_string(c, c->argv[1], (size_t)new_size - 1, bytes_of(&zero, 1));
 }
 
-static void write_field(struct call *c, struct bytes value, struct bit_field field, int64_t number)
+/* `old` are the bytes that contain the field. */
+static void write_field(struct call *c, struct bytes old, struct bit_field field, int64_t number)
 {
     uint8_t bytes[BIT_FIELD_BYTES_MAX];
-    size_t first = (size_t)(field.offset / 8), size = bit_field_bytes(field);
-    ASSERT(first + size <= value.size);
-    memcpy(bytes, value.data + first, size);
+    memcpy(bytes, old.data, old.size);
     bit_field_put(bytes, field, number);
-    if (memcmp(bytes, value.data + first, size) != 0)
-        call_write_string(c, c->argv[1], first, bytes_of(bytes, size));
+    if (memcmp(bytes, old.data, old.size) != 0)
+        call_write_string(c, c->argv[1], (size_t)(field.offset / 8), bytes_of(bytes, old.size));
 }
 
 static void run_operation(struct call *c, const struct field_step *step,
                           const struct object *object)
 {
-    char scratch[STRING_INT_TEXT_MAX];
-    struct bytes value = object == NULL ? bytes_of(NULL, 0) : string_value(object, scratch);
-    int64_t old = bit_field_get(value, step->field), new = old;
+    uint8_t bytes[BIT_FIELD_BYTES_MAX];
+    struct bytes value = bytes_of(bytes, bit_field_bytes(step->field));
+    struct bit_field in_value = step->field;
+    in_value.offset %= 8;
+    string_copy_part(object, (size_t)(step->field.offset / 8), value.size, bytes);
+    int64_t old = bit_field_get(value, in_value), new = old;
     bool adds = step->kind == FIELD_INCRBY;
     if (step->kind == FIELD_GET) {
         reply_int(&c->reply, old);
@@ -164,7 +167,8 @@ static void run_operations(struct call *c, const struct field_steps *steps)
         call_count_read(c, object != NULL);
     size_t old_size = string_size(object);
     uint64_t changes = c->changes;
-    if (steps->writes > 0 && !check_size_of_writes(c, steps, old_size))
+    if (steps->writes > 0 &&
+        (!call_expect_string_writes(c, object) || !check_size_of_writes(c, steps, old_size)))
         return;
     if (steps->writes > 0)
         extend_string(c, old_size, steps->size, object != NULL);

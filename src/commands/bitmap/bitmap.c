@@ -7,6 +7,7 @@
 #include "commands/bitmap/bitmap_commands.h"
 #include "commands/call.h"
 #include "commands/string/string_commands.h"
+#include "commands/string/string_parts.h"
 #include "types/string/bits.h"
 
 bool bitmap_parse_offset(struct call *c, int position, unsigned step, uint64_t *offset)
@@ -28,45 +29,36 @@ bool bitmap_parse_offset(struct call *c, int position, unsigned step, uint64_t *
     return true;
 }
 
-static struct bytes string_bytes_or_empty(const struct object *object, char *scratch)
-{
-    return object == NULL ? bytes_of(NULL, 0) : string_value(object, scratch);
-}
-
-static int bit_at(struct bytes value, uint64_t offset)
-{
-    if (offset / 8 >= value.size)
-        return 0;
-    return value.data[offset / 8] >> (7 - offset % 8) & 1;
-}
-
 /* ---- single bits ---- */
+
+/* Returns the byte that contains the bit at this offset. */
+static uint8_t read_byte(const struct object *object, uint64_t offset)
+{
+    uint8_t byte;
+    string_copy_part(object, (size_t)(offset / 8), 1, &byte);
+    return byte;
+}
+
+static uint8_t mask_of(uint64_t offset)
+{
+    return (uint8_t)(0x80 >> offset % 8);
+}
 
 void bitmap_getbit(struct call *c)
 {
     uint64_t offset;
     struct object *object;
-    char scratch[STRING_INT_TEXT_MAX];
-    if (!bitmap_parse_offset(c, 2, 0, &offset) || !call_find_string(c, c->argv[1], &object))
-        return;
-    size_t at = (size_t)(offset / 8);
-    struct bytes byte = {0};
-    if (at < string_size(object) && !call_read_string_part(c, object, at, at + 1, scratch, &byte))
-        return;
-    reply_int(&c->reply, bit_at(byte, offset % 8));
+    if (bitmap_parse_offset(c, 2, 0, &offset) && call_find_string(c, c->argv[1], &object))
+        reply_int(&c->reply, (read_byte(object, offset) & mask_of(offset)) != 0);
 }
 
-/* Sets a bit by writing only its byte, so that the log entry contains only one chunk of a long
+/* Writes only the byte with the bit, so that the log entry contains only one chunk of a long
  * string. */
-static void put_bit(struct call *c, struct bytes value, uint64_t offset, bool bit, bool exists)
+static void write_byte(struct call *c, uint64_t offset, uint8_t byte, bool exists)
 {
-    size_t at = (size_t)(offset / 8);
-    uint8_t mask = (uint8_t)(0x80 >> offset % 8);
-    uint8_t byte = at < value.size ? value.data[at] : 0;
-    byte = (uint8_t)(bit ? byte | mask : byte & ~mask);
     if (!exists)
         call_set_string(c, c->argv[1], bytes_of(NULL, 0), CALL_NO_EXPIRE);
-    call_write_string(c, c->argv[1], at, bytes_of(&byte, 1));
+    call_write_string(c, c->argv[1], (size_t)(offset / 8), bytes_of(&byte, 1));
     call_notify(c, '$', "setbit", c->argv[1]);
 }
 
@@ -75,21 +67,20 @@ void bitmap_setbit(struct call *c)
     uint64_t offset;
     int64_t bit;
     struct object *object;
-    char scratch[STRING_INT_TEXT_MAX];
     if (!bitmap_parse_offset(c, 2, 0, &offset) ||
         !call_parse_int_range(c, 3, 0, 1, &bit, "ERR bit is not an integer or out of range"))
         return;
     if (!call_find_string(c, c->argv[1], &object))
         return;
-    struct bytes value = string_bytes_or_empty(object, scratch);
-    uint64_t needed = offset / 8 + 1, new_size = needed > value.size ? needed : value.size;
-    if (!string_check_part_size(c, value.size, new_size, 1))
+    uint64_t size = string_size(object), needed = offset / 8 + 1;
+    if (!string_check_part_size(c, size, needed > size ? needed : size, 1))
         return;
-    int old = bit_at(value, offset);
+    uint8_t old = read_byte(object, offset), mask = mask_of(offset);
+    uint8_t byte = (uint8_t)(bit == 1 ? old | mask : old & ~mask);
     /* An unchanged string does not count as a change for WATCH. */
-    if (needed > value.size || old != bit)
-        put_bit(c, value, offset, bit == 1, object != NULL);
-    reply_int(&c->reply, old);
+    if (needed > size || byte != old)
+        write_byte(c, offset, byte, object != NULL);
+    reply_int(&c->reply, (old & mask) != 0);
 }
 
 /* ---- counting and searching ---- */
@@ -153,21 +144,58 @@ static struct bit_range span_to_bits(const struct span *span, size_t size)
     return (struct bit_range){(uint64_t)start * 8, (uint64_t)end * 8 + 7};
 }
 
+/* Some bytes of a string, with the bits of a range that they contain. */
+struct piece {
+    struct bytes bytes;
+    uint64_t offset;        /* of its first bit in the string */
+    struct bit_range range; /* relative to `bytes` */
+    char scratch[STRING_INT_TEXT_MAX];
+};
+
+/* Reads the first piece of the range, and removes it from the range. Returns false if the range is
+ * empty, or if a page fault has failed. */
+static bool take_piece(const struct object *object, struct bit_range *rest, struct piece *piece)
+{
+    if (rest->from > rest->to)
+        return false;
+    size_t from = (size_t)(rest->from / 8), to = (size_t)(rest->to / 8) + 1;
+    piece->bytes = string_scan_part(object, from, to, piece->scratch);
+    piece->offset = (uint64_t)from * 8;
+    uint64_t end = piece->offset + (uint64_t)piece->bytes.size * 8;
+    piece->range = (struct bit_range){rest->from - piece->offset,
+                                      (rest->to < end ? rest->to : end - 1) - piece->offset};
+    rest->from = end;
+    return piece->bytes.size > 0;
+}
+
 void bitmap_bitcount(struct call *c)
 {
     struct span span;
     struct object *object;
-    char scratch[STRING_INT_TEXT_MAX];
     if (!parse_span(c, 2, false, &span) || !call_find_string(c, c->argv[1], &object))
         return;
-    struct bytes value = string_bytes_or_empty(object, scratch);
-    if (!call_expect_bytes(c, value.size))
-        return;
-    struct bit_range range = span_to_bits(&span, value.size);
+    struct bit_range range = span_to_bits(&span, string_size(object));
     if (span.start < 0 && span.end < 0 &&
         span.start > span.end) /* otherwise clamping could make start and end equal */
         range = (struct bit_range){1, 0};
-    reply_int(&c->reply, (int64_t)bits_count_range(value, range));
+    if (range.from <= range.to && !call_expect_bytes(c, (range.to - range.from) / 8 + 1))
+        return;
+    uint64_t count = 0;
+    for (struct piece piece; take_piece(object, &range, &piece);)
+        count += bits_count_range(piece.bytes, piece.range);
+    reply_int(&c->reply, (int64_t)count);
+}
+
+static bool find_bit(const struct object *object, struct bit_range range, bool bit,
+                     uint64_t *position)
+{
+    for (struct piece piece; take_piece(object, &range, &piece);) {
+        if (!bits_find(piece.bytes, piece.range, bit, position))
+            continue;
+        *position += piece.offset;
+        return true;
+    }
+    return false;
 }
 
 /* Replies the position of the first bit with the given value. If BITPOS searches for a 0 and has no
@@ -177,7 +205,6 @@ void bitmap_bitpos(struct call *c)
     int64_t bit;
     struct span span;
     struct object *object;
-    char scratch[STRING_INT_TEXT_MAX];
     uint64_t position;
     if (!call_parse_int(c, 2, &bit))
         return;
@@ -187,14 +214,14 @@ void bitmap_bitpos(struct call *c)
     }
     if (!parse_span(c, 3, true, &span) || !call_find_string(c, c->argv[1], &object))
         return;
-    struct bytes value = string_bytes_or_empty(object, scratch);
-    struct bit_range range = span_to_bits(&span, value.size);
+    size_t size = string_size(object);
+    struct bit_range range = span_to_bits(&span, size);
     if (object == NULL)
         reply_int(&c->reply, bit == 0 ? 0 : -1);
-    else if (bits_find(value, range, bit == 1, &position))
+    else if (find_bit(object, range, bit == 1, &position))
         reply_int(&c->reply, (int64_t)position);
     else if (bit == 0 && !span.has_end && range.from <= range.to)
-        reply_int(&c->reply, (int64_t)value.size * 8);
+        reply_int(&c->reply, (int64_t)size * 8);
     else
         reply_int(&c->reply, -1);
 }
@@ -241,6 +268,11 @@ static bool check_sources_are_strings(struct call *c)
             return false;
     }
     return true;
+}
+
+static struct bytes string_bytes_or_empty(const struct object *object, char *scratch)
+{
+    return object == NULL ? bytes_of(NULL, 0) : string_value(object, scratch);
 }
 
 /* Finds the bytes of all sources and returns the size of the longest one. A string that is stored

@@ -27,7 +27,7 @@ static const char *encoding_name(const struct object *object)
     int64_t value;
     if (object->type != TYPE_STRING)
         return type_of(object->type)->encoding(object_tail_pointer(object));
-    if (string_to_int(object, &value))
+    if (object->state == OBJECT_LOADED && string_to_int(object, &value))
         return "int";
     return string_size(object) <= EMBSTR_SIZE_MAX ? "embstr" : "raw";
 }
@@ -101,10 +101,11 @@ void memory_usage(struct call *c)
             return;
         }
     }
-    const struct object *object = call_find_again(c, c->argv[2]);
+    const struct object *object = call_peek(c, c->argv[2]);
     if (object == NULL)
         reply_null(&c->reply);
     else
-        reply_int(&c->reply, (int64_t)(object_is_paged(object) ? hot_recorded_size(object)
-                                                               : hot_object_memory(object)));
+        reply_int(&c->reply, (int64_t)(object_is_paged(object) || object->state == OBJECT_HEAD
+                                           ? hot_recorded_size(object)
+                                           : hot_object_memory(object)));
 }

@@ -2,6 +2,7 @@
 #include "commands/string/string_commands.h"
 
 #include "commands/call.h"
+#include "commands/string/string_parts.h"
 
 void string_strlen(struct call *c)
 {
@@ -33,17 +34,15 @@ void string_getrange(struct call *c)
 {
     int64_t start, end;
     struct object *object;
-    char scratch[STRING_INT_TEXT_MAX];
     if (!call_parse_int(c, 2, &start) || !call_parse_int(c, 3, &end))
         return;
     if (!call_find_string(c, c->argv[1], &object))
         return;
     size_t from, to;
-    struct bytes part = {0};
-    if (resolve_range((int64_t)string_size(object), start, end, &from, &to) &&
-        !call_read_string_part(c, object, from, to, scratch, &part))
-        return;
-    reply_bulk(&c->reply, part);
+    if (resolve_range((int64_t)string_size(object), start, end, &from, &to))
+        string_reply_part(c, object, from, to);
+    else
+        reply_bulk(&c->reply, bytes_of(NULL, 0));
 }
 
 /* Checks the size that the change needs in the log entry. For a long string, the log entry contains

@@ -18,6 +18,7 @@ enum {
     SHARE_IF_DATA_EXCEED = 16,
     /* A value loses its index below this part of the size at which it gets one. */
     KEPT_SHARE = 4,
+    LARGE_VALUE_MIN = 32 << 20, /* part of what the process may need beyond maxmemory */
 };
 
 struct shard_paging {
@@ -87,11 +88,19 @@ static struct paging_policy choose_sizes(const struct exec *exec)
     return policy;
 }
 
+uint64_t exec_large_value_max(const struct exec *exec)
+{
+    return exec->limits.memory_max > LARGE_VALUE_MIN ? exec->limits.memory_max : LARGE_VALUE_MIN;
+}
+
 static struct paging_policy choose_policy(const struct exec *exec, bool is_stopping)
 {
     struct paging_policy policy = choose_sizes(exec);
     policy.converts = exec->limits.cluster_version >= VERSION_0_3 && !exec->is_memory_only &&
                       exec->refusal.error == NULL && !is_stopping;
+    policy.string_loaded_max = exec_large_value_max(exec);
+    policy.string_min =
+        policy.cold_min < policy.string_loaded_max ? policy.cold_min : policy.string_loaded_max;
     policy.limits = PAGE_LIMITS_DEFAULT;
     if (exec->limits.page_rows_max != 0)
         policy.limits.rows_max = exec->limits.page_rows_max;

@@ -123,10 +123,6 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
         return wait_for_key_change(es, request, &c);
     if (call_awaits_pages(&c))
         return exec_wait_for_pages(request, c.random);
-    if (c.missing_part.string != NULL) {
-        exec_load_string_part(es, request, &c);
-        return exec_wait_for_joined_loads(request);
-    }
     if (exec->loader.has_read_now)
         exec_drop_key_read_now(es, &c);
     request_note_call(request, &c);

@@ -247,8 +247,7 @@ void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct 
     ASSERT(c->reply.out == &once->stored);
     (void)call_swap_reply(c, once->reply);
     const struct run *run = request->wait.run;
-    bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_awaits_pages(c) &&
-                       c->missing_part.string == NULL;
+    bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_awaits_pages(c);
     bool has_reply = (run == NULL || !run->is_aborted) && is_complete;
     if (has_reply && must_store_reply(request, c, buf_bytes(&once->stored)) &&
         !NODE_MUTANT(tokens_are_not_stored))

@@ -40,7 +40,6 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
         .was_blocked = block->is_waiting,
         .is_timed_out = block->is_timed_out,
         .block_state = &request->block_state,
-        .part = exec_get_loaded_part(request),
         .hashed_key = request->hashed.key,
         .hashed_order = request->hashed.order,
     };
@@ -49,28 +48,34 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
 
 /* ---- commands that run without a fiber ---- */
 
+/* Returns the load for which the command must wait, or NULL. A load that finishes at once may have
+ * found only the head of a long string. */
+static struct load *load_if_cold(struct exec_shard *es, struct call *c, struct bytes key,
+                                 bool needs_value)
+{
+    uint64_t order, errors = es->exec->counters.load_errors;
+    struct object *object;
+    struct load *load = NULL;
+    while (load == NULL && es->exec->counters.load_errors == errors &&
+           !call_find_in_memory(c, key, needs_value, &order, &object)) {
+        load = exec_load_key(es, c->shard.keyspace, order, key, object, needs_value);
+        /* The load may have moved objects that an earlier look-up has found. */
+        call_clear_lookups(c);
+    }
+    return load;
+}
+
 static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request *request,
                            const struct command_key *keys, int count)
 {
-    bool takes_parts = (c->command->runs & RUN_PARTS) != 0;
-    bool needs_value = !takes_parts && call_needs_values(c->command, c->argv, c->argc);
+    bool needs_value = call_needs_values(c->command, c->argv, c->argc);
     bool is_loaded = true;
     for (int i = 0; i < count; i++) {
-        uint64_t order;
-        struct object *object;
-        struct bytes key = c->argv[keys[i].position];
-        if (call_find_in_memory(c, key, needs_value, &order, &object))
-            continue;
-        struct load *load =
-            takes_parts ? exec_load_short_string(es, c->shard.keyspace, order, key, object,
-                                                 exec_partial_load_threshold(es->exec))
-                        : exec_load_key(es, c->shard.keyspace, order, key, object, needs_value);
+        struct load *load = load_if_cold(es, c, c->argv[keys[i].position], needs_value);
         if (load != NULL) {
             exec_join_load(load, request);
             is_loaded = false;
         }
-        /* The load may have moved objects that an earlier look-up has found. */
-        call_clear_lookups(c);
     }
     return is_loaded;
 }

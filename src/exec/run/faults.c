@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "exec/paging/paging.h"
 #include "exec/run/suspend.h"
 #include "exec/state/counters.h"
 #include "exec/state/load.h"
@@ -12,8 +13,7 @@ enum {
     /* A command starts again at most this often. A value with ten million elements has four levels
      * of pages, and many commands use two orders. */
     RESTARTS_MAX = 9,
-    /* A command may keep pages of this part of maxmemory, and may reply with all of it, but each
-     * limit is at least this large. */
+    /* A command may keep pages of this part of maxmemory, but at least of this size. */
     PINNED_SHARE = 2,
     PINNED_SIZE_MIN = 32 << 20,
 };
@@ -49,23 +49,19 @@ bool exec_may_restart_run(const struct run *run)
            (run->request->command->runs & never) == 0 && !exec_run_has_changes(run);
 }
 
-static uint64_t at_least_minimum(uint64_t size)
-{
-    return size > PINNED_SIZE_MIN ? size : PINNED_SIZE_MIN;
-}
-
 /* Returns whether the command has exceeded its memory. A command that deletes many elements frees
  * their pages, but its rows grow. The changed pages of a transaction or script stay in memory after
  * their command, so it must not add more than one command may pin. */
 static bool uses_too_much_memory(const struct exec_shard *es, const struct call *c)
 {
     uint64_t memory_max = es->exec->limits.memory_max;
-    uint64_t pinned_max = at_least_minimum(memory_max / PINNED_SHARE);
+    uint64_t pinned_max = memory_max / PINNED_SHARE;
+    pinned_max = pinned_max > PINNED_SIZE_MIN ? pinned_max : PINNED_SIZE_MIN;
     const struct edit *edit = es->hot->edit;
     return es->hot->pages->pager.pinned_size > pinned_max ||
            (edit != NULL && edit->rows != NULL &&
             edit->rows->size - edit->rows_before > pinned_max) ||
-           c->reply.out->size > c->pages.reply_begin + at_least_minimum(memory_max) ||
+           c->reply.out->size > c->pages.reply_begin + exec_large_value_max(es->exec) ||
            (c->pages.memory_before != 0 && c->changes > 0 &&
             hot_paged_totals(es->hot).memory > c->pages.memory_before + pinned_max &&
             exec_hot_memory(es->exec) > memory_max);

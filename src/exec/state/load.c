@@ -1,6 +1,5 @@
 #include "exec/state/load.h"
 
-#include "base/endian.h"
 #include "base/mem.h"
 #include "codec/row_key.h"
 #include "exec/state/counters.h"
@@ -10,16 +9,11 @@
 #include "exec/state/state.h"
 #include "keyspace/head_row.h"
 #include "keyspace/hot_pages.h"
-#include "keyspace/signals/watch.h"
 #include "types/all/types.h"
 
 enum {
     BODY_SLICE_ROWS = 16384,
     BODY_SLICE_SIZE = 8 << 20,
-    /* If a command needs more bytes of a string than this, the whole string is loaded. */
-    PART_SIZE_MAX = 4 << 20,
-    /* Only strings larger than maxmemory divided by this number are loaded in parts. */
-    PARTS_BUDGET_SHARE = 16,
     /* In each turn, the event loop itself reads this many bytes. Each read counts as some bytes
      * more. Other reads use the helper threads, so that an MGET of very many keys does not block
      * the loop. */
@@ -67,7 +61,6 @@ void exec_note_load_failure(struct request *request)
  * memory. */
 static void detach_object(struct load *load)
 {
-    ASSERT(load->object == NULL || load->part_id == 0);
     if (load->object != NULL)
         hash_index_remove(&load->es->loads.by_object, &load->by_object);
     load->object = NULL;
@@ -79,7 +72,6 @@ static void load_free(struct load *load)
     ASSERT(load->is_finished);
     ASSERT(list_is_empty(&load->waiters) && !load->is_running);
     ASSERT(load->object == NULL && !load->is_pinned);
-    watch_remove_all(&load->watches);
     list_remove(&load->link);
     list_remove(&load->deferred);
     store_read_fini(&load->read);
@@ -97,7 +89,7 @@ static void unpin_object(struct load *load)
     struct row_key key;
     if (!load->is_pinned)
         return;
-    ASSERT(load->is_finished && load->part_id == 0);
+    ASSERT(load->is_finished);
     bool is_key = row_key_decode(buf_bytes(&load->key_row), &key);
     ASSERT(is_key);
     if (load->keyspace != NULL)
@@ -189,19 +181,11 @@ void load_fail(struct load *load)
 
 static void fail_damaged_load(struct load *load)
 {
-    ASSERT(load->keyspace != NULL && load->part_id == 0);
+    ASSERT(load->keyspace != NULL);
     log_write_limited(load->es->exec->log, load->es->exec->now.boot_us, LOG_LEVEL_WARNING,
                       "Shard %u: the row of a key is damaged (%zu bytes)", load->es->id,
                       load->value.size);
     load_fail(load);
-}
-
-/* Returns whether the key has changed since the load began. On a leader this happens only if a part
- * of a string is loaded, because a leader never changes an object that is being loaded. */
-static bool has_key_changed(const struct load *load)
-{
-    ASSERT((load->object != NULL) == (load->part_id == 0));
-    return load->part_id != 0 ? load->is_part_stale : load->object->is_stale;
 }
 
 /* Gives the object the value that was read, and ends the load. */
@@ -209,12 +193,8 @@ static void store_loaded_value(struct load *load)
 {
     ASSERT(load->keyspace != NULL && !load->is_finished && !load->is_running);
     struct exec_shard *es = load->es;
-    if (load->part_id != 0) {
-        counters_of(es->exec)->loads++;
-        load_end(load, false);
-        return;
-    }
-    if (has_key_changed(load)) {
+    /* Only a follower changes the rows of a key that is being loaded. */
+    if (load->object->is_stale) {
         hot_cancel_load(es->hot, load->keyspace, load->object);
         load_end(load, false); /* The requests load the key again. */
         return;
@@ -273,7 +253,6 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
         else if (keyspace == NULL)
             unpin_object(load);
         load->keyspace = NULL;
-        watch_remove_all(&load->watches);
         detach_object(load);
         if (load->is_running)
             release_waiters(load);
@@ -287,15 +266,6 @@ void exec_abandon_loads(struct exec_shard *es, const struct keyspace *keyspace)
 
 /* ---- functions on the reader thread ---- */
 
-static bool add_string_chunk(struct load *load, struct bytes element, struct bytes value)
-{
-    uint8_t in_part[sizeof(uint32_t)];
-    if (element.size != sizeof(in_part) || get_be32(element.data) < load->first_chunk)
-        return false;
-    put_be32(in_part, get_be32(element.data) - load->first_chunk);
-    return string_raw_load_chunk(load->body.raw, bytes_of(in_part, sizeof(in_part)), value);
-}
-
 /* Adds an element row to the value. Returns false if the row does not match the value, which means
  * that it is damaged. */
 static bool add_element_row(struct load *load, struct bytes element, struct bytes value)
@@ -304,7 +274,7 @@ static bool add_element_row(struct load *load, struct bytes element, struct byte
     struct value **body = &load->body.value;
     if (*body != NULL)
         return type_of((*body)->type)->load_row(body, element, value, &load->env);
-    return add_string_chunk(load, element, value);
+    return string_raw_load_chunk(load->body.raw, element, value);
 }
 
 /* Completes the value after its last element row was added. Returns false if rows are missing. */
@@ -393,7 +363,7 @@ void load_start_read(struct load *load)
 /* Reads the element rows of an object. They form one range, sorted by element. */
 static void start_element_read(struct load *load, uint64_t object_id)
 {
-    ASSERT(object_id != 0 && load->part_id == 0);
+    ASSERT(object_id != 0);
     load->reads_body = true;
     buf_clear(&load->from);
     buf_clear(&load->to);
@@ -403,11 +373,11 @@ static void start_element_read(struct load *load, uint64_t object_id)
     load_start_read(load);
 }
 
-/* Starts to read all chunks of a string. */
-static void start_string_read(struct load *load, uint64_t object_id, uint64_t size)
+/* Starts to read all chunks of a string. Takes `raw`. */
+static void start_string_read(struct load *load, uint64_t object_id, struct string_raw *raw)
 {
-    ASSERT(size <= UINT32_MAX && load->body.raw == NULL && load->body.value == NULL);
-    load->body.raw = string_raw_new_zeros(size);
+    ASSERT(load->body.raw == NULL && load->body.value == NULL);
+    load->body.raw = raw;
     start_element_read(load, object_id);
 }
 
@@ -432,7 +402,7 @@ static void start_read_of_known_head(struct load *load, const struct object *obj
     ASSERT(object->state != OBJECT_LOADED);
     if (object->type == TYPE_STRING) {
         const struct string_raw *head = object_tail_pointer(object);
-        start_string_read(load, head->object_id, head->size);
+        start_string_read(load, head->object_id, string_raw_begin_load(head));
         return;
     }
     const struct value *head = object_tail_pointer(object);
@@ -451,16 +421,16 @@ static bool must_read_elements(const struct load *load, const struct head *head)
     if (head->index_id != 0 || type_is_always_paged(head->type) ||
         hot_needs_index_first(load->es->hot, head->type, head->size))
         return false;
-    if (load->value_max == UINT64_MAX)
-        return true;
-    return head->type == TYPE_STRING && head->size <= load->value_max;
+    if (head->type == TYPE_STRING && hot_pages_string(load->es->hot, load->keyspace, head->size))
+        return false;
+    return load->needs_value;
 }
 
 /* Processes the K row. If the value is needed and has element rows, starts to read them. Returns
  * true if the load has ended. */
 static bool process_key_row(struct load *load, bool has_row, struct bytes value)
 {
-    ASSERT(load->part_id == 0 && load->object != NULL);
+    ASSERT(load->object != NULL);
     load->has_row = has_row;
     buf_clear(&load->value);
     buf_append(&load->value, value);
@@ -471,7 +441,7 @@ static bool process_key_row(struct load *load, bool has_row, struct bytes value)
         return true;
     }
     if (head.type == TYPE_STRING) {
-        start_string_read(load, head.object_id, head.size);
+        start_string_read(load, head.object_id, string_raw_new_zeros(head.size));
         return false;
     }
     bool is_good = start_value_read(load, head.type, head.object_id, head.inlined);
@@ -499,7 +469,7 @@ static void handle_element_read(struct load *load)
 {
     ASSERT(load->reads_body);
     ASSERT(load->keyspace != NULL && !load->is_running);
-    if (has_key_changed(load)) {
+    if (load->object->is_stale) {
         store_loaded_value(load); /* Some slices may show the old value and others the new one. */
         return;
     }
@@ -604,30 +574,23 @@ struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
     load->begin_us = exec_measure_us(es->exec);
     list_init(&load->waiters);
     list_init(&load->deferred);
-    list_init(&load->watches);
     list_push_back(&es->loads.all, &load->link);
     return load;
 }
 
 static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *keyspace,
                                      uint64_t order, struct bytes key, struct object *object,
-                                     uint64_t value_max)
+                                     bool needs_value)
 {
     ASSERT(key.size <= OBJECT_KEY_MAX && keyspace != NULL);
     struct load *load = load_new(es, keyspace);
-    load->value_max = value_max;
+    load->needs_value = needs_value;
     row_key_append_key(&load->key_row, keyspace->id, (uint16_t)(order >> 48),
                        order & ROW_KEY_HASH_MAX, key);
     load->object = hot_begin_load(es->hot, keyspace, order, key, object);
     ASSERT(load->object->state == OBJECT_LOADING || load->object->state == OBJECT_LOADING_BODY);
     hash_index_add(&es->loads.by_object, &load->by_object, order);
     return load;
-}
-
-struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
-                           struct bytes key, struct object *object, bool needs_value)
-{
-    return exec_load_short_string(es, keyspace, order, key, object, needs_value ? UINT64_MAX : 0);
 }
 
 /* Reads the K row on the event loop, if its position is known and its file is in the page cache. So
@@ -658,7 +621,7 @@ void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
 
 /* A run that holds the shard must not wait for a conversion, which needs the shard. */
 static struct load *load_elements(struct exec_shard *es, struct keyspace *keyspace,
-                                  struct object *object, uint64_t size_max)
+                                  struct object *object, bool needs_value)
 {
     if (exec_request_index(es, keyspace, object) && es->holder == NULL)
         return exec_await_conversion(es);
@@ -667,22 +630,21 @@ static struct load *load_elements(struct exec_shard *es, struct keyspace *keyspa
         return NULL;
     }
     struct load *load =
-        load_new_for_key(es, keyspace, object->order, object_key(object), object, size_max);
+        load_new_for_key(es, keyspace, object->order, object_key(object), object, needs_value);
     start_read_of_known_head(load, object);
     return load;
 }
 
-struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keyspace,
-                                    uint64_t order, struct bytes key, struct object *object,
-                                    uint64_t size_max)
+struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                           struct bytes key, struct object *object, bool needs_value)
 {
     ASSERT(keyspace != NULL && key.size <= OBJECT_KEY_MAX);
     ASSERT(object == NULL || object->order == order);
     if (object != NULL && (object->state == OBJECT_LOADING || object->state == OBJECT_LOADING_BODY))
         return find_load(es, object);
     if (object != NULL)
-        return load_elements(es, keyspace, object, size_max);
-    struct load *load = load_new_for_key(es, keyspace, order, key, NULL, size_max);
+        return load_elements(es, keyspace, object, needs_value);
+    struct load *load = load_new_for_key(es, keyspace, order, key, NULL, needs_value);
     struct bytes value;
     bool is_finished = false;
     switch (shard_find_buffered_row(es->shard, buf_bytes(&load->key_row), &value)) {
@@ -699,91 +661,10 @@ struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keys
             load_start_read(load);
         break;
     }
-    if (!is_finished || size_max != UINT64_MAX)
+    if (!is_finished || !needs_value)
         return is_finished ? NULL : load;
     object = table_find(&keyspace->table, order, key); /* It may need its index first. */
-    return object != NULL && object->state == OBJECT_HEAD
-               ? load_elements(es, keyspace, object, size_max)
+    return object != NULL && object->state == OBJECT_HEAD && object->type != TYPE_STRING
+               ? load_elements(es, keyspace, object, needs_value)
                : NULL;
-}
-
-/* ---- parts of long strings ---- */
-
-uint64_t exec_partial_load_threshold(const struct exec *exec)
-{
-    return exec->limits.memory_max / PARTS_BUDGET_SHARE;
-}
-
-static void append_chunk_key(struct buf *out, uint64_t object_id, uint32_t chunk)
-{
-    ASSERT(object_id != 0);
-    uint8_t element[sizeof(uint32_t)];
-    put_be32(element, chunk);
-    row_key_append_element_prefix(out, object_id);
-    buf_append(out, bytes_of(element, sizeof(element)));
-}
-
-/* Reads the chunks that contain the bytes from `from` up to, but not including, `to`. */
-static struct load *start_string_part_read(struct exec_shard *es, struct keyspace *keyspace,
-                                           const struct object *object, size_t from, size_t to)
-{
-    const struct string_raw *head = object_tail_pointer(object);
-    ASSERT(from < to && to <= head->size && head->object_id != 0);
-    struct load *load = load_new(es, keyspace);
-    uint32_t end_chunk = (uint32_t)((to + STRING_CHUNK_SIZE - 1) / STRING_CHUNK_SIZE);
-    load->part_id = head->object_id;
-    load->first_chunk = (uint32_t)(from / STRING_CHUNK_SIZE);
-    size_t begin = (size_t)load->first_chunk * STRING_CHUNK_SIZE;
-    size_t end = (size_t)end_chunk * STRING_CHUNK_SIZE;
-    ASSERT(begin <= from && to <= end && begin < head->size);
-    size_t size = (end < head->size ? end : head->size) - begin;
-    load->body.raw = string_raw_new_zeros(size);
-    load->reads_body = true;
-    watch_add(es->watches, &load->watches, &load->is_part_stale, keyspace->database,
-              object_key(object), false);
-    append_chunk_key(&load->from, head->object_id, load->first_chunk);
-    append_chunk_key(&load->to, head->object_id, end_chunk);
-    load_start_read(load);
-    return load;
-}
-
-void exec_load_string_part(struct exec_shard *es, struct request *request, const struct call *c)
-{
-    ASSERT(c->missing_part.string != NULL && c->missing_part.from < c->missing_part.to);
-    ASSERT(c->missing_part.string->type == TYPE_STRING);
-    const struct string_raw *head = object_tail_pointer(c->missing_part.string);
-    struct object *object = c->missing_part.string;
-    /* If the string changes during each load of a part, the whole string is loaded. On a leader the
-     * string cannot change during this load. */
-    bool is_part = object->state == OBJECT_HEAD &&
-                   head->size > exec_partial_load_threshold(es->exec) &&
-                   c->missing_part.to - c->missing_part.from <= PART_SIZE_MAX &&
-                   request->wait.load_rounds <= LOAD_ROUNDS_MAX;
-    struct load *load = is_part ? start_string_part_read(es, c->shard.keyspace, object,
-                                                         c->missing_part.from, c->missing_part.to)
-                                : exec_load_key(es, c->shard.keyspace, object->order,
-                                                object_key(object), object, true);
-    exec_join_load(load, request);
-}
-
-/* Returns the part of a string that was loaded last. If the string has changed since the load
- * began, the part is not used: the command could combine its old bytes with the new length, and a
- * client with CLIENT TRACKING would not be told that the bytes are old. Earlier parts may belong to
- * another string, if a key was renamed in the meantime. With an earlier part, the command would
- * request the right part again and again. */
-struct call_part exec_get_loaded_part(const struct request *request)
-{
-    const struct list *at;
-    for (at = request->wait.loads.prev; at != &request->wait.loads; at = at->prev) {
-        const struct load *load = CONTAINER_OF(at, struct load_waiter, in_request)->load;
-        if (load->part_id == 0 || load->keyspace == NULL || !load->is_finished ||
-            has_key_changed(load))
-            continue;
-        const struct string_raw *raw = load->body.raw;
-        ASSERT(raw->size > 0); /* Otherwise the command would request the part for ever. */
-        return (struct call_part){.object_id = load->part_id,
-                                  .from = (size_t)load->first_chunk * STRING_CHUNK_SIZE,
-                                  .bytes = bytes_of(raw->data, raw->size)};
-    }
-    return (struct call_part){0};
 }

@@ -9,9 +9,8 @@
  * Of a paged value, only the K row is loaded with the key. Each of its pages has a load of its own.
  * A value that is too large to load gets a page index first, and the requests wait for that.
  *
- * A command may also need only a part of a long string. Such a part is loaded without an object in
- * memory and belongs to the request. If the string changes before the request has run, the part is
- * loaded again. */
+ * A load of a long string first ends with its head, because many commands need only some of its
+ * pages. The next load of this head reads the whole string. */
 #pragma once
 
 #include "base/hash_index.h"
@@ -23,8 +22,7 @@ struct load;
 struct page_read;
 struct paged;
 
-/* A replica read whose keys changed during this many loads continues on a fiber. A command that
- * reads a part of a long string loads the whole string after this many loads. */
+/* A replica read whose keys changed during this many loads continues on a fiber. */
 enum { LOAD_ROUNDS_MAX = 4 };
 
 /* The loads of one shard: active ones, and finished ones whose objects are still in use. */
@@ -64,23 +62,6 @@ static inline void loader_set_memory_full(struct loader *loader, bool is_full)
  * counters.load_errors was incremented. */
 struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
                            struct bytes key, struct object *object, bool needs_value);
-
-/* Like exec_load_key, but loads only strings of up to size_max bytes with their values. Of all
- * other values, only type, expiry and size are loaded. */
-struct load *exec_load_short_string(struct exec_shard *es, struct keyspace *keyspace,
-                                    uint64_t order, struct bytes key, struct object *object,
-                                    uint64_t size_max);
-
-/* Returns the size up to which a string is loaded completely even if a command needs only a part of
- * it. A longer string would push many other objects out of memory, or be pushed out itself, and the
- * next command would have to load it again. */
-uint64_t exec_partial_load_threshold(const struct exec *exec);
-
-/* Loads the part of a string that the command requested with call_read_string_part, or the whole
- * string if it is short. The request waits for the load. When the command runs again,
- * exec_get_loaded_part returns the part. */
-void exec_load_string_part(struct exec_shard *es, struct request *request, const struct call *c);
-struct call_part exec_get_loaded_part(const struct request *request);
 
 /* Starts to load a page of a value in memory, or returns the load that is already active. Takes
  * `read`. */

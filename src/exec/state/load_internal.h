@@ -18,15 +18,10 @@ struct load {
     struct list deferred;       /* list exec->loader.deferred, until the read can start */
     struct exec_shard *es;
     struct keyspace *keyspace; /* NULL: the load was abandoned */
-    /* The key's object in memory, in the state LOADING; NULL: only a part of a string is loaded, or
-     * the load has ended. */
+    /* The key's object in memory, in the state LOADING; NULL: a page is loaded, or the load has
+     * ended. */
     struct object *object;
-    /* Strings up to this size are loaded with their value; UINT64_MAX: all types and sizes. */
-    uint64_t value_max;
-    uint64_t part_id;     /* id of the string of which only a part is loaded; 0: a key is loaded */
-    uint32_t first_chunk; /* number of the first chunk of that part */
-    struct list watches;  /* contains the watch that reports changes of this string */
-    bool is_part_stale;   /* The watch has found that the string has changed. */
+    bool needs_value;
     struct page_load page;
     struct list waiters;
     uint64_t begin_us; /* when the load was requested (clock measure_us) */
