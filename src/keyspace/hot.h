@@ -42,7 +42,7 @@ enum {
      * or watch it. Its keys are never evicted, and cause no events and no C rows. These are the
      * positions in hot->databases. */
     HOT_TOKENS = HOT_DATABASES, /* the tokens of ONCE (exec/request/once.h) */
-    HOT_QUEUES,                 /* the queues of SQS (commands/queue/README.md) */
+    HOT_QUEUES,                 /* the queues of SQS (commands/sqs/README.md) */
     HOT_KEYSPACES,
     HOT_QUEUES_SLOT = 0, /* of all keys in HOT_QUEUES, so that they belong to the first shard */
     /* Buffers and values with at least this many bytes are freed by a helper thread. */

@@ -2,7 +2,7 @@
  * deletion and a purge, the lifetime of tokens, and move tasks. */
 #include "exec_rival.h"
 
-#include "commands/queue/tasks.h"
+#include "commands/sqs/tasks.h"
 
 #define REDRIVE "{\"maxReceiveCount\":1,\"deadLetterTargetArn\":\"" SQS_ARN_PREFIX "dead%d\"}"
 #define START                                                                                      \

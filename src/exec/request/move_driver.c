@@ -1,7 +1,7 @@
 #include "exec/request/move_driver.h"
 
 #include "base/mem.h"
-#include "commands/queue/tasks.h"
+#include "commands/sqs/tasks.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
 

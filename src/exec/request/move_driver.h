@@ -1,4 +1,4 @@
-/* Drives the move tasks of SQS (commands/queue/tasks.h). While a task is running, the leader of the
+/* Drives the move tasks of SQS (commands/sqs/tasks.h). While a task is running, the leader of the
  * first shard executes their step ten times per second, as a request without a client. The driver
  * knows nothing about the tasks: if a step is refused or lost, the next one does its work. */
 #pragma once

@@ -1,11 +1,11 @@
 /* The ranges and defaults are those of the API reference of Amazon SQS. */
-#include "commands/queue/settings.h"
+#include "commands/sqs/settings.h"
 
 #include <inttypes.h>
 
 #include "base/number.h"
-#include "commands/queue/json.h"
-#include "commands/queue/queue_commands.h"
+#include "commands/sqs/json.h"
+#include "commands/sqs/queue_commands.h"
 
 enum { POLICY_SIZE_MAX = 20 << 10, KMS_KEY_SIZE_MAX = 2048, DAY_SECONDS = 24 * 60 * 60 };
 

@@ -1,4 +1,4 @@
-#include "commands/queue/json.h"
+#include "commands/sqs/json.h"
 
 #include "base/assert.h"
 

@@ -2,7 +2,7 @@
  * The functions that return bool fill in the failure if they return false. */
 #pragma once
 
-#include "commands/queue/catalog.h"
+#include "commands/sqs/catalog.h"
 
 struct redrive_policy {
     struct sqs_name target; /* the dead-letter queue */

@@ -2,7 +2,7 @@
  * changes have turned out to be valid (L6). */
 #pragma once
 
-#include "commands/queue/redrive.h"
+#include "commands/sqs/redrive.h"
 
 /* In the order in which GetQueueAttributes replies them. */
 enum sqs_attribute {

@@ -1,6 +1,6 @@
-#include "commands/queue/tags.h"
+#include "commands/sqs/tags.h"
 
-#include "commands/queue/queue_commands.h"
+#include "commands/sqs/queue_commands.h"
 
 enum { TAGS_MAX = 50, KEY_LENGTH_MAX = 128, VALUE_LENGTH_MAX = 256 };
 

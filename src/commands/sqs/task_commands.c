@@ -1,8 +1,8 @@
 /* The actions that start, cancel and list move tasks (tasks.h). They name queues by ARNs, so they
  * check the permissions themselves. */
 #include "commands/queue/identity.h"
-#include "commands/queue/queue_commands.h"
-#include "commands/queue/tasks.h"
+#include "commands/sqs/queue_commands.h"
+#include "commands/sqs/tasks.h"
 
 #define NOT_FOUND "ResourceNotFoundException"
 

@@ -1,8 +1,8 @@
-/* The definition of SQS, which has one subcommand for each action (COMMANDS.md). */
+/* The definition of SQS, which has one subcommand for each action (queue/COMMANDS.md). */
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "commands/queue/message_commands.h"
-#include "commands/queue/queue_commands.h"
+#include "commands/sqs/queue_commands.h"
 
 /* Each action runs on a fiber, because it may need keys that its arguments do not name: the
  * catalog, or a dead-letter queue. */

@@ -1,9 +1,9 @@
-#include "commands/queue/redrive.h"
+#include "commands/sqs/redrive.h"
 
 #include <stdio.h>
 
 #include "base/number.h"
-#include "commands/queue/json.h"
+#include "commands/sqs/json.h"
 
 enum { RECEIVE_COUNT_MAX = 1000, ALLOWED_SOURCES_MAX = 10, REASON_SIZE = 128 };
 

@@ -1,4 +1,4 @@
-#include "commands/queue/tasks.h"
+#include "commands/sqs/tasks.h"
 
 #include "codec/fields.h"
 #include "commands/queue/move.h"

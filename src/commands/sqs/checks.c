@@ -1,5 +1,5 @@
 /* The checks of queue_commands.h, which reply their errors at once. */
-#include "commands/queue/queue_commands.h"
+#include "commands/sqs/queue_commands.h"
 
 const struct value *sqs_begin_action(struct call *c, const struct sqs_member *table,
                                      struct sqs_members *members)

@@ -2,7 +2,7 @@
  * the catalog, and changes in the same log entry as the queues. So any leader can continue it. */
 #pragma once
 
-#include "commands/queue/catalog.h"
+#include "commands/sqs/catalog.h"
 
 enum {
     MOVE_TASKS_KEPT = 10,         /* of one source */

@@ -1,8 +1,8 @@
 /* The actions that create, list, change, purge and delete queues. */
-#include "commands/queue/queue_commands.h"
-#include "commands/queue/settings.h"
-#include "commands/queue/tags.h"
-#include "commands/queue/tasks.h"
+#include "commands/sqs/queue_commands.h"
+#include "commands/sqs/settings.h"
+#include "commands/sqs/tags.h"
+#include "commands/sqs/tasks.h"
 
 enum {
     PAUSE_MS = 60 * 1000, /* between two purges, and between a deletion and a creation */

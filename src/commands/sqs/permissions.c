@@ -2,9 +2,9 @@
  * only stored: ACL decides about access. */
 #include <ctype.h>
 
-#include "commands/queue/json.h"
-#include "commands/queue/queue_commands.h"
-#include "commands/queue/settings.h"
+#include "commands/sqs/json.h"
+#include "commands/sqs/queue_commands.h"
+#include "commands/sqs/settings.h"
 
 enum { LABEL, ACCOUNTS, ACTIONS };
 enum { ACTIONS_MAX = 7, ACCOUNTS_MAX = 50, STATEMENTS_MAX = 20, ACCOUNT_SIZE = 12 };

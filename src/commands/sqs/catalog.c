@@ -1,6 +1,6 @@
 /* A list is a sorted set in which all scores are 0, and a note is a string. So the catalog needs no
  * format of its own. A key with an unexpected type counts as missing (L11). */
-#include "commands/queue/catalog.h"
+#include "commands/sqs/catalog.h"
 
 #include <ctype.h>
 

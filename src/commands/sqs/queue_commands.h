@@ -1,4 +1,4 @@
-/* The subcommands of SQS that manage queues (COMMANDS.md). */
+/* The subcommands of SQS that manage queues (queue/COMMANDS.md). */
 #pragma once
 
 #include "commands/queue/request.h"
