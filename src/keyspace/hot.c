@@ -190,6 +190,16 @@ struct object *hot_object_new(struct keyspace *keyspace, uint64_t order, struct 
     return object;
 }
 
+/* A short string may be an integer, which needs eight bytes. */
+size_t hot_room_for_string(struct bytes value, int64_t expire_ms)
+{
+    size_t expiry_size = expire_ms != 0 ? sizeof(expire_ms) : 0;
+    if (value.size > STRING_EMBEDDED_MAX)
+        return expiry_size + sizeof(struct string_raw *);
+    bool may_be_int = value.size <= STRING_INT_TEXT_MAX && value.size > sizeof(int64_t);
+    return expiry_size + (may_be_int ? sizeof(int64_t) : value.size);
+}
+
 size_t hot_object_tail_size(const struct object *object)
 {
     switch ((enum object_encoding)object->encoding) {

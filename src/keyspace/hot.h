@@ -27,7 +27,7 @@
 
 #include "codec/rows.h"
 #include "keyspace/garbage.h"
-#include "keyspace/key_filter.h"
+#include "keyspace/filter/key_filter.h"
 #include "keyspace/object.h"
 #include "keyspace/signals/signals.h"
 #include "keyspace/slot.h"
@@ -176,7 +176,6 @@ struct hot {
     struct buf open_rows; /* element rows and G rows of the open entry */
     struct hot_changes *changes; /* its commands for the C row; NULL: the change stream is off */
     struct hot_savepoint savepoint;
-    struct edit *edit; /* the edit in progress, which a page fault may suspend; NULL: none */
 
     struct hot_flushed *flushed; /* keyspaces whose flush is not applied yet, ordered by index */
     size_t flushed_count, flushed_capacity;

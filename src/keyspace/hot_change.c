@@ -249,16 +249,6 @@ static bool overwrite_string(struct object *object, enum object_encoding encodin
     return true;
 }
 
-/* A short string may be an integer, which needs eight bytes. */
-size_t hot_room_for_string(struct bytes value, int64_t expire_ms)
-{
-    size_t expiry_size = expire_ms != 0 ? sizeof(expire_ms) : 0;
-    if (value.size > STRING_EMBEDDED_MAX)
-        return expiry_size + sizeof(struct string_raw *);
-    bool may_be_int = value.size <= STRING_INT_TEXT_MAX && value.size > sizeof(int64_t);
-    return expiry_size + (may_be_int ? sizeof(int64_t) : value.size);
-}
-
 /* A string has one of three encodings: an integer, bytes inside the object, or a separate
  * buffer. */
 struct object *hot_set_string(struct hot *hot, struct keyspace *keyspace, uint64_t order,

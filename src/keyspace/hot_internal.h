@@ -119,8 +119,14 @@ MUST_USE bool hot_mirror_key_row(struct hot *hot, struct mirrored_entry *entry,
                                  struct keyspace *keyspace, struct object *object,
                                  const struct row *row, const struct row_key *key);
 
+#define OBJECTS_OF_TERM_MAX ((UINT64_C(1) << 40) - 1) /* an object id is term << 40 | count */
+
 /* Returns a new object id. The id contains the term, so two leaders never assign the same id. */
-uint64_t hot_new_object_id(struct hot *hot);
+static inline uint64_t hot_new_object_id(struct hot *hot)
+{
+    ASSERT(hot->object_prefix != 0 && hot->object_count < OBJECTS_OF_TERM_MAX);
+    return hot->object_prefix | ++hot->object_count;
+}
 
 /* Adds a row to the open entry that makes each node delete the E rows with this id later (a G row;
  * store/sweep.h). */

@@ -252,7 +252,7 @@ static void free_replaced_filter(struct hot *hot, struct filter *replaced)
     if (replaced == NULL)
         return;
     struct keyspace *carrier = mem_zero(sizeof(*carrier));
-    carrier->filter.complete = replaced;
+    carrier->filter = (struct key_filter){.complete = replaced};
     garbage_add_keyspace(&hot->garbage, carrier);
 }
 

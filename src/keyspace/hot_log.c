@@ -26,8 +26,6 @@ enum {
     DROPPED_AT_ONCE = 50000,
 };
 
-#define OBJECTS_OF_TERM_MAX ((UINT64_C(1) << 40) - 1) /* an object id is term << 40 | count */
-
 static void append_keyspace_ids(struct hot *hot, struct buf *rows)
 {
     ASSERT(hot->is_open);
@@ -51,12 +49,6 @@ static void append_key_counts(struct keyspace *keyspace, struct buf *rows)
     put_le64(at + 8, (uint64_t)keyspace->expiring);
     put_le64(at + 16, (uint64_t)keyspace->size);
     keyspace->counts_changed = false;
-}
-
-uint64_t hot_new_object_id(struct hot *hot)
-{
-    ASSERT(hot->object_prefix != 0 && hot->object_count < OBJECTS_OF_TERM_MAX);
-    return hot->object_prefix | ++hot->object_count;
 }
 
 /* Appends the element rows of a value that has become too large for its K row or needs a page

@@ -1,9 +1,8 @@
 /* Connects paged values with hot memory: accounts for their pages, writes the rows of their page
- * indexes to the open entry, and replaces a value when its conversion ends. */
+ * indexes to the open entry, and finds the values that should be converted (hot_index.c). */
 #include "keyspace/hot_pages.h"
 
 #include "base/endian.h"
-#include "codec/row_key.h"
 #include "keyspace/hot_internal.h"
 #include "types/all/types.h"
 
@@ -146,7 +145,7 @@ void hot_begin_page_use(struct hot *hot, struct page_user user)
 
 void hot_end_page_use(struct hot *hot)
 {
-    ASSERT(hot->edit == NULL);
+    ASSERT(hot->pages->edit == NULL);
     pager_end_command(&hot->pages->pager);
 }
 
@@ -163,9 +162,9 @@ static void count_pages(struct hot *hot, struct keyspace *keyspace, const struct
     size_t memory = paged_memory(paged);
     keyspace->memory = keyspace->memory + memory - memory_before;
     paged_values_measure(keyspace->paged, paged);
-    struct edit *edit = hot->edit;
+    struct edit *edit = hot->pages->edit;
     if (edit != NULL && value_is_paged(edit->value) && paged_of_value(edit->value) == paged)
-        edit->memory_before = edit->memory_before + memory - memory_before;
+        edit_note_resized_pages(edit, memory_before, memory);
 }
 
 bool hot_install_page(struct hot *hot, struct keyspace *keyspace, struct paged *paged,
@@ -294,83 +293,7 @@ void hot_offer_for_conversion(struct hot *hot, const struct keyspace *keyspace,
                              object_key(object), false);
 }
 
-/* ---- converting ---- */
-
-/* Puts the M row with this id, or deletes the row if the id is 0. */
-static void write_unfinished_index(struct hot *hot, uint64_t index_id)
-{
-    struct buf key = {0}, value = {0};
-    ASSERT(hot->is_open && !hot_has_savepoint(hot));
-    row_key_append_meta(&key, HOT_UNFINISHED_INDEX_NAME);
-    if (index_id != 0)
-        put_u64(&value, index_id);
-    rows_append(&hot->open_rows, index_id != 0 ? ROW_PUT : ROW_DELETE, buf_bytes(&key),
-                buf_bytes(&value));
-    hot->open_size += ROWS_HEADER_SIZE + key.size + value.size;
-    buf_free(&key);
-    buf_free(&value);
-}
-
 void hot_restore_unfinished_index(struct hot *hot, struct bytes value)
 {
     hot->pages->unfinished_index_id = value.size == sizeof(uint64_t) ? get_le64(value.data) : 0;
-}
-
-uint64_t hot_begin_index(struct hot *hot)
-{
-    ASSERT(hot->pages->unfinished_index_id == 0);
-    uint64_t index_id = hot_new_object_id(hot);
-    write_unfinished_index(hot, index_id);
-    return index_id;
-}
-
-void hot_add_index_rows(struct hot *hot, struct bytes rows)
-{
-    ASSERT(hot->is_open && !hot_has_savepoint(hot));
-    buf_append(&hot->open_rows, rows);
-    hot->open_size += rows.size;
-}
-
-void hot_discard_unfinished_index(struct hot *hot)
-{
-    hot_sweep_object(hot, hot->pages->unfinished_index_id);
-    write_unfinished_index(hot, 0);
-}
-
-/* Replaces the value of an object by its head, or by a paged value if `paged` is not NULL. The
- * content stays the same, so no watch and no blocked request is notified. */
-static void replace_value(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                          struct paged *paged)
-{
-    ASSERT(!hot_has_savepoint(hot) && object->encoding == ENCODING_VALUE);
-    object = hot_record_change(hot, keyspace, object, hot_earliest_expiry_ms(object),
-                               EDIT_SIGNALS_NOBODY);
-    uint32_t recorded_size = object->value_size;
-    struct value *value = value_copy_head(object_tail_pointer(object), &hot->env);
-    hot_value_free(hot, keyspace, object);
-    if (paged != NULL) {
-        value = type_of(object->type)->paged->adopt(value, paged, &hot->env);
-        hot_add_paged_value(hot, keyspace, value);
-    }
-    keyspace->memory += value_memory(value);
-    memcpy(object_tail(object), &value, sizeof(struct value *));
-    object->encoding = ENCODING_VALUE;
-    object->value_size = recorded_size;
-    object->state = paged != NULL ? OBJECT_LOADED : OBJECT_HEAD;
-}
-
-void hot_finish_index(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                      struct paged *paged)
-{
-    ASSERT(!object_is_paged(object) && paged_index_id(paged) == hot->pages->unfinished_index_id);
-    write_unfinished_index(hot, 0);
-    replace_value(hot, keyspace, object, paged);
-}
-
-/* The next command must load the value, so the keyspace is not complete in memory. */
-void hot_remove_index(struct hot *hot, struct keyspace *keyspace, struct object *object)
-{
-    hot_sweep_object(hot, paged_index_id(hot_paged_of(object)));
-    replace_value(hot, keyspace, object, NULL);
-    keyspace->is_complete = false;
 }

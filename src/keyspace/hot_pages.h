@@ -12,6 +12,7 @@
 #include "keyspace/hot.h"
 #include "keyspace/paging/candidates.h"
 #include "keyspace/paging/paged_values.h"
+#include "types/paged/pager.h"
 
 /* Name of the M row with the id of a page index that is being built. */
 #define HOT_UNFINISHED_INDEX_NAME BYTES_LITERAL("index")
@@ -40,6 +41,7 @@ struct page_user {
 struct hot_pages {
     struct pager pager;
     struct page_user user; /* valid while pager.is_running */
+    struct edit *edit;     /* the edit in progress, which a page fault may suspend; NULL: none */
     struct paging_policy policy;
     struct candidates candidates;
     /* Object id of the value that is being converted. 0: none, or its elements have changed. */
@@ -69,6 +71,11 @@ void hot_fail_page_use(struct hot *hot);
 static inline bool hot_has_page_failure(const struct hot *hot)
 {
     return hot->pages->pager.has_failed;
+}
+
+static inline bool hot_is_editing(const struct hot *hot)
+{
+    return hot->pages->edit != NULL;
 }
 
 /* Returns the keyspace of a paged value that is in memory. */
@@ -121,6 +128,11 @@ void hot_offer_for_conversion(struct hot *hot, const struct keyspace *keyspace,
 static inline void hot_freeze_value(struct hot *hot, uint64_t object_id)
 {
     hot->pages->frozen_id = object_id;
+}
+
+static inline bool hot_has_frozen_value(const struct hot *hot)
+{
+    return hot->pages->frozen_id != 0;
 }
 
 /* Returns the id for a new index, and adds the M row with this id to the open entry. */

@@ -140,8 +140,8 @@ static void close_entry_at_savepoint(struct hot *hot, struct buf *rows)
     if (hot->open_rows.size > savepoint->rows_size)
         buf_append(&later, bytes_of(hot->open_rows.data + savepoint->rows_size,
                                     hot->open_rows.size - savepoint->rows_size));
-    if (hot->edit != NULL) /* A page fault suspends the run inside its edit. */
-        hot->edit->rows_before -= savepoint->rows_size;
+    if (hot->pages->edit != NULL) /* A page fault suspends the run inside its edit. */
+        edit_note_removed_rows(hot->pages->edit, savepoint->rows_size);
     hot->open_rows.size = savepoint->rows_size;
     buf_append(&hot->open_rows, buf_bytes(&savepoint->rows));
     uint64_t tail = hot->tail;

@@ -40,7 +40,7 @@ void hot_edit_begin(struct hot *hot, struct keyspace *keyspace, uint64_t order, 
         .due_before_ms = is_new ? 0 : hot_earliest_expiry_ms(object),
         .order = order,
     };
-    hot->edit = edit;
+    hot->pages->edit = edit;
 }
 
 /* Returns how many bytes the change adds to the entry. If the value has element rows, the changed
@@ -104,7 +104,7 @@ struct object *hot_edit_end(struct hot *hot, struct keyspace *keyspace, uint64_t
 {
     ASSERT(hot->is_open && edit->value != NULL);
     struct value *value = edit->value;
-    hot->edit = NULL;
+    hot->pages->edit = NULL;
     /* After a failure, the value may have a part of a change. It enters the ahead ring, so that
      * undoing the run drops it. */
     bool has_failed = hot_has_page_failure(hot);
@@ -148,10 +148,10 @@ void hot_hide_expired_elements(struct hot *hot, struct keyspace *keyspace, struc
     ASSERT(!hot_is_ahead(hot, object));
     struct edit edit = {.value = object_tail_pointer(object), .env = &hot->env, .object = object};
     edit.memory_before = value_memory(edit.value);
-    hot->edit = &edit;
+    hot->pages->edit = &edit;
     while (value_has_expired_elements(edit.value, now_ms) && !hot_has_page_failure(hot))
         (void)type->expire(&edit, now_ms);
-    hot->edit = NULL;
+    hot->pages->edit = NULL;
     store_edited_value(keyspace, &edit);
     object->is_pruned = 1;
 }

@@ -98,6 +98,19 @@ struct edit {
     uint64_t order;
 };
 
+/* While a page fault suspends an edit, earlier rows may leave the open entry, and pages of the
+ * value may be loaded or dropped. keyspace/ reports this, because neither is a part of the change.
+ */
+static inline void edit_note_removed_rows(struct edit *edit, size_t size)
+{
+    edit->rows_before -= size;
+}
+
+static inline void edit_note_resized_pages(struct edit *edit, size_t old_size, size_t new_size)
+{
+    edit->memory_before = edit->memory_before + new_size - old_size;
+}
+
 /* edit_put_row puts one element row, and edit_delete_row deletes one: they append the change to the
  * open entry. If the value has no element rows, they do nothing. `element` is the part of the row
  * key after the object id. */

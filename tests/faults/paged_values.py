@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Values that are larger than maxmemory: a command loads only the pages that it uses, also after a
-restart, on a replica and behind a new leader (src/exec/paging).
+restart, on a replica and at a new leader (src/exec/paging).
 
 With QUOIN_SOAK, each value has 20 times the size of a maxmemory of 16 MiB."""
 
@@ -151,7 +151,8 @@ def a_command_that_needs_too_much_memory_fails_and_changes_nothing():
             client("RPUSH", "list", os.urandom(MIB))
         too_much = "OOM the command needs more of a large value at once than maxmemory allows"
         ask(client, "LRANGE list 0 -1", E(too_much))
-        replies = client.pipeline(("MULTI",), ("LPOP", "list"), ("LRANGE", "list", 0, -1), ("EXEC",))
+        replies = client.pipeline(("MULTI",), ("LPOP", "list"), ("LRANGE", "list", 0, -1),
+                                  ("EXEC",))
         assert replies[-1].endswith(too_much.encode()), replies[-1][:100]
         ask(client, "LLEN list", 80)
         same(len(client("LRANGE", "list", 0, 9)), 10)

@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
-#include "keyspace/filter.h"
+#include "keyspace/filter/filter.h"
 
 enum { HASHES = 60000 };
 

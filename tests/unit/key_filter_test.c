@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "keyspace/key_filter.h"
+#include "keyspace/filter/key_filter.h"
 #include "codec/row_key.h"
 
 enum {

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "codec/row_key.h"
 #include "exec/background/background.h"
-#include "exec/state/row_scan.h"
+#include "exec/scan/row_scan.h"
 #include "exec/state/state.h"
 #include "keyspace/head_row.h"
 #include "types/all/types.h"

@@ -16,7 +16,7 @@
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
-#include "exec/state/row_scan.h"
+#include "exec/scan/row_scan.h"
 #include "exec/state/state.h"
 #include "exec/state/following.h"
 

@@ -9,6 +9,7 @@
 #include "exec/state/load.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
+#include "keyspace/hot_pages.h"
 
 enum {
     PAGE_OUT_TRIES_MAX = 4096, /* maximum number of objects examined per turn and shard */

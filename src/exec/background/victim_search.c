@@ -27,7 +27,7 @@
 #include "exec/background/evict.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
-#include "exec/state/row_scan.h"
+#include "exec/scan/row_scan.h"
 #include "exec/state/state.h"
 #include "keyspace/head_row.h"
 #include "store/kv/kv.h"

@@ -15,6 +15,7 @@
 #include "exec/state/load.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
+#include "keyspace/hot_pages.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 #include "types/all/types.h"

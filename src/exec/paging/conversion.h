@@ -8,7 +8,7 @@
  * then, and the next leader that is IDLE replaces it by a G row. */
 #pragma once
 
-#include "exec/state/row_scan.h"
+#include "exec/scan/row_scan.h"
 #include "keyspace/paging/candidates.h"
 
 enum conversion_stage {

@@ -6,7 +6,6 @@
 #include "exec/paging/conversion.h"
 #include "exec/paging/search.h"
 #include "exec/state/following.h"
-#include "exec/state/loan.h"
 #include "keyspace/hot_pages.h"
 
 enum {

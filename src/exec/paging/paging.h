@@ -15,7 +15,7 @@ void exec_continue_paging(struct exec *exec, bool is_stopping);
 void exec_continue_conversion(struct exec_shard *es);
 
 /* Returns whether the request would change the elements of the value that is being converted. It
- * must then join exec_await_conversion. REQUIRES: hot->pages->frozen_id is not 0. */
+ * must then join exec_await_conversion. REQUIRES: hot_has_frozen_value. */
 bool exec_would_disturb_conversion(const struct exec_shard *es, const struct request *request);
 
 /* Returns the size of the largest string that a command may load, and of the largest reply that it

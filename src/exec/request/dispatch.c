@@ -136,7 +136,7 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
 
 static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *request)
 {
-    if (es->hot->pages->frozen_id != 0 && exec_would_disturb_conversion(es, request)) {
+    if (hot_has_frozen_value(es->hot) && exec_would_disturb_conversion(es, request)) {
         exec_join_load(exec_await_conversion(es), request);
         return exec_wait_for_joined_loads(request);
     }

@@ -57,7 +57,7 @@ static bool uses_too_much_memory(const struct exec_shard *es, const struct call 
     uint64_t memory_max = es->exec->limits.memory_max;
     uint64_t pinned_max = memory_max / PINNED_SHARE;
     pinned_max = pinned_max > PINNED_SIZE_MIN ? pinned_max : PINNED_SIZE_MIN;
-    const struct edit *edit = es->hot->edit;
+    const struct edit *edit = es->hot->pages->edit;
     return es->hot->pages->pager.pinned_size > pinned_max ||
            (edit != NULL && edit->rows != NULL &&
             edit->rows->size - edit->rows_before > pinned_max) ||
@@ -82,7 +82,8 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     if (c->is_aborted || (run != NULL && run->is_aborted))
         return CALL_PAGES_UNREADABLE;
     if (run == NULL) {
-        ASSERT(es->hot->edit == NULL && c->changes == 0); /* A command that writes has a run. */
+        ASSERT(es->hot->pages->edit == NULL &&
+               c->changes == 0); /* A command that writes has a run. */
         return has_restarts_left(es->exec->loader.request) ? CALL_PAGES_AWAITED
                                                            : CALL_PAGES_NEED_FIBER;
     }

@@ -10,6 +10,7 @@
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
+#include "keyspace/hot_pages.h"
 
 bool exec_run_has_changes(const struct run *run)
 {
@@ -18,7 +19,7 @@ bool exec_run_has_changes(const struct run *run)
      * changed a key in the same entry, a second change of the key uses the same position. An
      * edit that a page fault suspends enters the ring only at its end. */
     return run->call.changes > 0 || hot->tail != run->changes_from || hot->map_changed ||
-           hot->edit != NULL;
+           hot_is_editing(hot);
 }
 
 /* Divides the open entry of a run that has changed data, if the entry still has its savepoint. */

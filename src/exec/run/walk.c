@@ -3,7 +3,7 @@
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/state/queue.h"
-#include "exec/state/row_scan.h"
+#include "exec/scan/row_scan.h"
 #include "exec/state/state.h"
 
 enum { WALK_SLICE_SIZE = 4 << 20 };

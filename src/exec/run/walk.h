@@ -2,7 +2,7 @@
 #pragma once
 
 #include "exec/run/run.h"
-#include "exec/state/row_scan.h"
+#include "exec/scan/row_scan.h"
 
 struct walk_rows {
     struct buf rows; /* the rows, in the format of codec/rows.h */

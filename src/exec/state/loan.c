@@ -4,6 +4,7 @@
 #include "exec/state/entry.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
+#include "keyspace/hot_pages.h"
 
 struct held_job {
     struct job *job;

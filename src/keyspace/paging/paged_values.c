@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/hash_index.h"
 #include "base/mem.h"
+#include "types/paged/pager.h"
 
 enum { COMPARED_VALUES = 5 };
 

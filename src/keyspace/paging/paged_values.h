@@ -3,7 +3,7 @@
  * pages leave memory next. It owns no value. */
 #pragma once
 
-#include "types/paged/pager.h"
+#include "types/paged/paged.h"
 
 struct paged_values;
 

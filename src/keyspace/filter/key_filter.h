@@ -27,7 +27,7 @@
 
 #include "base/buf.h"
 #include "codec/rows.h"
-#include "keyspace/filter.h"
+#include "keyspace/filter/filter.h"
 
 /* Maximum bytes of recorded changes. If there are more, the slice is read again. */
 enum { KEY_FILTER_NOTES_SIZE_MAX = 8 << 20 };

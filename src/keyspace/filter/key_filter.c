@@ -1,7 +1,7 @@
 /* If the filter wrongly answered "certainly does not exist", a command would lose an existing key.
  * So a filter that may lack a hash is dropped. Until the next scan has ended, the answer for every
  * key is "may exist". */
-#include "keyspace/key_filter.h"
+#include "keyspace/filter/key_filter.h"
 
 #include "codec/row_key.h"
 

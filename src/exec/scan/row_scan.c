@@ -1,4 +1,4 @@
-#include "exec/state/row_scan.h"
+#include "exec/scan/row_scan.h"
 
 #include "exec/state/loan.h"
 #include "exec/state/state.h"

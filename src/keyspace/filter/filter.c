@@ -2,7 +2,7 @@
  * bucket, and the upper 16 bits are the fingerprint. The second bucket depends only on the first
  * one and the fingerprint, so a fingerprint can move between its two buckets although the hash
  * itself is not stored. */
-#include "keyspace/filter.h"
+#include "keyspace/filter/filter.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
