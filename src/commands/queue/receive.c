@@ -173,7 +173,7 @@ static void take_messages(struct call *c, const struct value *queue, struct rece
 {
     struct queue_message next;
     while (find_next(c, queue, receiving, &next)) {
-        queue_expect_change(queue, &next);
+        queue_expect_receive(queue, &next);
         queue_await_expected(queue);
         if (is_dead_letter(c, queue, receiving, &next))
             move_dead_letter(c, queue, receiving, &next);

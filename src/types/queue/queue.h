@@ -198,6 +198,7 @@ void queue_put_original(struct edit *edit, struct bytes group, struct bytes id, 
  * queue_await_expected loads them. They only save time: before the edit, other requests can use the
  * shard during the load. `group` and `deduplication_id` may be empty. */
 void queue_expect_add(const struct value *queue, struct bytes group, struct bytes deduplication_id);
+void queue_expect_receive(const struct value *queue, const struct queue_message *message);
 void queue_expect_change(const struct value *queue, const struct queue_message *message);
 void queue_await_expected(const struct value *queue);
 

@@ -271,15 +271,21 @@ void queue_expect_add(const struct value *value, struct bytes group, struct byte
     paged_expect_key(queue->paged, PAGED_ELEMENTS, queue_key_bytes(&key));
 }
 
-void queue_expect_change(const struct value *value, const struct queue_message *message)
+void queue_expect_receive(const struct value *value, const struct queue_message *message)
 {
     const struct queue_value *queue = queue_of(value);
     struct queue_key key;
     expect_group(queue, queue_group_of(message));
-    queue_key_of_message(&key, message->position, PART_STATE);
-    paged_expect_delete(queue->paged, queue_key_bytes(&key));
     queue_key_of_message(&key, message->position, PART_CONTENT);
     paged_expect_key(queue->paged, PAGED_ELEMENTS, queue_key_bytes(&key));
+}
+
+void queue_expect_change(const struct value *value, const struct queue_message *message)
+{
+    struct queue_key key;
+    queue_expect_receive(value, message);
+    queue_key_of_message(&key, message->position, PART_STATE);
+    paged_expect_delete(queue_of(value)->paged, queue_key_bytes(&key));
 }
 
 void queue_await_expected(const struct value *queue)
