@@ -178,6 +178,16 @@ def numbers_outside_of_their_range_are_refused(r3):
 
 
 @test(only="quoin")
+def a_receive_has_at_most_200_parameters_and_other_actions_any_number(r3):
+    queue = Queue(r3)
+    queue.send("x", DelaySeconds=[0] * 5000)
+    queue.refuses(INVALID, "ReceiveMessage", MessageAttributeNames=["a"] * 201)
+    [message] = queue("ReceiveMessage", MessageAttributeNames=["a"] * 200)["Messages"]
+    queue("DeleteMessage", ReceiptHandle=[message["ReceiptHandle"]] * 5000)
+    same(queue.depth(), (0, 0, 0))
+
+
+@test(only="quoin")
 def a_batch_fails_as_a_whole_or_for_single_entries(r3):
     queue = Queue(r3)
     for action, entry in (("SendMessageBatch", {"MessageBody": "x"}),
@@ -227,6 +237,19 @@ def a_handle_is_valid_only_unchanged_and_in_its_queue(r3):
     queue.refuses("MissingParameter …", "DeleteMessage")
     queue.refuses("MissingParameter …", "ChangeMessageVisibility", ReceiptHandle=handle)
     same(queue.depth(), (0, 1, 0))
+
+
+@test(only="quoin")
+def queues_of_one_script_have_different_handles(r3):
+    script = """for _, name in ipairs(ARGV) do
+                    redis.call('SQS', 'CreateQueue', name)
+                    redis.call('SQS', 'SendMessage', name, 'MessageBody', 'x')
+                end"""
+    same(r3("EVAL", script, 0, "twin-a", "twin-b"), None)
+    a, b = [plain(r3("SQS", "ReceiveMessage", "twin-" + x))["Messages"][0] for x in "ab"]
+    assert a["MessageId"] != b["MessageId"]
+    is_error(r3("SQS", "DeleteMessage", "twin-b", "ReceiptHandle", a["ReceiptHandle"]),
+             "SQS ReceiptHandleIsInvalid …")
 
 
 @test(only="quoin")
@@ -382,6 +405,20 @@ def the_receive_after_the_last_permitted_one_moves_a_message(r3):
         same(after, {**before, "Attributes": expected, "ReceiptHandle": after["ReceiptHandle"]})
         dead("DeleteQueue")
         same([bodies(queue.receive()) for _ in range(3)], [["good"]] * 3)
+
+
+@test(only="quoin")
+def a_transaction_that_fails_moves_no_message(_):
+    with Server(entry_max="2mb") as server, server.client(protocol=3) as r3:
+        dead = Queue(r3)
+        queue = Queue(r3, RedrivePolicy=redrive(dead.name, 1), VisibilityTimeout=0)
+        queue.send("bad")
+        queue.receive()
+        large = queue.request("SendMessage", MessageBody="x" * MIB)
+        replies = r3.pipeline(("MULTI",), queue.request("ReceiveMessage"), large, large, ("EXEC",))
+        assert b"entry-max" in replies[-1], replies[-1]
+        same((queue.depth(), dead.depth()), ((1, 0, 0), (0, 0, 0)))
+        same((queue.receive(), queue.depth(), bodies(dead.receive())), ([], (0, 0, 0), ["bad"]))
 
 
 @test(only="quoin")

@@ -8,7 +8,12 @@
 #include "commands/queue/message_reply.h"
 #include "commands/queue/move.h"
 
-enum { SKIPS_MAX = 100, MOVED_SIZE_MAX = 4 << 20 };
+enum {
+    SKIPS_MAX = 100,
+    MOVED_SIZE_MAX = 4 << 20,
+    MEMBERS_MAX = 200, /* each attribute of each message is compared with all of them */
+};
+
 enum { COUNT, WAIT, VISIBILITY, INVOCATION, NAMES, SYSTEM_NAMES, MESSAGE_NAMES, ATTEMPT };
 
 static const struct sqs_member MEMBERS[] = {
@@ -57,6 +62,10 @@ static bool read_members(const struct value *queue, struct receiving *receiving,
 {
     const struct queue_attributes *attributes = queue_attributes(queue);
     const struct sqs_members *members = &receiving->members;
+    if (members->to - members->from > 2 * MEMBERS_MAX)
+        return sqs_fail(failure, SQS_INVALID_VALUE,
+                        "A receive can have at most %d parameters and attribute names.",
+                        MEMBERS_MAX);
     receiving->count_max = 1;
     receiving->wait_seconds = attributes->wait_seconds;
     receiving->visibility_seconds = attributes->visibility_seconds;
@@ -251,8 +260,7 @@ void sqs_receive_message(struct call *c)
 {
     struct receiving receiving = {0};
     struct sqs_failure failure;
-    if (!sqs_parse_members(c, MEMBERS, SQS_MEMBERS_AT, &receiving.members) ||
-        !call_expect_work(c, (uint64_t)c->argc))
+    if (!sqs_parse_members(c, MEMBERS, SQS_MEMBERS_AT, &receiving.members))
         return;
     const struct value *queue = sqs_find_queue(c, c->argv[SQS_QUEUE_AT]);
     if (queue == NULL)

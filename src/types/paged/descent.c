@@ -155,15 +155,22 @@ bool descent_enter(struct paged *paged, struct descent *path)
 
 /* ---- searches ---- */
 
-/* Like bytes_compare. The first eight bytes decide most comparisons, without a call of memcmp. */
+/* Like bytes_compare. Compares whole words, without a call of memcmp, because most keys are short
+ * or differ early. */
 static inline int compare_keys(struct bytes a, struct bytes b)
 {
-    if (a.size >= sizeof(uint64_t) && b.size >= sizeof(uint64_t)) {
-        uint64_t left = get_be64(a.data), right = get_be64(b.data);
-        if (left != right)
-            return left < right ? -1 : 1;
-    }
-    return bytes_compare(a, b);
+    size_t shared = a.size < b.size ? a.size : b.size;
+    if (shared < sizeof(uint64_t))
+        return bytes_compare(a, b);
+    /* The last word may overlap the one before it. */
+    size_t at = 0, last = shared - sizeof(uint64_t);
+    while (at < last && get_le64(a.data + at) == get_le64(b.data + at))
+        at += sizeof(uint64_t);
+    at = at < last ? at : last;
+    uint64_t left = get_be64(a.data + at), right = get_be64(b.data + at);
+    if (left != right)
+        return left < right ? -1 : 1;
+    return (a.size > b.size) - (a.size < b.size);
 }
 
 /* Returns the last child that does not begin after the key, or else the first child. Lists, streams

@@ -69,24 +69,6 @@ static void expire_originals(struct edit *edit, int64_t now_ms)
 
 /* ---- messages ---- */
 
-int64_t queue_expired_until_ms(const struct queue_value *queue, int64_t now_ms)
-{
-    int64_t until_ms = now_ms - (int64_t)queue->attributes.retention_seconds * 1000;
-    return until_ms < 0 ? 0 : until_ms;
-}
-
-bool queue_has_expired(const struct value *queue, const struct queue_message *message,
-                       int64_t now_ms)
-{
-    return message->position.sent_ms <= queue_expired_until_ms(queue_of(queue), now_ms);
-}
-
-void queue_note_expiry(struct queue_value *queue, int64_t expire_ms)
-{
-    if (queue->due_ms == 0 || expire_ms < queue->due_ms)
-        queue->due_ms = expire_ms;
-}
-
 static bool find_oldest(const struct queue_value *queue, struct queue_position *position)
 {
     struct paged_row row;

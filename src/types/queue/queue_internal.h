@@ -27,6 +27,20 @@ static inline struct queue_value *queue_of_edit(struct edit *edit)
     return (struct queue_value *)edit->value;
 }
 
+/* Messages that were sent at or before the returned time have expired. It is at least 0. */
+static inline int64_t queue_expired_until_ms(const struct queue_value *queue, int64_t now_ms)
+{
+    int64_t until_ms = now_ms - (int64_t)queue->attributes.retention_seconds * 1000;
+    return until_ms < 0 ? 0 : until_ms;
+}
+
+/* Makes due_ms early enough for something that expires at this time. */
+static inline void queue_note_expiry(struct queue_value *queue, int64_t expire_ms)
+{
+    if (queue->due_ms == 0 || expire_ms < queue->due_ms)
+        queue->due_ms = expire_ms;
+}
+
 /* ---- queue_rows.c ---- */
 
 /* The first byte of an element row. */
@@ -108,8 +122,6 @@ static inline bool queue_is_time(int64_t time_ms)
 bool queue_derive(struct paged_row element, struct paged_derived *derived);
 bool queue_is_valid_derived(int order, struct paged_row row);
 
-/* ---- queue.c ---- */
-
 /* Like paged_put and paged_delete. They also maintain value.count. */
 void queue_put_row(struct edit *edit, struct bytes key, struct bytes value);
 bool queue_delete_row(struct edit *edit, struct bytes key);
@@ -140,10 +152,7 @@ bool queue_next_in_group(const struct queue_value *queue, const struct queue_mes
 
 /* ---- queue_expiry.c ---- */
 
-/* Messages that were sent at or before the returned time have expired. It is at least 0. */
-int64_t queue_expired_until_ms(const struct queue_value *queue, int64_t now_ms);
-/* Makes due_ms early enough for something that expires at this time, or for the oldest message. */
-void queue_note_expiry(struct queue_value *queue, int64_t expire_ms);
+/* Makes due_ms early enough for the oldest message. */
 void queue_note_oldest(struct queue_value *queue);
 uint32_t queue_expire(struct edit *edit, int64_t now_ms); /* for struct type */
 

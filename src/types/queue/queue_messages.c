@@ -77,10 +77,16 @@ bool queue_message_at(const struct value *value, uint64_t index, int64_t now_ms,
 
 int64_t queue_visible_ms(const struct value *queue, const struct queue_message *message)
 {
-    const struct queue_attributes *attributes = queue_attributes(queue);
+    const struct queue_attributes *attributes = &queue_of(queue)->attributes;
     if (attributes->is_fifo && message->receipts == 0)
         return message->position.sent_ms + (int64_t)attributes->delay_seconds * 1000;
     return message->visible_ms;
+}
+
+bool queue_has_expired(const struct value *queue, const struct queue_message *message,
+                       int64_t now_ms)
+{
+    return message->position.sent_ms <= queue_expired_until_ms(queue_of(queue), now_ms);
 }
 
 int queue_find_attempt(const struct value *value, uint64_t attempt, int64_t now_ms,

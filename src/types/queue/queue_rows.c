@@ -11,6 +11,31 @@ enum {
     STATE_HAS_HISTORY = 2,
 };
 
+/* ---- the rows of a value ---- */
+
+void queue_put_row(struct edit *edit, struct bytes key, struct bytes value)
+{
+    struct queue_value *queue = queue_of_edit(edit);
+    queue->value.count += paged_put(queue->paged, edit, (struct paged_row){key, value});
+}
+
+bool queue_delete_row(struct edit *edit, struct bytes key)
+{
+    struct queue_value *queue = queue_of_edit(edit);
+    bool existed = paged_delete(queue->paged, edit, key);
+    queue->value.count -= existed;
+    return existed;
+}
+
+bool queue_first_row(const struct queue_value *queue, int order, struct bytes from, size_t shared,
+                     struct paged_row *row)
+{
+    if (paged_count(queue->paged, order) == 0)
+        return false;
+    struct paged_cursor cursor = paged_seek(queue->paged, order, from);
+    return paged_next(&cursor, row) && bytes_start_with(row->key, bytes_of(from.data, shared));
+}
+
 /* ---- keys ---- */
 
 static void add_bytes(struct queue_key *key, struct bytes bytes)
