@@ -103,11 +103,17 @@ void catalog_add(struct call *c, enum catalog_list list, struct bytes owner, str
 {
     struct key memory;
     struct bytes key = key_of_list(&memory, list, owner);
+    const struct object *names = find_key(c, key, TYPE_ZSET);
     struct edit edit;
-    if (find_key(c, key, TYPE_ZSET) == NULL)
+    double score;
+    if (names == NULL)
         (void)call_delete(c, key);
-    if (!c->has_failed && call_edit_begin(c, key, TYPE_ZSET, &edit))
-        call_edit_end(c, key, &edit, zset_put(&edit, name, 0));
+    else if (zset_score(object_tail_pointer(names), name, &score))
+        return;
+    if (c->has_failed || !call_edit_begin(c, key, TYPE_ZSET, &edit))
+        return;
+    (void)zset_put(&edit, name, 0);
+    call_edit_end(c, key, &edit, true);
 }
 
 void catalog_remove(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name)
