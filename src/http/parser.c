@@ -172,13 +172,15 @@ static const llhttp_settings_t callbacks = {
  * of this server might find other headers in such a request (request smuggling). */
 static bool check_lines(struct http_parser *parser)
 {
-    const uint8_t *head = parser->head;
-    for (size_t i = 0; i < parser->now.head_size; i++) {
-        uint8_t previous = i == 0 ? 0 : head[i - 1];
-        if ((previous == '\r') != (head[i] == '\n'))
-            return refuse(parser, 400, "A line of the request does not end with CR LF.");
-        if (previous == '\n' && (head[i] == ' ' || head[i] == '\t'))
+    const uint8_t *line = parser->head, *end = line + parser->now.head_size;
+    while (line < end) {
+        if (line > parser->head && (*line == ' ' || *line == '\t'))
             return refuse(parser, 400, "A header of the request continues on the next line.");
+        const uint8_t *lf = memchr(line, '\n', (size_t)(end - line));
+        const uint8_t *cr = memchr(line, '\r', (size_t)(end - line));
+        if (cr == NULL || lf != cr + 1)
+            return refuse(parser, 400, "A line of the request does not end with CR LF.");
+        line = lf + 1;
     }
     return true;
 }
@@ -188,9 +190,10 @@ static bool check_single_headers(struct http_parser *parser)
     static const char *const names[] = {"Host",   "Authorization", "Content-Type",
                                         "Origin", "Expect",        "Transfer-Encoding"};
     for (size_t n = 0; n < COUNT_OF(names); n++) {
+        struct bytes name = bytes_of_string(names[n]);
         size_t count = 0;
         for (size_t i = 0; i < parser->now.request.header_count; i++)
-            count += bytes_is_word(parser->headers[i].name, names[n]);
+            count += http_header_has_name(&parser->headers[i], name);
         if (count > 1)
             return refuse(parser, 400, "The request has several headers %s.", names[n]);
     }

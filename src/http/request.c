@@ -7,8 +7,9 @@
 
 struct bytes http_request_header(const struct http_request *request, const char *name)
 {
+    struct bytes wanted = bytes_of_string(name);
     for (size_t i = 0; i < request->header_count; i++) {
-        if (bytes_is_word(request->headers[i].name, name))
+        if (http_header_has_name(&request->headers[i], wanted))
             return request->headers[i].value;
     }
     return (struct bytes){0};

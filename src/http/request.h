@@ -9,6 +9,12 @@ struct http_header {
     struct bytes value; /* without the spaces around it */
 };
 
+/* Ignores the case. Most names differ in their size, which saves the call. */
+static inline bool http_header_has_name(const struct http_header *header, struct bytes name)
+{
+    return header->name.size == name.size && bytes_equal_nocase(header->name, name);
+}
+
 /* Plain data. All bytes belong to the parser. */
 struct http_request {
     const char *method; /* "GET" */

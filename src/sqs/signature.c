@@ -312,7 +312,7 @@ static void append_header(struct buf *out, const struct http_request *request, s
     buf_append_u8(out, ':');
     for (size_t i = 0; i < request->header_count; i++) {
         struct bytes value = request->headers[i].value;
-        if (!bytes_equal_nocase(request->headers[i].name, name))
+        if (!http_header_has_name(&request->headers[i], name))
             continue;
         if (!is_first)
             buf_append_u8(out, ',');

@@ -41,7 +41,8 @@ sqs.remove_permission(QueueUrl=url, Label="l")
 
 attributes = {"b": {"DataType": "Binary", "BinaryValue": b"\0\xff"}}
 sqs.send_message(QueueUrl=url, MessageBody="\xe9 <1>\r\n", MessageGroupId="g", MessageAttributes=attributes)
-entries = [{"Id": "a", "MessageBody": "2", "MessageGroupId": "g"}, {"Id": "b", "MessageBody": "x"}]
+entries = [{"Id": "a", "MessageBody": "2", "MessageGroupId": "g"},
+           {"Id": "b", "MessageBody": "\0", "MessageGroupId": "g"}]
 sent = sqs.send_message_batch(QueueUrl=url, Entries=entries)
 assert (sent["Successful"][0]["Id"], sent["Failed"][0]["SenderFault"]) == ("a", True), sent
 first, second = sqs.receive_message(QueueUrl=url, MaxNumberOfMessages=10, VisibilityTimeout=600,
