@@ -53,7 +53,7 @@ def failure(response):
 
 
 def wait_until_blocked(server, count):
-    wait_for(lambda: server.leader.info("clients")["blocked_clients"] == str(count), 60,
+    wait_for(lambda: server.info("clients")["blocked_clients"] == str(count), 60,
              f"{count} waiting receivers")
 
 
