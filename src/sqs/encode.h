@@ -1,7 +1,6 @@
 /* Translates a reply of the command SQS into the response of either protocol. */
 #pragma once
 
-#include "base/assert.h"
 #include "base/buf.h"
 #include "sqs/api.h"
 

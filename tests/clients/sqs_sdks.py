@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Unchanged clients of Amazon SQS. Debian's boto3, awscli and Celery use the query protocol, and
-@aws-sdk/client-sqs and sqs-consumer use JSON. All of them sign with a key that the server checks."""
+@aws-sdk/client-sqs and sqs-consumer use JSON. The server checks all their signatures."""
 
 import contextlib
 import json
@@ -25,7 +25,8 @@ def protected_server():
             ask(r, "ACL SETUSER app on +@sqs ~*", "OK")
             ask(r, ["ACCESSKEY", "CREATE", "app", *KEY], [part.encode() for part in KEY])
         yield server, {"AWS_ACCESS_KEY_ID": KEY[0], "AWS_SECRET_ACCESS_KEY": KEY[1],
-                       "AWS_REGION": "eu-west-1", "AWS_DEFAULT_REGION": "eu-west-1", "AWS_PAGER": "",
+                       "AWS_REGION": "eu-west-1", "AWS_DEFAULT_REGION": "eu-west-1",
+                       "AWS_PAGER": "",
                        "NO_PROXY": "127.0.0.1", "ENDPOINT": f"http://127.0.0.1:{port_of(server)}"}
 
 
@@ -39,7 +40,8 @@ def boto3_uses_all_its_actions_and_recognizes_errors(_):
 def awscli_sends_a_message(_):
     with protected_server() as (server, environment), server.sqs(key=KEY) as sqs:
         url = sqs("CreateQueue", QueueName="jobs")["QueueUrl"]
-        sent = json.loads(run("/usr/bin/aws", "--endpoint-url", environment["ENDPOINT"], "sqs", "send-message",
+        sent = json.loads(run("/usr/bin/aws", "--endpoint-url", environment["ENDPOINT"], "sqs",
+                              "send-message",
                               "--queue-url", url, "--message-body", "a b&c", **environment))
         message, = sqs("ReceiveMessage", QueueUrl=url)["Messages"]
         same((message["MessageId"], message["Body"]), (sent["MessageId"], "a b&c"))
@@ -74,7 +76,8 @@ def a_celery_worker_executes_its_tasks(_):
 
         def size(url):
             found = sqs("GetQueueAttributes", QueueUrl=url, AttributeNames=["All"])["Attributes"]
-            return sum(int(found[f"ApproximateNumberOfMessages{kind}"]) for kind in ("", "NotVisible"))
+            return sum(int(found[f"ApproximateNumberOfMessages{kind}"]) for kind in ("",
+                                                                                     "NotVisible"))
         with Background("/usr/bin/python3", "sqs_celery.py", count, RESULTS=results, **environment):
             wait_for(lambda: size(results) == count, 60, "all results")
             wait_for(lambda: size(results.replace("results", "celery")) == 0, 60, "deleted tasks")

@@ -176,7 +176,8 @@ class Sqs:
         return SqsError(response)
 
     def request(self, action, invocation=None, **members):
-        headers = {"Host": self.host, **({"amz-sdk-invocation-id": invocation} if invocation else {})}
+        headers = {"Host": self.host,
+                   **({"amz-sdk-invocation-id": invocation} if invocation else {})}
         if self.protocol == "json":
             headers |= {"Content-Type": JSON_TYPE, "X-Amz-Target": f"AmazonSQS.{action}"}
             body = json.dumps(members)

@@ -164,4 +164,4 @@ def clients_cannot_add_series_without_a_limit(server, r):
     assert not any("unknown" in labels_of(key).get("command", "") for key in found)
 
 
-main(http_port=free_port())
+main(http_port=free_port(), sqs_port=free_port())

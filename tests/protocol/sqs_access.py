@@ -9,7 +9,8 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import E, ask, free_port, main, same, test, wait_for  # noqa: E402
+from admin import admin_json, url  # noqa: E402
+from quoin import E, Error, ask, builds_cluster, free_port, main, same, test, wait_for  # noqa: E402
 from sqs import PROTOCOLS, Request, SqsError, SqsNodes, SqsServer, client_of, sign  # noqa: E402
 
 OK = (200, None)
@@ -88,7 +89,8 @@ def a_signature_is_valid_for_fifteen_minutes_or_until_its_url_expires(server, r)
         post = sqs.request("ListQueues")
         get = Request("GET", "/?Action=ListQueues", {"Host": sqs.host}, b"")
         for request, minutes, expires, expected in (
-                (post, -13, None, OK), (post, 13, None, OK), (post, -17, None, "Signature expired: "),
+                (post, -13, None, OK), (post, 13, None, OK),
+                                                    (post, -17, None, "Signature expired: "),
                 (post, 17, None, "Signature not yet current: "), (get, -58, 3600, OK),
                 (get, -2, 60, "Signature expired: "), (get, 0, 604800, OK),
                 (get, 0, 604801, "X-Amz-Expires must be")):
@@ -97,7 +99,8 @@ def a_signature_is_valid_for_fifteen_minutes_or_until_its_url_expires(server, r)
             assert response.status == 200 if expected == OK else \
                 SqsError(response).message.startswith(expected), (minutes, response.body)
         signed = sign(get, key, expires=60)
-        same(outcome(sqs, signed._replace(target=signed.target.replace("=60", "=61"))), WRONG_SIGNATURE)
+        same(outcome(sqs, signed._replace(target=signed.target.replace("=60", "=61"))),
+             WRONG_SIGNATURE)
 
 
 @test(only="quoin")
@@ -105,11 +108,13 @@ def the_rules_of_the_user_decide_and_denials_are_logged(server, r):
     key = new_user(r, "sender", "+sqs|sendmessage", "+sqs|listqueues", "~own-*")
     ask(r, "ACL LOG RESET", "OK")
     with client_of(server) as anyone, client_of(server, key=key) as sqs:
-        own, other = (anyone("CreateQueue", QueueName=name)["QueueUrl"] for name in ("own-1", "other"))
+        own, other = (anyone("CreateQueue", QueueName=name)["QueueUrl"] for name in ("own-1",
+                                                                                     "other"))
         sqs("SendMessage", QueueUrl=own, MessageBody="m", invocation="needs no +once")
         ask(r, "ACL DRYRUN sender ONCE token SQS SendMessage own-1 MessageBody m", "OK")
         same(sqs("ListQueues"), {"QueueUrls": [own]})
-        same(outcome(sqs, sqs.request("SendMessage", QueueUrl=other, MessageBody="m", invocation="i")), DENIED)
+        same(outcome(sqs, sqs.request("SendMessage", QueueUrl=other, MessageBody="m",
+                                      invocation="i")), DENIED)
         same(outcome(sqs, sqs.request("PurgeQueue", QueueUrl=own, invocation="i")), DENIED)
         sqs.key = (key[0], "wrong")
         same(outcome(sqs), WRONG_SIGNATURE)
@@ -127,12 +132,14 @@ def a_key_ends_with_its_user_and_passes_to_no_other(_):
             kept, deleted, orphan = new_user(r, "ann"), new_user(r, "ann"), new_user(r, "bob")
             ask(r, "ACCESSKEY CREATE configured id secret", [b"id", b"secret"])
             with server.sqs(key=deleted) as sqs:
-                for command, expected in (("ACL SETUSER ann off", UNKNOWN_KEY), ("ACL SETUSER ann on", OK),
+                for command, expected in (("ACL SETUSER ann off", UNKNOWN_KEY),
+                                          ("ACL SETUSER ann on", OK),
                                           (f"ACCESSKEY DELETE {deleted[0]}", UNKNOWN_KEY)):
                     assert r(*command.split()) in (b"OK", 1)
                     same(outcome(sqs), expected)
             ask(r, "ACL DELUSER bob", 1)
-            same(sorted(r("ACCESSKEY", "LIST")), sorted([b"id", b"configured", kept[0].encode(), b"ann"]))
+            same(sorted(r("ACCESSKEY", "LIST")),
+                 sorted([b"id", b"configured", kept[0].encode(), b"ann"]))
         server.words.clear()
         server.restart(hard=True)
         with server.client() as r, server.sqs() as sqs:
@@ -147,19 +154,40 @@ def a_key_ends_with_its_user_and_passes_to_no_other(_):
 def keys_are_checked_limited_and_managed_only_by_administrators(server, r):
     key = new_user(r, "plain", ">pw", "+@all", "-@admin", "~*")
     assert re.fullmatch("[A-Z2-7]{20} [A-Z2-7]{40}", " ".join(key)), key
-    for words, error in ((["nobody"], "ERR User 'nobody' not found"), (["plain", "id"], "ERR wrong number…"),
-                         (["plain", "a/b", "s"], "ERR The id…"), (["plain", "i" * 129, "s"], "ERR The id…"),
-                         (["plain", "id", ""], "ERR The secret…"), (["plain", "id", "s" * 129], "ERR The secret…"),
+    for words, error in ((["nobody"], "ERR User 'nobody' not found"),
+                         (["plain", "id"], "ERR wrong number…"),
+                         (["plain", "a/b", "s"], "ERR The id…"),
+                         (["plain", "i" * 129, "s"], "ERR The id…"),
+                         (["plain", "id", ""], "ERR The secret…"),
+                         (["plain", "id", "s" * 129], "ERR The secret…"),
                          (["default", key[0], "s"], "ERR An access key with this id exists")):
         ask(r, ["ACCESSKEY", "CREATE", *words], E(error))
     for letter in "abcdefghijklmno":
-        ask(r, ["ACCESSKEY", "CREATE", "plain", letter * 128, "s" * 128], [letter.encode() * 128, b"s" * 128])
+        ask(r, ["ACCESSKEY", "CREATE", "plain", letter * 128, "s" * 128],
+            [letter.encode() * 128, b"s" * 128])
     ask(r, "ACCESSKEY CREATE plain", E("ERR The user has 16 access keys…"))
     ask(r, "ACCESSKEY DELETE missing", 0)
     with server.client() as plain:
         ask(plain, "AUTH plain pw", "OK")
         for command in ("CREATE default", "LIST", f"DELETE {key[0]}"):
             ask(plain, f"ACCESSKEY {command}", E("NOPERM …"))
+
+
+@test(only="quoin")
+def keys_wait_for_the_cluster_version_and_are_restored_from_a_backup(_):
+    builds_cluster()  # A restored directory belongs to a single node.
+    with SqsServer(cluster_version_max="0.2") as server, server.client() as r, server.sqs() as sqs:
+        ask(r, "ACCESSKEY CREATE default", E("ERR SQS needs cluster_version 0.3.…"))
+        ask(r, "ACL SETUSER ann -accesskey", E("ERR The rules…"))
+        same(outcome(sqs), (400, "AWS.SimpleQueueService.UnsupportedOperation"))
+        ask(r, "CONFIG SET cluster-version-max newest", "OK")
+        wait_for(lambda: not isinstance(r("ACCESSKEY", "CREATE", "default", "id", "s"), Error), 60)
+        backup = os.path.join(server.directory, "backup")
+        admin_json("backup", "-u", url(server), backup)
+        with SqsServer(start=False, requirepass="pw") as restored:
+            admin_json("restore", backup, "--dir", restored.data)
+            with restored.start().sqs(key=("id", "s")) as sqs:
+                same(outcome(sqs), OK)
 
 
 @test(only="quoin")
@@ -172,7 +200,8 @@ def no_command_and_no_log_shows_a_secret(_):
                  r("ACL", "LOG"), r("SLOWLOG", "GET", -1), r("ECHO", "end")]
         while b'"end"' not in (line := monitor.read()):
             shown.append(line)
-        assert "ACCESSKEY" in repr(shown[4]) and "very-secret" not in repr(shown) + server.log(), shown
+        assert "ACCESSKEY" in repr(shown[4])
+        assert "very-secret" not in repr(shown) + server.log(), shown
 
 
 @test(only="quoin")

@@ -16,7 +16,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from certificates import Certificates  # noqa: E402
 from quoin import Server, StartFailed, ask, free_port, main, same, test, wait_for  # noqa: E402
-from sqs import (ACCOUNT, JSON_TYPE, PROTOCOLS, Request, SqsError, SqsNodes, SqsServer,  # noqa: E402
+from sqs import (ACCOUNT, JSON_TYPE, PROTOCOLS, Request, SqsError, SqsNodes,
+                 SqsServer,  # noqa: E402
                  client_of, port_of, result_of)
 
 MIB = 1 << 20
@@ -40,7 +41,8 @@ def attribute(sqs, url, name):
 
 
 def receive(sqs, url, **members):
-    return sqs("ReceiveMessage", QueueUrl=url, MaxNumberOfMessages=10, **members).get("Messages", [])
+    return sqs("ReceiveMessage", QueueUrl=url, MaxNumberOfMessages=10, **members).get("Messages",
+                                                                                      [])
 
 
 def bodies(sqs, url):
@@ -138,7 +140,9 @@ def responses_have_the_bytes_and_headers_of_aws(server):
             same(body.decode(), XML_BEGINNING.format(f"{action}Response") + result +
                  f"<ResponseMetadata><RequestId>{headers['x-amzn-RequestId']}</RequestId>"
                  f"</ResponseMetadata></{action}Response>")
-        _, headers, body = query.exchange(query.request("GetQueueUrl", QueueName="missing"))
+        request = query.request("GetQueueUrl", QueueName="missing")
+        request.headers["Accept"] = "application/json"
+        _, headers, body = query.exchange(request)
         same(body.decode(), XML_BEGINNING.format("ErrorResponse") +
              "<Error><Type>Sender</Type><Code>AWS.SimpleQueueService.NonExistentQueue</Code>"
              "<Message>The specified queue does not exist for this wsdl version.</Message><Detail/>"
@@ -152,7 +156,8 @@ def responses_have_the_bytes_and_headers_of_aws(server):
 
 @test(only="quoin")
 def errors_have_both_names_and_their_status(server):
-    own, common, legacy = "com.amazonaws.sqs#", "com.amazon.coral.service#", "AWS.SimpleQueueService."
+    own, common = "com.amazonaws.sqs#", "com.amazon.coral.service#"
+    legacy = "AWS.SimpleQueueService."
     for sqs in clients(server):
         url = new_queue(sqs)
         sqs("PurgeQueue", QueueUrl=url)
@@ -167,7 +172,8 @@ def errors_have_both_names_and_their_status(server):
                  (404, "InvalidAddress", own + "InvalidAddress")),
                 ("PurgeQueue", {"QueueUrl": url},
                  (403, legacy + "PurgeQueueInProgress", own + "PurgeQueueInProgress")),
-                ("CreateQueue", {"QueueName": url.split("/")[-1], "Attributes": {"DelaySeconds": "9"}},
+                ("CreateQueue",
+                 {"QueueName": url.split("/")[-1], "Attributes": {"DelaySeconds": "9"}},
                  (400, "QueueAlreadyExists", own + "QueueNameExists")),
                 ("CreateQueue", {"QueueName": "x" * 100000},
                  (400, "InvalidParameterValue", common + "InvalidParameterValueException")),
@@ -204,7 +210,8 @@ def json_is_checked_and_unknown_members_are_ignored(server):
                         '"MessageBody": "m", "x": ' + "[" * 16 + "]" * 16 + "}"):
             same((members, failure(send(members))), (members, (400, "MalformedInput")))
         same(failure(send('"MessageBody": "\\ud83d"}')), (400, "InvalidMessageContents"))
-        same(failure(send('"MessageBody": "m", "DelaySeconds": 0.5}')), (400, "InvalidParameterValue"))
+        same(failure(send('"MessageBody": "m", "DelaySeconds": 0.5}')),
+             (400, "InvalidParameterValue"))
         many = '"MessageBody": "m", "x": [%s]}'
         same(failure(send(many % ",".join("0" * 9998))), (400, "InvalidParameterValue"))
         same(bodies(sqs, url), [])
@@ -228,7 +235,8 @@ def the_query_protocol_works_with_get_and_with_the_path_of_a_queue(server):
         same(bodies(sqs, url), ["a b+c", "d", "e"])
         result_of(exchange("GET", f"{path}?Action=SetQueueAttributes&Attribute.Name=DelaySeconds"
                            "&Attribute.Value=5"))
-        same(result_of(exchange("GET", f"{path}?Action=GetQueueAttributes&AttributeName=DelaySeconds")),
+        same(result_of(exchange("GET",
+                                f"{path}?Action=GetQueueAttributes&AttributeName=DelaySeconds")),
              {"Attributes": {"DelaySeconds": "5"}})
         entries = "".join(f"&SendMessageBatchRequestEntry.{n}.{name}={n}" for n in range(10, 0, -1)
                           for name in ("MessageBody", "Id"))
@@ -258,15 +266,17 @@ def urls_have_the_host_of_the_request(server):
 @test(only="quoin")
 def texts_and_attributes_return_unchanged_in_the_other_protocol(server):
     text = " <a href=\"x\">&amp;'\\ \r\n\t%41+\x7f\xe9\ud7ff\ufffd\U0010ffff "
+    data = bytes(range(256))
     attributes = {"s": {"DataType": "String.x", "StringValue": text},
                   **{f"b{size}": {"DataType": "Binary",
-                                  "BinaryValue": base64.b64encode(bytes(range(256))[-size:]).decode()}
+                                  "BinaryValue": base64.b64encode(data[-size:]).decode()}
                      for size in (1, 2, 3, 256)}}
     with client_of(server) as one, client_of(server, protocol="query") as other:
         for sender, receiver in ((one, other), (other, one)):
             url = new_queue(sender)
             sender.key = ("any-key", "any secret")
-            sent = sender("SendMessage", QueueUrl=url, MessageBody=text, MessageAttributes=attributes)
+            sent = sender("SendMessage", QueueUrl=url, MessageBody=text,
+                          MessageAttributes=attributes)
             message, = receive(receiver, url, MessageAttributeNames=["All"],
                                MessageSystemAttributeNames=["SenderId"])
             same((message["Body"], message["MessageAttributes"], message["Attributes"]),
@@ -283,7 +293,8 @@ def a_message_of_one_mib_is_accepted_in_its_largest_encoding(server):
         request = sqs.request("SendMessage", QueueUrl=url, MessageBody="@@")
         old, new = (b"@@", b"\\u0026") if sqs.protocol == "json" else (b"%40%40", b"%26")
         same(sqs.exchange(request._replace(body=request.body.replace(old, new * MIB))).status, 200)
-        same(failure(sqs.exchange(request._replace(body=request.body.replace(old, b"x" * (MIB + 1))))),
+        same(failure(sqs.exchange(request._replace(body=request.body.replace(old,
+                                                                             b"x" * (MIB + 1))))),
              (400, "InvalidParameterValue"))
         same(bodies(sqs, url), ["&" * MIB])
     request.headers["Content-Length"] = str(7 * MIB + 1)
@@ -352,8 +363,8 @@ def a_closed_connection_takes_no_message(server):
 def pipelined_requests_of_a_client_that_ends_its_input_are_answered(server):
     with client_of(server) as sqs, socket.create_connection(("127.0.0.1", port_of(server))) as raw:
         url = new_queue(sqs)
-        raw.sendall("".join(f"GET /?Action=SendMessage&QueueUrl={url}&MessageBody={body} HTTP/1.1\r\n"
-                            "Host: localhost\r\n\r\n" for body in "abc").encode())
+        raw.sendall("".join(f"GET /?Action=SendMessage&QueueUrl={url}&MessageBody={body}"
+                            " HTTP/1.1\r\nHost: localhost\r\n\r\n" for body in "abc").encode())
         raw.shutdown(socket.SHUT_WR)
         same(raw.makefile("rb").read().count(b"HTTP/1.1 200 OK\r\n"), 3)
         same(bodies(sqs, url), ["a", "b", "c"])
@@ -374,7 +385,8 @@ def a_connection_is_a_client_that_can_be_listed_paused_and_killed(server, r):
         wait_for(lambda: " flags=b " in line(), 60, "a paused request")
         ask(r, f"CLIENT KILL ADDR {address}", 1)
         response = sqs.receive()
-        same((failure(response), response.headers["Connection"]), ((503, "ServiceUnavailable"), "close"))
+        same((failure(response), response.headers["Connection"]),
+             ((503, "ServiceUnavailable"), "close"))
         ask(r, "CLIENT UNPAUSE", "OK")
         same(bodies(sqs, url), [])
 
@@ -395,7 +407,8 @@ def tls_uses_the_certificates_and_rules_of_the_tls_port(_):
     with Certificates() as files:
         for name in ("server", "newer", "client"):
             files.make(name)
-        with SqsServer(sqs_tls="yes", tls_cert_file=files["server.crt"], tls_key_file=files["server.key"],
+        with SqsServer(sqs_tls="yes", tls_cert_file=files["server.crt"],
+                       tls_key_file=files["server.key"],
                        tls_ca_cert_file=files["ca.crt"]) as server, server.client() as r:
             with server.sqs(tls=files.context("client")) as sqs:
                 url = new_queue(sqs)
@@ -421,7 +434,8 @@ def the_port_follows_bind_and_a_start_without_it_fails(_):
         with server.sqs(host="127.0.0.2") as sqs:
             same(sqs("ListQueues"), {})
         for words, text in (((), "sqs-port: cannot listen"),
-                            (("--port", "0", "--unixsocket", "socket"), "sqs-port: needs sqs-tls yes")):
+                            (("--port", "0", "--unixsocket", "socket"),
+                             "sqs-port: needs sqs-tls yes")):
             try:
                 Server(*words, sqs_port=port_of(server)).delete()
                 raise AssertionError("the server has started")
@@ -481,7 +495,8 @@ def a_request_that_the_server_cannot_take_now_gets_status_503(server, r):
         ask(r, "CONFIG SET once-max 0", "OK")
         error = sqs.error("SendMessage", QueueUrl=url, MessageBody="m", invocation="i")
         ask(r, "CONFIG SET once-max 10000000", "OK")
-        same((error.status, error.code, error.message[:9]), (503, "ServiceUnavailable", "ONCEFULL "))
+        same((error.status, error.code, error.message[:9]),
+             (503, "ServiceUnavailable", "ONCEFULL "))
         sqs("SendMessage", QueueUrl=url, MessageBody="m", invocation="i")
         same(bodies(sqs, url), ["m"])
 
@@ -489,7 +504,8 @@ def a_request_that_the_server_cannot_take_now_gets_status_503(server, r):
 def retried(sqs, action, **members):
     """Repeats the call after status 503, as an SDK does."""
     request = sqs.request(action, **members)
-    return result_of(wait_for(lambda: (one := sqs.exchange(request)).status != 503 and one, 60, action))
+    return result_of(wait_for(lambda: (one := sqs.exchange(request)).status != 503 and one, 60,
+                              action))
 
 
 @test(only="quoin")
@@ -498,13 +514,15 @@ def a_retry_at_another_node_gets_the_first_answer_after_the_leader_has_died(_):
         leader = nodes.leader()
         with nodes.sqs(leader) as first, nodes.sqs(leader % 3 + 1, protocol="query") as second:
             url = retried(second, "CreateQueue", QueueName="jobs")["QueueUrl"]
-            call = {"QueueUrl": url, "Entries": [{"Id": "a", "MessageBody": "m"}], "invocation": "i"}
+            call = {"QueueUrl": url, "Entries": [{"Id": "a", "MessageBody": "m"}],
+                    "invocation": "i"}
             answer = retried(first, "SendMessageBatch", **call)
             nodes[leader].kill()
             same(retried(second, "SendMessageBatch", **call), answer)
             messages = retried(second, "ReceiveMessage", QueueUrl=url, MaxNumberOfMessages=10,
                                invocation="j")["Messages"]
-            same([message["MessageId"] for message in messages], [answer["Successful"][0]["MessageId"]])
+            same([message["MessageId"] for message in messages],
+                 [answer["Successful"][0]["MessageId"]])
 
 
 main(sqs_port=free_port())

@@ -1,4 +1,4 @@
-"""For sqs_sdks.py: sends argv[1] tasks through Celery's transport for SQS, and then is their worker."""
+"""For sqs_sdks.py: sends argv[1] tasks through Celery's transport for SQS, and executes them."""
 
 import os
 import sys
