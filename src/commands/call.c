@@ -218,6 +218,18 @@ static bool check_key_is_in_shard(struct call *c, uint64_t order)
     return false;
 }
 
+/* Expired elements change the count of a value, and may delete its key. So a command that uses only
+ * the head removes them too. A write does so only if this is cheap and it can still start again,
+ * because DEL and SET must succeed however many elements have expired. */
+static bool expires_elements_for_head(const struct call *c, const struct object *object)
+{
+    enum { CHEAP_COUNT_MAX = 1024 };
+    const struct value *value = object_tail_pointer(object);
+    if (command_uses_queues(c->command) || (c->changes > 0 && c->env->context == NULL))
+        return false;
+    return (c->command->flags & CMD_WRITE) == 0 || value->count <= CHEAP_COUNT_MAX;
+}
+
 /* Prepares a paged value for the command. A page fault inside an edit must suspend the command, so
  * a command that may edit the value needs a fiber. It has changed nothing yet, because this lookup
  * could still have ended with WRONGTYPE. */
@@ -226,9 +238,9 @@ static struct object *use_paged_value(struct call *c, struct object *object, boo
     struct hot *hot = c->shard.hot;
     call_begin_page_use(c, hot);
     hot_offer_for_conversion(hot, c->shard.keyspace, object);
-    if (!needs_value)
-        return object;
     bool has_expired = value_has_expired_elements(object_tail_pointer(object), c->expired_ms);
+    if (!needs_value && !(has_expired && expires_elements_for_head(c, object)))
+        return object;
     bool may_edit = has_expired || (c->command->flags & CMD_WRITE) != 0;
     if (may_edit && c->env->context == NULL && !hot->is_only_copy) {
         ASSERT(c->changes == 0);

@@ -103,6 +103,8 @@ class Server:
             self.directives.setdefault("memory-only", "yes")
         if OPTIONS.paged:
             self.directives = PAGED | self.directives
+            if program(self.target).endswith("redis-server"):  # 7.0 has no sets as listpacks
+                del self.directives["set-max-listpack-entries"]
         if "node" in self.directives or self.directives.get("cluster-enabled") == "yes":
             builds_cluster()
         self.owns_directory = directory is None

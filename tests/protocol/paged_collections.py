@@ -5,6 +5,7 @@ hold while a value is only partly in memory. differential.py --paged compares th
 import collections
 import os
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
@@ -111,6 +112,21 @@ def a_scan_misses_no_member_while_its_value_gets_and_loses_its_index(_):
             cursor, members = r("SSCAN", "set", cursor, "COUNT", 100)
             seen.update(members)
         same([n for n in range(600) if b"m%d" % n not in seen], [])
+
+
+@test(only="quoin")
+def commands_that_use_only_the_head_see_no_expired_field(_):
+    with Server(paged_value_min=1, page_max_elements=4) as server, server.client(timeout=120) as r:
+        with server.leader.client() as leader:
+            same(leader("DEBUG", "SET-ACTIVE-EXPIRE", 0), b"OK")
+        looks = [("HLEN h", 10, 90), ("EXISTS h", 100, 0), ("SET h v NX", 100, b"OK")]
+        for built, (command, count, reply) in enumerate(looks, 1):
+            r("DEL", "h")
+            fill(r, "HSET", "h", 100, lambda n: [n, n])
+            wait_until_paged(server, built)
+            r("HPEXPIRE", "h", 1, "FIELDS", count, *range(count))
+            time.sleep(0.01)  # no command may look at the fields before they have expired
+            same(r(*command.split()), reply)
 
 
 @test(only="quoin")
