@@ -6,7 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import Server, ask, main, parse_info, same, test, wait_for  # noqa: E402
+from quoin import E, Server, ask, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 
 COUNT = int(os.environ.get("QUOIN_BIG", 1000000 if os.environ.get("QUOIN_SOAK") else 40000))
@@ -86,6 +86,11 @@ def commands_on_a_large_stream_read_only_the_pages_that_they_need():
                 same((request, select(reply)), (request, expected))
                 assert counter(client, "page_loads") <= PAGES_MAX, request
                 assert counter(client, "paged_values") == 1
+        if COUNT >= 1000000:  # Fewer pending entries fit into the limit of one command.
+            with server.client(timeout=120) as client:
+                before = client("XPENDING", "s", "g")
+                ask(client, "XGROUP DESTROY s g", E("OOM the command needs more…"))
+                same(client("XPENDING", "s", "g"), before)
 
 
 main()
