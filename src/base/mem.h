@@ -21,5 +21,13 @@ bool mem_is_sparse(const void *pointer);
  * allocations would only change places with each other. */
 void mem_use_thread_cache(bool is_on);
 
+/* Returns the size that jemalloc gives an allocation: a multiple of 16 bytes, and above 128 bytes
+ * one of four sizes for each power of two. REQUIRES: size > 8. */
+static inline size_t mem_size_class(size_t size)
+{
+    size_t step = size <= 128 ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
+    return (size + step - 1) & ~(step - 1);
+}
+
 /* Returns the size of an allocation, which may exceed the requested size. Returns 0 for NULL. */
 size_t mem_size(const void *pointer);

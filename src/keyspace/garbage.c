@@ -45,6 +45,8 @@ static void keyspace_free(struct keyspace *keyspace)
     while (object != NULL) {
         if (object->encoding == ENCODING_RAW)
             string_raw_free(object_tail_pointer(object));
+        else if (object->encoding == ENCODING_SEPARATE)
+            mem_free(object_tail_pointer(object));
         else if (object->encoding == ENCODING_VALUE)
             value_free(object_tail_pointer(object));
         mem_free(object);

@@ -29,7 +29,7 @@ static void put_key_prefix(uint8_t *out, uint32_t ksid, uint64_t order)
 static uint8_t *append_row_with_key(struct buf *rows, enum row_op op, uint32_t ksid,
                                     const struct object *object, size_t value_size)
 {
-    ASSERT(object->key_size <= OBJECT_KEY_MAX);
+    ASSERT(object_key_size(object) <= OBJECT_KEY_MAX);
     ASSERT(op != ROW_DELETE || value_size == 0);
     struct bytes key = object_key(object);
     size_t key_size = ROW_KEY_K_SIZE + key.size;
@@ -72,7 +72,7 @@ static void append_non_string_row(struct buf *rows, enum row_op op, uint32_t ksi
     value_encode(value, rows);
     if (value_is_paged(value))
         append_index(rows, value);
-    put_le32(buf_extend(rows, RECORDED_SIZE_SIZE), object->value_size);
+    put_le32(buf_extend(rows, RECORDED_SIZE_SIZE), object_tail_number(object));
     put_le32(rows->data + begin + 5, (uint32_t)(rows->size - value_begin));
 }
 
@@ -118,7 +118,7 @@ void head_row_append(struct buf *rows, enum row_op op, uint32_t ksid, const stru
 void head_row_append_expiry(struct buf *rows, enum row_op op, uint32_t ksid,
                             const struct object *object, int64_t due_ms)
 {
-    ASSERT(due_ms > 0 && object->key_size <= OBJECT_KEY_MAX);
+    ASSERT(due_ms > 0 && object_key_size(object) <= OBJECT_KEY_MAX);
     ASSERT(op == ROW_PUT || op == ROW_DELETE); /* ROW_PUT_NEW is only for K rows */
     struct bytes key = object_key(object);
     size_t key_size = ROW_KEY_T_SIZE + key.size;

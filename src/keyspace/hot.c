@@ -1,8 +1,4 @@
-/* Creating, finding and freeing the objects of hot memory.
- *
- * Each object is one allocation: header, expiry time if there is one, key, and a tail. The tail
- * contains the value or points to it. hot_change_layout changes this layout. If the object moves,
- * hot_change_layout also updates the references to it in the table and in the ring. */
+/* Creates and frees the hot memory of a shard, and finds its objects. */
 #include "keyspace/hot.h"
 
 #include "base/hash.h"
@@ -12,7 +8,6 @@
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/slot.h"
-#include "types/all/types.h"
 
 /* Creates the keyspace of an empty database. It is complete in memory, because it has no keys. */
 struct keyspace *hot_keyspace_new(uint32_t id, int database)
@@ -156,7 +151,7 @@ uint64_t hot_object_change_index(const struct hot *hot, const struct keyspace *k
                                  const struct object *object)
 {
     uint64_t gate = hot->map_index > hot->released ? hot->map_index : 0;
-    if (object == NULL || !hot_is_ahead(hot, object) || NODE_MUTANT(reads_ignore_ahead))
+    if (object == NULL || !object->is_ahead || NODE_MUTANT(reads_ignore_ahead))
         return gate;
     const struct hot_slot *slot = &hot->ring[object->ahead & hot->ring_mask];
     ASSERT(slot->object == object && slot->keyspace == keyspace);
@@ -170,143 +165,4 @@ uint64_t hot_last_change_index(const struct hot *hot)
     if (hot->tail > hot->head && hot->ring[(hot->tail - 1) & hot->ring_mask].index > newest)
         newest = hot->ring[(hot->tail - 1) & hot->ring_mask].index;
     return newest > hot->released ? newest : 0;
-}
-
-/* ---- objects ---- */
-
-struct object *hot_object_new(struct keyspace *keyspace, uint64_t order, struct bytes key,
-                              size_t room)
-{
-    ASSERT(key.size <= OBJECT_KEY_MAX && order >> 48 < SLOT_COUNT);
-    size_t size = sizeof(struct object) + key.size + room;
-    struct object *object = mem_alloc(size + (size == sizeof(struct object)));
-    memset(object, 0, sizeof(*object));
-    object->order = order;
-    object->key_size = (uint32_t)key.size;
-    if (key.size > 0)
-        memcpy(object->data, key.data, key.size);
-    keyspace->memory += mem_size(object);
-    table_insert(&keyspace->table, object);
-    return object;
-}
-
-/* A short string may be an integer, which needs eight bytes. */
-size_t hot_room_for_string(struct bytes value, int64_t expire_ms)
-{
-    size_t expiry_size = expire_ms != 0 ? sizeof(expire_ms) : 0;
-    if (value.size > STRING_EMBEDDED_MAX)
-        return expiry_size + sizeof(struct string_raw *);
-    bool may_be_int = value.size <= STRING_INT_TEXT_MAX && value.size > sizeof(int64_t);
-    return expiry_size + (may_be_int ? sizeof(int64_t) : value.size);
-}
-
-size_t hot_object_tail_size(const struct object *object)
-{
-    switch ((enum object_encoding)object->encoding) {
-    case ENCODING_NONE:
-        return 0;
-    case ENCODING_EMBEDDED:
-        return object->value_size;
-    case ENCODING_INT:
-        return sizeof(int64_t);
-    case ENCODING_RAW:
-    case ENCODING_VALUE:
-        return sizeof(void *);
-    }
-    UNREACHABLE();
-}
-
-struct object *hot_move_object(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                               size_t size)
-{
-    ASSERT(size >= sizeof(*object) + object->key_size);
-    struct object *moved = mem_alloc(size);
-    size_t used = sizeof(*object) + object_key_offset(object) + object->key_size +
-                  hot_object_tail_size(object);
-    memcpy(moved, object, used < size ? used : size);
-    table_replace(&keyspace->table, object, moved);
-    if (hot_is_ahead(hot, object))
-        hot->ring[object->ahead & hot->ring_mask].object = moved;
-    keyspace->memory += mem_size(moved);
-    keyspace->memory -= mem_size(object);
-    mem_free(object);
-    return moved;
-}
-
-struct object *hot_change_layout(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                                 bool has_expire, size_t tail_size, size_t tail_keep)
-{
-    ASSERT(tail_keep <= tail_size);
-    size_t shift_from = object_key_offset(object);
-    size_t shift_to = has_expire ? sizeof(int64_t) : 0;
-    size_t keep = object->key_size + tail_keep;
-    size_t needed = sizeof(*object) + shift_to + object->key_size + tail_size;
-    if (needed == sizeof(*object))
-        needed++;
-    size_t room = mem_size(object);
-    ASSERT(sizeof(*object) + shift_from + keep <= room);
-    bool fits = needed <= room;
-    if (fits && shift_from != shift_to) {
-        memmove(object->data + shift_to, object->data + shift_from, keep);
-        object->has_expire = has_expire; /* move_object uses has_expire to compute the size */
-    }
-    if (fits && room <= 2 * needed + 64)
-        return object;
-    /* If the new layout does not fit, the object is first moved with its old layout, and its
-     * content is shifted afterwards. So the new memory must have room for both layouts. */
-    size_t larger =
-        needed > sizeof(*object) + shift_from + keep ? needed : sizeof(*object) + shift_from + keep;
-    struct object *moved = hot_move_object(hot, keyspace, object, fits ? needed : larger);
-    if (!fits && shift_from != shift_to)
-        memmove(moved->data + shift_to, moved->data + shift_from, keep);
-    moved->has_expire = has_expire;
-    return moved;
-}
-
-/* Frees a value, or adds it to the garbage if it is large: freeing many elements takes
- * milliseconds, so a helper thread does it. */
-void hot_free_detached_value(struct hot *hot, struct keyspace *keyspace, struct value *value)
-{
-    size_t memory = value_memory(value);
-    ASSERT(memory <= keyspace->memory);
-    keyspace->memory -= memory;
-    bool is_paged = value_is_paged(value);
-    if (is_paged)
-        hot_remove_paged_value(keyspace, value);
-    if (memory >= HOT_GARBAGE_SIZE || (value->count >= HOT_GARBAGE_COUNT && !is_paged))
-        garbage_add_value(&hot->garbage, value);
-    else
-        value_free(value);
-}
-
-/* Frees the value of an object. A large value is added to the garbage, which a helper thread
- * frees. */
-void hot_value_free(struct hot *hot, struct keyspace *keyspace, struct object *object)
-{
-    if (object->encoding == ENCODING_VALUE)
-        hot_free_detached_value(hot, keyspace, object_tail_pointer(object));
-    if (object->encoding == ENCODING_RAW) {
-        struct string_raw *raw = object_tail_pointer(object);
-        ASSERT(string_raw_memory(raw) <= keyspace->memory);
-        keyspace->memory -= string_raw_memory(raw);
-        if (string_raw_pages(raw) != NULL)
-            paged_values_remove(keyspace->paged, string_raw_pages(raw));
-        if (string_raw_memory(raw) >= HOT_GARBAGE_SIZE)
-            garbage_add_string(&hot->garbage, raw);
-        else
-            string_raw_free(raw);
-    }
-    object->encoding = ENCODING_NONE;
-    object->value_size = 0;
-}
-
-void hot_object_drop(struct hot *hot, struct keyspace *keyspace, struct object *object)
-{
-    ASSERT(!hot_is_ahead(hot, object));
-    hot_value_free(hot, keyspace, object);
-    table_remove(&keyspace->table, object);
-    size_t size = mem_size(object);
-    ASSERT(size <= keyspace->memory);
-    keyspace->memory -= size;
-    mem_free(object);
 }

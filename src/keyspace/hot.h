@@ -123,6 +123,7 @@ struct hot_slot {
     int64_t logged_due_ms; /* result of hot_earliest_expiry_ms before this entry; 0: the key had no
                               T row */
     uint64_t logged_size;  /* result of hot_recorded_size before this entry */
+    uint32_t access;       /* object.access, whose place has the position of this slot meanwhile */
 };
 
 struct hot_counts {
@@ -543,10 +544,25 @@ void hot_skip_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, uint
 /* Sets the rules by which objects leave memory and keys are evicted. */
 void hot_set_policy(struct hot *hot, const struct hot_policy *policy);
 
+/* Returns when and how often the object was used, for the functions of use.h. */
+static inline uint32_t hot_access(const struct hot *hot, const struct object *object)
+{
+    return object->is_ahead ? hot->ring[object->ahead & hot->ring_mask].access : object->access;
+}
+
+static inline void hot_set_access(const struct hot *hot, struct object *object, uint32_t access)
+{
+    if (object->is_ahead)
+        hot->ring[object->ahead & hot->ring_mask].access = access;
+    else
+        object->access = access;
+}
+
 /* Records that the object is used now. random: a new random number. */
 static inline void hot_touch_object(const struct hot *hot, struct object *object, uint64_t random)
 {
-    object->access = use_next(&hot->policy, hot->clock, object->access, random);
+    hot_set_access(hot, object,
+                   use_next(&hot->policy, hot->clock, hot_access(hot, object), random));
 }
 
 /* Returns the bytes of one object, with its complete value. */

@@ -6,7 +6,6 @@
  * lost when the value is freed. While the change stream is on, each function also describes its
  * change as a command (hot_describe.h). */
 #include "base/mutants.h"
-#include "base/number.h"
 #include "keyspace/hot_describe.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
@@ -54,10 +53,12 @@ void hot_append_slot(struct hot *hot, struct hot_slot slot)
 {
     if (hot->tail - hot->head > hot->ring_mask)
         double_ring(hot);
-    if (hot_is_ahead(hot, slot.object))
+    slot.access = hot_access(hot, slot.object);
+    if (slot.object->is_ahead)
         hot->ring[slot.object->ahead & hot->ring_mask].object = NULL;
     hot->ring[hot->tail & hot->ring_mask] = slot;
-    slot.object->ahead = hot->tail++;
+    slot.object->is_ahead = 1;
+    slot.object->ahead = (uint32_t)hot->tail++;
 }
 
 struct object *hot_prepare_change(struct hot *hot, struct keyspace *keyspace, struct object *object)
@@ -72,6 +73,13 @@ void hot_delete_row(struct hot *hot, struct bytes row_key)
     ASSERT(hot->is_open);
     rows_append(&hot->open_rows, ROW_DELETE, row_key, bytes_of(NULL, 0));
     hot->open_size += ROWS_HEADER_SIZE + row_key.size;
+}
+
+/* Returns the bytes of a short string, which each K row of its key repeats. */
+static size_t inline_size(const struct object *object)
+{
+    return object->encoding == ENCODING_SEPARATE ? object_tail_number(object)
+                                                 : object_tail_size(object);
 }
 
 struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, struct object *object,
@@ -95,7 +103,7 @@ struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, str
         .logged_size = hot_recorded_size(object),
     };
     hot_append_slot(hot, slot);
-    hot->open_size += 2 * (size_t)object->key_size + 64 + hot_object_tail_size(object);
+    hot->open_size += 2 * object_key_size(object) + 64 + inline_size(object);
     return object;
 }
 
@@ -182,13 +190,14 @@ struct object *hot_get_or_create_object(struct hot *hot, struct keyspace *keyspa
                                         struct bytes key, struct object *object)
 {
     if (object == NULL)
-        object = hot_object_new(keyspace, order, key, sizeof(void *));
-    ASSERT(object->order == order && object->key_size == key.size);
+        object = hot_object_new(keyspace, order, key,
+                                hot_object_size(key.size, false, sizeof(struct sized_tail)));
+    ASSERT(object->order == order && object_key_size(object) == key.size);
     ASSERT(object->state == OBJECT_ABSENT || object_is_present(object));
     object = hot_prepare_change(hot, keyspace, object);
     if (object->state == OBJECT_ABSENT) {
         add_to_counts(keyspace, 1, 0);
-        object->access = use_with_counter(&hot->policy, hot->clock, USE_COUNTER_FIRST);
+        hot_set_access(hot, object, use_with_counter(&hot->policy, hot->clock, USE_COUNTER_FIRST));
     }
     return object;
 }
@@ -199,58 +208,31 @@ struct object *hot_set_encoded_value(struct hot *hot, struct keyspace *keyspace,
                                      int64_t expire_ms)
 {
     ASSERT(hot_is_in_open_entry(hot, object));
-    ASSERT(object->encoding != ENCODING_RAW && object->encoding != ENCODING_VALUE);
     update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
-    object = hot_change_layout(hot, keyspace, object, expire_ms != 0, tail.size, 0);
-    ASSERT(object->has_expire == (expire_ms != 0));
-    if (expire_ms != 0)
-        memcpy(object->data, &expire_ms, sizeof(expire_ms));
-    if (tail.size > 0)
-        memcpy(object_tail(object), tail.data, tail.size);
-    object->state = OBJECT_LOADED;
-    object->type = (uint8_t)type;
-    object->encoding = (uint8_t)encoding;
-    object->value_size = encoding == ENCODING_EMBEDDED ? (uint32_t)tail.size : 0;
-    return object;
-}
-
-static struct object *set_encoded_string(struct hot *hot, struct keyspace *keyspace,
-                                         struct object *object, enum object_encoding encoding,
-                                         struct bytes tail, int64_t expire_ms)
-{
-    ASSERT(encoding != ENCODING_EMBEDDED || tail.size <= STRING_EMBEDDED_MAX);
-    return hot_set_encoded_value(hot, keyspace, object, TYPE_STRING, encoding, tail, expire_ms);
-}
-
-static struct object *set_raw_string(struct hot *hot, struct keyspace *keyspace,
-                                     struct object *object, struct string_raw *raw,
-                                     int64_t expire_ms)
-{
-    ASSERT(raw != NULL);
-    keyspace->memory += string_raw_memory(raw);
-    struct bytes tail = bytes_of(&raw, sizeof(struct string_raw *));
-    return set_encoded_string(hot, keyspace, object, ENCODING_RAW, tail, expire_ms);
+    return hot_fill_object(hot, keyspace, object, type, encoding, tail, expire_ms);
 }
 
 /* Replaces a string by one with the same encoding and size, which most SET commands do. The object
  * keeps its memory, so the allocator is not asked how large the object is. That would cost a cache
  * miss. Returns false if the new string needs another layout. */
-static bool overwrite_string(struct object *object, enum object_encoding encoding,
-                             struct bytes tail, int64_t expire_ms)
+static bool overwrite_string(struct object *object, const struct string_layout *layout,
+                             struct bytes value, int64_t expire_ms)
 {
-    if (object->type != TYPE_STRING || object->encoding != encoding ||
-        hot_object_tail_size(object) != tail.size || object->has_expire != (expire_ms != 0))
+    if (layout->encoding == ENCODING_INT)
+        value = bytes_of(&layout->number, sizeof(layout->number));
+    if (object->encoding != layout->encoding || layout->encoding == ENCODING_RAW ||
+        inline_size(object) != value.size || object->has_expire != (expire_ms != 0))
         return false;
     ASSERT(object->state == OBJECT_LOADED);
     if (expire_ms != 0)
-        memcpy(object->data, &expire_ms, sizeof(expire_ms));
-    if (tail.size > 0)
-        memcpy(object_tail(object), tail.data, tail.size);
+        memcpy(object->data + object_expiry_offset(object), &expire_ms, sizeof(expire_ms));
+    bool is_separate = layout->encoding == ENCODING_SEPARATE;
+    if (value.size > 0)
+        memcpy(is_separate ? object_tail_pointer(object) : object_tail(object), value.data,
+               value.size);
     return true;
 }
 
-/* A string has one of three encodings: an integer, bytes inside the object, or a separate
- * buffer. */
 struct object *hot_set_string(struct hot *hot, struct keyspace *keyspace, uint64_t order,
                               struct bytes key, struct object *object, struct bytes value,
                               int64_t expire_ms)
@@ -258,27 +240,19 @@ struct object *hot_set_string(struct hot *hot, struct keyspace *keyspace, uint64
     ASSERT(value.size <= UINT32_MAX && expire_ms >= 0);
     if (hot_describes(hot, keyspace))
         hot_describe_string(hot, keyspace, key, value, expire_ms);
+    const struct string_layout layout = hot_choose_string_layout(key.size, value, expire_ms != 0);
     if (object == NULL)
-        object = hot_object_new(keyspace, order, key, hot_room_for_string(value, expire_ms));
+        object = hot_object_new(keyspace, order, key,
+                                hot_object_size(key.size, expire_ms != 0, layout.tail_size));
     object = hot_get_or_create_object(hot, keyspace, order, key, object);
-    int64_t number;
-    enum object_encoding encoding =
-        value.size > STRING_EMBEDDED_MAX ? ENCODING_RAW : ENCODING_EMBEDDED;
-    struct bytes tail = value;
-    if (value.size <= STRING_INT_TEXT_MAX && number_parse_i64(value, &number)) {
-        encoding = ENCODING_INT;
-        tail = bytes_of(&number, sizeof(number));
-    }
-    bool is_complete =
-        encoding != ENCODING_RAW && overwrite_string(object, encoding, tail, expire_ms);
+    bool is_complete = overwrite_string(object, &layout, value, expire_ms);
     if (!is_complete)
         hot_discard_value(hot, keyspace, object);
     hot->open_size += value.size + (value.size / STRING_CHUNK_SIZE + 1) * 24;
     if (is_complete)
         return object;
-    if (encoding == ENCODING_RAW)
-        return set_raw_string(hot, keyspace, object, string_raw_new(value, value.size), expire_ms);
-    return set_encoded_string(hot, keyspace, object, encoding, tail, expire_ms);
+    update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
+    return hot_fill_string(hot, keyspace, object, &layout, value, expire_ms);
 }
 
 struct object *hot_set_int(struct hot *hot, struct keyspace *keyspace, struct object *object,
@@ -293,21 +267,23 @@ struct object *hot_set_int(struct hot *hot, struct keyspace *keyspace, struct ob
         return object;
     }
     hot_discard_value(hot, keyspace, object);
-    return set_encoded_string(hot, keyspace, object, ENCODING_INT, bytes_of(&value, sizeof(value)),
-                              object_expire_ms(object));
+    return hot_fill_object(hot, keyspace, object, TYPE_STRING, ENCODING_INT,
+                           bytes_of(&value, sizeof(value)), object_expire_ms(object));
 }
 
 /* Moves a string out of the object into a separate buffer, which can grow. */
 static struct object *move_string_to_buffer(struct hot *hot, struct keyspace *keyspace,
                                             struct object *object)
 {
-    ASSERT(object->encoding == ENCODING_INT || object->encoding == ENCODING_EMBEDDED);
+    ASSERT(object->encoding != ENCODING_RAW);
     char scratch[STRING_INT_TEXT_MAX];
     struct bytes value = string_value(object, scratch);
     struct string_raw *raw = string_raw_new(value, value.size);
     int64_t expire_ms = object_expire_ms(object);
     hot_value_free(hot, keyspace, object);
-    return set_raw_string(hot, keyspace, object, raw, expire_ms);
+    keyspace->memory += string_raw_memory(raw);
+    return hot_fill_object(hot, keyspace, object, TYPE_STRING, ENCODING_RAW,
+                           bytes_of(&raw, sizeof(struct string_raw *)), expire_ms);
 }
 
 struct object *hot_write_string(struct hot *hot, struct keyspace *keyspace, struct object *object,
@@ -332,8 +308,9 @@ struct object *hot_write_string(struct hot *hot, struct keyspace *keyspace, stru
         uint8_t value[STRING_EMBEDDED_MAX] = {0};
         memcpy(value, string_value(object, scratch).data, old_size);
         memcpy(value + offset, bytes.data, bytes.size);
-        return set_encoded_string(hot, keyspace, object, ENCODING_EMBEDDED, bytes_of(value, size),
-                                  object_expire_ms(object));
+        hot_value_free(hot, keyspace, object);
+        return hot_fill_object(hot, keyspace, object, TYPE_STRING, ENCODING_EMBEDDED,
+                               bytes_of(value, size), object_expire_ms(object));
     }
     if (object->encoding != ENCODING_RAW)
         object = move_string_to_buffer(hot, keyspace, object);
@@ -357,12 +334,8 @@ struct object *hot_set_expire(struct hot *hot, struct keyspace *keyspace, struct
         hot_describe_expiry(hot, keyspace, object, expire_ms);
     object = hot_prepare_change(hot, keyspace, object);
     update_expiring_count(keyspace, object->has_expire, expire_ms != 0);
-    size_t tail = hot_object_tail_size(object);
-    object = hot_change_layout(hot, keyspace, object, expire_ms != 0, tail, tail);
-    ASSERT(object->has_expire == (expire_ms != 0));
-    if (expire_ms != 0)
-        memcpy(object->data, &expire_ms, sizeof(expire_ms));
-    return object;
+    size_t tail = object_tail_size(object);
+    return hot_change_layout(hot, keyspace, object, expire_ms, tail, tail);
 }
 
 /* Turns the object into a tombstone, which stays until the entry is applied, because the applied
@@ -371,7 +344,7 @@ static void turn_into_tombstone(struct hot *hot, struct keyspace *keyspace, stru
 {
     ASSERT(object->encoding == ENCODING_NONE && hot_is_in_open_entry(hot, object));
     update_expiring_count(keyspace, object->has_expire, false);
-    object = hot_change_layout(hot, keyspace, object, false, 0, 0);
+    object = hot_change_layout(hot, keyspace, object, 0, 0, 0);
     object->state = OBJECT_ABSENT;
     object->type = TYPE_NONE;
     add_to_counts(keyspace, -1, 0);
@@ -415,18 +388,14 @@ void hot_rename_key(struct hot *hot, struct keyspace *keyspace, struct object *f
     from = hot_prepare_change(hot, keyspace, from);
     to_object = hot_get_or_create_object(hot, keyspace, to_order, to, to_object);
     ASSERT(to_object->encoding == ENCODING_NONE);
-    uint8_t state = from->state;
-    struct bytes tail = bytes_of(object_tail(from), hot_object_tail_size(from));
+    struct bytes tail = bytes_of(object_tail(from), object_tail_size(from));
     to_object =
         hot_set_encoded_value(hot, keyspace, to_object, (enum object_type)from->type,
                               (enum object_encoding)from->encoding, tail, object_expire_ms(from));
     /* If only the head of the value was in memory, the same is true under the new name. */
-    to_object->state = state;
-    if (from->encoding == ENCODING_VALUE)
-        to_object->value_size = from->value_size;
-    hot->open_size += from->encoding == ENCODING_VALUE ? VALUE_INLINE_MAX : tail.size;
+    to_object->state = from->state;
+    hot->open_size += from->encoding == ENCODING_VALUE ? VALUE_INLINE_MAX : inline_size(from);
     from->encoding = ENCODING_NONE; /* the value belongs to the other object now */
-    from->value_size = 0;
     turn_into_tombstone(hot, keyspace, from);
 }
 

@@ -48,6 +48,8 @@ static void defragment_object(struct hot *hot, struct keyspace *keyspace, struct
     void *tail = NULL;
     if (object->encoding == ENCODING_RAW)
         tail = move_string(object_tail_pointer(object));
+    else if (object->encoding == ENCODING_SEPARATE)
+        tail = move_bytes(object_tail_pointer(object));
     else if (object->encoding == ENCODING_VALUE)
         tail = move_value(object_tail_pointer(object));
     if (tail != NULL)
@@ -55,7 +57,7 @@ static void defragment_object(struct hot *hot, struct keyspace *keyspace, struct
     keyspace->memory += hot_object_memory(object);
     keyspace->memory -= before;
     if (mem_is_sparse(object))
-        (void)hot_move_object(hot, keyspace, object, mem_size(object));
+        (void)hot_move_object(hot, keyspace, object);
 }
 
 bool hot_defragment(struct hot *hot, struct keyspace *keyspace, uint64_t *cursor, size_t count)

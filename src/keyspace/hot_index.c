@@ -48,7 +48,6 @@ static void replace_value(struct hot *hot, struct keyspace *keyspace, struct obj
     ASSERT(!hot_has_savepoint(hot) && object->encoding == ENCODING_VALUE);
     object = hot_record_change(hot, keyspace, object, hot_earliest_expiry_ms(object),
                                EDIT_SIGNALS_NOBODY);
-    uint32_t recorded_size = object->value_size;
     struct value *value = value_copy_head(object_tail_pointer(object), &hot->env);
     hot_value_free(hot, keyspace, object);
     if (paged != NULL) {
@@ -58,7 +57,6 @@ static void replace_value(struct hot *hot, struct keyspace *keyspace, struct obj
     keyspace->memory += value_memory(value);
     memcpy(object_tail(object), &value, sizeof(struct value *));
     object->encoding = ENCODING_VALUE;
-    object->value_size = recorded_size;
     object->state = paged != NULL ? OBJECT_LOADED : OBJECT_HEAD;
 }
 

@@ -9,26 +9,45 @@
 enum {
     HOT_GARBAGE_COUNT = 4096, /* a helper thread frees values with at least this many elements */
     HOT_RING_MIN = 1024,
-    HOT_RING_KEPT = 32768, /* a ring with more slots (1 MB) is freed once it is empty */
+    HOT_RING_KEPT = 32768, /* a ring with more slots (1.5 MB) is freed once it is empty */
 };
 
+/* A tail of ENCODING_SEPARATE or ENCODING_VALUE. */
+struct sized_tail {
+    uint8_t bytes[sizeof(void *) + sizeof(uint32_t)];
+};
+
+static inline struct sized_tail sized_tail_of(const void *pointer, uint32_t size)
+{
+    struct sized_tail tail;
+    memcpy(tail.bytes, &pointer, sizeof(pointer));
+    memcpy(tail.bytes + sizeof(pointer), &size, sizeof(size));
+    return tail;
+}
+
+/* Returns the bytes that an object with these parts needs. */
+size_t hot_object_size(size_t key_size, bool has_expire, size_t tail_size);
+
 /* Creates an object without a value and adds it to the table. Its state is OBJECT_ABSENT, and it is
- * not in the ahead ring. room: bytes after the key for the expiry and the tail that it will
- * probably get. If they fit, the object does not have to move. */
+ * not in the ahead ring. size: the hot_object_size that it will probably get. If that is right, the
+ * object does not have to move. */
 struct object *hot_object_new(struct keyspace *keyspace, uint64_t order, struct bytes key,
-                              size_t room);
+                              size_t size);
 
-/* Changes the layout of an object: with or without an expiry, and with tail_size bytes after the
- * key (the tail). The first tail_keep bytes of the tail keep their content. The object may move in
- * memory; the table and the ring are updated. The caller fills in the expiry and the new bytes of
- * the tail. */
+/* Gives an object this expiry (0: none), and tail_size bytes after the key. The first tail_keep
+ * bytes of the tail keep their content, and the caller fills in the others. The object may move in
+ * memory; the table and the ring are updated. */
 struct object *hot_change_layout(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                                 bool has_expire, size_t tail_size, size_t tail_keep);
+                                 int64_t expire_ms, size_t tail_size, size_t tail_keep);
 
-/* Moves the object to a new allocation of `size` bytes, and updates the references to it in the
+/* Gives an object without a value its expiry and its tail, and the state OBJECT_LOADED. */
+struct object *hot_fill_object(struct hot *hot, struct keyspace *keyspace, struct object *object,
+                               enum object_type type, enum object_encoding encoding,
+                               struct bytes tail, int64_t expire_ms);
+
+/* Moves the object to a new allocation of the same size, and updates the references to it in the
  * table and in the ring. */
-struct object *hot_move_object(struct hot *hot, struct keyspace *keyspace, struct object *object,
-                               size_t size);
+struct object *hot_move_object(struct hot *hot, struct keyspace *keyspace, struct object *object);
 
 /* Frees the object and its value and removes it from the table. REQUIRES: it is not in the ring. */
 void hot_object_drop(struct hot *hot, struct keyspace *keyspace, struct object *object);
@@ -37,22 +56,27 @@ void hot_object_drop(struct hot *hot, struct keyspace *keyspace, struct object *
  * no value (ENCODING_NONE). */
 void hot_value_free(struct hot *hot, struct keyspace *keyspace, struct object *object);
 
-/* Returns how many bytes follow the key in the object: the value, or a pointer to it. */
-size_t hot_object_tail_size(const struct object *object);
-
 struct keyspace *hot_keyspace_new(uint32_t id, int database);
 
-/* True if an entry that is not applied yet has changed the object. */
-static inline bool hot_is_ahead(const struct hot *hot, const struct object *object)
+/* Returns the position of an object in the ring, or 0 if it is not there. The ring has far fewer
+ * than 2^32 slots. */
+static inline uint64_t hot_ring_position(const struct hot *hot, const struct object *object)
 {
-    return object->ahead >= hot->head;
+    return object->is_ahead ? hot->head + (uint32_t)(object->ahead - (uint32_t)hot->head) : 0;
+}
+
+/* Removes the object of the slot from the ring. */
+static inline void hot_leave_ring(const struct hot_slot *slot)
+{
+    slot->object->is_ahead = 0;
+    slot->object->access = slot->access;
 }
 
 /* True if the open entry contains the newest change of the object. Replies that show this change
  * wait for the entry (L1). */
 static inline bool hot_is_in_open_entry(const struct hot *hot, const struct object *object)
 {
-    return hot->is_open && object->ahead >= hot->open_from;
+    return hot->is_open && hot_ring_position(hot, object) >= hot->open_from;
 }
 
 /* Gives slot.object a new slot with this content at the end of the ring, and clears its old one. */
@@ -63,7 +87,8 @@ void hot_save_earlier_change(struct hot *hot, struct object *object);
 /* Must be called before an object changes, because it may have a change before the savepoint. */
 static inline void hot_protect_savepoint(struct hot *hot, struct object *object)
 {
-    if (object->ahead < hot->savepoint.from && object->ahead >= hot->open_from)
+    uint64_t position = hot_ring_position(hot, object);
+    if (position < hot->savepoint.from && position >= hot->open_from)
         hot_save_earlier_change(hot, object);
 }
 
@@ -100,8 +125,19 @@ struct object *hot_set_encoded_value(struct hot *hot, struct keyspace *keyspace,
 /* Removes all references to a flushed keyspace from the ring. */
 void hot_clear_ring_slots(struct hot *hot, const struct keyspace *keyspace);
 
-/* Returns how much room a new object for this string needs after its key. */
-size_t hot_room_for_string(struct bytes value, int64_t expire_ms);
+/* The encoding of a string in memory. It depends only on the sizes and the content, so an object is
+ * the same whether it was set or loaded. */
+struct string_layout {
+    enum object_encoding encoding;
+    size_t tail_size;
+    int64_t number; /* for ENCODING_INT */
+};
+struct string_layout hot_choose_string_layout(size_t key_size, struct bytes value, bool has_expire);
+
+/* Gives an object without a value a copy of the string, like hot_fill_object. */
+struct object *hot_fill_string(struct hot *hot, struct keyspace *keyspace, struct object *object,
+                               const struct string_layout *layout, struct bytes value,
+                               int64_t expire_ms);
 
 /* Frees a value that counts in keyspace->memory, but has no object. */
 void hot_free_detached_value(struct hot *hot, struct keyspace *keyspace, struct value *value);

@@ -4,7 +4,6 @@
  * wait, and no command can change it. If an applied entry changes the rows in the meantime (on a
  * follower), the placeholder becomes stale and the load is repeated. */
 #include "base/endian.h"
-#include "base/number.h"
 #include "keyspace/head_row.h"
 #include "keyspace/hot_internal.h"
 #include "codec/row_key.h"
@@ -14,7 +13,8 @@ struct object *hot_begin_load(struct hot *hot, struct keyspace *keyspace, uint64
                               struct bytes key, struct object *object)
 {
     if (object == NULL) {
-        object = hot_object_new(keyspace, order, key, sizeof(void *));
+        object = hot_object_new(keyspace, order, key,
+                                hot_object_size(key.size, false, sizeof(struct sized_tail)));
         object->state = OBJECT_LOADING;
     } else {
         ASSERT(object->state == OBJECT_HEAD && object->order == order);
@@ -23,27 +23,7 @@ struct object *hot_begin_load(struct hot *hot, struct keyspace *keyspace, uint64
     object->is_stale = 0;
     uint8_t counter =
         hot->cold_uses == NULL ? USE_COUNTER_FIRST : cold_uses_counter(hot->cold_uses, order);
-    object->access = use_with_counter(&hot->policy, hot->clock, counter);
-    return object;
-}
-
-/* Gives a placeholder its value. A loaded object has a K row, so is_logged is set. */
-static struct object *fill_placeholder(struct hot *hot, struct keyspace *keyspace,
-                                       struct object *object, const struct head *head,
-                                       enum object_encoding encoding, struct bytes tail)
-{
-    ASSERT(object->state == OBJECT_LOADING && object->encoding == ENCODING_NONE);
-    object = hot_change_layout(hot, keyspace, object, head->expire_ms != 0, tail.size, 0);
-    ASSERT(object->has_expire == (head->expire_ms != 0));
-    if (head->expire_ms != 0)
-        memcpy(object->data, &head->expire_ms, sizeof(head->expire_ms));
-    if (tail.size > 0)
-        memcpy(object_tail(object), tail.data, tail.size);
-    object->type = head->type;
-    object->encoding = (uint8_t)encoding;
-    object->value_size = encoding == ENCODING_EMBEDDED ? (uint32_t)tail.size : 0;
-    object->state = OBJECT_LOADED;
-    object->is_logged = 1;
+    hot_set_access(hot, object, use_with_counter(&hot->policy, hot->clock, counter));
     return object;
 }
 
@@ -52,25 +32,19 @@ static struct object *fill_raw_string(struct hot *hot, struct keyspace *keyspace
                                       struct string_raw *raw)
 {
     keyspace->memory += string_raw_memory(raw);
-    return fill_placeholder(hot, keyspace, object, head, ENCODING_RAW,
-                            bytes_of(&raw, sizeof(struct string_raw *)));
+    return hot_fill_object(hot, keyspace, object, TYPE_STRING, ENCODING_RAW,
+                           bytes_of(&raw, sizeof(struct string_raw *)), head->expire_ms);
 }
 
-/* Fills a placeholder for a string that is in its K row. It gets the same encoding as in
- * hot_set_string, so an object does not depend on whether it was loaded (L7). */
+/* Fills a placeholder for a string that is in its K row. */
 static struct object *fill_inline_string(struct hot *hot, struct keyspace *keyspace,
                                          struct object *object, const struct head *head)
 {
     ASSERT(head->type == TYPE_STRING && head->object_id == 0);
     ASSERT(head->size == head->inlined.size);
-    int64_t number;
-    if (head->size <= STRING_INT_TEXT_MAX && number_parse_i64(head->inlined, &number))
-        return fill_placeholder(hot, keyspace, object, head, ENCODING_INT,
-                                bytes_of(&number, sizeof(number)));
-    if (head->size <= STRING_EMBEDDED_MAX)
-        return fill_placeholder(hot, keyspace, object, head, ENCODING_EMBEDDED, head->inlined);
-    return fill_raw_string(hot, keyspace, object, head,
-                           string_raw_new(head->inlined, head->inlined.size));
+    const struct string_layout layout =
+        hot_choose_string_layout(object_key_size(object), head->inlined, head->expire_ms != 0);
+    return hot_fill_string(hot, keyspace, object, &layout, head->inlined, head->expire_ms);
 }
 
 /* Fills a placeholder for a string with chunks. Without a body the object becomes a head: its size
@@ -105,9 +79,9 @@ static struct object *fill_value(struct hot *hot, struct keyspace *keyspace, str
         return NULL;
     ASSERT(value->object_id == head->object_id && value->type == head->type);
     keyspace->memory += value_memory(value);
-    object = fill_placeholder(hot, keyspace, object, head, ENCODING_VALUE,
-                              bytes_of(&value, sizeof(struct value *)));
-    object->value_size = (uint32_t)(head->size / OBJECT_SIZE_UNIT);
+    const struct sized_tail tail = sized_tail_of(value, (uint32_t)(head->size / OBJECT_SIZE_UNIT));
+    object = hot_fill_object(hot, keyspace, object, (enum object_type)head->type, ENCODING_VALUE,
+                             bytes_of(&tail, sizeof(tail)), head->expire_ms);
     object->state = value->form == VALUE_FORM_HEAD ? OBJECT_HEAD : OBJECT_LOADED;
     if (value_is_paged(value))
         hot_add_paged_value(hot, keyspace, value);
@@ -119,17 +93,17 @@ struct object *hot_end_load(struct hot *hot, struct keyspace *keyspace, struct o
                             bool has_row, struct bytes value, struct hot_body body)
 {
     ASSERT(object->state == OBJECT_LOADING && object->encoding == ENCODING_NONE);
-    ASSERT(!object->is_stale && !hot_is_ahead(hot, object));
+    ASSERT(!object->is_stale && !object->is_ahead);
     ASSERT(body.raw == NULL || body.value == NULL);
     struct head head;
     if (has_row && !head_row_decode(value, &head))
         return NULL;
+    object->is_logged = has_row;
     if (!has_row) {
         ASSERT(body.raw == NULL && body.value == NULL);
-        object = hot_change_layout(hot, keyspace, object, false, 0, 0);
+        object = hot_change_layout(hot, keyspace, object, 0, 0, 0);
         object->state = OBJECT_ABSENT;
         object->type = TYPE_NONE;
-        object->is_logged = 0;
         return object;
     }
     if (head.type != TYPE_STRING)
@@ -153,6 +127,7 @@ static struct object *fill_string_head(struct hot *hot, struct keyspace *keyspac
     if (size > STRING_INLINE_MAX)
         return NULL;
     object = fill_raw_string(hot, keyspace, object, &head, string_raw_new_head(size));
+    object->is_logged = 1;
     object->state = OBJECT_HEAD;
     return object;
 }
@@ -180,12 +155,10 @@ static void replace_head_by_value(struct hot *hot, struct keyspace *keyspace, st
     const struct value *head = object_tail_pointer(object);
     ASSERT(head->form == VALUE_FORM_HEAD && value->form != VALUE_FORM_HEAD);
     ASSERT(value->count == head->count && value->object_id == head->object_id);
-    uint32_t recorded_size = object->value_size;
     hot_value_free(hot, keyspace, object);
     keyspace->memory += value_memory(value);
     memcpy(object_tail(object), &value, sizeof(struct value *));
     object->encoding = ENCODING_VALUE;
-    object->value_size = recorded_size;
     object->state = OBJECT_LOADED;
 }
 
@@ -224,8 +197,7 @@ void hot_cancel_load(struct hot *hot, struct keyspace *keyspace, struct object *
 bool hot_pin_object(struct object *object)
 {
     ASSERT(object->state != OBJECT_LOADING);
-    enum { PINS_MAX = 15 };
-    if (object->pins == PINS_MAX)
+    if (object->pins == OBJECT_PINS_MAX)
         return false;
     object->pins++;
     return true;

@@ -168,7 +168,9 @@ uint64_t hot_measure_object(struct object *object)
         const struct value *value = object_tail_pointer(object);
         uint64_t size = value_is_paged(value) ? hot_paged_value_size(value) : value_memory(value);
         uint64_t units = size / OBJECT_SIZE_UNIT;
-        object->value_size = units < UINT32_MAX ? (uint32_t)units : UINT32_MAX;
+        const struct sized_tail tail =
+            sized_tail_of(value, units < UINT32_MAX ? (uint32_t)units : UINT32_MAX);
+        memcpy(object_tail(object), &tail, sizeof(tail));
     }
     return hot_recorded_size(object);
 }
@@ -347,9 +349,12 @@ void hot_release_applied_changes(struct hot *hot)
         if (slot->index != index)
             left = choose_release_count(hot);
         index = slot->index;
+        ASSERT(slot->object == NULL || hot_ring_position(hot, slot->object) == hot->head);
         hot->head++;
-        ASSERT(slot->object == NULL || slot->object->ahead == hot->head - 1);
-        if (slot->object != NULL && slot->object->state == OBJECT_ABSENT)
+        if (slot->object == NULL)
+            continue;
+        hot_leave_ring(slot);
+        if (slot->object->state == OBJECT_ABSENT)
             hot_object_drop(hot, slot->keyspace, slot->object);
     }
     shrink_ring(hot);
@@ -602,8 +607,8 @@ static void drop_objects_in_ring(struct hot *hot)
         struct hot_slot *slot = &hot->ring[hot->head & hot->ring_mask];
         if (slot->object == NULL)
             continue;
-        ASSERT(slot->object->ahead == hot->head);
-        slot->object->ahead = 0;
+        ASSERT(hot_ring_position(hot, slot->object) == hot->head);
+        hot_leave_ring(slot);
         slot->keyspace->is_complete = false;
         hot_object_drop(hot, slot->keyspace, slot->object);
     }

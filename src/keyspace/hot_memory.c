@@ -43,7 +43,8 @@ uint64_t hot_recorded_size(const struct object *object)
     if (!object_is_present(object))
         return 0;
     char scratch[STRING_INT_TEXT_MAX];
-    uint64_t size = HEAD_ROW_KEY_OVERHEAD + object->key_size + object_key_offset(object);
+    uint64_t size = HEAD_ROW_KEY_OVERHEAD + object_key_size(object) +
+                    (object->has_expire ? sizeof(int64_t) : 0);
     if (object->encoding == ENCODING_VALUE)
         return size + object_value_size(object);
     if (object->encoding == ENCODING_RAW)
@@ -99,7 +100,7 @@ struct hot_filters hot_filter_statistics(const struct hot *hot)
  * it is not being loaded now. In the memory-only mode there are no rows. */
 static bool can_reload_object(const struct hot *hot, const struct object *object)
 {
-    return !hot->is_only_copy && !hot_is_ahead(hot, object) && object->state != OBJECT_LOADING &&
+    return !hot->is_only_copy && !object->is_ahead && object->state != OBJECT_LOADING &&
            object->state != OBJECT_LOADING_BODY;
 }
 
@@ -137,7 +138,7 @@ static struct keyspace *choose_random_keyspace(const struct hot *hot, int count,
 static uint64_t removal_score(const struct hot *hot, const struct object *object)
 {
     bool needs_size = hot->policy.order == HOT_ORDER_DENSITY;
-    return use_score(&hot->policy, hot->clock, object->access,
+    return use_score(&hot->policy, hot->clock, hot_access(hot, object),
                      needs_size ? hot_recorded_size(object) : 0);
 }
 
@@ -150,7 +151,7 @@ static void page_out_object(struct hot *hot, struct keyspace *keyspace, struct o
         keyspace->is_complete = false;
     if (hot->cold_uses != NULL && object->state != OBJECT_ABSENT && !keyspace_is_internal(keyspace))
         cold_uses_record(hot->cold_uses, &hot->policy, hot->clock, object->order,
-                         (uint64_t)keyspace->keys, object->access);
+                         (uint64_t)keyspace->keys, hot_access(hot, object));
     hot_object_drop(hot, keyspace, object);
 }
 
@@ -350,6 +351,8 @@ uint64_t hot_object_memory(const struct object *object)
     uint64_t memory = mem_size(object);
     if (object->encoding == ENCODING_RAW)
         memory += string_raw_memory(object_tail_pointer(object));
+    else if (object->encoding == ENCODING_SEPARATE)
+        memory += mem_size(object_tail_pointer(object));
     else if (object->encoding == ENCODING_VALUE)
         memory += value_memory(object_tail_pointer(object));
     return memory;
@@ -362,8 +365,8 @@ static uint64_t check_objects(const struct hot *hot, const struct keyspace *keys
     uint64_t cursor = 0, memory = 0;
     for (struct object *object; (object = table_next(&keyspace->table, &cursor)) != NULL;) {
         memory += hot_object_memory(object);
-        ASSERT(object->ahead < hot->tail);
-        if (hot_is_ahead(hot, object))
+        ASSERT(hot_ring_position(hot, object) < hot->tail);
+        if (object->is_ahead)
             ASSERT(hot->ring[object->ahead & hot->ring_mask].object == object);
     }
     return memory;
@@ -383,7 +386,7 @@ void hot_check_invariants(const struct hot *hot)
     }
     for (uint64_t at = hot->head; at < hot->tail; at++) {
         const struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
-        ASSERT(slot->object == NULL || slot->object->ahead == at);
+        ASSERT(slot->object == NULL || hot_ring_position(hot, slot->object) == at);
         ASSERT(at == hot->head || hot->ring[(at - 1) & hot->ring_mask].index <= slot->index);
     }
 }

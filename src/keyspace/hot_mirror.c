@@ -240,11 +240,13 @@ static struct object *replace_value(struct hot *hot, struct keyspace *keyspace,
 static struct object *create_object(struct hot *hot, struct keyspace *keyspace,
                                     const struct row_key *key, const struct head *head)
 {
-    size_t room = head->type == TYPE_STRING && head->object_id == 0
-                      ? hot_room_for_string(head->inlined, head->expire_ms)
-                      : sizeof(void *) + (head->expire_ms != 0 ? sizeof(head->expire_ms) : 0);
-    struct object *object = hot_object_new(keyspace, row_key_order(key), key->name, room);
-    object->access = use_with_counter(&hot->policy, hot->clock, USE_COUNTER_FIRST);
+    bool has_expire = head->expire_ms != 0;
+    size_t tail_size = sizeof(struct sized_tail);
+    if (head->type == TYPE_STRING && head->object_id == 0)
+        tail_size = hot_choose_string_layout(key->name.size, head->inlined, has_expire).tail_size;
+    struct object *object = hot_object_new(keyspace, row_key_order(key), key->name,
+                                           hot_object_size(key->name.size, has_expire, tail_size));
+    hot_set_access(hot, object, use_with_counter(&hot->policy, hot->clock, USE_COUNTER_FIRST));
     return object;
 }
 

@@ -95,7 +95,8 @@ static void save_rows(struct hot *hot, struct hot_slot *slot)
 
 void hot_save_earlier_change(struct hot *hot, struct object *object)
 {
-    ASSERT(hot_is_in_open_entry(hot, object) && object->ahead < hot->savepoint.from);
+    ASSERT(hot_is_in_open_entry(hot, object) &&
+           hot_ring_position(hot, object) < hot->savepoint.from);
     struct hot_slot *slot = &hot->ring[object->ahead & hot->ring_mask];
     const struct saved_object saved = {.position = hot->tail,
                                        .size = hot_measure_object(object),

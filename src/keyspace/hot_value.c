@@ -70,9 +70,9 @@ static struct object *set_value(struct hot *hot, struct keyspace *keyspace, uint
     keyspace->memory += value_memory(value);
     if (value_is_paged(value))
         hot_add_paged_value(hot, keyspace, value);
+    const struct sized_tail tail = sized_tail_of(value, 0); /* see hot_measure_object */
     return hot_set_encoded_value(hot, keyspace, object, (enum object_type)value->type,
-                                 ENCODING_VALUE, bytes_of(&value, sizeof(struct value *)),
-                                 expire_ms);
+                                 ENCODING_VALUE, bytes_of(&tail, sizeof(tail)), expire_ms);
 }
 
 static struct object *end_edit_of_new_key(struct hot *hot, struct keyspace *keyspace,
@@ -145,7 +145,7 @@ void hot_hide_expired_elements(struct hot *hot, struct keyspace *keyspace, struc
 {
     const struct type *type = type_of(object->type);
     ASSERT(hot->is_replica && object->state == OBJECT_LOADED && type != NULL);
-    ASSERT(!hot_is_ahead(hot, object));
+    ASSERT(!object->is_ahead);
     struct edit edit = {.value = object_tail_pointer(object), .env = &hot->env, .object = object};
     edit.memory_before = value_memory(edit.value);
     hot->pages->edit = &edit;

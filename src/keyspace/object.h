@@ -1,10 +1,12 @@
-/* A key and its value in memory. One allocation contains a 32-byte head, an optional expiry, the
- * key, and a tail whose format depends on the encoding.
+/* A key and its value in memory. One allocation contains a head of 16 bytes, an optional expiry,
+ * the key, and a tail whose format depends on the encoding.
  *
- *   head | [expire_ms:8 if has_expire] | key | tail
- *   tail := the value's bytes      (ENCODING_EMBEDDED)
- *         | int64                  (ENCODING_INT)
- *         | pointer to the value   (ENCODING_RAW, ENCODING_VALUE)
+ *   head | [key_size:4 tail_size:4 if one of them is too large for the head]
+ *        | [expire_ms:8 if has_expire] | key | tail
+ *   tail := the value's bytes                (ENCODING_EMBEDDED)
+ *         | int64                            (ENCODING_INT)
+ *         | pointer to the value             (ENCODING_RAW)
+ *         | pointer to the value, size:4     (ENCODING_SEPARATE, ENCODING_VALUE)
  *
  * If the size of the tail changes, the object may move to another address. Only keyspace/ knows
  * which pointers refer to an object, so all functions that may move an object are in
@@ -18,7 +20,10 @@
 
 enum {
     OBJECT_KEY_MAX = 64 * 1024, /* maximum size of a key */
-    OBJECT_SIZE_UNIT = 16,      /* unit of object.value_size for ENCODING_VALUE */
+    OBJECT_SIZE_UNIT = 16,      /* unit of the size in a tail with ENCODING_VALUE */
+    OBJECT_LONG_SIZES = 127,    /* value of object.short_key_size: both sizes follow the head */
+    OBJECT_SHORT_TAIL_MAX = 255,
+    OBJECT_PINS_MAX = 3,
 };
 
 /* The state of a key in memory.
@@ -42,53 +47,93 @@ enum object_state {
 enum object_encoding {
     ENCODING_NONE = 0, /* no tail (ABSENT, LOADING) */
     ENCODING_EMBEDDED, /* a string: the tail is its bytes */
-    ENCODING_INT,   /* a string that is the canonical decimal of an int64: the tail is the int64 */
+    ENCODING_INT, /* a string that is the canonical decimal of an int64: the tail is the int64 */
+    /* A string whose bytes have an allocation of their own, because the object would otherwise
+     * need a much larger size class of the allocator. */
+    ENCODING_SEPARATE,
     ENCODING_RAW,   /* a longer string: the tail is a pointer to struct string_raw */
     ENCODING_VALUE, /* another type: the tail is a pointer to struct value (types/value.h) */
 };
 
 struct object {
-    uint64_t order;  /* cluster slot << 48 | hash of the key; K rows are sorted by this number */
-    uint64_t ahead;  /* position of the last change in the ahead ring; see hot.h */
-    uint32_t access; /* time of the last use, and how often it was used; see keyspace/use.h */
-    uint32_t key_size;
-    /* Size of the tail if it contains the value's bytes. With ENCODING_VALUE: size of the value as
-     * its K row records it, in units of OBJECT_SIZE_UNIT. */
-    uint32_t value_size;
-    uint8_t state;    /* enum object_state */
-    uint8_t type;     /* enum object_type; TYPE_NONE when ABSENT or LOADING */
-    uint8_t encoding; /* enum object_encoding */
-    /* Number of requests that have loaded this key and have not run yet. The object stays in memory
-     * until this number is 0. */
-    uint8_t pins : 4;
-    uint8_t has_expire : 1;
-    uint8_t is_logged : 1; /* the key has a K row as of the newest closed entry */
-    uint8_t is_stale : 1;  /* a row was applied during the load, so the key must be loaded again */
-    uint8_t is_pruned : 1; /* expired elements were removed in memory only; see
-                              hot_hide_expired_elements */
+    uint64_t order; /* cluster slot << 48 | hash of the key; K rows are sorted by this number */
+    /* While the object is in the ahead ring, its slot there has `access`. So use hot_access. */
+    union {
+        uint32_t access; /* time of the last use, and how often it was used; see keyspace/use.h */
+        uint32_t ahead;  /* with is_ahead: the lower half of its position in the ring; see hot.h */
+    };
+    uint32_t short_tail_size : 8;
+    uint32_t short_key_size : 7;
+    uint32_t has_expire : 1;
+    uint32_t state : 3;    /* enum object_state */
+    uint32_t encoding : 3; /* enum object_encoding */
+    /* Number of loads of this key whose requests have not run yet. The object stays in memory until
+     * this number is 0. */
+    uint32_t pins : 2;
+    uint32_t type : 4;      /* enum object_type; TYPE_NONE when ABSENT or LOADING */
+    uint32_t is_ahead : 1;  /* the object is in the ahead ring */
+    uint32_t is_logged : 1; /* the key has a K row as of the newest closed entry */
+    uint32_t is_stale : 1;  /* a row was applied during the load, so the key must be loaded again */
+    /* Expired elements were removed in memory only; see hot_hide_expired_elements. */
+    uint32_t is_pruned : 1;
     uint8_t data[];
 };
 
-_Static_assert(sizeof(struct object) == 32, "the head is 32 bytes; memory per key is measured");
+/* With a larger head, a cache of short values would hold fewer keys than Valkey (`make bench`). */
+_Static_assert(sizeof(struct object) == 16, "the head is 16 bytes");
+_Static_assert(TYPE_COUNT <= 16, "object.type has four bits");
+
+/* What follows the head if short_key_size is OBJECT_LONG_SIZES. */
+struct object_sizes {
+    uint32_t key, tail;
+};
+
+static inline bool object_has_long_sizes(const struct object *object)
+{
+    return object->short_key_size == OBJECT_LONG_SIZES;
+}
+
+static inline struct object_sizes object_sizes(const struct object *object)
+{
+    struct object_sizes sizes = {object->short_key_size, object->short_tail_size};
+    if (object_has_long_sizes(object))
+        memcpy(&sizes, object->data, sizeof(sizes));
+    return sizes;
+}
+
+static inline size_t object_key_size(const struct object *object)
+{
+    return object_sizes(object).key;
+}
+
+static inline size_t object_tail_size(const struct object *object)
+{
+    return object_sizes(object).tail;
+}
+
+static inline size_t object_expiry_offset(const struct object *object)
+{
+    return object_has_long_sizes(object) ? sizeof(struct object_sizes) : 0;
+}
 
 static inline size_t object_key_offset(const struct object *object)
 {
-    return object->has_expire ? sizeof(int64_t) : 0;
+    return object_expiry_offset(object) + (object->has_expire ? sizeof(int64_t) : 0);
 }
 
 static inline struct bytes object_key(const struct object *object)
 {
-    return bytes_of(object->data + object_key_offset(object), object->key_size);
+    return bytes_of(object->data + object_key_offset(object), object_key_size(object));
 }
 
 static inline uint8_t *object_tail(struct object *object)
 {
-    return object->data + object_key_offset(object) + object->key_size;
+    return object->data + object_key_offset(object) + object_key_size(object);
 }
 
 static inline const uint8_t *object_tail_const(const struct object *object)
 {
-    return object->data + object_key_offset(object) + object->key_size;
+    return object->data + object_key_offset(object) + object_key_size(object);
 }
 
 /* Returns the Unix time in ms at which the key expires; 0 if it has no expiry. */
@@ -96,7 +141,7 @@ static inline int64_t object_expire_ms(const struct object *object)
 {
     int64_t expire_ms = 0;
     if (object->has_expire)
-        memcpy(&expire_ms, object->data, sizeof(expire_ms));
+        memcpy(&expire_ms, object->data + object_expiry_offset(object), sizeof(expire_ms));
     return expire_ms;
 }
 
@@ -111,7 +156,7 @@ static inline bool object_is_present(const struct object *object)
            object->state == OBJECT_LOADING_BODY;
 }
 
-/* Returns the pointer that the tail contains. Only for ENCODING_RAW and ENCODING_VALUE. */
+/* Returns the pointer that the tail contains. REQUIRES: its encoding has one. */
 static inline void *object_tail_pointer(const struct object *object)
 {
     void *pointer;
@@ -119,16 +164,18 @@ static inline void *object_tail_pointer(const struct object *object)
     return pointer;
 }
 
+/* Returns the size that follows the pointer in the tail. REQUIRES: its encoding has one. */
+static inline uint32_t object_tail_number(const struct object *object)
+{
+    uint32_t number;
+    memcpy(&number, object_tail_const(object) + sizeof(void *), sizeof(number));
+    return number;
+}
+
 /* Returns the size of a value with ENCODING_VALUE as its K row records it, in bytes. */
 static inline uint64_t object_value_size(const struct object *object)
 {
-    return (uint64_t)object->value_size * OBJECT_SIZE_UNIT;
-}
-
-/* Sets the result of a function of keyspace/use.h. */
-static inline void object_set_access(struct object *object, uint32_t access)
-{
-    object->access = access;
+    return (uint64_t)object_tail_number(object) * OBJECT_SIZE_UNIT;
 }
 
 /* ---- objects of TYPE_STRING ---- */
@@ -140,7 +187,9 @@ static inline struct bytes string_value(const struct object *object, char *scrat
 {
     ASSERT(object->type == TYPE_STRING && object->state == OBJECT_LOADED);
     if (object->encoding == ENCODING_EMBEDDED)
-        return bytes_of(object_tail_const(object), object->value_size);
+        return bytes_of(object_tail_const(object), object_tail_size(object));
+    if (object->encoding == ENCODING_SEPARATE)
+        return bytes_of(object_tail_pointer(object), object_tail_number(object));
     if (object->encoding == ENCODING_INT) {
         int64_t value;
         memcpy(&value, object_tail_const(object), sizeof(value));

@@ -8,7 +8,7 @@
 
 enum {
     PART_BITS = 9,
-    PART_CAPACITY_MIN = 8,
+    PART_CAPACITY_MIN = 7,
     PREFETCH_AHEAD = 12,
     CACHE_LINE_SIZE = 64,
     PLACES_MAX = 32,
@@ -21,7 +21,7 @@ enum {
 
 struct table_part {
     uint32_t count;
-    uint32_t mask; /* capacity - 1 */
+    uint32_t capacity;
     uint64_t slots[];
 };
 
@@ -57,9 +57,20 @@ static uint32_t upper_hash(uint64_t order)
 
 /* Returns the position in the part at which the search for a key begins. The positions divide the
  * range of upper_hash into equal intervals. */
-static uint32_t first_position(uint32_t mask, uint64_t order)
+static uint32_t first_position(uint32_t capacity, uint64_t order)
 {
-    return (uint32_t)(((uint64_t)upper_hash(order) * ((uint64_t)mask + 1)) >> 32);
+    return (uint32_t)(((uint64_t)upper_hash(order) * capacity) >> 32);
+}
+
+static uint32_t next_position(uint32_t capacity, uint32_t position)
+{
+    return position + 1 == capacity ? 0 : position + 1;
+}
+
+/* Returns the number of steps from one position to another. */
+static uint32_t distance(uint32_t capacity, uint32_t from, uint32_t to)
+{
+    return to >= from ? to - from : to + capacity - from;
 }
 
 static size_t part_size(uint32_t capacity)
@@ -67,11 +78,22 @@ static size_t part_size(uint32_t capacity)
     return sizeof(struct table_part) + capacity * sizeof(uint64_t);
 }
 
+/* Returns the capacity of a part with at least `count` slots. With its header, a part has 2^n or
+ * 1.5 * 2^n words, which are size classes of the allocator. If parts doubled, the table would need
+ * up to 20 bytes for each key instead of 15. */
+static uint32_t capacity_for(uint32_t count)
+{
+    uint32_t words = PART_CAPACITY_MIN + 1;
+    while (words - 1 < count)
+        words += (words & (words - 1)) == 0 ? words / 2 : words / 3;
+    return words - 1;
+}
+
 static struct table_part *part_new(struct table *table, uint32_t capacity)
 {
-    ASSERT(capacity >= PART_CAPACITY_MIN && (capacity & (capacity - 1)) == 0);
+    ASSERT(capacity >= PART_CAPACITY_MIN);
     struct table_part *part = mem_zero(part_size(capacity));
-    part->mask = capacity - 1;
+    part->capacity = capacity;
     table->memory += part_size(capacity);
     return part;
 }
@@ -95,10 +117,10 @@ struct object *table_find(const struct table *table, uint64_t order, struct byte
     const struct table_part *part = find_part(table, order);
     if (part == NULL)
         return NULL;
-    ASSERT(part->count <= part->mask); /* at least one slot is empty and ends the search */
+    ASSERT(part->count < part->capacity); /* at least one slot is empty and ends the search */
     uint64_t tag = slot_tag(order);
-    for (uint32_t i = first_position(part->mask, order); part->slots[i] != 0;
-         i = (i + 1) & part->mask) {
+    for (uint32_t i = first_position(part->capacity, order); part->slots[i] != 0;
+         i = next_position(part->capacity, i)) {
         uint64_t slot = part->slots[i];
         if ((slot & ~ADDRESS_MASK) != tag)
             continue;
@@ -115,7 +137,7 @@ void table_prefetch(const struct table *table, uint64_t order)
         return;
     const struct table_root *root = &table->roots[order & (TABLE_PARTS - 1)];
     if (root->part != NULL)
-        __builtin_prefetch(&root->part->slots[first_position(root->mask, order)]);
+        __builtin_prefetch(&root->part->slots[first_position(root->capacity, order)]);
 }
 
 void table_prefetch_object(const struct table *table, uint64_t order)
@@ -127,9 +149,9 @@ void table_prefetch_object(const struct table *table, uint64_t order)
     if (part == NULL)
         return;
     uint64_t tag = slot_tag(order);
-    uint32_t i = first_position(root->mask, order);
+    uint32_t i = first_position(root->capacity, order);
     while (part->slots[i] != 0 && (part->slots[i] & ~ADDRESS_MASK) != tag)
-        i = (i + 1) & root->mask;
+        i = next_position(root->capacity, i);
     const uint8_t *object = (const uint8_t *)object_in_slot(part->slots[i]);
     if (object == NULL)
         return;
@@ -140,10 +162,10 @@ void table_prefetch_object(const struct table *table, uint64_t order)
 
 static void part_add_slot(struct table_part *part, uint64_t slot, uint64_t order)
 {
-    ASSERT(part->count < part->mask && object_in_slot(slot) != NULL);
-    uint32_t i = first_position(part->mask, order);
+    ASSERT(part->count + 1 < part->capacity && object_in_slot(slot) != NULL);
+    uint32_t i = first_position(part->capacity, order);
     while (part->slots[i] != 0)
-        i = (i + 1) & part->mask;
+        i = next_position(part->capacity, i);
     part->slots[i] = slot;
     part->count++;
 }
@@ -153,15 +175,16 @@ static struct table_part *part_resize(struct table *table, struct table_part *pa
 {
     ASSERT(part->count < capacity && capacity <= UINT32_MAX / 2);
     struct table_part *resized = part_new(table, capacity);
-    for (uint32_t i = 0; i <= part->mask; i++) {
+    for (uint32_t i = 0; i < part->capacity; i++) {
         /* Reading the order of each object is a cache miss. Prefetching lets these misses
          * overlap. */
-        __builtin_prefetch(object_in_slot(part->slots[(i + PREFETCH_AHEAD) & part->mask]));
+        if (i + PREFETCH_AHEAD < part->capacity)
+            __builtin_prefetch(object_in_slot(part->slots[i + PREFETCH_AHEAD]));
         if (part->slots[i] != 0)
             part_add_slot(resized, part->slots[i], object_in_slot(part->slots[i])->order);
     }
     ASSERT(resized->count == part->count);
-    table->memory -= part_size(part->mask + 1);
+    table->memory -= part_size(part->capacity);
     mem_free(part);
     return resized;
 }
@@ -169,21 +192,21 @@ static struct table_part *part_resize(struct table *table, struct table_part *pa
 /* Replaces a part, or adds the first one. */
 static void set_part(struct table *table, struct table_root *root, struct table_part *part)
 {
-    bool was_largest = root->mask == table->mask_max;
+    bool was_largest = root->capacity == table->capacity_max;
     root->part = part;
-    root->mask = part->mask;
-    if (part->mask >= table->mask_max) {
-        table->mask_max = part->mask;
+    root->capacity = part->capacity;
+    if (part->capacity >= table->capacity_max) {
+        table->capacity_max = part->capacity;
     } else if (was_largest) {
-        table->mask_max = 0;
+        table->capacity_max = 0;
         for (size_t i = 0; i < TABLE_PARTS; i++) {
-            uint32_t mask = table->roots[i].mask;
-            table->mask_max = mask > table->mask_max ? mask : table->mask_max;
+            uint32_t capacity = table->roots[i].capacity;
+            table->capacity_max = capacity > table->capacity_max ? capacity : table->capacity_max;
         }
     }
 }
 
-/* Adds an object. Doubles its part if this would be more than four fifths full, so that searches
+/* Adds an object. Enlarges its part if this would be more than four fifths full, so that searches
  * stay short. */
 void table_insert(struct table *table, struct object *object)
 {
@@ -193,8 +216,8 @@ void table_insert(struct table *table, struct object *object)
     struct table_root *root = &table->roots[object->order & (TABLE_PARTS - 1)];
     if (root->part == NULL)
         set_part(table, root, part_new(table, PART_CAPACITY_MIN));
-    else if (root->part->count + 1 > (root->mask + 1) / 5 * 4)
-        set_part(table, root, part_resize(table, root->part, (root->mask + 1) * 2));
+    else if (root->part->count + 1 > (uint64_t)root->capacity * 4 / 5)
+        set_part(table, root, part_resize(table, root->part, capacity_for(root->capacity + 1)));
     part_add_slot(root->part, make_slot(object), object->order);
     table->count++;
 }
@@ -204,17 +227,17 @@ static uint32_t find_position(const struct table_part *part, const struct object
                               uint64_t order)
 {
     ASSERT(part != NULL);
-    uint32_t i = first_position(part->mask, order);
+    uint32_t i = first_position(part->capacity, order);
     while (object_in_slot(part->slots[i]) != object) {
         ASSERT(part->slots[i] != 0);
-        i = (i + 1) & part->mask;
+        i = next_position(part->capacity, i);
     }
     return i;
 }
 
 void table_replace(struct table *table, const struct object *old, struct object *moved)
 {
-    ASSERT(old->order == moved->order && old->key_size == moved->key_size);
+    ASSERT(old->order == moved->order);
     struct table_part *part = find_part(table, moved->order);
     part->slots[find_position(part, old, moved->order)] = make_slot(moved);
 }
@@ -227,11 +250,11 @@ static void part_close_gap(struct table_part *part, uint32_t gap)
     ASSERT(part->slots[gap] != 0);
     uint32_t i = gap;
     for (;;) {
-        i = (i + 1) & part->mask;
+        i = next_position(part->capacity, i);
         if (part->slots[i] == 0)
             break;
-        uint32_t home = first_position(part->mask, object_in_slot(part->slots[i])->order);
-        if (((i - home) & part->mask) >= ((i - gap) & part->mask)) {
+        uint32_t home = first_position(part->capacity, object_in_slot(part->slots[i])->order);
+        if (distance(part->capacity, home, i) >= distance(part->capacity, gap, i)) {
             part->slots[gap] = part->slots[i];
             gap = i;
         }
@@ -249,11 +272,9 @@ void table_remove(struct table *table, const struct object *object)
     /* Shrinks a part that is less than an eighth full to a quarter of its size, so that it is half
      * empty afterwards. Otherwise a table that was once large would use its memory for ever, and
      * iterating and sampling would visit its empty slots. */
-    if (part->mask >= PART_CAPACITY_MIN && part->count < (part->mask + 1) / 8)
+    if (part->capacity > PART_CAPACITY_MIN && part->count < part->capacity / 8)
         set_part(table, &table->roots[object->order & (TABLE_PARTS - 1)],
-                 part_resize(table, part,
-                             (part->mask + 1) / 4 < PART_CAPACITY_MIN ? PART_CAPACITY_MIN
-                                                                      : (part->mask + 1) / 4));
+                 part_resize(table, part, capacity_for(part->capacity / 4)));
 }
 
 /* A place in the table, which may be empty. */
@@ -270,8 +291,8 @@ static struct place choose_slot(const struct table *table, struct prng *prng)
     for (;;) {
         uint64_t random = prng_next(prng);
         const struct table_root *root = &table->roots[random & (TABLE_PARTS - 1)];
-        uint32_t position = (uint32_t)(random >> PART_BITS) & table->mask_max;
-        if (root->part != NULL && position <= root->mask)
+        uint32_t position = (uint32_t)((random >> 32) * table->capacity_max >> 32);
+        if (position < root->capacity)
             return (struct place){root->part, position};
     }
 }
@@ -326,7 +347,7 @@ struct object *table_next(const struct table *table, uint64_t *cursor)
     ASSERT(number <= TABLE_PARTS);
     for (; table->roots != NULL && number < TABLE_PARTS; number++, i = 0) {
         const struct table_part *part = table->roots[number].part;
-        for (; part != NULL && part->count > 0 && i <= part->mask; i++) {
+        for (; part != NULL && part->count > 0 && i < part->capacity; i++) {
             if (part->slots[i] == 0)
                 continue;
             *cursor = number << 32 | (i + 1);
@@ -342,10 +363,11 @@ struct object *table_next(const struct table *table, uint64_t *cursor)
 static void append_objects_of_position(const struct table_part *part, uint32_t home, uint32_t from,
                                        struct buf *objects)
 {
-    ASSERT(home <= part->mask);
-    for (uint32_t i = home; part->slots[i] != 0; i = (i + 1) & part->mask) {
+    ASSERT(home < part->capacity);
+    for (uint32_t i = home; part->slots[i] != 0; i = next_position(part->capacity, i)) {
         struct object *object = object_in_slot(part->slots[i]);
-        if (first_position(part->mask, object->order) == home && upper_hash(object->order) >= from)
+        if (first_position(part->capacity, object->order) == home &&
+            upper_hash(object->order) >= from)
             buf_append(objects, bytes_of(&object, sizeof(struct object *)));
     }
 }
@@ -361,7 +383,7 @@ bool table_read_slice(const struct table *table, uint64_t *cursor, size_t count_
         const struct table_part *part = table->roots[number].part;
         if (part == NULL || part->count == 0)
             continue;
-        uint64_t capacity = (uint64_t)part->mask + 1;
+        uint64_t capacity = (uint64_t)part->capacity;
         for (uint64_t home = from * capacity >> 32; home < capacity; home++) {
             if (objects->size >= count_min * sizeof(struct object *)) {
                 *cursor = number << (TABLE_CURSOR_BITS - PART_BITS) | (home << 32) / capacity
@@ -377,27 +399,27 @@ bool table_read_slice(const struct table *table, uint64_t *cursor, size_t count_
 static uint64_t part_check(const struct table *table, const struct table_part *part)
 {
     uint64_t count = 0;
-    for (uint32_t i = 0; i <= part->mask; i++) {
+    for (uint32_t i = 0; i < part->capacity; i++) {
         if (part->slots[i] == 0)
             continue;
         const struct object *object = object_in_slot(part->slots[i]);
         ASSERT(table_find(table, object->order, object_key(object)) == object);
         count++;
     }
-    ASSERT(count == part->count && count <= part->mask);
+    ASSERT(count == part->count && count < part->capacity);
     return count;
 }
 
 void table_check(const struct table *table)
 {
     uint64_t count = 0;
-    uint32_t mask_max = 0;
+    uint32_t capacity_max = 0;
     for (size_t i = 0; table->roots != NULL && i < TABLE_PARTS; i++) {
         const struct table_root *root = &table->roots[i];
-        ASSERT(root->mask == (root->part == NULL ? 0 : root->part->mask));
-        mask_max = root->mask > mask_max ? root->mask : mask_max;
+        ASSERT(root->capacity == (root->part == NULL ? 0 : root->part->capacity));
+        capacity_max = root->capacity > capacity_max ? root->capacity : capacity_max;
         if (root->part != NULL)
             count += part_check(table, root->part);
     }
-    ASSERT(count == table->count && mask_max == table->mask_max);
+    ASSERT(count == table->count && capacity_max == table->capacity_max);
 }

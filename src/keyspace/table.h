@@ -23,16 +23,16 @@ struct table_part;
 /* One of the small tables. */
 struct table_root {
     struct table_part *part; /* NULL: empty */
-    /* A copy of part->mask. The roots fit into the processor's cache, but the parts do not. So
+    /* A copy of part->capacity. The roots fit into the processor's cache, but the parts do not. So
      * table_prefetch finds the place of a key without waiting for memory. */
-    uint32_t mask;
+    uint32_t capacity;
 };
 
 struct table {
     struct table_root *roots; /* NULL until the first insertion */
     uint64_t count;
-    uint64_t memory;   /* bytes of the arrays of all parts */
-    uint32_t mask_max; /* the highest mask of a part */
+    uint64_t memory;       /* bytes of the arrays of all parts */
+    uint32_t capacity_max; /* the highest capacity of a part */
 };
 
 /* Frees the table but not the objects; the table is empty afterwards. */

@@ -15,14 +15,14 @@ static void limit_data(struct fixture *f, enum hot_order order, bool only_expiri
     exec_set_limits(f->box.exec, f->box.limits);
 }
 
-/* Returns the memory for about 140 keys, which is LIMIT with jemalloc. jemalloc rounds the object
- * of a key up to its size class, but the allocator of a sanitizer does not. */
+/* Returns the memory for about 140 keys and their table. jemalloc rounds the object of a key and
+ * its value up to their size classes, but the allocator of a sanitizer does not. */
 static uint64_t memory_limit(void)
 {
-    enum { OBJECT_SIZE = VALUE + 40, SIZE_CLASS = 640 };
-    void *object = mem_alloc(OBJECT_SIZE);
-    uint64_t limit = LIMIT * mem_size(object) / SIZE_CLASS;
+    void *object = mem_alloc(40), *value = mem_alloc(VALUE);
+    uint64_t limit = 140 * (mem_size(object) + mem_size(value)) + LIMIT / 10;
     mem_free(object);
+    mem_free(value);
     return limit;
 }
 
@@ -419,7 +419,7 @@ static void a_repeated_request_uses_its_token(void **state)
     const struct object *object = table_find(&hot->databases[HOT_TOKENS]->table,
                                              hot_key_order(hot, hot->first_slot, token), token);
     assert_non_null(object);
-    assert_int_equal(use_idle(&hot->policy, hot->clock, object->access), 0);
+    assert_int_equal(use_idle(&hot->policy, hot->clock, hot_access(hot, object)), 0);
     fixture_free(f);
 }
 

@@ -371,14 +371,14 @@ static void half_of_the_object_ids_ask_for_another_term(void **state)
 
 /* ---- memory ---- */
 
-static void an_object_has_at_most_fifteen_pins(void **state)
+static void the_pins_of_an_object_are_limited(void **state)
 {
     struct hot *hot = *state;
     struct keyspace *keyspace = hot->databases[0];
     uint64_t order = order_of(hot, KEY);
     hot_open_entry(hot, 1);
     struct object *object = hot_set_string(hot, keyspace, order, KEY, NULL, KEY, 0);
-    for (int i = 0; i < 15; i++)
+    for (int i = 0; i < OBJECT_PINS_MAX; i++)
         assert_true(hot_pin_object(object));
     assert_false(hot_pin_object(object));
     hot_unpin_object(keyspace, order, KEY);
@@ -471,7 +471,7 @@ int main(void)
         TEST(the_changes_of_a_large_entry_leave_the_ring_in_slices),
         TEST(very_many_changes_are_dropped_with_all_other_objects),
         TEST(half_of_the_object_ids_ask_for_another_term),
-        TEST(an_object_has_at_most_fifteen_pins),
+        TEST(the_pins_of_an_object_are_limited),
         TEST(large_values_are_left_to_a_helper_thread),
         TEST(a_replaced_filter_is_left_to_a_helper_thread),
         cmocka_unit_test(null_is_legal_to_free),

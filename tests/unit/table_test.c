@@ -15,7 +15,7 @@ static struct object *object_new(uint64_t order, uint32_t name)
 {
     struct object *object = mem_zero(sizeof(*object) + sizeof(name));
     object->order = order;
-    object->key_size = sizeof(name);
+    object->short_key_size = sizeof(name);
     memcpy(object->data, &name, sizeof(name));
     return object;
 }

@@ -207,7 +207,7 @@ void exec_evict_object(struct exec_shard *es, struct keyspace *keyspace, struct 
         eviction->open = (struct evicted){.index = es->hot->open_index};
     eviction->open.bytes += hot_recorded_size(object);
     exec_record_event(es, keyspace->database, 'e', "evicted", object_key(object));
-    count_tombstone(es, sizeof(*object) + object->key_size);
+    count_tombstone(es, sizeof(*object) + object_key_size(object));
     hot_evict_key(es->hot, keyspace, object);
     exec_close_full_entry(es);
 }
@@ -226,7 +226,7 @@ static uint64_t evict_and_measure(struct exec_shard *es, const struct hot_victim
 {
     struct keyspace *keyspace = victim->keyspace;
     uint64_t before = keyspace->memory;
-    size_t tombstone = sizeof(*victim->object) + victim->object->key_size;
+    size_t tombstone = sizeof(*victim->object) + object_key_size(victim->object);
     exec_evict_object(es, keyspace, victim->object);
     return difference(before, keyspace->memory) + tombstone;
 }

@@ -36,8 +36,9 @@ static const char *encoding_name(const struct object *object)
         return type_of(object->type)->encoding(object_tail_pointer(object));
     if (object->encoding == ENCODING_INT)
         return "int";
-    return object->encoding == ENCODING_EMBEDDED && object->value_size <= EMBSTR_SIZE_MAX ? "embstr"
-                                                                                          : "raw";
+    return object->encoding == ENCODING_EMBEDDED && object_tail_size(object) <= EMBSTR_SIZE_MAX
+               ? "embstr"
+               : "raw";
 }
 
 /* Returns the size of the value's rows. Redis reports a slightly different size, but clients only
@@ -103,11 +104,12 @@ void debug_object(struct call *c)
     }
     struct buf text = {0};
     uint64_t idle_ms =
-        (uint64_t)use_idle(&es->hot->policy, es->hot->clock, object->access) * IDLE_UNIT_MS;
+        (uint64_t)use_idle(&es->hot->policy, es->hot->clock, hot_access(es->hot, object)) *
+        IDLE_UNIT_MS;
     buf_printf(&text, "Value at:%p refcount:1 encoding:%s", (void *)object, encoding_name(object));
     if (!call_is_word(c, 3, "fast"))
         buf_printf(&text, " serializedlength:%zu", serialized_size(object));
-    buf_printf(&text, " lru:%u lru_seconds_idle:%llu", object->access,
+    buf_printf(&text, " lru:%u lru_seconds_idle:%llu", hot_access(es->hot, object),
                (unsigned long long)(idle_ms / 1000));
     buf_append_u8(&text, 0);
     reply_simple(&c->reply, (const char *)text.data);

@@ -19,16 +19,16 @@ uint64_t key_uses_score(const struct hot *hot, uint32_t access)
 static void append_use(const struct hot *hot, uint32_t database, const struct object *object,
                        struct key_uses_filter filter, struct buf *uses)
 {
-    uint32_t idle = use_idle(&hot->policy, hot->clock, object->access);
+    uint32_t idle = use_idle(&hot->policy, hot->clock, hot_access(hot, object));
     if (!object_is_present(object) || idle > filter.idle_max ||
-        key_uses_score(hot, object->access) > filter.score_max)
+        key_uses_score(hot, hot_access(hot, object)) > filter.score_max)
         return;
     struct key_use use = {
         .database = database,
         .key = object_key(object),
         .idle = idle,
         .counter = use_is_counted(&hot->policy)
-                       ? use_counter(&hot->policy, hot->clock - idle, object->access)
+                       ? use_counter(&hot->policy, hot->clock - idle, hot_access(hot, object))
                        : USE_COUNTER_FIRST,
         .has_value = object->state != OBJECT_HEAD,
     };
@@ -82,8 +82,8 @@ struct key_uses_estimate key_uses_estimate(const struct hot *hot, double share, 
     for (int i = 0; i < ESTIMATE_OBJECTS; i++) {
         struct object *object;
         table_random_objects(find_table(hot, prng_below(prng, count)), prng, &object, 1);
-        scores[i] = key_uses_score(hot, object->access);
-        size += KEY_USE_HEAD_SIZE + object->key_size;
+        scores[i] = key_uses_score(hot, hot_access(hot, object));
+        size += KEY_USE_HEAD_SIZE + object_key_size(object);
     }
     qsort(scores, ESTIMATE_OBJECTS, sizeof(*scores), compare_scores);
     return (struct key_uses_estimate){.score = scores[(int)(share * (ESTIMATE_OBJECTS - 1))],

@@ -111,8 +111,8 @@ static bool apply_use(struct hot *hot, const struct key_use *use, struct wanted_
     };
     enum hot_found found = find_key(hot, key, &object);
     if (object != NULL) {
-        key->access = merge_access(hot, object->access, key->access);
-        object_set_access(object, key->access);
+        key->access = merge_access(hot, hot_access(hot, object), key->access);
+        hot_set_access(hot, object, key->access);
     }
     key->score = key_uses_score(hot, key->access);
     return found == HOT_COLD;
@@ -187,12 +187,12 @@ static bool start_load(struct preloader *preloader, struct wanted_key *key, stru
     key->reserved = size;
     key->is_loading_value = head != NULL;
     if (head != NULL)
-        key->access = head->access;
+        key->access = hot_access(es->hot, head);
     (void)exec_load_key(es, keyspace, key->order, key->use.key, head, head != NULL);
     /* The load has marked the object as used now. */
     struct object *object = table_find(&keyspace->table, key->order, key->use.key);
     if (object != NULL)
-        object_set_access(object, key->access);
+        hot_set_access(es->hot, object, key->access);
     return true;
 }
 
