@@ -98,6 +98,8 @@ def commands_load_few_pages_also_after_a_crash_and_a_restore():
         same(count(server, "page_index_builds"), 0)
         dest = os.path.join(server.directory, "backup")
         admin_json("backup", "-u", url(server), dest)
+        with server.client(timeout=PATIENCE) as client:
+            ask(client, "SAVE", "OK")
         check_memory(server)
         with Server(start=False, **SMALL) as restored:
             admin_json("restore", dest, "--dir", restored.data)

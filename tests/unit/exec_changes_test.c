@@ -569,6 +569,38 @@ static void the_example_of_the_format_is_decoded_but_no_part_of_it(void **state)
     assert_int_equal(changes_next(&(struct bytes){example, sizeof(example)}, &change), CHANGES_BAD);
 }
 
+/* The entry is divided while the command has described only a part of its change. */
+static void a_page_fault_inside_an_edit_keeps_the_description_complete(void **state)
+{
+    (void)state;
+    static const char *const POPS[] = {"LPOP l 9", "ZPOPMIN z 9", "SPOP s 9"};
+    struct world *w = world_with_stream(1);
+    struct exec_box *box = &w->source;
+    box->limits.paged_size_min = 1;
+    box->limits.page_rows_max = 4;
+    box->limits.memory_max = 1;
+    exec_set_limits(box->exec, box->limits);
+    for (int i = 0; i < 30; i++) {
+        char lines[64];
+        (void)snprintf(lines, sizeof(lines), "RPUSH l %d\nZADD z 1 m%d\nSADD s m%d", i, i, i);
+        (void)changes_of(w, lines);
+    }
+    for (size_t i = 0; i < COUNT_OF(POPS); i++) {
+        box_turns(box, 20);
+        uint64_t faults = exec_counters(box->exec).page_faults;
+        box_begin(box);
+        box_send(box, &w->writers[1], "SET earlier 1");
+        box_exec(box, &w->writers[0], POPS[i]);
+        box_end(box);
+        box_wait(box, &w->writers[0]);
+        assert_true(exec_counters(box->exec).page_faults > faults);
+        consume(w);
+    }
+    assert_string_equal(box_call(&w->consumer, &w->applier, "DEBUG DIGEST"),
+                        box_call(box, &w->writers[0], "DEBUG DIGEST"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -583,6 +615,7 @@ int main(void)
         cmocka_unit_test(an_entry_that_is_too_large_for_its_c_row_is_a_gap),
         cmocka_unit_test(the_example_of_the_format_is_decoded_but_no_part_of_it),
         cmocka_unit_test(the_consumer_gets_the_same_data),
+        cmocka_unit_test(a_page_fault_inside_an_edit_keeps_the_description_complete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

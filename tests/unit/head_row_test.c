@@ -57,6 +57,44 @@ static void a_value_cut_anywhere_is_refused(void **state)
     assert_false(head_row_decode(bytes_of(value.data, value.size + 1), &head));
 }
 
+static void a_page_index_is_checked_and_can_be_removed(void **state)
+{
+    (void)state;
+    /* A list with object id 8 and one element, the roots "rr", index id 9, and a size of 16. */
+    uint8_t row[] = "\2\16"
+                    "\10\0\0\0\0\0\0\0"
+                    "\1\0\0\0"
+                    "rr\2\0\0\0"
+                    "\11\0\0\0\0\0\0\0"
+                    "\1\0\0\0";
+    enum { FLAGS_AT = 1, ROOTS_SIZE_AT = 16, INDEX_ID_AT = 20 };
+    const struct bytes value = bytes_of(row, sizeof(row) - 1);
+    struct head head, plain;
+    struct buf without = {0};
+    assert_true(head_row_decode(value, &head));
+    assert_true(head.index_id == 9 && row_value_index_id(value) == 9);
+    assert_true(bytes_equal(head.roots, BYTES_LITERAL("rr")));
+    head_row_append_without_index(&without, value, &head);
+    assert_true(head_row_decode(buf_bytes(&without), &plain));
+    assert_true(plain.index_id == 0 && row_value_index_id(buf_bytes(&without)) == 0);
+    assert_true(plain.object_id == 8 && plain.size == 16 &&
+                bytes_equal(plain.inlined, head.inlined));
+    buf_free(&without);
+
+    const uint8_t damage[][2] = {{0, TYPE_STRING},
+                                 {FLAGS_AT, ROW_VALUE_HAS_INDEX | ROW_VALUE_HAS_SIZE},
+                                 {FLAGS_AT, ROW_VALUE_HAS_INDEX | ROW_VALUE_HAS_OBJECT},
+                                 {ROOTS_SIZE_AT, 7},
+                                 {ROOTS_SIZE_AT, 200},
+                                 {INDEX_ID_AT, 0}};
+    for (size_t i = 0; i < COUNT_OF(damage); i++) {
+        uint8_t old = row[damage[i][0]];
+        row[damage[i][0]] = damage[i][1];
+        assert_false(head_row_decode(value, &head));
+        row[damage[i][0]] = old;
+    }
+}
+
 static void numbers_that_no_leader_writes_are_refused(void **state)
 {
     (void)state;
@@ -188,6 +226,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_value_cut_anywhere_is_refused),
+        cmocka_unit_test(a_page_index_is_checked_and_can_be_removed),
         cmocka_unit_test(numbers_that_no_leader_writes_are_refused),
         cmocka_unit_test(inline_values_end_at_their_maximum),
         cmocka_unit_test(what_is_written_is_what_is_read),

@@ -831,6 +831,23 @@ static void store_read_stops_at_its_limits_and_returns_the_next_key(void **state
     end_flush(fixture, &job);
 }
 
+static void store_read_of_a_known_count_passes_deletes_and_ends_at_its_last_row(void **state)
+{
+    struct fixture *fixture = *state;
+    struct store_flush job = {0};
+    struct store_read read = {
+        .from = BYTES_LITERAL("K"), .rows_max = 1, .bytes_max = SIZE_MAX, .is_count_known = true};
+    struct buf text = {0};
+    must_open(fixture);
+    make_three_layers(fixture, &job);
+    read_text(fixture->store, &read, &text);
+    assert_true(bytes_equal(buf_bytes(&text), BYTES_LITERAL("Kc=2 ")));
+    assert_true(read.complete && read.next.size == 0);
+    buf_free(&text);
+    store_read_fini(&read);
+    end_flush(fixture, &job);
+}
+
 static void store_read_of_keys_returns_them_in_the_requested_order(void **state)
 {
     struct fixture *fixture = *state;
@@ -915,6 +932,7 @@ int main(void)
         TEST(store_sweep_that_meets_damage_waits_for_new_garbage),
         TEST(store_read_overlays_both_buffers_and_deletes_hide),
         TEST(store_read_stops_at_its_limits_and_returns_the_next_key),
+        TEST(store_read_of_a_known_count_passes_deletes_and_ends_at_its_last_row),
         TEST(store_read_of_keys_returns_them_in_the_requested_order),
         TEST(store_read_sees_the_moment_it_began_whatever_comes_later),
     };
