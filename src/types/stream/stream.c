@@ -9,30 +9,6 @@
 #include "types/stream/stream_internal.h"
 #include "types/stream/stream_paged.h"
 
-bool stream_id_increment(struct stream_id *id)
-{
-    if (id->seq < UINT64_MAX) {
-        id->seq++;
-        return true;
-    }
-    if (id->ms == UINT64_MAX)
-        return false;
-    *id = (struct stream_id){id->ms + 1, 0};
-    return true;
-}
-
-bool stream_id_decrement(struct stream_id *id)
-{
-    if (id->seq > 0) {
-        id->seq--;
-        return true;
-    }
-    if (id->ms == 0)
-        return false;
-    *id = (struct stream_id){id->ms - 1, UINT64_MAX};
-    return true;
-}
-
 struct value *stream_create(const struct type_env *env)
 {
     (void)env;
@@ -54,7 +30,9 @@ void stream_free(struct value *value)
     id_map_fini(&stream->nodes);
     stream_groups_free(stream);
     message_history_free(stream->history);
-    stream_paging_free(stream->paging);
+    if (stream->paging != NULL)
+        paged_free(stream->paging->paged);
+    mem_free(stream->paging);
     mem_free(stream);
 }
 
@@ -593,7 +571,7 @@ static uint64_t trim_acked_entries(struct edit *edit, const struct stream_trim *
     return acked.removed;
 }
 
-static uint64_t trim_entries(struct edit *edit, const struct stream_trim *trim)
+uint64_t stream_trim_nodes(struct edit *edit, const struct stream_trim *trim)
 {
     ASSERT(edit->value->form == STREAM_FORM_WHOLE);
     struct stream *stream = as_stream(edit->value);
@@ -612,17 +590,6 @@ static uint64_t trim_entries(struct edit *edit, const struct stream_trim *trim)
             return trim->is_approximate ? removed : removed + trim_within_node(edit, node, trim);
         removed += trim_whole_node(edit, node, trim);
     }
-}
-
-uint64_t stream_trim(struct edit *edit, const struct stream_trim *trim)
-{
-    if (!trim->by_id && edit->value->count <= trim->max_count)
-        return 0;
-    uint64_t removed =
-        value_is_paged(edit->value) ? stream_paged_trim(edit, trim) : trim_entries(edit, trim);
-    if (removed > 0 && edit->changes != NULL)
-        stream_describe_trim(edit, stream_first_id(edit->value));
-    return removed;
 }
 
 /* ---- the number of entries that groups have read ---- */

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "types/stream/stream_changes.h"
 #include "types/stream/stream_internal.h"
+#include "types/stream/stream_keys.h"
 #include "types/stream/stream_paged.h"
 
 static void consumer_free(struct stream_consumer *consumer)
@@ -284,4 +285,75 @@ uint32_t stream_count_consumers(const struct stream *stream)
     for (uint32_t i = 0; i < stream->group_count; i++)
         count += stream->groups[i]->consumer_count;
     return count;
+}
+
+/* ---- loading ---- */
+
+bool stream_load_group_row(struct stream *stream, struct bytes element, struct bytes row_value)
+{
+    if (element.size != STREAM_GROUP_KEY || row_value.size < STREAM_GROUP_HEAD)
+        return false;
+    struct bytes name =
+        bytes_of(row_value.data + STREAM_GROUP_HEAD, row_value.size - STREAM_GROUP_HEAD);
+    if (stream_group_find(&stream->value, name) != NULL ||
+        get_be32(element.data + 1) >= stream->first_unused)
+        return false;
+    struct stream_group *group = stream_group_insert(stream, get_be32(element.data + 1), name);
+    group->last_id = stream_value_id(row_value.data);
+    group->entries_read = (int64_t)get_le64(row_value.data + 16);
+    return true;
+}
+
+bool stream_load_consumer_row(struct stream *stream, struct bytes element, struct bytes row_value)
+{
+    if (element.size != STREAM_CONSUMER_KEY || row_value.size < STREAM_CONSUMER_HEAD)
+        return false;
+    struct stream_group *group = stream_group_by_number(stream, get_be32(element.data + 1));
+    struct bytes name =
+        bytes_of(row_value.data + STREAM_CONSUMER_HEAD, row_value.size - STREAM_CONSUMER_HEAD);
+    if (group == NULL || stream_consumer_find(group, name) != NULL ||
+        get_be32(element.data + 5) == 0 || get_be32(element.data + 5) >= stream->first_unused)
+        return false;
+    struct stream_consumer *consumer =
+        stream_consumer_insert(stream, group, get_be32(element.data + 5), name);
+    consumer->seen_ms = (int64_t)get_le64(row_value.data);
+    consumer->active_ms = (int64_t)get_le64(row_value.data + 8);
+    return true;
+}
+
+static void move_groups(struct stream *from, struct stream *to)
+{
+    ASSERT(to->group_count == 0);
+    mem_free(to->groups);
+    to->groups = from->groups;
+    to->group_count = from->group_count;
+    to->group_capacity = from->group_capacity;
+    to->groups_memory = from->groups_memory;
+    for (uint32_t i = 0; i < to->group_count; i++)
+        to->groups[i]->paged = to->paging->paged;
+}
+
+/* The rows are loaded into another stream, so this one does not change if a fault fails. */
+bool stream_load_groups(const struct value *value)
+{
+    struct stream *stream = as_stream(value);
+    struct stream_paging *paging = stream->paging;
+    if (paging == NULL || paging->has_groups)
+        return true;
+    struct stream loaded = {.value.type = TYPE_STREAM, .first_unused = stream->first_unused};
+    struct paged_cursor cursor = stream_seek_kind(paging, STREAM_ROW_GROUP);
+    struct paged_row row;
+    bool is_valid = true;
+    while (is_valid && paged_next(&cursor, &row) && row.key.data[0] <= STREAM_ROW_CONSUMER)
+        is_valid = row.key.data[0] == STREAM_ROW_GROUP
+                       ? stream_load_group_row(&loaded, row.key, row.value)
+                       : stream_load_consumer_row(&loaded, row.key, row.value);
+    is_valid = is_valid && loaded.group_count == stream->counts.groups &&
+               stream_count_consumers(&loaded) == stream->counts.consumers;
+    paging->has_groups = stream_check_loaded(paging, is_valid);
+    if (paging->has_groups)
+        move_groups(&loaded, stream);
+    else
+        stream_groups_free(&loaded);
+    return paging->has_groups;
 }

@@ -352,6 +352,31 @@ bool message_history_finish_load(struct message_history *history)
            history->count == history->expected_messages;
 }
 
+/* The rows are loaded into a second history, so the stream does not change if a fault fails. */
+bool stream_load_history(const struct value *value)
+{
+    struct stream *stream = as_stream(value);
+    struct stream_paging *paging = stream->paging;
+    if (paging == NULL || paging->has_history)
+        return true;
+    struct message_history *loaded = message_history_copy(stream->history);
+    loaded->expected_producers = stream->history->expected_producers;
+    loaded->expected_messages = stream->history->expected_messages;
+    struct paged_cursor cursor = stream_seek_kind(paging, STREAM_ROW_PRODUCER);
+    bool is_valid = true;
+    for (struct paged_row row; is_valid && paged_next(&cursor, &row);)
+        is_valid =
+            row.key.data[0] == STREAM_ROW_PRODUCER
+                ? message_history_load_producer(loaded, row.key, row.value, stream->first_unused)
+                : message_history_load_message(loaded, row.key, row.value, &paging->env);
+    paging->has_history =
+        stream_check_loaded(paging, is_valid && message_history_finish_load(loaded));
+    message_history_free(paging->has_history ? stream->history : loaded);
+    if (paging->has_history)
+        stream->history = loaded;
+    return paging->has_history;
+}
+
 /* ---- changing ---- */
 
 static struct message_history *get_or_create_history(struct edit *edit)

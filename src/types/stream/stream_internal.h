@@ -65,12 +65,17 @@ void stream_groups_free(struct stream *stream);
 void stream_add_entry(struct stream *stream, struct stream_id id, const struct bytes *pairs,
                       uint32_t pair_count, const struct type_env *env);
 
+uint64_t stream_trim_nodes(struct edit *edit, const struct stream_trim *trim); /* in stream.c */
+
 /* These functions read or change groups in memory, and write no rows. Defined in stream_group.c. */
 struct stream_group *stream_group_insert(struct stream *stream, uint32_t number, struct bytes name);
 struct stream_consumer *stream_consumer_insert(struct stream *stream, struct stream_group *group,
                                                uint32_t number, struct bytes name);
 struct stream_group *stream_group_by_number(const struct stream *stream, uint32_t number);
 uint32_t stream_count_consumers(const struct stream *stream);
+/* These two return false if the row is damaged. */
+bool stream_load_group_row(struct stream *stream, struct bytes element, struct bytes row_value);
+bool stream_load_consumer_row(struct stream *stream, struct bytes element, struct bytes row_value);
 
 /* Defined in stream_pending.c. stream_pending_insert adds a pending entry or transfers it, without
  * writing its row. It returns true if the entry was not pending in this group before.
@@ -90,7 +95,7 @@ size_t stream_idle_memory(const struct stream_group *group);
 void stream_idle_free(struct stream_group *group);
 
 /* Each of these functions puts or deletes one row, or does nothing if the stream has no element
- * rows. In a paged stream they also change the page. Defined in stream_rows.c. */
+ * rows. In a paged stream they also change the page. Defined in stream_keys.c. */
 void stream_put_row(struct edit *edit, struct bytes element, struct bytes value);
 void stream_delete_row(struct edit *edit, struct bytes element);
 void stream_put_entry(struct edit *edit, struct stream_id id, const struct bytes *pairs,

@@ -30,6 +30,18 @@ static inline void stream_put_key_id(uint8_t *at, struct stream_id id)
     put_be64(at + 8, id.seq);
 }
 
+/* In the values of rows, ids are little-endian. */
+static inline void stream_put_value_id(uint8_t *at, struct stream_id id)
+{
+    put_le64(at, id.ms);
+    put_le64(at + 8, id.seq);
+}
+
+static inline struct stream_id stream_value_id(const uint8_t *at)
+{
+    return (struct stream_id){get_le64(at), get_le64(at + 8)};
+}
+
 /* Returns the id with which a key ends. */
 static inline struct stream_id stream_key_id(struct bytes key)
 {

@@ -1,12 +1,10 @@
-/* A paged stream as a whole: the check of its rows, and its parts that are loaded completely. */
+/* The struct paged_type of streams, and the memory of a paged stream. */
 #include "types/stream/stream_paged.h"
 
 #include "base/mem.h"
 #include "types/stream/stream_keys.h"
 
 enum { NAME_MEMORY = 64 }; /* estimate for a name, and for the pointers to its owner */
-
-/* ---- struct paged_type ---- */
 
 static bool derive(struct paged_row row, struct paged_derived *derived)
 {
@@ -23,7 +21,7 @@ static bool derive(struct paged_row row, struct paged_derived *derived)
     case STREAM_ROW_CONSUMER:
     case STREAM_ROW_PRODUCER:
     case STREAM_ROW_MESSAGE:
-        return true; /* Only load_rows reads these rows, and it checks them. */
+        return true; /* The functions that load these rows check them. */
     default:
         return false;
     }
@@ -50,14 +48,6 @@ const struct paged_type stream_paged_type = {
     .paged_of = stream_paged_of,
 };
 
-void stream_paging_free(struct stream_paging *paging)
-{
-    if (paging == NULL)
-        return;
-    paged_free(paging->paged);
-    mem_free(paging);
-}
-
 /* Groups and history are estimated from their counts, whether they are loaded or not. A command
  * that only reads may load them, and keyspace/ notices other changes than those of pages only in an
  * edit. */
@@ -74,95 +64,6 @@ size_t stream_paged_memory(const struct stream *stream)
     size_t messages = is_loaded ? history->count : history->expected_messages;
     return size + sizeof(*history) + producers * (sizeof(struct producer) + NAME_MEMORY) +
            messages * (sizeof(struct message) + NAME_MEMORY);
-}
-
-/* ---- loading rows completely ---- */
-
-/* Loads the rows of the kinds from first_kind to last_kind into a new stream that is not paged. So
- * the paged stream does not change if the value fails in between. */
-static struct stream *load_rows(const struct value *value, uint8_t first_kind, uint8_t last_kind)
-{
-    const struct stream_paging *paging = as_stream(value)->paging;
-    struct value *loaded = stream_type.create_head(value->count);
-    struct buf head = {0};
-    stream_type.encode_head(value, &head);
-    bool is_valid = stream_type.decode_head(loaded, buf_bytes(&head));
-    ASSERT(is_valid);
-    buf_free(&head);
-    as_stream(loaded)->value.form = STREAM_FORM_WHOLE;
-
-    /* The cursor is not transient, so the limit for pinned pages also limits the new stream. */
-    struct paged_cursor cursor =
-        paged_seek(paging->paged, PAGED_ELEMENTS, bytes_of(&first_kind, 1));
-    struct paged_row row;
-    while (is_valid && paged_next(&cursor, &row) && row.key.data[0] <= last_kind)
-        is_valid = stream_type.load_row(&loaded, row.key, row.value, &paging->env);
-    if (!is_valid)
-        paged_report_damage(paging->paged);
-    return as_stream(loaded);
-}
-
-/* Returns false if the value has failed, or fails it now because rows are missing. */
-static bool check_loaded(const struct value *value, bool is_complete)
-{
-    if (!is_complete && !stream_has_failed(value))
-        paged_report_damage(stream_paged_of(value));
-    return !stream_has_failed(value);
-}
-
-static void move_groups(struct stream *from, struct stream *to)
-{
-    ASSERT(to->group_count == 0);
-    mem_free(to->groups);
-    to->groups = from->groups;
-    to->group_count = from->group_count;
-    to->group_capacity = from->group_capacity;
-    to->groups_memory = from->groups_memory;
-    from->groups = NULL;
-    from->group_count = 0;
-    for (uint32_t i = 0; i < to->group_count; i++)
-        to->groups[i]->paged = to->paging->paged;
-}
-
-bool stream_load_groups(const struct value *value)
-{
-    struct stream *stream = as_stream(value);
-    if (stream->paging == NULL || stream->paging->has_groups)
-        return true;
-    struct stream *loaded = load_rows(value, STREAM_ROW_GROUP, STREAM_ROW_CONSUMER);
-    bool is_complete = loaded->group_count == stream->counts.groups &&
-                       stream_count_consumers(loaded) == stream->counts.consumers;
-    stream->paging->has_groups = check_loaded(value, is_complete);
-    if (stream->paging->has_groups)
-        move_groups(loaded, stream);
-    stream_free(&loaded->value);
-    return stream->paging->has_groups;
-}
-
-bool stream_load_history(const struct value *value)
-{
-    struct stream *stream = as_stream(value);
-    if (stream->paging == NULL || stream->paging->has_history)
-        return true;
-    struct stream *loaded = load_rows(value, STREAM_ROW_PRODUCER, STREAM_ROW_MESSAGE);
-    stream->paging->has_history = check_loaded(value, message_history_finish_load(loaded->history));
-    if (stream->paging->has_history) {
-        message_history_free(stream->history);
-        stream->history = loaded->history;
-        loaded->history = NULL;
-    }
-    stream_free(&loaded->value);
-    return stream->paging->has_history;
-}
-
-struct value *stream_paged_copy(const struct value *value)
-{
-    const struct type_env *env = &as_stream(value)->paging->env;
-    struct value *copy = &load_rows(value, STREAM_ROW_ENTRY, STREAM_ROW_MESSAGE)->value;
-    if (check_loaded(value, stream_type.finish_load(&copy, env)))
-        return copy;
-    stream_free(copy);
-    return stream_create(env);
 }
 
 void stream_await_expected(const struct value *value)

@@ -33,16 +33,26 @@ static inline struct paged *stream_paged_of(const struct value *value)
     return as_stream(value)->paging->paged;
 }
 
-/* ---- stream_paged.c ---- */
+/* Returns the position before the first row of this kind. */
+static inline struct paged_cursor stream_seek_kind(const struct stream_paging *paging, uint8_t kind)
+{
+    return paged_seek(paging->paged, PAGED_ELEMENTS, bytes_of(&kind, 1));
+}
+
+/* Ends the loading of rows. Returns false if the value has failed, or fails it now as damaged. */
+static inline bool stream_check_loaded(const struct stream_paging *paging, bool is_valid)
+{
+    if (!is_valid)
+        paged_report_damage(paging->paged);
+    return !paged_has_failed(paging->paged);
+}
 
 /* These functions work on a stream in any form. They return false if the value has failed before
  * the groups or the history were loaded; the stream then has none. */
 bool stream_load_groups(const struct value *value);
 bool stream_load_history(const struct value *value);
 
-void stream_paging_free(struct stream_paging *paging); /* NULL is legal */
 size_t stream_paged_memory(const struct stream *stream);
-struct value *stream_paged_copy(const struct value *value); /* the copy is not paged */
 
 /* ---- stream_paged_entries.c ---- */
 
@@ -52,7 +62,6 @@ bool stream_paged_find(const struct value *value, struct stream_id id, struct st
 
 /* Deletes an entry, but neither describes this nor changes max_deleted_id. */
 bool stream_paged_remove(struct edit *edit, struct stream_id id);
-uint64_t stream_paged_trim(struct edit *edit, const struct stream_trim *trim);
 
 /* ---- stream_paged_pending.c: the counterparts of the functions in stream.h ---- */
 

@@ -182,7 +182,8 @@ bool stream_paged_find_longest_idle(const struct value *value, struct stream_gro
     struct paged_row row;
     while (paged_next(&cursor, &row) && get_be32(row.key.data) == group->number) {
         struct idle_item item = decode_by_time_key(row.key);
-        if (stream_has_entry(value, item.id))
+        struct stream_entry entry;
+        if (stream_paged_find(value, item.id, &entry))
             return stream_paged_find_pending(group, item.id, pending);
         if (!paged_has_failed(group->paged))
             leave_out_up_to(group, item);

@@ -9,127 +9,6 @@
 
 enum { HEAD_SIZE = 16 + 8 + 16 + 4 + 4 + 4 + 8 };
 
-/* In the values of rows, ids are little-endian. */
-static void put_le_id(uint8_t *at, struct stream_id id)
-{
-    put_le64(at, id.ms);
-    put_le64(at + 8, id.seq);
-}
-
-static struct stream_id get_le_id(const uint8_t *at)
-{
-    return (struct stream_id){get_le64(at), get_le64(at + 8)};
-}
-
-/* ---- putting and deleting single rows ---- */
-
-void stream_put_row(struct edit *edit, struct bytes element, struct bytes value)
-{
-    if (value_is_paged(edit->value))
-        (void)paged_put(stream_paged_of(edit->value), edit, (struct paged_row){element, value});
-    else
-        edit_put_row(edit, element, value);
-}
-
-void stream_delete_row(struct edit *edit, struct bytes element)
-{
-    if (value_is_paged(edit->value))
-        (void)paged_delete(stream_paged_of(edit->value), edit, element);
-    else
-        edit_delete_row(edit, element);
-}
-
-static void encode_pairs(const struct bytes *pairs, uint32_t pair_count, struct buf *out)
-{
-    struct pack *pack = pack_new();
-    for (uint32_t i = 0; i < 2 * pair_count; i++)
-        pack = pack_append(pack, pairs[i]);
-    put_le32(buf_extend(out, 4), pair_count);
-    buf_append(out, pack_bytes(pack));
-    pack_free(pack);
-}
-
-void stream_put_entry(struct edit *edit, struct stream_id id, const struct bytes *pairs,
-                      uint32_t pair_count)
-{
-    if (edit->rows == NULL)
-        return;
-    uint8_t key[STREAM_ENTRY_KEY];
-    struct buf value = {0};
-    encode_pairs(pairs, pair_count, &value);
-    stream_put_row(edit, stream_entry_key(key, id), buf_bytes(&value));
-    buf_free(&value);
-}
-
-void stream_delete_entry(struct edit *edit, struct stream_id id)
-{
-    uint8_t key[STREAM_ENTRY_KEY];
-    stream_delete_row(edit, stream_entry_key(key, id));
-}
-
-static void encode_group(const struct stream_group *group, struct buf *out)
-{
-    uint8_t *at = buf_extend(out, STREAM_GROUP_HEAD);
-    put_le_id(at, group->last_id);
-    put_le64(at + 16, (uint64_t)group->entries_read);
-    buf_append(out, buf_bytes(&group->name));
-}
-
-void stream_put_group(struct edit *edit, const struct stream_group *group)
-{
-    uint8_t key[STREAM_GROUP_KEY];
-    struct buf value = {0};
-    encode_group(group, &value);
-    stream_put_row(edit, stream_group_key(key, group->number), buf_bytes(&value));
-    buf_free(&value);
-}
-
-void stream_delete_group(struct edit *edit, const struct stream_group *group)
-{
-    uint8_t key[STREAM_GROUP_KEY];
-    stream_delete_row(edit, stream_group_key(key, group->number));
-}
-
-static void encode_consumer(const struct stream_consumer *consumer, struct buf *out)
-{
-    uint8_t *at = buf_extend(out, STREAM_CONSUMER_HEAD);
-    put_le64(at, (uint64_t)consumer->seen_ms);
-    put_le64(at + 8, (uint64_t)consumer->active_ms);
-    buf_append(out, buf_bytes(&consumer->name));
-}
-
-void stream_put_consumer(struct edit *edit, const struct stream_group *group,
-                         const struct stream_consumer *consumer)
-{
-    uint8_t key[STREAM_CONSUMER_KEY];
-    struct buf value = {0};
-    encode_consumer(consumer, &value);
-    stream_put_row(edit, stream_consumer_key(key, group->number, consumer->number),
-                   buf_bytes(&value));
-    buf_free(&value);
-}
-
-void stream_delete_consumer(struct edit *edit, const struct stream_group *group,
-                            const struct stream_consumer *consumer)
-{
-    uint8_t key[STREAM_CONSUMER_KEY];
-    stream_delete_row(edit, stream_consumer_key(key, group->number, consumer->number));
-}
-
-void stream_put_pending(struct edit *edit, const struct stream_group *group,
-                        const struct stream_pending *pending)
-{
-    uint8_t key[STREAM_PENDING_KEY], value[STREAM_PENDING_SIZE];
-    stream_put_row(edit, stream_pending_key(key, group->number, pending->id),
-                   stream_encode_pending(value, pending));
-}
-
-void stream_delete_pending(struct edit *edit, const struct stream_group *group, struct stream_id id)
-{
-    uint8_t key[STREAM_PENDING_KEY];
-    stream_delete_row(edit, stream_pending_key(key, group->number, id));
-}
-
 /* ---- writing all rows ---- */
 
 static void append_entry_rows(const struct value *value, struct buf *rows)
@@ -206,9 +85,9 @@ static void encode_head(const struct value *value, struct buf *out)
     bool is_head =
         value->form == VALUE_FORM_HEAD || (value_is_paged(value) && !stream->paging->has_history);
     uint8_t *at = buf_extend(out, HEAD_SIZE);
-    put_le_id(at, stream->last_id);
+    stream_put_value_id(at, stream->last_id);
     put_le64(at + 16, stream->entries_added);
-    put_le_id(at + 24, stream->max_deleted_id);
+    stream_put_value_id(at + 24, stream->max_deleted_id);
     put_le32(at + 40, stream->first_unused);
     put_le32(at + 44, stream->counts.groups);
     put_le32(at + 48, stream->counts.consumers);
@@ -230,9 +109,9 @@ static bool decode_head(struct value *value, struct bytes bytes)
     struct stream *stream = as_stream(value);
     if (bytes.size != HEAD_SIZE && bytes.size != HEAD_SIZE + MESSAGE_HISTORY_HEAD_SIZE)
         return false;
-    stream->last_id = get_le_id(bytes.data);
+    stream->last_id = stream_value_id(bytes.data);
     stream->entries_added = get_le64(bytes.data + 16);
-    stream->max_deleted_id = get_le_id(bytes.data + 24);
+    stream->max_deleted_id = stream_value_id(bytes.data + 24);
     stream->first_unused = get_le32(bytes.data + 40);
     stream->counts.groups = get_le32(bytes.data + 44);
     stream->counts.consumers = get_le32(bytes.data + 48);
@@ -250,21 +129,6 @@ static void begin_load(struct value **value, const struct type_env *env)
     ASSERT((*value)->form == VALUE_FORM_HEAD && (*value)->object_id != 0);
     (void)env;
     as_stream(*value)->value.form = STREAM_FORM_WHOLE;
-}
-
-bool stream_is_entry_row(struct bytes element)
-{
-    return element.size == STREAM_ENTRY_KEY && element.data[0] == STREAM_ROW_ENTRY;
-}
-
-bool stream_decode_entry_row(struct bytes element, struct bytes row_value,
-                             struct stream_entry *entry)
-{
-    if (!stream_is_entry_row(element) || row_value.size < 4)
-        return false;
-    *entry = stream_decode_entry(element, row_value);
-    return entry->pair_count > 0 && entry->pair_count <= entry->pairs.size &&
-           pack_bytes_are_valid(entry->pairs, 2 * entry->pair_count);
 }
 
 enum { PAIRS_ON_STACK = 16 };
@@ -294,54 +158,6 @@ static bool load_entry(struct stream *stream, struct bytes element, struct bytes
     return true;
 }
 
-static bool load_group(struct stream *stream, struct bytes element, struct bytes row_value)
-{
-    if (element.size != STREAM_GROUP_KEY || row_value.size < STREAM_GROUP_HEAD)
-        return false;
-    struct bytes name =
-        bytes_of(row_value.data + STREAM_GROUP_HEAD, row_value.size - STREAM_GROUP_HEAD);
-    if (stream_group_find(&stream->value, name) != NULL ||
-        get_be32(element.data + 1) >= stream->first_unused)
-        return false;
-    struct stream_group *group = stream_group_insert(stream, get_be32(element.data + 1), name);
-    group->last_id = get_le_id(row_value.data);
-    group->entries_read = (int64_t)get_le64(row_value.data + 16);
-    return true;
-}
-
-static bool load_consumer(struct stream *stream, struct bytes element, struct bytes row_value)
-{
-    if (element.size != STREAM_CONSUMER_KEY || row_value.size < STREAM_CONSUMER_HEAD)
-        return false;
-    struct stream_group *group = stream_group_by_number(stream, get_be32(element.data + 1));
-    struct bytes name =
-        bytes_of(row_value.data + STREAM_CONSUMER_HEAD, row_value.size - STREAM_CONSUMER_HEAD);
-    if (group == NULL || stream_consumer_find(group, name) != NULL ||
-        get_be32(element.data + 5) == 0 || get_be32(element.data + 5) >= stream->first_unused)
-        return false;
-    struct stream_consumer *consumer =
-        stream_consumer_insert(stream, group, get_be32(element.data + 5), name);
-    consumer->seen_ms = (int64_t)get_le64(row_value.data);
-    consumer->active_ms = (int64_t)get_le64(row_value.data + 8);
-    return true;
-}
-
-void stream_append_pending_prefix(const struct stream_group *group, struct buf *out)
-{
-    buf_append_u8(out, STREAM_ROW_PENDING);
-    if (group != NULL)
-        put_be32(buf_extend(out, 4), group->number);
-}
-
-bool stream_decode_pending_row(struct bytes element, struct bytes row_value,
-                               struct stream_pending *pending)
-{
-    if (element.size != STREAM_PENDING_KEY || row_value.size != STREAM_PENDING_SIZE)
-        return false;
-    *pending = stream_decode_pending(element, row_value);
-    return true;
-}
-
 static bool load_pending(struct stream *stream, struct bytes element, struct bytes row_value)
 {
     struct stream_pending pending;
@@ -365,9 +181,9 @@ static bool load_row(struct value **value, struct bytes element, struct bytes ro
     case STREAM_ROW_ENTRY:
         return load_entry(stream, element, row_value, env);
     case STREAM_ROW_GROUP:
-        return load_group(stream, element, row_value);
+        return stream_load_group_row(stream, element, row_value);
     case STREAM_ROW_CONSUMER:
-        return load_consumer(stream, element, row_value);
+        return stream_load_consumer_row(stream, element, row_value);
     case STREAM_ROW_PENDING:
         return load_pending(stream, element, row_value);
     case STREAM_ROW_PRODUCER:
@@ -445,10 +261,30 @@ static void copy_group(const struct stream_group *group, struct stream *twin)
                                     pending->id, pending->delivered_ms, pending->times);
 }
 
+/* Loads the rows into a stream that is not paged. The cursor is not transient, so the limit for
+ * pinned pages also limits the copy. */
+static struct value *copy_paged(const struct value *value)
+{
+    const struct stream_paging *paging = as_stream(value)->paging;
+    struct value *twin = create_head(value->count);
+    struct buf head = {0};
+    encode_head(value, &head);
+    bool is_valid = decode_head(twin, buf_bytes(&head));
+    buf_free(&head);
+    as_stream(twin)->value.form = STREAM_FORM_WHOLE;
+    struct paged_cursor cursor = paged_seek_rank(paging->paged, PAGED_ELEMENTS, 0);
+    for (struct paged_row row; is_valid && paged_next(&cursor, &row);)
+        is_valid = load_row(&twin, row.key, row.value, &paging->env);
+    if (stream_check_loaded(paging, is_valid && finish_load(&twin, &paging->env)))
+        return twin;
+    stream_free(twin);
+    return stream_create(&paging->env);
+}
+
 static struct value *copy(const struct value *value)
 {
     if (value_is_paged(value))
-        return stream_paged_copy(value);
+        return copy_paged(value);
     const struct stream *stream = as_stream(value);
     struct stream *twin = as_stream(stream_create(NULL));
     twin->value.count = value->count;
