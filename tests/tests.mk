@@ -200,7 +200,8 @@ follower: deps-clients ## all protocol and client tests through a follower of th
 	@$(MAKE) -s all $(COUNTING)
 	@$(RUN) $(call via_follower,$(if $(filter file,$(origin SHARE)),$(FOLLOWER_ALL),$(FOLLOWER_SHARE))) $(OR_NAME)
 
-faults: $(FAULTS_BUILT) ## kill -9, full disk, damaged files, data beyond memory
+faults: deps-clients ## kill -9, full disk, damaged files, data beyond memory
+	@$(MAKE) -s $(FAULTS_BUILT)
 	@$(RUN) $(FAULTS_RUN) $(PAGED_LIVES) --background $(MATRIX_RUN) $(OR_NAME)
 
 COMMANDS ?= 1000000

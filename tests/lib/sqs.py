@@ -19,7 +19,7 @@ import urllib.parse
 import xml.etree.ElementTree
 
 from nodes import Nodes
-from quoin import Server, StartFailed, free_port
+from quoin import Server, StartFailed, free_port, wait_for
 
 PROTOCOLS = ("json", "query")
 ACCOUNT = "000000000000"
@@ -238,6 +238,13 @@ class SqsNodes(Nodes):
 
     def sqs(self, number, **how):
         return client_of(self[number], **how)
+
+
+def retried(sqs, action, **members):
+    """Repeats the call after status 503, as an SDK does."""
+    request = sqs.request(action, **members)
+    return result_of(wait_for(lambda: (one := sqs.exchange(request)).status != 503 and one, 60,
+                              action))
 
 
 def port_of(server):

@@ -18,7 +18,7 @@ from certificates import Certificates  # noqa: E402
 from quoin import Server, StartFailed, ask, free_port, main, same, test, wait_for  # noqa: E402
 from sqs import (ACCOUNT, JSON_TYPE, PROTOCOLS, Request, SqsError, SqsNodes,
                  SqsServer,  # noqa: E402
-                 client_of, port_of, result_of)
+                 client_of, port_of, result_of, retried)
 
 MIB = 1 << 20
 NUMBERS = itertools.count()
@@ -499,13 +499,6 @@ def a_request_that_the_server_cannot_take_now_gets_status_503(server, r):
              (503, "ServiceUnavailable", "ONCEFULL "))
         sqs("SendMessage", QueueUrl=url, MessageBody="m", invocation="i")
         same(bodies(sqs, url), ["m"])
-
-
-def retried(sqs, action, **members):
-    """Repeats the call after status 503, as an SDK does."""
-    request = sqs.request(action, **members)
-    return result_of(wait_for(lambda: (one := sqs.exchange(request)).status != 503 and one, 60,
-                              action))
 
 
 @test(only="quoin")
