@@ -163,6 +163,16 @@
     X(messages_follow_failed_writes)                                                               \
     /* The events and messages of a pipeline are published in the order of their shards. */        \
     X(shards_reorder_messages)                                                                     \
+    /* L7: A page is dropped although its changes are not applied. */                              \
+    X(changed_pages_are_dropped)                                                                   \
+    /* L7: A page is installed although it was changed after its read began. */                    \
+    X(stale_pages_are_installed)                                                                   \
+    /* L8: Each retry of a batch of SQS is executed, and stores its messages with new ids. */      \
+    X(retried_batches_are_doubled)                                                                 \
+    /* A receive hides its messages for half of the visibility timeout. */                         \
+    X(messages_return_early)                                                                       \
+    /* A move to the dead-letter queue does not remove the message from its queue. */              \
+    X(dead_letters_stay_in_their_queue)                                                            \
     /* ---- bugs that only a storm can show, in which clients accept no error ---- */              \
     /* A write of a lost leadership that was not committed is not sent to the new leader. */       \
     X(lost_writes_are_not_repeated)                                                                \

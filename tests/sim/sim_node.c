@@ -80,12 +80,16 @@ static enum mode draw_mode(uint64_t seed)
     if (node_mutant_planted >= NODE_MUTANT_tokens_are_evicted &&
         node_mutant_planted <= NODE_MUTANT_writes_do_not_wait_for_evictions)
         return MODE_EVICTION;
+    if (node_mutant_planted >= NODE_MUTANT_changed_pages_are_dropped &&
+        node_mutant_planted <= NODE_MUTANT_dead_letters_stay_in_their_queue)
+        return MODE_QUEUES;
     if (node_mutant_planted != NODE_MUTANT_none)
         return MODE_NONE;
 #endif
     struct prng prng = prng_init(seed * 0x9e3779b97f4a7c15 + 5);
-    uint64_t eighth = prng_below(&prng, 8);
-    return eighth < 3 ? MODE_REPLICAS : eighth == 3 ? MODE_EVICTION : MODE_NONE;
+    static const enum mode eighths[] = {MODE_REPLICAS, MODE_REPLICAS, MODE_REPLICAS, MODE_EVICTION,
+                                        MODE_QUEUES,   MODE_QUEUES,   MODE_NONE,     MODE_NONE};
+    return eighths[prng_below(&prng, COUNT_OF(eighths))];
 }
 
 static void run_seed(uint64_t seed, bool is_traced)

@@ -1,5 +1,6 @@
 #include "commands/queue/move.h"
 
+#include "base/mutants.h"
 #include "commands/queue/identity.h"
 
 /* A copy of the content of a message. Looking up the target may drop the pages of the source. */
@@ -54,6 +55,8 @@ static bool move_copy(struct call *c, struct bytes from, struct bytes to,
         return false;
     add_to_target(c, &edit, message, how, moved);
     call_edit_end(c, to, &edit, true);
+    if (NODE_MUTANT(dead_letters_stay_in_their_queue))
+        return true;
     /* The second edit can only fail if the run is aborted, which undoes the first one. */
     if (!call_edit_begin(c, from, TYPE_QUEUE, &edit))
         return false;

@@ -2,6 +2,7 @@
  * and moves those with too many receipts to the dead-letter queue. This work has a limit for each
  * run. At the limit, a short poll returns what it has, and a long poll runs again. */
 #include "base/hash.h"
+#include "base/mutants.h"
 #include "commands/queue/identity.h"
 #include "commands/queue/message_attributes.h"
 #include "commands/queue/message_commands.h"
@@ -154,7 +155,7 @@ static void take_message(const struct call *c, struct edit *edit, struct receivi
         receiving->skipped_count++;
         return;
     }
-    int64_t seconds = receiving->visibility_seconds;
+    int64_t seconds = receiving->visibility_seconds / (NODE_MUTANT(messages_return_early) ? 2 : 1);
     message->attempt = seconds == 0 ? 0 : receiving->attempt;
     message->attempt_index = (uint8_t)receiving->count;
     queue_receive(edit, message, c->now_ms,

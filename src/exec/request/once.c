@@ -199,6 +199,8 @@ static bool must_store_reply(const struct request *request, const struct call *c
         return c->in_transaction && !NODE_MUTANT(tokens_of_transactions_are_not_stored);
     if (request->wait.run != NULL && NODE_MUTANT(tokens_of_scripts_are_not_stored))
         return false;
+    if (NODE_MUTANT(retried_batches_are_doubled) && command_uses_queues(request->command))
+        return false;
     /* The error of a script does not set c->has_failed. */
     return c->changes > 0 || !(c->has_failed || bytes_start_with(reply, BYTES_LITERAL("-")));
 }

@@ -6,6 +6,7 @@
  *
  * Each page is checked against its descriptor and its successor (L11). So the pages in memory
  * always form a valid tree, whatever the disk contains. */
+#include "base/mutants.h"
 #include "types/paged/index_rows.h"
 #include "types/paged/descent.h"
 #include "types/paged/chunk_pages.h"
@@ -95,7 +96,8 @@ static bool find_missing_page(struct paged *paged, const struct page_read *read,
         return false;
     descent_init(path, read->order, DESCENT_PEEK);
     return !descent_to_key(paged, path, read->first_key) && path->level == read->level &&
-           path->steps[path->level]->ticket == read->ticket;
+           (path->steps[path->level]->ticket == read->ticket ||
+            NODE_MUTANT(stale_pages_are_installed));
 }
 
 enum page_install paged_install(struct paged *paged, const struct page_read *read,
@@ -135,7 +137,8 @@ static bool has_children_in_memory(struct page *page)
 
 static bool try_to_drop(struct paged *paged, struct page *page, uint64_t applied_index)
 {
-    if (page_is_pinned(paged, page) || page->log_index > applied_index ||
+    if (page_is_pinned(paged, page) ||
+        (page->log_index > applied_index && !NODE_MUTANT(changed_pages_are_dropped)) ||
         has_children_in_memory(page))
         return false;
     if (paged->chunks != NULL)

@@ -56,6 +56,15 @@ static int64_t prepare_trouble(struct cluster *cluster, enum trouble trouble)
     return ages_ms[prng_below(&cluster->modes.prng, COUNT_OF(ages_ms))];
 }
 
+static void forbid_evictions(struct cluster *cluster)
+{
+    for (int i = 0; i < cluster->node_count; i++) {
+        cluster->nodes[i].world.config.maxmemory_policy = CONFIG_POLICY_NOEVICTION;
+        cluster->nodes[i].world.config.maxdata = 0;
+    }
+    cluster->history.has_evictions = false;
+}
+
 static void prepare_replicas(struct cluster *cluster)
 {
     int64_t age_ms = prepare_trouble(cluster, draw_trouble(cluster));
@@ -65,12 +74,21 @@ static void prepare_replicas(struct cluster *cluster)
         config->replica_staleness_max_ms = age_ms;
         if (is_linearizable)
             config->replica_read = CONFIG_REPLICA_READ_LINEARIZABLE;
-        config->maxmemory_policy = CONFIG_POLICY_NOEVICTION; /* The counters must stay. */
-        config->maxdata = 0;
     }
-    cluster->history.has_evictions = false;
+    forbid_evictions(cluster); /* The counters must stay. */
     for (uint32_t id = 0; id < cluster->shards; id++)
         counter_init(&cluster->modes.counters[id], cluster, id);
+}
+
+/* Visibility timeouts take seconds, and the ledger compares them with the time of the simulator. */
+static void prepare_queues(struct cluster *cluster)
+{
+    enum { STEP_US_MAX = 10000 };
+    if (cluster->options.step_us_max < STEP_US_MAX)
+        cluster->options.step_us_max = STEP_US_MAX;
+    for (int i = 0; i < cluster->node_count; i++)
+        cluster->nodes[i].world.options.clock_jump = 0;
+    forbid_evictions(cluster); /* At maxdata, a send would be repeated for ever. */
 }
 
 void modes_init(struct cluster *cluster, enum mode mode)
@@ -83,6 +101,8 @@ void modes_init(struct cluster *cluster, enum mode mode)
         prepare_replicas(cluster);
     if (mode == MODE_EVICTION)
         repeater_limit_nodes(cluster);
+    if (mode == MODE_QUEUES)
+        prepare_queues(cluster);
 }
 
 void modes_fini(struct cluster *cluster)
@@ -93,6 +113,7 @@ void modes_fini(struct cluster *cluster)
         modes_hang_up(cluster, i);
     for (uint32_t id = 0; id < cluster->shards; id++)
         counter_fini(&cluster->modes.counters[id]);
+    messengers_fini(&cluster->modes.messengers, cluster);
 }
 
 void modes_step(struct cluster *cluster)
@@ -104,6 +125,8 @@ void modes_step(struct cluster *cluster)
         cache_step(&modes->caches[i], cluster);
     if (modes->mode == MODE_EVICTION)
         repeater_step(&modes->repeater, cluster);
+    if (modes->mode == MODE_QUEUES)
+        messengers_step(&modes->messengers, cluster);
 }
 
 void modes_hang_up(struct cluster *cluster, int node)
@@ -119,12 +142,14 @@ void modes_hang_up(struct cluster *cluster, int node)
     }
     if (modes->repeater.talk.home == node)
         repeater_hang_up(&modes->repeater);
+    messengers_hang_up(&modes->messengers, node);
 }
 
 bool modes_are_idle(const struct cluster *cluster)
 {
     const struct modes *modes = &cluster->modes;
     bool is_waiting = modes->repeater.is_waiting;
+    is_waiting |= modes->mode == MODE_QUEUES && !messengers_are_done(&modes->messengers);
     for (int i = 0; i < MODES_READERS; i++)
         is_waiting |= modes->readers[i].due_count > 0;
     for (int i = 0; i < MODES_CACHES; i++)

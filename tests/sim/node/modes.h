@@ -4,6 +4,7 @@
 
 #include "cache.h"
 #include "counter.h"
+#include "messenger.h"
 #include "reader.h"
 #include "repeater.h"
 
@@ -11,6 +12,7 @@ enum mode {
     MODE_NONE,
     MODE_REPLICAS, /* READONLY, WATCH and CLIENT TRACKING: readers and caches */
     MODE_EVICTION, /* ONCE while keys are evicted: a repeater */
+    MODE_QUEUES,   /* SQS: messengers */
 };
 
 enum { MODES_READERS = 6, MODES_CACHES = 2 };
@@ -22,6 +24,7 @@ struct modes {
     struct reader readers[MODES_READERS];
     struct cache caches[MODES_CACHES];
     struct repeater repeater;
+    struct messengers messengers;
     uint64_t checked; /* number of replies that were compared with earlier ones */
 };
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/mutants.h"
 #include "exec/state/state.h"
 #include "kv_memory.h"
 #include "node/internal.h"
@@ -136,6 +137,18 @@ static void name_cluster(const struct world *world, struct buf *text)
     buf_append_string(text, "\n");
 }
 
+/* In a quarter of the runs, nearly all values have tiny pages. Planted bugs get them only if they
+ * need them. */
+static bool draws_paging(uint64_t seed)
+{
+#ifdef NODE_MUTANTS
+    if (node_mutant_planted != NODE_MUTANT_none)
+        return node_mutant_planted >= NODE_MUTANT_changed_pages_are_dropped &&
+               node_mutant_planted <= NODE_MUTANT_dead_letters_stay_in_their_queue;
+#endif
+    return seed / 8 % 4 == 1;
+}
+
 static void set_config(struct world *world)
 {
     struct config *config = &world->config;
@@ -147,6 +160,10 @@ static void set_config(struct world *world)
     /* With the default, a restarted replica is too old to answer before it has caught up. */
     if (world->seed % 2 == 0)
         buf_append_string(&lines, "replica-staleness-max 3600000\n");
+    if (draws_paging(world->seed))
+        buf_append_string(&lines, "paged-value-min 1\npage-max-elements 4\n"
+                                  "hash-max-listpack-entries 0\nzset-max-listpack-entries 0\n"
+                                  "set-max-listpack-entries 0\nset-max-intset-entries 0\n");
     if (world->number != 0)
         name_cluster(world, &lines);
     if (config_load_text(config, "simulator", buf_bytes(&lines), &messages) != CONFIG_OK)
