@@ -359,12 +359,15 @@ uint64_t hot_object_memory(const struct object *object)
 }
 
 /* Checks all objects of a keyspace. Returns the sum of their memory, which must equal
- * keyspace->memory. */
+ * keyspace->memory. A page fault may suspend an edit, whose growth is accounted at its end. */
 static uint64_t check_objects(const struct hot *hot, const struct keyspace *keyspace)
 {
+    const struct edit *edit = hot->pages->edit;
     uint64_t cursor = 0, memory = 0;
     for (struct object *object; (object = table_next(&keyspace->table, &cursor)) != NULL;) {
         memory += hot_object_memory(object);
+        if (edit != NULL && edit->object == object)
+            memory = memory - value_memory(edit->value) + edit->memory_before;
         ASSERT(hot_ring_position(hot, object) < hot->tail);
         if (object->is_ahead)
             ASSERT(hot->ring[object->ahead & hot->ring_mask].object == object);
