@@ -40,8 +40,7 @@ void head_row_append_without_index(struct buf *out, struct bytes value, const st
  * key has no T row or the value is damaged. Any thread may call this function. */
 int64_t head_row_earliest_expiry_ms(struct bytes value);
 
-/* Bytes that each key adds to the size in an N row: the head of its object, and its part of the
- * table. */
+/* Bytes that each key adds to the size in an N row. */
 enum { HEAD_ROW_KEY_OVERHEAD = 48 };
 
 /* Returns the result of hot_recorded_size for a key that has no object. */

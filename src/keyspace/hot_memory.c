@@ -52,11 +52,20 @@ uint64_t hot_recorded_size(const struct object *object)
     return size + string_value(object, scratch).size;
 }
 
+/* The size in N rows counts HEAD_ROW_KEY_OVERHEAD for each key. This number belongs to the format,
+ * but is more than a key needs. A cache of short values would evict keys while it has memory. */
+static uint64_t data_size_of(const struct keyspace *keyspace)
+{
+    enum { TABLE_BYTES = 10, EXCESS = HEAD_ROW_KEY_OVERHEAD - sizeof(struct object) - TABLE_BYTES };
+    int64_t size = keyspace->size - keyspace->keys * EXCESS;
+    return size > 0 ? (uint64_t)size : 0;
+}
+
 uint64_t hot_data_size(const struct hot *hot)
 {
-    uint64_t size = (uint64_t)hot->databases[HOT_QUEUES]->size;
+    uint64_t size = data_size_of(hot->databases[HOT_QUEUES]);
     for (int i = 0; i < HOT_DATABASES; i++)
-        size += (uint64_t)hot->databases[i]->size;
+        size += data_size_of(hot->databases[i]);
     return size;
 }
 

@@ -8,8 +8,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import (IS_SANITIZED, OPTIONS, E, Server, ask, asks, main, same, test,  # noqa: E402
-                   wait_for)
+from quoin import OPTIONS, E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 
 OOM = E("OOM command not allowed when used memory > 'maxmemory'.")
 NOTE = (" Please note that when switching between policies at runtime LRU and LFU data will take "
@@ -40,7 +39,9 @@ def each_policy_keeps_the_data_at_the_limit(_):
         with Server(maxmemory="6mb", maxmemory_policy=policy) as server, server.client() as r:
             same(fill(r, 8000, "k", "EX", "1000"), 0)
             keys = r("DBSIZE")
-            assert 2000 < keys < (6300 if IS_SANITIZED else 5500), (policy, keys)
+            # Quoin uses more than 85 % of the memory for the values themselves.
+            least = 2000 if OPTIONS.target == "redis" else 5400
+            assert least < keys < (6 << 20) / len(VALUE), (policy, keys)
             assert figure(server.leader, "evicted_keys") >= 8000 - keys
             same(server.info("memory")["maxmemory_policy"], policy)
 

@@ -107,7 +107,7 @@ static void keys_that_left_memory_are_evicted_too(void **state)
         assert_true(exec_data_size(f->box.exec) <= LIMIT + 2000);
     }
     assert_true(exec_counters(f->box.exec).paged_out > 500);
-    assert_in_range(count(f, "k", 1000), 120, 180);
+    assert_in_range(count(f, "k", 1000), 120, LIMIT / VALUE);
     int old = count(f, "k", 500);
     assert_true(old < 20); /* Most of the evicted keys are old. */
     fixture_free(f);
