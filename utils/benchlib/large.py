@@ -1,0 +1,138 @@
+"""Commands on one value of twenty times maxmemory, beside the same commands on small values."""
+
+import random
+import statistics
+import time
+
+from resp import Error
+
+from .base import (MIB, QUICK, ROUNDS, is_wanted, keep, ratio_text, sample, say, say_headings,
+                   say_row, send_all, server)
+
+COUNT = 200_000 if QUICK else 10_000_000
+ELEMENT = 100  # bytes
+MEMORY = COUNT * ELEMENT // 20
+SMALL = 100  # elements of a small value
+RESTARTS = 3 if QUICK else 7  # for each command
+SAMPLES = 200 if QUICK else 1000
+PUSHES = COUNT // 50
+
+FILL = """
+for i = tonumber(ARGV[2]), tonumber(ARGV[3]) - 1 do
+    local key, kind, name = KEYS[1], ARGV[1], string.format('%08d', i) .. string.rep('x', 92)
+    if kind == 'list' then redis.call('rpush', key, name)
+    elseif kind == 'hash' then redis.call('hset', key, string.sub(name, 1, 8), name)
+    elseif kind == 'set' then redis.call('sadd', key, name)
+    elseif kind == 'sorted set' then redis.call('zadd', key, i, name)
+    elseif kind == 'string' then redis.call('append', key, string.sub(name, 1, 50))
+    else
+        if i == 0 then redis.call('xgroup', 'create', key, 'g', 0, 'mkstream') end
+        redis.call('xadd', key, (i + 1) .. '-0', 'f', name)
+        if i % 2 == 0 then
+            redis.call('xreadgroup', 'group', 'g', 'c', 'count', 1, 'streams', key, '>')
+        end
+    end
+end"""
+
+# {key}; {n}: a random number below half of the elements; {name}, {field}, {id}: that element.
+COMMANDS = {
+    "list": ["LINDEX {key} {n}", "LSET {key} {n} {name}", "LPOP {key}", "RPUSH {key} {name}"],
+    "hash": ["HGET {key} {field}", "HSET {key} {field} {name}", "HRANDFIELD {key}",
+             "HSCAN {key} 0"],
+    "set": ["SISMEMBER {key} {name}", "SADD {key} {name}y", "SRANDMEMBER {key}", "SSCAN {key} 0"],
+    "sorted set": ["ZSCORE {key} {name}", "ZRANK {key} {name}", "ZRANGE {key} {n} {n}",
+                   "ZADD {key} {n} {name}y", "ZPOPMIN {key}"],
+    "stream": ["XRANGE {key} {id} + COUNT 1", "XADD {key} * f {name}", "XACK {key} g {id}",
+               "XREADGROUP GROUP g c COUNT 1 STREAMS {key} >"],
+    "string": ["GETRANGE {key} {offset} {offset}", "SETBIT {key} {offset} 1", "APPEND {key} x"],
+}
+QUEUES = {"list": ["rpush {key} " + "x" * ELEMENT, "lpop {key}"],
+          "stream": ["xadd {key} * f " + "x" * ELEMENT,
+                     "xreadgroup group g c count 1 streams {key} >"]}
+
+
+def fill(one, kind, key, count):
+    send_all(one, [["EVAL", FILL, 1, key, kind, at, min(at + 1000, count)]
+                   for at in range(0, count, 1000)], batch=4)
+
+
+def timed_us(client, text, key, count):
+    n = random.randrange(count // 2)
+    words = text.format(key=key, n=n, field=f"{n:08}", name=f"{n:08}" + "x" * 92, id=f"{n + 1}-0",
+                        offset=n * ELEMENT).split()
+    begin = time.perf_counter()
+    reply = client(*words)
+    took = time.perf_counter() - begin
+    assert not isinstance(reply, Error), (words, reply)
+    return took * 1e6
+
+
+def command_row(one, text):
+    times = {"small": [], "cold": [], "used": []}
+    for number in range(RESTARTS):
+        with one.restart().client(timeout=600) as client:
+            timed_us(client, text, "small:first", SMALL)  # The first read of a process is slower.
+            times["small"].append(timed_us(client, text, f"small:{number}", SMALL))
+            times["cold"].append(timed_us(client, text, "large", COUNT))
+    with one.client(timeout=600) as client:
+        times["used"] = [timed_us(client, text, "large", COUNT) for _ in range(SAMPLES)]
+    keep(f"large, {text}", times)
+    small, cold, used = (statistics.median(several) for several in times.values())
+    say_row(text.split()[0], f"{small:.0f}", f"{cold:.0f}", f"**{cold / small:.1f}**",
+            f"{used:.0f}", f"**{used / small:.1f}**")
+
+
+def queue_rows(one, kind):
+    """The small value is in a server of its own, in which it fits into memory."""
+    rates = {(text, key): [] for text in QUEUES[kind] for key in ("small", "large")}
+    with server("quoin") as roomy:
+        for _ in range(ROUNDS):
+            send_all(roomy, [["DEL", "small"]])
+            fill(roomy, kind, "small", SMALL)
+            for text, key in rates:
+                words = ["-c", "50", "-P", "16", *text.format(key=key).split()]
+                target = roomy if key == "small" else one
+                rates[text, key].append(sample(target, words, PUSHES).rate)
+    keep(f"large, rates of a {kind}", {f"{key} {text.split()[0]}": several
+                                       for (text, key), several in rates.items()})
+    return [(text.split()[0].upper(),
+             *(f"{statistics.median(rates[text, key]):,.0f}" for key in ("small", "large")),
+             ratio_text(rates[text, "small"], rates[text, "large"])) for text in QUEUES[kind]]
+
+
+def measure(kind, rates, memories):
+    with server("quoin", maxmemory=MEMORY, warm_keys="no") as one:
+        begin = time.monotonic()
+        fill(one, kind, "large", COUNT)
+        seconds = time.monotonic() - begin
+        resident = one.rss_bytes("RssAnon")
+        for name in ["first", *range(RESTARTS)]:
+            fill(one, kind, f"small:{name}", SMALL)
+        for text in COMMANDS[kind]:
+            command_row(one, text)
+        rates += queue_rows(one, kind) if kind in QUEUES else []
+        memories.append((kind, f"{COUNT / seconds:,.0f}",
+                         f"{max(resident, one.rss_bytes('RssAnon')) / MIB:.0f}"))
+
+
+def large():
+    say("\n### One value of twenty times the memory (Quoin only)\n")
+    say(f"The value has {COUNT:,} elements of {ELEMENT} bytes, and maxmemory is {MEMORY / MIB:.3g} "
+        "MB. Half of the entries of the stream are pending. The string has half of this size. "
+        f"Each command uses a random element. `small` is the command on a value of {SMALL} "
+        "elements that is not in memory. `cold` is the first command on the large value after a "
+        f"restart. `used` are the next {SAMPLES}, which find its upper pages in memory. All times "
+        "are medians for one client, with the files in the page cache.\n")
+    say_headings("command", "small µs", "cold µs", "to small", "used µs", "to small")
+    rates, memories = [], []
+    for kind in filter(is_wanted, COMMANDS):
+        measure(kind, rates, memories)
+    say("\n50 clients send pipelines of 16. The small value is in memory.\n")
+    say_headings("command", "small /s", "large /s", "to small (range)")
+    for cells in rates:
+        say_row(*cells)
+    say("\nThe resident memory is the larger one after writing the value and at the end, without "
+        f"mapped files. The guide's bound is {MEMORY * 1.25 / MIB + 96:.0f} MB.\n")
+    say_headings("type", "elements written /s", "resident MB")
+    for cells in memories:
+        say_row(*cells)
