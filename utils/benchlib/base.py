@@ -16,8 +16,8 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PARTS = ["throughput", "fsync", "new", "volatile", "mixed", "types", "bursts", "memory", "density",
          "elements", "restart", "import", "beyond", "disk", "large", "hits", "amplification",
-         "queue", "pubsub", "cluster", "replicas", "forward", "iothreads", "backup", "watching",
-         "warm"]
+         "queue", "sqs", "pubsub", "cluster", "replicas", "forward", "iothreads", "backup",
+         "watching", "warm"]
 LONG_PARTS = ["hour"]  # measured only if --only names them
 
 
