@@ -165,6 +165,17 @@ groups:
           summary: "The clients of {{ $labels.instance }} exceed 90 % of maxclients."
           description: Raise maxclients, or find leaked connections with CLIENT LIST.
 
+  - name: quoin-queues
+    rules:
+      # Only the leader reports the queues. This also fires for a dead letter that nobody examines.
+      - alert: QuoinQueueStuck
+        expr: max by (job, queue) (quoin_queue_oldest_age_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A message has been in the queue {{ $labels.queue }} for more than an hour."
+          description: Check the consumers, and look at the message on the web page (sqs.md).
+
   - name: quoin-backups
     rules:
       # 26 hours suit a daily backup. A cluster that has never had a backup causes no alert.

@@ -636,6 +636,11 @@ bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_fl
     return c->env->permits_key(c, name, key_flags);
 }
 
+void call_count_message(struct call *c, enum message_event event)
+{
+    c->counts.messages[event] += !c->is_aborted;
+}
+
 /* Commands report their events without checking whether the change was made. */
 void call_notify(struct call *c, char event_class, const char *event, struct bytes key)
 {

@@ -134,10 +134,14 @@ struct call_env {
     struct call_limits limits;
 };
 
+/* What happens to a message of a queue. */
+enum message_event { MESSAGE_SENT, MESSAGE_RECEIVED, MESSAGE_DELETED, MESSAGE_MOVED };
+
 /* What a call has counted for INFO since call_take_counts. exec_collect_counts adds it up. */
 struct call_counts {
     uint32_t hits, misses;
     uint32_t expired_keys, expired_subkeys;
+    uint32_t messages[MESSAGE_MOVED + 1]; /* by enum message_event */
 };
 
 /* Commands read these fields. Only the files of this folder write them. */
@@ -432,6 +436,9 @@ void call_note_record_changes(struct call *c, size_t size);
  * its key specs do not name. key_flags (enum key_flag) say what the command does with the queue; 0:
  * any pattern of the user that matches the name is enough. */
 bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_flags);
+
+/* Counts one message for INFO. REQUIRES: its edit has begun, so the command does not restart. */
+void call_count_message(struct call *c, enum message_event event);
 
 /* Reports a keyspace event. A command calls this once for each event that it causes. event_class is
  * one of the letters "g$lshzxetmdn" of the directive notify-keyspace-events. */

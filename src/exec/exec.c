@@ -10,6 +10,7 @@
 #include "exec/records/stored_scripts.h"
 #include "exec/records/writer.h"
 #include "exec/request/move_driver.h"
+#include "exec/request/queue_sampler.h"
 #include "exec/run/faults.h"
 #include "exec/run/lend.h"
 #include "exec/run/run.h"
@@ -145,6 +146,7 @@ static void create_parts(struct exec *exec, const struct exec_options *options)
         .runs = runs_new(),
         .background = background_new(exec->shard_count),
         .move_driver = move_driver_new(),
+        .queue_sampler = queue_sampler_new(),
         .warm = warm_new(exec, &options->warm),
         .paging = paging_new(exec),
         .scripts = script_engine_new(),
@@ -197,17 +199,23 @@ void exec_save_warm_keys(struct exec *exec)
     warm_save(exec->parts.warm);
 }
 
+static void cancel_step(struct exec *exec, struct request *step)
+{
+    bool has_no_run = step == NULL || exec_cancel_request(exec, step);
+    ASSERT(has_no_run); /* The caller of exec_free has abandoned all runs. */
+}
+
 void exec_free(struct exec *exec)
 {
     if (exec == NULL)
         return;
-    struct request *step = move_driver_active_step(exec->parts.move_driver);
-    bool has_no_run = step == NULL || exec_cancel_request(exec, step);
-    ASSERT(has_no_run); /* The caller has abandoned all runs. */
+    cancel_step(exec, move_driver_active_step(exec->parts.move_driver));
+    cancel_step(exec, queue_sampler_active_step(exec->parts.queue_sampler));
     exec_free_runs(exec);
     warm_free(exec->parts.warm);
     exec_free_background(exec);
     move_driver_free(exec->parts.move_driver);
+    queue_sampler_free(exec->parts.queue_sampler);
     exec_free_paging(exec);
     functions_free(exec->parts.functions);
     stored_scripts_free(exec->parts.stored_scripts);

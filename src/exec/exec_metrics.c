@@ -1,6 +1,7 @@
 #include "exec/exec_metrics.h"
 
 #include "exec/executor.h"
+#include "exec/request/queue_sampler.h"
 #include "exec/state/counters.h"
 #include "exec/state/loan.h"
 #include "exec/warm/warm.h"
@@ -37,6 +38,14 @@ static const struct metric counter_rows[] = {
      "Large values converted so that they are loaded in pages."},
     {"page_index_removals", METRIC_COUNTER, UNIT_KEYS, AT(index_removals),
      "Paged values converted so that they are loaded completely again."},
+    {"sqs_messages_sent", METRIC_COUNTER, UNIT_COUNT, AT(messages_sent),
+     "Messages that this leader has added to queues, without duplicates and retries."},
+    {"sqs_messages_received", METRIC_COUNTER, UNIT_COUNT, AT(messages_received),
+     "Deliveries of messages by this leader, without retries."},
+    {"sqs_messages_deleted", METRIC_COUNTER, UNIT_COUNT, AT(messages_deleted),
+     "Messages that this leader has deleted for their receivers."},
+    {"sqs_messages_moved", METRIC_COUNTER, UNIT_COUNT, AT(messages_moved),
+     "Messages that this leader has moved to a dead-letter queue, or out of one."},
     {0},
 };
 #undef AT
@@ -193,5 +202,6 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
         {.section = SECTION_HISTOGRAMS, .rows = histogram_rows, .collect = collect_histograms},
     };
     metrics_add_all(metrics, tables, COUNT_OF(tables), exec);
+    queue_sampler_add_metrics(exec, metrics);
     warm_add_metrics(exec->parts.warm, metrics);
 }

@@ -224,7 +224,8 @@ void exec_set_active_expiry(struct exec *exec, bool is_on);
 /* Plain data: each part of exec increments its counters. */
 struct exec_counters {
     uint64_t keyspace_hits, keyspace_misses, expired_keys;
-    uint64_t expired_subkeys;    /* fields of hashes */
+    uint64_t expired_subkeys; /* fields of hashes */
+    uint64_t messages_sent, messages_received, messages_deleted, messages_moved; /* of queues */
     uint64_t loads, load_errors; /* cold keys that were loaded into memory, and failed attempts */
     uint64_t suspensions;        /* how often a run was suspended in the middle of a command */
     uint64_t paged_out, evicted_keys;

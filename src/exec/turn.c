@@ -85,7 +85,7 @@ void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
     exec_execute_own_record_writes(exec);
-    exec_continue_move_tasks(exec);
+    exec_continue_queue_jobs(exec);
     propose_change_stream(exec);
     record_owner_send_status(exec->parts.record_owner);
     exec_continue_background_work(exec);

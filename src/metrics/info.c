@@ -23,6 +23,7 @@ static const struct {
     [SECTION_LATENCYSTATS] = {"latencystats", "Latencystats", true},
     [SECTION_CLUSTER] = {"cluster", "Cluster", false},
     [SECTION_KEYSPACE] = {"keyspace", "Keyspace", false},
+    [SECTION_QUEUES] = {"queues", "Queues", true},
     [SECTION_RAFT] = {"raft", "Raft", false},
 };
 
@@ -144,12 +145,18 @@ static void append_sample(void *context, const struct metric_sample *sample)
 
 /* ---- sections ---- */
 
+static void write_section(const struct metrics *metrics, enum metric_section section,
+                          const struct metric_audience *audience, struct writer writer)
+{
+    metrics_visit(metrics, section, audience, append_sample, &writer);
+    buf_free(&writer.last_key);
+}
+
 void metrics_append_section(const struct metrics *metrics, enum metric_section section,
                             const char *label, const char *value, struct buf *out)
 {
-    struct writer writer = {.out = out, .label = label, .value = value};
-    metrics_visit(metrics, section, append_sample, &writer);
-    buf_free(&writer.last_key);
+    write_section(metrics, section, NULL,
+                  (struct writer){.out = out, .label = label, .value = value});
 }
 
 static bool is_requested(enum metric_section section, const struct bytes *words, int count)
@@ -164,13 +171,13 @@ static bool is_requested(enum metric_section section, const struct bytes *words,
     return count == 0 && is_default;
 }
 
-void metrics_append_info(const struct metrics *metrics, const struct bytes *words, int count,
-                         struct buf *out)
+void metrics_append_info(const struct metrics *metrics, const struct metric_audience *audience,
+                         const struct bytes *words, int count, struct buf *out)
 {
     for (enum metric_section section = 0; (int)section < SECTION_COUNT; section++) {
         if (!is_requested(section, words, count))
             continue;
         buf_printf(out, "%s# %s\r\n", out->size > 0 ? "\r\n" : "", sections[section].heading);
-        metrics_append_section(metrics, section, NULL, NULL, out);
+        write_section(metrics, section, audience, (struct writer){.out = out});
     }
 }

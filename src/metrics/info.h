@@ -12,8 +12,8 @@
 
 /* Appends the sections that the arguments of INFO name, with their headings. Without arguments,
  * appends the default sections. Unknown words are ignored. */
-void metrics_append_info(const struct metrics *metrics, const struct bytes *words, int count,
-                         struct buf *out);
+void metrics_append_info(const struct metrics *metrics, const struct metric_audience *audience,
+                         const struct bytes *words, int count, struct buf *out);
 
 /* Appends the lines of one section without a heading. If `label` is not NULL, appends only the
  * objects whose first label has this name and this value. */

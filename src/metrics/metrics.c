@@ -17,6 +17,7 @@ struct metrics {
 
 struct metric_output {
     const struct metric_table *table;
+    const struct metric_audience *audience;
     metric_visitor_fn *visit;
     void *context;
 };
@@ -107,6 +108,10 @@ void metrics_put_object(struct metric_output *out, const char *first, const char
     const struct metric_label *labels = out->table->labels;
     ASSERT((first == NULL) == (labels[0].name == NULL));
     ASSERT((second == NULL) == (labels[1].name == NULL));
+    const struct metric_audience *audience = out->audience;
+    if (labels[0].is_protected &&
+        (audience == NULL || !audience->may_see(audience->context, bytes_of_string(first))))
+        return;
     out->visit(out->context, &(struct metric_sample){out->table, {first, second}, values});
 }
 
@@ -155,11 +160,11 @@ const struct metric_table *metrics_table_at(const struct metrics *metrics, size_
 }
 
 void metrics_visit(const struct metrics *metrics, enum metric_section section,
-                   metric_visitor_fn *visit, void *context)
+                   const struct metric_audience *audience, metric_visitor_fn *visit, void *context)
 {
     for (size_t i = 0; i < metrics->count; i++) {
         const struct source *source = &metrics->sources[i];
-        struct metric_output out = {source->table, visit, context};
+        struct metric_output out = {source->table, audience, visit, context};
         if (source->table->section != section)
             continue;
         if (source->table->collect == NULL)

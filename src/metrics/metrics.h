@@ -12,6 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/bytes.h"
 #include "base/histogram.h"
 
 /* ---- rows ---- */
@@ -127,6 +128,7 @@ enum metric_section {
     SECTION_LATENCYSTATS,
     SECTION_CLUSTER,
     SECTION_KEYSPACE,
+    SECTION_QUEUES,
     SECTION_RAFT,
     SECTION_HISTOGRAMS, /* not part of INFO, and not counted by SECTION_COUNT */
 };
@@ -139,6 +141,9 @@ struct metric_label {
     /* INFO uses the label as the name of the table's only row, and joins the objects that differ
      * only in this label: "p50=1,p99=2". Only for the last label. */
     bool names_field;
+    /* The value is a name that only some users may see (metric_audience). Only for the first label.
+     */
+    bool is_protected;
 };
 
 struct metric_output;
@@ -192,9 +197,15 @@ struct metric_sample {
 };
 typedef void metric_visitor_fn(void *context, const struct metric_sample *sample);
 
+/* Decides which objects with a protected label a reader gets. A NULL audience gets none. */
+struct metric_audience {
+    bool (*may_see)(const void *context, struct bytes name);
+    const void *context;
+};
+
 /* Collects the tables of a section in the order of metrics_add, and passes each sample to `visit`.
  */
 void metrics_visit(const struct metrics *metrics, enum metric_section section,
-                   metric_visitor_fn *visit, void *context);
+                   const struct metric_audience *audience, metric_visitor_fn *visit, void *context);
 
 void metrics_reset(const struct metrics *metrics); /* calls `reset` of all tables */

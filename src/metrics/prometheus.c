@@ -337,11 +337,12 @@ static void append_sample(void *context, const struct metric_sample *sample)
     }
 }
 
-void prometheus_write(const struct metrics *metrics, struct buf *out)
+void prometheus_write(const struct metrics *metrics, const struct metric_audience *audience,
+                      struct buf *out)
 {
     struct writer writer = {.out = out};
     for (enum metric_section section = 0; section <= SECTION_HISTOGRAMS; section++)
-        metrics_visit(metrics, section, append_sample, &writer);
+        metrics_visit(metrics, section, audience, append_sample, &writer);
     end_table(&writer);
     if (writer.fixed.size > 0) {
         append_heading(

@@ -17,7 +17,8 @@
 #define PROMETHEUS_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
 /* Collects all tables once, and appends their families. */
-void prometheus_write(const struct metrics *metrics, struct buf *out);
+void prometheus_write(const struct metrics *metrics, const struct metric_audience *audience,
+                      struct buf *out);
 
 /* Appends the name of the family of a row. Returns false and appends nothing for the types
  * METRIC_HUMAN and METRIC_FIXED, which have no family of their own. */

@@ -184,7 +184,7 @@ static void take_reading(const struct history *history, uint64_t boot_us, struct
     for (size_t i = 0; i < INPUT_COUNT; i++)
         reading->inputs[i] = NAN;
     for (size_t i = 0; i < COUNT_OF(SECTIONS); i++)
-        metrics_visit(history->metrics, SECTIONS[i], read_table, reading);
+        metrics_visit(history->metrics, SECTIONS[i], NULL, read_table, reading);
     read_commands(history, reading);
 }
 

@@ -15,6 +15,7 @@ struct web_call {
     struct http_connection *connection;
     bool is_for_metrics, is_from_browser;
     struct buf credentials, commands;
+    struct bytes user; /* who has logged in; may point into `credentials` */
     struct batch *batch;
 };
 
@@ -24,6 +25,11 @@ static void free_call(struct web_call *call)
     buf_free(&call->credentials);
     buf_free(&call->commands);
     mem_free(call);
+}
+
+static const struct sessions *sessions_of(const struct web *web)
+{
+    return server_sessions(web->node.server);
 }
 
 /* ---- responses ---- */
@@ -61,6 +67,12 @@ static void respond_with_error(const struct web_call *call, struct bytes reply)
                           (const char *)reply.data + 1);
 }
 
+static bool may_see(const void *context, struct bytes name)
+{
+    const struct user *user = context;
+    return user != NULL && acl_user_permits_reading(&user->permissions, name);
+}
+
 static void respond_with_answer(const struct web_call *call, struct buf *replies)
 {
     struct http_response response = {.status = 200, .type = RESP_TYPE, .headers = WEB_NO_STORE};
@@ -72,7 +84,9 @@ static void respond_with_answer(const struct web_call *call, struct buf *replies
         respond_with_error(call, buf_bytes(replies));
     } else {
         buf_clear(replies);
-        prometheus_write(call->web->node.metrics, replies);
+        const struct user *user = users_find(&sessions_of(call->web)->users, call->user);
+        prometheus_write(call->web->node.metrics, &(struct metric_audience){may_see, user},
+                         replies);
         response.type = PROMETHEUS_CONTENT_TYPE;
         http_respond(call->connection, response, replies);
     }
@@ -110,11 +124,6 @@ static bool refuse(const struct web_call *call, int status, const char *text)
 {
     http_respond_text(call->connection, refusal(call, status), "%s", text);
     return false;
-}
-
-static const struct sessions *sessions_of(const struct web *web)
-{
-    return server_sessions(web->node.server);
 }
 
 static bool admit(const struct web_call *call, const struct http_request *request)
@@ -192,6 +201,7 @@ static void begin_call(struct web *web, struct http_connection *connection,
         free_call(call);
         return;
     }
+    call->user = options.has_login ? options.user : BYTES_LITERAL("default");
     options.commands = buf_bytes(&call->commands);
     call->batch = server_begin_batch(web->node.server, &options);
     http_watch_hangup(connection, hang_up, call);

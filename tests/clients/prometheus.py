@@ -184,7 +184,7 @@ def the_rules_and_the_guide_name_only_metrics_that_exist(_):
         names.update(name_of(key) for node in scene.cluster.nodes.values() for key in scrape(node))
         return {name for name in re.findall(r"\bquoin_\w+", text)
                 if not {name, f"{name}_bucket"} & names}
-    scene.wait_for(find_missing)
+    scene.wait_for(find_missing, ("SQS", "CreateQueue", "jobs"))
 
 
 @test(only="quoin")
@@ -207,7 +207,8 @@ def each_query_of_the_dashboard_returns_data(_):
                                        .replace("$__rate_interval", "1m")):
                 queries.remove(query)
         return queries
-    scene.wait_for(find_empty, ("DEBUG", "RELOAD"), ("GET", "a"), ("GET", "none"), ("GET",))
+    scene.wait_for(find_empty, ("DEBUG", "RELOAD"), ("GET", "a"), ("GET", "none"), ("GET",),
+                   ("SQS", "CreateQueue", "jobs"))
 
 
 @test(only="quoin")

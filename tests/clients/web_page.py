@@ -21,7 +21,8 @@ from quoin import builds_cluster, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 from web import WebNodes, WebServer  # noqa: E402
 
-VIEWS = ["overview", "nodes", "charts", "events", "hot", "slow", "clients", "keys", "console"]
+VIEWS = ["overview", "nodes", "charts", "events", "hot", "slow", "clients", "keys", "console",
+         "queues"]
 HOSTILE = "<img/src=x/onerror=window.harmed=1><b>&amp;\"'"
 SHARDS = 4
 VIEWER_RULES = ["+observe", "+slowlog|get", "+client|list"]  # as in conf/guide/web.md
@@ -133,6 +134,26 @@ def all_found_keys(tab):
 
 
 # --- The cluster ---
+
+@test
+def a_follower_shows_queues_and_their_messages_as_text_without_receiving_them(_):
+    builds_cluster()
+    nodes = cluster()
+    follower = next(number for number in nodes.running() if number != nodes.leader(0))
+    with nodes[follower].client() as r, open_tab(nodes.url(follower), "queues") as tab:
+        execute(r, ("SQS", "CreateQueue", "jobs"),
+                *[("SQS", "SendMessage", "jobs", "MessageBody", f"{number} {HOSTILE}",
+                   "MessageAttributes", "note", "String", HOSTILE, "") for number in range(21)],
+                ("SQS", "ReceiveMessage", "jobs", "VisibilityTimeout", 3600))
+        wait_for(lambda: tab.texts(f"{panel('Queues')} td")[:4] == ["jobs", "20", "1", "0"],
+                 SECONDS)
+        tab.click(f"{panel('Queues')} a", "jobs")
+        tab.wait_for_text(panel("Messages"), "In flight", "Messages 1 to 20", f"19 {HOSTILE}")
+        tab.click(f"{panel('Messages')} button", "Next")
+        tab.wait_for_text(panel("Messages"), "Messages 21 to 21", f"20 {HOSTILE}")
+        same(tab.run("all('main img, main b').length"), 0)
+        same(r("SQS", "DescribeQueues")[1][0][2:6], [b"Visible", 20, b"InFlight", 1])
+
 
 @test
 def a_follower_shows_all_nodes_shards_and_elections(_):

@@ -581,6 +581,7 @@ EXEMPT = {
         sqs|sendmessage sqs|sendmessagebatch sqs|receivemessage sqs|deletemessage
         sqs|deletemessagebatch sqs|changemessagevisibility sqs|changemessagevisibilitybatch
         sqs|peekmessages""",
+    "at most 100 queues, each like GetQueueAttributes": "sqs|describequeues",
     "for operators: as many as there are nodes, shards or slots": """
         cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports
         cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover

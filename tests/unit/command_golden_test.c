@@ -91,6 +91,7 @@ static const struct difference {
     {"sqs|listqueues", "row", "of Quoin alone"},
     {"sqs|listqueuetags", "row", "of Quoin alone"},
     {"sqs|peekmessages", "row", "of Quoin alone"},
+    {"sqs|describequeues", "row", "of Quoin alone"},
     {"sqs|purgequeue", "row", "of Quoin alone"},
     {"sqs|receivemessage", "row", "of Quoin alone"},
     {"sqs|removepermission", "row", "of Quoin alone"},

@@ -56,7 +56,7 @@ static void expect_info(const struct metrics *metrics, const char *section, cons
 {
     struct buf text = {0};
     struct bytes word = bytes_of_string(section);
-    metrics_append_info(metrics, &word, 1, &text);
+    metrics_append_info(metrics, NULL, &word, 1, &text);
     expect_text(&text, expected);
 }
 

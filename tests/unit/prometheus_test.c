@@ -28,7 +28,7 @@ static struct buf write_table(const struct metric_table *table, struct values *v
     struct metrics *metrics = metrics_new();
     struct buf text = {0};
     metrics_add(metrics, table, values);
-    prometheus_write(metrics, &text);
+    prometheus_write(metrics, NULL, &text);
     buf_append_u8(&text, 0);
     metrics_free(metrics);
     return text;
@@ -156,7 +156,7 @@ static void a_histogram_is_cumulative_and_not_part_of_info(void **state)
     struct metrics *metrics = metrics_new();
     metrics_add(metrics, &table, &values);
     buf_clear(&text);
-    metrics_append_info(metrics, &BYTES_LITERAL("everything"), 1, &text);
+    metrics_append_info(metrics, NULL, &BYTES_LITERAL("everything"), 1, &text);
     assert_null(memmem(text.data, text.size, "wait", 4));
     metrics_free(metrics);
     buf_free(&text);

@@ -3,11 +3,18 @@
 #include "commands/call.h"
 #include "commands/command_rows.h"
 #include "metrics/info.h"
+#include "server/session/users.h"
+
+static bool may_see(const void *session, struct bytes name)
+{
+    return users_may_read_key(session, name);
+}
 
 static void info_command(struct call *c)
 {
     struct buf text = {0};
-    metrics_append_info(call_context(c), c->argv + 1, c->argc - 1, &text);
+    metrics_append_info(call_context(c), &(struct metric_audience){may_see, c->session},
+                        c->argv + 1, c->argc - 1, &text);
     reply_verbatim(&c->reply, "txt", buf_bytes(&text));
     buf_free(&text);
 }

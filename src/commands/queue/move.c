@@ -62,6 +62,7 @@ static bool move_copy(struct call *c, struct bytes from, struct bytes to,
         return false;
     queue_remove(&edit, message);
     call_edit_end(c, from, &edit, true);
+    call_count_message(c, MESSAGE_MOVED);
     return true;
 }
 

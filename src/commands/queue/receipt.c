@@ -40,7 +40,7 @@ struct action {
     const struct sqs_member *members, *entry_members;
     /* Returns true if the message must be changed. Otherwise it may have failed the entry. */
     bool (*check)(const struct call *c, const struct value *queue, struct target *target);
-    void (*change)(const struct call *c, struct edit *edit, struct target *target);
+    void (*change)(struct call *c, struct edit *edit, struct target *target);
 };
 
 static bool find_target(const struct call *c, const struct value *queue, struct target *target)
@@ -80,10 +80,10 @@ static bool check_delete(const struct call *c, const struct value *queue, struct
     return find_target(c, queue, target) && target->exists && check_fifo_handle(queue, target);
 }
 
-static void delete_target(const struct call *c, struct edit *edit, struct target *target)
+static void delete_target(struct call *c, struct edit *edit, struct target *target)
 {
-    (void)c;
     queue_remove(edit, &target->message);
+    call_count_message(c, MESSAGE_DELETED);
 }
 
 static const struct action DELETE = {"DeleteMessageBatch", DELETE_MEMBERS, DELETE_ENTRY_MEMBERS,
@@ -119,7 +119,7 @@ static bool check_change(const struct call *c, const struct value *queue, struct
 }
 
 /* The consumer evidently has the message, so a repeat of its receive no longer returns it. */
-static void change_target(const struct call *c, struct edit *edit, struct target *target)
+static void change_target(struct call *c, struct edit *edit, struct target *target)
 {
     target->message.attempt = 0;
     queue_hide(edit, &target->message, sqs_time_after(c, target->timeout_seconds));

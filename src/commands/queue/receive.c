@@ -147,7 +147,7 @@ static void move_dead_letter(struct call *c, const struct value *queue, struct r
 
 /* Even with a timeout of 0, the message is hidden at first, so that this run does not find it
  * again. */
-static void take_message(const struct call *c, struct edit *edit, struct receiving *receiving,
+static void take_message(struct call *c, struct edit *edit, struct receiving *receiving,
                          struct queue_message *message)
 {
     if (queue_has_expired(edit->value, message, c->now_ms)) {
@@ -161,6 +161,7 @@ static void take_message(const struct call *c, struct edit *edit, struct receivi
     queue_receive(edit, message, c->now_ms,
                   seconds == 0 ? c->now_ms + 1 : sqs_time_after(c, seconds));
     receiving->taken[receiving->count++] = *message;
+    call_count_message(c, MESSAGE_RECEIVED);
 }
 
 /* Takes *next and the following messages in one edit. Returns true if *next is a dead letter. */

@@ -4,7 +4,7 @@
 #include "commands/queue/request.h"
 
 command_fn sqs_create_queue, sqs_delete_queue, sqs_purge_queue, sqs_get_queue_url;
-command_fn sqs_list_queues, sqs_list_dead_letter_source_queues;
+command_fn sqs_list_queues, sqs_describe_queues, sqs_list_dead_letter_source_queues;
 command_fn sqs_get_queue_attributes, sqs_set_queue_attributes;
 command_fn sqs_tag_queue, sqs_untag_queue, sqs_list_queue_tags;
 command_fn sqs_add_permission, sqs_remove_permission;

@@ -5,6 +5,7 @@
 #include "base/mutants.h"
 #include "exec/background/evict.h"
 #include "exec/request/move_driver.h"
+#include "exec/request/queue_sampler.h"
 #include "exec/request/route.h"
 #include "exec/run/run.h"
 #include "exec/state/freshness.h"
@@ -426,7 +427,8 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
 {
     const struct exec_callbacks *callbacks = &exec->callbacks;
     if (request->wait.stage == STAGE_NEW || request->wait.block.is_timed_out ||
-        callbacks->check_again == NULL || move_driver_is_step(request))
+        callbacks->check_again == NULL || move_driver_is_step(request) ||
+        queue_sampler_is_step(request))
         return NULL;
     return callbacks->check_again(callbacks->context, request->session);
 }

@@ -9,6 +9,7 @@
 #include "exec/paging/paging.h"
 #include "exec/request/admit.h"
 #include "exec/request/move_driver.h"
+#include "exec/request/queue_sampler.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
 #include "exec/request/route.h"
@@ -317,21 +318,32 @@ static struct request *continue_until_finished(struct exec *exec)
     return next_finished_request(exec);
 }
 
+static bool end_queue_step(struct exec *exec, const struct request *request)
+{
+    return move_driver_end_step(exec->parts.move_driver, request) ||
+           queue_sampler_end_step(exec->parts.queue_sampler, request);
+}
+
 struct request *exec_next_finished_request(struct exec *exec)
 {
     struct request *request;
     do /* No client waits for the requests of background work. */
         request = continue_until_finished(exec);
-    while (request != NULL && (move_driver_end_step(exec->parts.move_driver, request) ||
-                               exec_take_expiry_request(exec, request)));
+    while (request != NULL &&
+           (end_queue_step(exec, request) || exec_take_expiry_request(exec, request)));
     return request;
 }
 
-void exec_continue_move_tasks(struct exec *exec)
+static void run_queue_step(struct exec *exec, struct request *step)
 {
-    struct request *step = move_driver_begin_step(exec->parts.move_driver, exec);
     if (step != NULL && exec_run(exec, step) == EXEC_DONE)
-        (void)move_driver_end_step(exec->parts.move_driver, step);
+        (void)end_queue_step(exec, step);
+}
+
+void exec_continue_queue_jobs(struct exec *exec)
+{
+    run_queue_step(exec, move_driver_begin_step(exec->parts.move_driver, exec));
+    run_queue_step(exec, queue_sampler_begin_step(exec->parts.queue_sampler, exec));
 }
 
 bool exec_cancel_request(struct exec *exec, struct request *request)

@@ -11,5 +11,5 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
  * the objects may be freed. */
 void exec_end_aborted_run(struct exec_shard *es);
 
-/* Starts the next step of the move tasks of SQS, if one is due (move_driver.h). */
-void exec_continue_move_tasks(struct exec *exec);
+/* Starts the next steps of move_driver.h and queue_sampler.h, if they are due. */
+void exec_continue_queue_jobs(struct exec *exec);

@@ -35,6 +35,10 @@ static inline void exec_collect_counts(struct exec *exec, const struct request *
 {
     struct call_counts counts = call_take_counts(c);
     exec_count_expired(exec, counts);
+    exec->counters.messages_sent += counts.messages[MESSAGE_SENT];
+    exec->counters.messages_received += counts.messages[MESSAGE_RECEIVED];
+    exec->counters.messages_deleted += counts.messages[MESSAGE_DELETED];
+    exec->counters.messages_moved += counts.messages[MESSAGE_MOVED];
     if (request->origin != NULL) {
         report_add_lookups(request->origin->report, counts.hits, counts.misses);
     } else {

@@ -15,6 +15,7 @@ import { keysView } from "./keys.js";
 import { nodesView } from "./nodes.js";
 import { overviewView, VERDICTS } from "./overview.js";
 import { status } from "./parts.js";
+import { queuesView } from "./queues.js";
 import { forgetDenials, RequestError, send, serverEvents, setLogin } from "./server.js";
 
 const FAST_MS = 2000;
@@ -29,6 +30,7 @@ const ROUTES = [
   { path: "clients", title: "Clients", create: clientsView, everyMs: SLOW_MS },
   { path: "keys", title: "Keys", create: keysView, everyMs: SLOW_MS, group: "Data" },
   { path: "console", title: "Console", create: consoleView, everyMs: SLOW_MS },
+  { path: "queues", title: "Queues", create: queuesView, everyMs: FAST_MS, group: "SQS" },
 ];
 
 const $ = (selector) => document.querySelector(selector);
@@ -118,7 +120,7 @@ function handleShortcut(event) {
     if (event.key === "Escape") $("main").focus({ preventScroll: true });
     return;
   }
-  if (/^[1-9]$/.test(event.key)) location.hash = `#/${ROUTES[event.key - 1].path}`;
+  if (/^\d$/.test(event.key)) location.hash = `#/${ROUTES.at(event.key - 1).path}`;
   else if (event.key === "/") views.get(route).element.querySelector("input")?.focus();
   else if (event.key === "p") togglePause();
   else if (event.key === "?") $("#shortcuts").showModal();

@@ -181,6 +181,17 @@ tests:
           - {labels: '{alertname="QuoinDataNearLimit", job="quoin", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinClientsNearLimit", job="quoin", instance="a"}', value: 1}
 
+  - name: a queue with an old message, and one that is consumed
+    interval: 30s
+    input_series:
+      - {series: 'quoin_queue_oldest_age_seconds{job="quoin", instance="a", queue="old"}', values: 3000+30x60}
+      - {series: 'quoin_queue_oldest_age_seconds{job="quoin", instance="a", queue="new"}', values: 3000+0x60}
+    promql_expr_test:
+      - expr: count by (alertname, job, queue) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="QuoinQueueStuck", job="quoin", queue="old"}', value: 1}
+
   - name: saves and the archive
     interval: 30s
     input_series:
