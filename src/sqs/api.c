@@ -95,10 +95,17 @@ static const struct sqs_api_member result_members[] = {
     ATTRIBUTES("MessageAttributes", "MessageAttribute"),
 };
 
+/* Each member of a reply is looked up, and the first byte rules out most rows without strlen. */
+static bool has_name(struct bytes name, const char *row)
+{
+    return name.size > 0 && name.data[0] == (uint8_t)row[0] &&
+           bytes_equal(name, bytes_of_string(row));
+}
+
 const struct sqs_action *sqs_find_action(struct bytes name)
 {
     for (size_t i = 0; i < COUNT_OF(actions); i++) {
-        if (bytes_equal(name, bytes_of_string(actions[i].name)))
+        if (has_name(name, actions[i].name))
             return &actions[i];
     }
     return NULL;
@@ -107,7 +114,7 @@ const struct sqs_action *sqs_find_action(struct bytes name)
 const struct sqs_api_member *sqs_find_result_member(struct bytes name)
 {
     for (size_t i = 0; i < COUNT_OF(result_members); i++) {
-        if (bytes_equal(name, bytes_of_string(result_members[i].name)))
+        if (has_name(name, result_members[i].name))
             return &result_members[i];
     }
     return NULL;

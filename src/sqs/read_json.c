@@ -34,9 +34,9 @@ static bool take_byte(struct reader *reader, char byte)
 
 static void skip_spaces(struct reader *reader)
 {
-    while (take_byte(reader, ' ') || take_byte(reader, '\n') || take_byte(reader, '\r') ||
-           take_byte(reader, '\t'))
-        continue;
+    for (uint8_t byte;
+         (byte = peek(reader)) == ' ' || byte == '\n' || byte == '\r' || byte == '\t';)
+        reader->at++;
 }
 
 static bool take_sign(struct reader *reader, char sign)
@@ -107,12 +107,13 @@ static bool read_escape(struct reader *reader)
 
 static struct bytes take_plain_bytes(struct reader *reader)
 {
-    const uint8_t *begin = reader->json.data + reader->at, *at = begin;
-    const uint8_t *end = reader->json.data + reader->json.size;
-    while (at < end && *at >= ' ' && *at != '"' && *at != '\\')
-        at++;
-    reader->at += (size_t)(at - begin);
-    return bytes_of(begin, (size_t)(at - begin));
+    size_t begin = reader->at;
+    for (;; reader->at++) {
+        reader->at = sqs_skip_plain_words(reader->json, reader->at);
+        uint8_t byte = peek(reader);
+        if (byte < ' ' || byte == '"' || byte == '\\')
+            return bytes_of(reader->json.data + begin, reader->at - begin);
+    }
 }
 
 /* Reads the rest after the first quote. A string without escapes is not copied. */

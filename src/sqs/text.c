@@ -2,6 +2,8 @@
 
 #include <ctype.h>
 
+#include "base/endian.h"
+
 #define REPLACEMENT "\xef\xbf\xbd"
 
 struct bytes sqs_take_until(struct bytes *text, char separator)
@@ -32,6 +34,28 @@ void sqs_format_hex(struct bytes bytes, char *out)
         out[2 * i] = digits[bytes.data[i] >> 4];
         out[2 * i + 1] = digits[bytes.data[i] & 15];
     }
+}
+
+#define EACH_BYTE(byte) (UINT64_C(0x0101010101010101) * (byte))
+
+/* Sets the highest bit of the first byte that is below the limit, and of no earlier byte. */
+static uint64_t mark_below(uint64_t word, uint8_t limit)
+{
+    return (word - EACH_BYTE(limit)) & ~word;
+}
+
+size_t sqs_skip_plain_words(struct bytes text, size_t at)
+{
+    for (; text.size - at >= sizeof(uint64_t); at += sizeof(uint64_t)) {
+        uint64_t word = get_le64(text.data + at);
+        /* The characters in each of the two pairs differ in one bit. */
+        uint64_t marks = word | mark_below(word, ' ') | mark_below(word ^ EACH_BYTE('\\'), 1) |
+                         mark_below((word | EACH_BYTE('"' ^ '&')) ^ EACH_BYTE('&'), 1) |
+                         mark_below((word | EACH_BYTE('<' ^ '>')) ^ EACH_BYTE('>'), 1);
+        if ((marks & EACH_BYTE(0x80)) != 0)
+            return at + (size_t)__builtin_ctzll(marks & EACH_BYTE(0x80)) / 8;
+    }
+    return at;
 }
 
 /* ---- forms ---- */
@@ -106,7 +130,7 @@ static void append_escaped(struct buf *out, struct bytes text,
                            const char *const escapes[static 128])
 {
     size_t copied = 0;
-    for (size_t at = 0; at < text.size;) {
+    for (size_t at = 0; (at = sqs_skip_plain_words(text, at)) < text.size;) {
         uint8_t byte = text.data[at];
         size_t size =
             byte >= 0x80 ? wide_character_size(text, at) : byte >= ' ' && escapes[byte] == NULL;

@@ -32,3 +32,7 @@ void sqs_append_url_encoded(struct buf *out, struct bytes text);
  * such as invalid UTF-8, becomes U+FFFD. */
 void sqs_append_json_text(struct buf *out, struct bytes text);
 void sqs_append_xml_text(struct buf *out, struct bytes text);
+
+/* Returns a position from `at` on, before which no byte is special in JSON or XML, or outside of
+ * ASCII. Examines eight bytes at a time, so the last seven may be left to the caller. */
+size_t sqs_skip_plain_words(struct bytes text, size_t at);

@@ -284,6 +284,17 @@ def texts_and_attributes_return_unchanged_in_the_other_protocol(server):
             same(message["MD5OfMessageAttributes"], sent["MD5OfMessageAttributes"])
 
 
+@test(only="quoin")
+def each_character_returns_unchanged_at_each_place_of_a_word_of_eight_bytes(server):
+    text = "".join("x" * gap + character for gap in range(17)
+                   for character in map(chr, (9, 10, 13, *range(32, 128), 0xe9)))
+    for protocol in PROTOCOLS:
+        with client_of(server, protocol=protocol) as sqs:
+            url = new_queue(sqs)
+            sqs("SendMessage", QueueUrl=url, MessageBody=text)
+            same([message["Body"] for message in receive(sqs, url)], [text])
+
+
 # --- Limits ---
 
 @test(only="quoin")
