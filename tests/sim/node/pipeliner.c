@@ -49,7 +49,7 @@ struct pipeline_round {
     uint32_t first, end; /* the numbers of its effects */
     uint64_t begin_step;
     bool forwards;  /* false: the client gets redirects, as with cluster-enabled yes */
-    bool is_single; /* the node had no other members */
+    bool is_single; /* at some time, the node had no other members */
     bool has_refusals;
     bool is_cut;                        /* the client has disconnected before the last reply */
     bool is_closed;                     /* the server has closed the connection */
@@ -504,6 +504,8 @@ static void step_pipeliner(struct cluster *cluster, int node)
         return;
     }
     step_subscriber(cluster, node);
+    if (pipeliner->client != NULL)
+        pipeliner->round->is_single |= exec_is_single_node(cluster->nodes[node].world.node->exec);
     if (pipeliner->client != NULL)
         read_replies(cluster, pipeliner);
     else if (pipeliner->is_subscribed &&
