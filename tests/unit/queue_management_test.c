@@ -172,6 +172,28 @@ static void tokens_of_sqs_have_their_own_lifetime(void **state)
     fixture_free(f);
 }
 
+/* The dead-letter queue is cold, so the receive is suspended before it finds the queue empty. */
+static void a_receive_that_is_cancelled_while_it_is_suspended_does_not_wait(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    make_dead_letters(f, 0, 0);
+    expect_success(ask(f, "SQS SendMessage jobs0 MessageBody dead"));
+    expect(ask(f, "SQS ReceiveMessage jobs0 VisibilityTimeout 0"), "dead");
+    box_restart(&f->box);
+    box_turns(&f->box, 20);
+    send(f, &f->b, "SQS ReceiveMessage jobs0 WaitTimeSeconds 20");
+    for (int i = 0; i < 100 && f->b.request.wait.run == NULL; i++)
+        box_turn(&f->box);
+    assert_false(exec_cancel_request(f->box.exec, &f->b.request));
+    box_turns(&f->box, 100);
+    assert_int_equal(exec_blocked_count(f->box.exec), 0);
+    box_wait(&f->box, &f->b);
+    expect_success(ask(f, "SQS SendMessage jobs0 MessageBody new"));
+    assert_int_equal(depth_of(f, "jobs0"), 1);
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +203,7 @@ int main(void)
         cmocka_unit_test(a_lost_step_is_repeated_without_doubling_a_message),
         cmocka_unit_test(at_most_a_hundred_tasks_run_and_all_of_them_advance),
         cmocka_unit_test(tokens_of_sqs_have_their_own_lifetime),
+        cmocka_unit_test(a_receive_that_is_cancelled_while_it_is_suspended_does_not_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

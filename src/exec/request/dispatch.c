@@ -237,12 +237,27 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     return exec_complete_request(exec, request, 0);
 }
 
+/* Ends a request that was cancelled during its run, and would now wait for a key or for pages. It
+ * would otherwise take an element or a message for a client that no longer exists. */
+static enum exec_result end_cancelled_request(struct exec *exec, struct request *request)
+{
+    bool is_dropped = exec_cancel_request(exec, request);
+    ASSERT(is_dropped);
+    exec_fail_waiting_request(request, "UNBLOCKED The client has disconnected");
+    return EXEC_DONE;
+}
+
 /* Under many page faults, a run holds the shard at the end of each turn. So the background work
  * that needs the shard is also done between two such runs. */
 static enum exec_result resume_run(struct run *run)
 {
     struct exec_shard *es = run->shard;
+    struct exec *exec = run->exec;
+    struct request *request = run->request;
+    bool is_cancelled = run->is_cancelled;
     enum exec_result result = exec_resume_run(run);
+    if (is_cancelled && result == EXEC_WAITING && request->wait.run == NULL)
+        result = end_cancelled_request(exec, request);
     if (es != NULL && es->holder == NULL && exec_leads(es)) {
         exec_page_out_postponed(es);
         exec_continue_conversion(es);
@@ -352,7 +367,7 @@ bool exec_cancel_request(struct exec *exec, struct request *request)
     if (request->wait.run != NULL) {
         /* The client has disconnected. If the run is aborted, its request must not start again,
          * because it might never end. */
-        exec_forbid_restart(request->wait.run);
+        exec_note_cancelled_run(request->wait.run);
         return false;
     }
     exec_leave_key_queues(exec, request);

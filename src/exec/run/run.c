@@ -150,6 +150,7 @@ void exec_abandon_runs(struct exec *exec)
     while (!list_is_empty(&exec->parts.runs->all)) {
         struct run *run = CONTAINER_OF(exec->parts.runs->all.next, struct run, link);
         exec_leave_loads(run->request);
+        exec_leave_key_queues(exec, run->request); /* The run may belong to a woken request. */
         exec_unlock_shards(run);
         list_remove(&run->request->wait.link);
         fiber_abandon(run->fiber);

@@ -73,6 +73,7 @@ struct run {
     bool is_aborted;    /* The run changes nothing more, and its reply is discarded. */
     /* The run was aborted on a replica, and its request is redirected to the leader. */
     bool is_redirected;
+    bool is_cancelled; /* The client has disconnected, so the request must end with this run. */
     struct exec_shard *lost; /* the reason of an abort: the shard whose leadership was lost */
     const char *lost_text;   /* the error that the client gets after an abort; NULL: a redirect */
     uint64_t changes_from;   /* position in the ahead ring where the changes of the run start */

@@ -202,6 +202,12 @@ void exec_set_abort_error(struct run *run, const char *error)
     run->lost_text = error;
 }
 
+void exec_note_cancelled_run(struct run *run)
+{
+    run->is_cancelled = true;
+    exec_forbid_restart(run);
+}
+
 void exec_forbid_restart(struct run *run)
 {
     run->is_redirected = true;

@@ -74,3 +74,6 @@ void exec_set_abort_error(struct run *run, const char *error);
 
 /* If this replica read is aborted, its request does not start again on this node. */
 void exec_forbid_restart(struct run *run);
+
+/* Records that the client has disconnected. The run continues. */
+void exec_note_cancelled_run(struct run *run);

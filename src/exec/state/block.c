@@ -357,6 +357,15 @@ uint64_t exec_blocked_count(const struct exec *exec)
     return exec->blocked.count;
 }
 
+void exec_fail_waiting_request(struct request *request, const char *error)
+{
+    reply_error(&request->reply, "%s", error);
+    request->result.has_failed = true;
+    request->result.gates = NULL;
+    request->result.gate_count = 0;
+    request->wait.stage = STAGE_NEW;
+}
+
 /* With an error, the request is complete at once. Without an error, its command runs again and
  * replies as after a timeout. */
 bool exec_unblock_request(struct exec *exec, struct request *request, const char *error)
@@ -370,11 +379,7 @@ bool exec_unblock_request(struct exec *exec, struct request *request, const char
         exec_make_request_ready(exec, request);
         return true;
     }
-    reply_error(&request->reply, "%s", error);
-    request->result.has_failed = true;
-    request->result.gates = NULL;
-    request->result.gate_count = 0;
-    request->wait.stage = STAGE_NEW;
+    exec_fail_waiting_request(request, error);
     exec_leave_key_queues(exec, request);
     exec_add_finished_request(exec, request);
     return true;

@@ -58,3 +58,6 @@ struct request *exec_next_woken_request(struct exec_shard *es);
 
 /* Wakes the blocked requests whose timeout has ended. */
 void exec_wake_timed_out_requests(struct exec *exec);
+
+/* Gives a request that has waited this error as its result. The caller ends the wait. */
+void exec_fail_waiting_request(struct request *request, const char *error);
