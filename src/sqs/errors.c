@@ -114,6 +114,10 @@ const struct sqs_error_kind *sqs_find_error(struct bytes text, struct bytes *mes
         (void)sqs_take_until(message, ' ');
         return find_by_name(sqs_take_until(message, ' '));
     }
+    /* The server's text says that nothing was changed, which is true only of this attempt. */
+    if (bytes_start_with(text, BYTES_LITERAL("ABORTED ")))
+        *message = BYTES_LITERAL("A node failed while it executed this request, so it is not "
+                                 "repeated. An earlier attempt may have taken effect.");
     for (size_t i = 0; i < COUNT_OF(server_errors); i++) {
         if (bytes_start_with(text, bytes_of_string(server_errors[i].beginning)))
             return find_by_name(bytes_of_string(server_errors[i].name));
