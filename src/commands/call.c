@@ -161,7 +161,7 @@ static bool takes_string_parts(const struct call *c)
 static bool is_string_too_long(const struct call *c, const struct object *object)
 {
     return hot_is_string_too_long(c->shard.hot, c->shard.keyspace, object) &&
-           c->expired_ms == c->now_ms;
+           !call_is_from_upstream(c);
 }
 
 /* Returns whether the object is the head of a string that is not loaded for this command. */

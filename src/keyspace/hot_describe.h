@@ -8,7 +8,7 @@
 
 #include "keyspace/hot.h"
 
-/* The tokens of ONCE are not part of the stream. */
+/* Queues and the tokens of ONCE are not part of the stream. */
 static inline bool hot_describes(const struct hot *hot, const struct keyspace *keyspace)
 {
     return hot->changes != NULL && !keyspace_is_internal(keyspace);

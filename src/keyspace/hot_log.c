@@ -5,7 +5,7 @@
  * only releases the slots of the ring. A follower has not executed the entry: it applies the rows
  * to its objects (hot_mirror.c), or drops the objects and loads them again when they are needed.
  *
- * Rows that hot_apply_entry receives may come from another member, and are checked (L11). */
+ * Rows that hot_mirror_entry receives may come from another member, and are checked (L11). */
 #include "base/endian.h"
 #include "base/mutants.h"
 #include "keyspace/head_row.h"
@@ -633,7 +633,7 @@ static void return_to_applied_state(struct hot *hot)
 }
 
 /* It is not known yet whether the entries that are ahead will be committed. So memory returns to
- * the applied state. If the entries are committed, they arrive through hot_apply_entry. */
+ * the applied state. If the entries are committed, they arrive through hot_mirror_entry. */
 void hot_drop_unapplied_changes(struct hot *hot)
 {
     return_to_applied_state(hot);

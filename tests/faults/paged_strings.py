@@ -7,6 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+from following import FakeMaster, encoded, full_sync, replication, wait_for_link  # noqa: E402
 from nodes import Nodes  # noqa: E402
 from quoin import E, Server, ask, asks, main, parse_info, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
@@ -177,6 +178,26 @@ def a_command_that_needs_all_of_a_too_long_string_fails_and_changes_nothing():
                  ("GETRANGE c 0 -1", TOO_LARGE))
             assert client("MEMORY", "USAGE", "c") > 2 * size
             asks(client, ("DEL c", 1), ("STRLEN c", 0))
+
+
+@test
+def a_transaction_of_an_upstream_may_change_more_chunks_than_one_of_a_client():
+    count = 9000
+    with Server(maxmemory="1mb") as server, server.client() as client, \
+            FakeMaster(full_sync()) as master:
+        ask(client, f"REPLICAOF 127.0.0.1 {master.port}", "OK")
+        wait_for_link(server)
+        master.send(encoded(f"SETRANGE b {count * CHUNK} x"))
+        wait_for(lambda: client("STRLEN", "b") > 0, 60)
+        # The last large value that the master has changed stays in memory for some seconds.
+        master.send(encoded(f"SETRANGE other {2 * MIB} x"))
+        wait_for(lambda: counter(client, "hot_memory") < 8 * MIB, 60)
+        bits = [f"SETBIT b {8 * CHUNK * number} 1" for number in range(count)]
+        master.send(encoded("MULTI", *bits, "EXEC"))
+        wait_for(lambda: client("GETBIT", "b", 0) == 1 or
+                 replication(server).get("import_last_error"), 60)
+        assert not replication(server).get("import_last_error"), replication(server)
+        ask(client, ("BITCOUNT", "b", 0, -2), count)
 
 
 @test

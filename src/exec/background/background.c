@@ -50,7 +50,7 @@ void exec_continue_background_work(struct exec *exec)
     exec_evict_in_background(exec);
     exec_continue_big_key_search(exec);
     exec_continue_paging(exec, exec->parts.runs->culprits.is_stopping);
-    for (uint32_t id = 0; id < exec->shard_count;
-         id++) /* last, because its run may hold the shard */
+    /* This step is the last one, because its run may hold the shard. */
+    for (uint32_t id = 0; id < exec->shard_count; id++)
         exec_continue_element_expiry(&exec->shards[id]);
 }

@@ -55,9 +55,11 @@ void exec_expire_elements(struct exec_shard *es, struct keyspace *keyspace, stru
 static struct object *find_due_object(struct exec_shard *es, const struct candidate_key *key)
 {
     struct keyspace *keyspace = hot_find_keyspace(es->hot, key->keyspace_id);
-    struct object *object =
-        keyspace == NULL ? NULL : table_find(&keyspace->table, key->order, buf_bytes(&key->name));
-    if (object == NULL || !object_is_paged(object))
+    struct object *object = NULL;
+    if (keyspace == NULL ||
+        hot_find(es->hot, keyspace, key->order, buf_bytes(&key->name), HOT_VALUE, &object) !=
+            HOT_PRESENT ||
+        !object_is_paged(object))
         return NULL;
     const struct value *value = object_tail_pointer(object);
     return value->object_id != es->hot->pages->frozen_id &&

@@ -82,8 +82,8 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     if (c->is_aborted || (run != NULL && run->is_aborted))
         return CALL_PAGES_UNREADABLE;
     if (run == NULL) {
-        ASSERT(es->hot->pages->edit == NULL &&
-               c->changes == 0); /* A command that writes has a run. */
+        /* A command that writes has a run. */
+        ASSERT(es->hot->pages->edit == NULL && c->changes == 0);
         return has_restarts_left(es->exec->loader.request) ? CALL_PAGES_AWAITED
                                                            : CALL_PAGES_NEED_FIBER;
     }
@@ -91,6 +91,9 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     if (exec_may_restart_run(run) && has_restarts_left(run->request))
         return CALL_PAGES_AWAITED;
     make_room_for_pages(es);
+    /* An import cannot continue after a failed command. */
+    if (call_is_from_upstream(c))
+        return CALL_PAGES_LOADED;
     return uses_too_much_memory(es, c) ? CALL_PAGES_TOO_MANY : CALL_PAGES_LOADED;
 }
 

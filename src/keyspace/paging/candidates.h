@@ -1,5 +1,5 @@
-/* A short queue of keys whose values should get a page index, or lose it. A key that finds no place
- * is added again when it is next changed or loaded. All zero: empty. */
+/* A short queue of keys whose values need work in the background: a conversion, or the deletion of
+ * expired elements. A key that finds no place is found again later. All zero: empty. */
 #pragma once
 
 #include "base/buf.h"
