@@ -316,11 +316,11 @@ def is_wanted(what, in_quick=True):
     return OPTIONS.row in what and (in_quick or not QUICK)
 
 
-def row(servers, what, text, in_quick=False, seconds=SAMPLE_SECONDS):
+def row(servers, what, text, in_quick=False, seconds=SAMPLE_SECONDS, prepare=None):
     if not is_wanted(what, in_quick):
         return
     words = text.split()
-    samples, count = compare(servers, words, seconds)
+    samples, count = compare(servers, words, seconds, prepare)
     rate_row(what, words, count, samples)
 
 

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import shutil
+import statistics
 import subprocess
 
 from quoin import die_with_parent
@@ -18,22 +19,38 @@ KEYS = DATA_MB * MIB // VALUE
 CLIENTS = 50
 SECONDS = 1 if QUICK else 3
 WRITE_SECONDS = 3 if QUICK else 12  # longer than the time between two flushes of Quoin
-UNCACHED_READS = KEYS // 20  # so few that a page is rarely read twice
+# So few that a page is rarely read twice, and a multiple of what all clients send at once.
+UNCACHED_READS = KEYS // 20 // (16 * CLIENTS) * (16 * CLIENTS)
 
 
 def cached_rows(servers):
     rate_heading("Data of six times the memory, with the files in the page cache",
                  f"Each server has {DATA_MB} MB in {KEYS:,} keys, whose values have 1 KB and "
                  f"cannot be compressed. Quoin has maxmemory {MEMORY_MB}mb. Redis and Valkey hold "
-                 "everything in memory. All keys are equally likely.")
+                 "everything in memory. All keys are equally likely. Before each sample, the files "
+                 "of Quoin are read once, so that the kernel has cached them.")
     words = f"-c {CLIENTS} -d {VALUE} -r {KEYS}"
-    row(servers, "from disk: GET", f"-t get -P 1 {words}", True, SECONDS)
-    row(servers, "from disk: GET, pipeline of 16", f"-t get -P 16 {words}", True, SECONDS)
-    row(servers, "from disk: SET", f"-t set -P 1 {words}", True, WRITE_SECONDS)
+
+    def prepare(one, _):
+        if one is servers["quoin"]:
+            read_into_page_cache(one.data)
+
+    for what, load_words, seconds in [("GET", "-t get -P 1", SECONDS),
+                                      ("GET, pipeline of 16", "-t get -P 16", SECONDS),
+                                      ("SET", "-t set -P 1", WRITE_SECONDS)]:
+        row(servers, f"from disk: {what}", f"{load_words} {words}", True, seconds, prepare)
 
 
 def files_of(folder):
     return [os.path.join(path, name) for path, _, names in os.walk(folder) for name in names]
+
+
+def read_into_page_cache(folder):
+    """Some kernels free cached pages that were not used for a while, even with free memory."""
+    for path in files_of(folder):
+        with contextlib.suppress(FileNotFoundError), open(path, "rb", buffering=0) as file:
+            while file.read(MIB):
+                pass
 
 
 def drop_from_page_cache(folder):
@@ -66,17 +83,25 @@ def uncached_row(one):
         f"of the same files, {CLIENTS} at a time, and bypasses the page cache. The server's rate "
         "counts only the GETs whose value was not in its memory.\n")
     say_headings("what", "fio /s", "Quoin /s", "to fio (range)")
-    words = f"-t get -c {CLIENTS} -P 1 -r {KEYS}".split()
-    rates = {"fio": [], "quoin": []}
+    pipelines = {"random reads": 1, "random reads, pipeline of 16": 16}
+    fio, quoin = [], {what: [] for what in pipelines}
     for _ in range(ROUNDS):
         drop_from_page_cache(one.data)
-        rates["fio"].append(fio_rate(one.data))
-        before = cold_loads(one)
-        rate = sample_awake(one, words, UNCACHED_READS).rate
-        rates["quoin"].append(rate * (cold_loads(one) - before) / UNCACHED_READS)
-    keep("uncached reads", rates)
-    say_row("random reads", *[f"{sorted(several)[ROUNDS // 2]:,.0f}" for several in rates.values()],
-            ratio_text(*rates.values()))
+        fio.append(fio_rate(one.data))
+        for what, pipeline in pipelines.items():
+            quoin[what].append(uncached_rate(one, pipeline))
+    for what, rates in quoin.items():
+        keep(what.replace("random", "uncached"), {"fio": fio, "quoin": rates})
+        say_row(what, *[f"{statistics.median(several):,.0f}" for several in (fio, rates)],
+                ratio_text(fio, rates))
+
+
+def uncached_rate(one, pipeline):
+    drop_from_page_cache(one.data)
+    before = cold_loads(one)
+    words = f"-t get -c {CLIENTS} -P {pipeline} -r {KEYS}".split()
+    rate = sample_awake(one, words, UNCACHED_READS).rate
+    return rate * (cold_loads(one) - before) / UNCACHED_READS
 
 
 def cold_loads(one):
