@@ -117,10 +117,12 @@ struct object *table_find(const struct table *table, uint64_t order, struct byte
     const struct table_part *part = find_part(table, order);
     if (part == NULL)
         return NULL;
-    ASSERT(part->count < part->capacity); /* at least one slot is empty and ends the search */
+    /* The header of the part would cost a cache miss. An empty slot always ends the search, because
+     * table_insert leaves a fifth of them empty. */
+    uint32_t capacity = table->roots[order & (TABLE_PARTS - 1)].capacity;
     uint64_t tag = slot_tag(order);
-    for (uint32_t i = first_position(part->capacity, order); part->slots[i] != 0;
-         i = next_position(part->capacity, i)) {
+    for (uint32_t i = first_position(capacity, order); part->slots[i] != 0;
+         i = next_position(capacity, i)) {
         uint64_t slot = part->slots[i];
         if ((slot & ~ADDRESS_MASK) != tag)
             continue;
@@ -140,24 +142,27 @@ void table_prefetch(const struct table *table, uint64_t order)
         __builtin_prefetch(&root->part->slots[first_position(root->capacity, order)]);
 }
 
-void table_prefetch_object(const struct table *table, uint64_t order)
+bool table_prefetch_object(const struct table *table, uint64_t order)
 {
     if (table->roots == NULL)
-        return;
+        return false;
     const struct table_root *root = &table->roots[order & (TABLE_PARTS - 1)];
     const struct table_part *part = root->part;
     if (part == NULL)
-        return;
+        return false;
     uint64_t tag = slot_tag(order);
     uint32_t i = first_position(root->capacity, order);
     while (part->slots[i] != 0 && (part->slots[i] & ~ADDRESS_MASK) != tag)
         i = next_position(root->capacity, i);
     const uint8_t *object = (const uint8_t *)object_in_slot(part->slots[i]);
-    if (object == NULL)
-        return;
+    if (object == NULL) {
+        __builtin_prefetch(part); /* A load or a write will add the key, and count it here. */
+        return false;
+    }
     /* A small object with its key and value has at most two cache lines. */
     __builtin_prefetch(object);
     __builtin_prefetch(object + CACHE_LINE_SIZE);
+    return true;
 }
 
 static void part_add_slot(struct table_part *part, uint64_t slot, uint64_t order)
@@ -248,8 +253,11 @@ void table_replace(struct table *table, const struct object *old, struct object 
 static void part_close_gap(struct table_part *part, uint32_t gap)
 {
     ASSERT(part->slots[gap] != 0);
-    uint32_t i = gap;
-    for (;;) {
+    /* The cache misses for the objects of the following slots overlap. */
+    uint32_t i = next_position(part->capacity, gap);
+    for (; part->slots[i] != 0; i = next_position(part->capacity, i))
+        __builtin_prefetch(object_in_slot(part->slots[i]));
+    for (i = gap;;) {
         i = next_position(part->capacity, i);
         if (part->slots[i] == 0)
             break;

@@ -129,6 +129,18 @@ bool filter_may_have(const struct filter *filter, uint64_t hash48)
     return false;
 }
 
+/* The two newest levels have three quarters of all slots. */
+void filter_prefetch(const struct filter *filter, uint64_t hash48)
+{
+    for (int i = filter->level_count - 1; i >= 0 && i >= filter->level_count - 2; i--) {
+        const struct level *level = &filter->levels[i];
+        uint64_t bucket = first_bucket(level, hash48);
+        __builtin_prefetch(level->slots + bucket * BUCKET_SLOTS);
+        bucket = other_bucket(level, bucket, fingerprint_of(hash48));
+        __builtin_prefetch(level->slots + bucket * BUCKET_SLOTS);
+    }
+}
+
 /* Adds a fingerprint to a full bucket: moves random fingerprints to their other buckets until one
  * of them finds an empty slot. If none does, undoes all moves and returns false. So no fingerprint
  * is ever lost: a lost fingerprint would answer "certainly absent" for a key that exists. */

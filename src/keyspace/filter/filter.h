@@ -34,6 +34,8 @@ MUST_USE bool filter_add(struct filter *filter, uint64_t hash48);
 /* Removes a hash. Returns false if the filter does not contain the hash. */
 bool filter_remove(struct filter *filter, uint64_t hash48);
 bool filter_may_have(const struct filter *filter, uint64_t hash48);
+/* Lets the processor fetch the buckets in which filter_may_have finds most hashes. */
+void filter_prefetch(const struct filter *filter, uint64_t hash48);
 uint64_t filter_count(const struct filter *filter);
 uint64_t filter_memory(const struct filter *filter); /* bytes */
 

@@ -70,6 +70,12 @@ bool key_filter_may_have(const struct key_filter *keys, uint64_t order)
            is_in_gap(keys, order);
 }
 
+void key_filter_prefetch(const struct key_filter *keys, uint64_t order)
+{
+    if (keys->complete != NULL)
+        filter_prefetch(keys->complete, order);
+}
+
 /* Adds the hash of a new key, or removes the hash of a deleted key. Returns false if the filter has
  * no room for the hash. The filter then lacks a hash and must not be used any more. */
 static bool update_filter(struct filter *filter, enum row_op op, uint64_t order)

@@ -60,6 +60,7 @@ uint64_t key_filter_memory(const struct key_filter *keys); /* bytes */
 
 /* False if the key certainly does not exist. order: slot << 48 | hash48, as in hot.h. */
 bool key_filter_may_have(const struct key_filter *keys, uint64_t order);
+void key_filter_prefetch(const struct key_filter *keys, uint64_t order); /* see filter_prefetch */
 
 /* Updates the filter for an applied row that creates or deletes a key (ROW_PUT_NEW, ROW_DELETE). */
 void key_filter_apply_row(struct key_filter *keys, const struct row *row, uint64_t order);
