@@ -148,11 +148,17 @@ void exec_keep_expired_keys(struct exec *exec, bool is_on);
 
 /* Tell the processor to fetch a key that will be used soon. exec_prefetch_table hashes the key,
  * stores the result in *hashed, and fetches its place in the hash table. exec_prefetch_object is
- * called later and fetches the object. `hashed` borrows the key. */
+ * called later and fetches the object, or what the load of a cold key needs. `hashed` borrows the
+ * key. */
 void exec_prefetch_table(const struct exec *exec, int database, struct bytes key,
                          struct exec_hashed_key *hashed);
-void exec_prefetch_object(const struct exec *exec, int database,
-                          const struct exec_hashed_key *hashed);
+void exec_prefetch_object(struct exec *exec, int database, const struct exec_hashed_key *hashed);
+
+/* Starts to load the first key of a command that follows a waiting request in a pipeline, if the
+ * key is cold and this node leads its shard. So the reads of a pipeline overlap. The command is not
+ * checked or executed. REQUIRES: the arity fits, and `hashed` has the key. */
+void exec_load_ahead(struct exec *exec, int database, const struct queued *command,
+                     const struct exec_hashed_key *hashed);
 
 /* Returns whether the script of this EVAL or EVALSHA is declared as read-only, either by the
  * command (EVAL_RO) or by the script's first line. */

@@ -508,7 +508,8 @@ struct hot_body {
 struct object *hot_end_load(struct hot *hot, struct keyspace *keyspace, struct object *object,
                             bool has_row, struct bytes value, struct hot_body body);
 
-/* Creates the object of a key that has none in memory, so that the key can be deleted at once.
+/* Creates the object of a key that has none in memory, so that the key can be deleted or
+ * overwritten at once. Otherwise the caller must drop the object again.
  * `value` is the value of its newest applied K row, or the head of this value (KV_HEAD_SIZE), which
  * is complete with value_size bytes. The object then has no value. Returns NULL if the row is
  * damaged. */

@@ -33,9 +33,20 @@ enum store_found shard_find_buffered_row(const struct shard *shard, struct bytes
     return store_find_buffered_row(shard->fsm.store, key, value);
 }
 
-bool shard_read_now(struct shard *shard, struct bytes key, struct buf *value)
+enum kv_now shard_read_now(struct shard *shard, struct bytes key, struct buf *value)
 {
     return store_read_now(shard->fsm.store, key, value);
+}
+
+bool shard_find_head(const struct shard *shard, struct bytes key, struct bytes *head,
+                     uint64_t *value_size)
+{
+    return store_find_head(shard->fsm.store, key, head, value_size);
+}
+
+void shard_prefetch_row(const struct shard *shard, struct bytes key)
+{
+    store_prefetch(shard->fsm.store, key);
 }
 
 bool shard_can_read(const struct shard *shard)

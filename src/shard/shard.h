@@ -284,8 +284,11 @@ enum store_err shard_read_end(struct shard *shard, struct store_read *read);
 enum store_found shard_find_buffered_row(const struct shard *shard, struct bytes key,
                                          struct bytes *value);
 
-/* Reads the row of a key without waiting, if possible, like store_read_now. */
-MUST_USE bool shard_read_now(struct shard *shard, struct bytes key, struct buf *value);
+/* These functions are store_read_now, store_find_head and store_prefetch. They never wait. */
+MUST_USE enum kv_now shard_read_now(struct shard *shard, struct bytes key, struct buf *value);
+MUST_USE bool shard_find_head(const struct shard *shard, struct bytes key, struct bytes *head,
+                              uint64_t *value_size);
+void shard_prefetch_row(const struct shard *shard, struct bytes key);
 
 /* These functions are store_may_view and store_view_new (store/view.h). */
 struct store_view;

@@ -344,14 +344,33 @@ bool store_read_begin(struct store *store, struct store_read *read)
     return true;
 }
 
-/* The flushing buffer has the keys that a flush is changing, so their rows are not read here. */
-bool store_read_now(struct store *store, struct bytes key, struct buf *value)
+static bool may_read_now(const struct store *store)
 {
-    if (!store_is_readable(store) || store->kv->ops->get_now == NULL ||
-        !store->kv->ops->get_now(store->kv, key, value))
-        return false;
-    store->counters.reads++;
-    return true;
+    return store_is_readable(store) && store->kv->ops->get_now != NULL;
+}
+
+/* The flushing buffer has the keys that a flush is changing, so their rows are not read here. */
+enum kv_now store_read_now(struct store *store, struct bytes key, struct buf *value)
+{
+    if (!may_read_now(store))
+        return KV_NOW_UNKNOWN;
+    enum kv_now result = store->kv->ops->get_now(store->kv, key, value);
+    store->counters.reads += result == KV_NOW_READ;
+    return result;
+}
+
+bool store_find_head(const struct store *store, struct bytes key, struct bytes *head,
+                     uint64_t *value_size)
+{
+    struct bytes buffered;
+    return may_read_now(store) && store_find_buffered_row(store, key, &buffered) == STORE_UNKNOWN &&
+           store->kv->ops->head_now(store->kv, key, head, value_size);
+}
+
+void store_prefetch(const struct store *store, struct bytes key)
+{
+    if (may_read_now(store))
+        store->kv->ops->prefetch(store->kv, key);
 }
 
 enum store_err store_read_end(struct store *store, struct store_read *read)

@@ -245,10 +245,18 @@ MUST_USE bool store_read_begin(struct store *store, struct store_read *read);
 enum store_err store_read_end(struct store *store, struct store_read *read);
 void store_read_fini(struct store_read *read);
 
-/* Appends the value of a key to `value` if this needs neither a helper thread nor the disk. Returns
- * false, without any change, if the key must be read with store_read_begin. REQUIRES:
+/* Appends the value of a key to `value` if this needs neither a helper thread nor the disk. Unless
+ * the result is KV_NOW_READ, the key must be read with store_read_begin. REQUIRES:
  * store_find_buffered_row returns STORE_UNKNOWN for the key. */
-MUST_USE bool store_read_now(struct store *store, struct bytes key, struct buf *value);
+MUST_USE enum kv_now store_read_now(struct store *store, struct bytes key, struct buf *value);
+
+/* Returns true if the newest K row of a key is in a value file, and its head is known without any
+ * read (kv_ops.head_now). */
+MUST_USE bool store_find_head(const struct store *store, struct bytes key, struct bytes *head,
+                              uint64_t *value_size);
+
+/* Makes a later store_read_now or store_find_head faster. Does not wait for the memory. */
+void store_prefetch(const struct store *store, struct bytes key);
 
 /* --- maintenance ---------------------------------------------------------------------------- */
 

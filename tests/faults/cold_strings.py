@@ -5,6 +5,8 @@ The event loop reads such values itself, from positions that it remembers. Here 
 deleted and read while servers restart, fail, lead, follow and receive snapshots.
 """
 
+import contextlib
+import glob
 import os
 import random
 import sys
@@ -14,6 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from lives import Alone, Three  # noqa: E402
 from nodes import info_of  # noqa: E402
 from quoin import Server, main, same, test, wait_for  # noqa: E402
+from resp import encode  # noqa: E402
 
 KEYS = 4000
 CHANGES = 1500
@@ -121,6 +124,91 @@ def strings_that_are_read_once_do_not_replace_those_that_are_read_often():
         loads = int(server.info("stats")["cold_loads"]) - before
         print(f"# {loads} of {len(often)} strings had left the memory")
         assert loads < len(often) / 2
+
+
+def cold_loads(server):
+    return int(server.info("stats")["cold_loads"])
+
+
+@contextlib.contextmanager
+def server_with_positions():
+    """Yields a server and its strings, which are flushed, cold, and have known positions."""
+    strings = Strings()
+    with Server(appendfsync="everysec", **DIRECTIVES) as server, server.client() as client:
+        def remembers_read_positions():
+            strings.check(client)
+            return remembers_positions(client)
+
+        strings.change(client, range(KEYS))
+        wait_for(remembers_read_positions, 20, "remembered positions")
+        strings.change(client, range(KEYS))
+        wait_for(lambda: server.info("persistence")["unflushed_bytes"] == "0", 20, "a flush")
+        yield server, client, strings
+
+
+@test
+def a_cold_string_is_overwritten_or_deleted_without_a_read():
+    """While a flush changes the positions, the server reads all values. So one of five rounds must
+    have hardly any."""
+    with server_with_positions() as (server, client, strings):
+        loads = []
+        for first in range(0, 600, 120):
+            before = cold_loads(server)
+            for key in range(first, first + 60, 3):
+                same(client("SET", f"k{key}", "other", "NX"), None)
+                same(client("SETNX", f"k{key + 1}", "other"), 0)
+                same(client("DEL", f"k{key + 2}"), 1)
+                strings.versions[key + 2] = 6
+            strings.change(client, range(first + 60, first + 120))
+            loads.append(cold_loads(server) - before)
+        assert min(loads) < 10, f"of 120 keys in each round, {loads} were read"
+        strings.check(client)
+        same(client("DBSIZE"), KEYS - 100)
+
+
+@test
+def an_overwritten_cold_string_loses_or_keeps_its_expiry():
+    with server_with_positions() as (server, client, strings):
+        client.pipeline(*[("EXPIRE", f"k{key}", 10000) for key in range(100)])
+        wait_for(lambda: server.info("persistence")["unflushed_bytes"] == "0", 20, "a flush")
+        for _ in range(3):
+            strings.check(client, range(100, KEYS))
+        for key in range(100):
+            same(client("SET", f"k{key}", "other", *["KEEPTTL"] * (key % 2)), b"OK")
+            same(client("TTL", f"k{key}") > 0, key % 2 == 1)
+        assert "expires=50," in server.info("keyspace")["db0"]
+
+
+@test
+def more_values_are_read_from_the_disk_than_fit_into_its_queue():
+    with server_with_positions() as (server, client, strings):
+        for path in glob.glob(os.path.join(server.data, "*/*/values-*")):
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        keys = strings.random.sample(range(KEYS), 300)
+        same(client("MGET", *[f"k{key}" for key in keys]),
+             [value_of(key, strings.versions[key]) for key in keys])
+        strings.check(client)
+
+
+@test
+def the_cold_keys_of_a_pipeline_are_read_together():
+    """BLPOP holds back the GETs behind it, so only the first GET can have started their loads."""
+    with Server(appendfsync="everysec") as server:
+        with server.client() as client:
+            client.pipeline(*[("SET", f"k{key}", key) for key in range(10)])
+        server.restart()
+        wait_for(lambda: server.info("persistence")["unflushed_bytes"] == "0", 20, "a flush")
+        with server.client() as client, server.client() as other:
+            same(other("SET", "leader", "is ready"), b"OK")
+            before = cold_loads(server)
+            gets = [encode("GET", f"k{key}") for key in range(10)]
+            client.send_raw(b"".join([gets[0], encode("BLPOP", "list", 0), *gets[1:]]))
+            wait_for(lambda: cold_loads(server) >= before + 10, 20, "ten loads")
+            same(other("SET", "k9", "new"), b"OK")
+            same(other("LPUSH", "list", "a"), 1)
+            same([client.read() for _ in range(11)],
+                 [b"0", [b"list", b"a"], *[b"%d" % key for key in range(1, 9)], b"new"])
 
 
 main()

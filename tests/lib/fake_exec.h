@@ -435,12 +435,19 @@ void exec_prefetch_table(const struct exec *exec, int database, struct bytes key
     hashed->key = key;
 }
 
-void exec_prefetch_object(const struct exec *exec, int database,
-                          const struct exec_hashed_key *hashed)
+void exec_prefetch_object(struct exec *exec, int database, const struct exec_hashed_key *hashed)
 {
     (void)exec;
     (void)database;
     ASSERT(hashed->key.data != NULL);
+}
+
+void exec_load_ahead(struct exec *exec, int database, const struct queued *command,
+                     const struct exec_hashed_key *hashed)
+{
+    (void)exec;
+    (void)database;
+    ASSERT(command->command != NULL && hashed->key.data != NULL);
 }
 
 struct exec_redirect exec_find_redirect(struct exec *exec, const struct command *command,

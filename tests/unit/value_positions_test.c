@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
+#include "codec/row_key.h"
 #include "kv_memory.h"
 #include "sim_disk.h"
 #include "store/kv/kv_values.h"
@@ -86,7 +87,7 @@ static void the_cache_has_the_last_position_of_each_key_or_none(void **state)
             living += files[key] != 0;
         uint32_t found = check_positions(positions, files);
         assert_true(value_positions_memory(positions) <= limits[i] + 1024);
-        assert_true(found > (i == 0 ? living / 100 * 98 : limits[i] / 24 / 2));
+        assert_true(found > (i == 0 ? living / 1000 * 999 : limits[i] / 24 / 2));
         value_positions_set_size_max(positions, 0);
         assert_int_equal(check_positions(positions, files), 0);
         value_positions_clear(positions);
@@ -149,6 +150,7 @@ struct fixture {
     struct kv_snapshot *snapshots[STATES];
     uint8_t states[STATES][STORED_KEYS]; /* the values in these snapshots */
     uint64_t read_now;
+    uint64_t known_heads;
 };
 
 static void open_database(struct fixture *fixture)
@@ -177,6 +179,11 @@ static void close_database(struct fixture *fixture)
     fixture->kv->ops->close(fixture->kv);
 }
 
+static bool has_expiry(uint8_t fill)
+{
+    return fill % 3 == 0;
+}
+
 /* A value begins like the K row of a string. Other K rows are never in value files. */
 static void write_some_keys(struct fixture *fixture)
 {
@@ -187,6 +194,7 @@ static void write_some_keys(struct fixture *fixture)
         uint32_t key = (uint32_t)prng_below(&fixture->prng, STORED_KEYS);
         uint8_t fill = (uint8_t)prng_next(&fixture->prng);
         fixture->newest[key] = fill;
+        value[1] = has_expiry(fill) ? ROW_VALUE_HAS_EXPIRE : 0;
         memset(value + 2, fill, sizeof(value) - 2);
         size_t size = fill % 4 == 0 ? 20 : VALUE_MAX;
         if (fill == 0)
@@ -204,6 +212,20 @@ static void check_value(const struct buf *value, uint8_t fill)
     assert_int_equal(value->data[2], fill);
 }
 
+static void check_known_head(struct fixture *fixture, uint32_t key)
+{
+    char name[16];
+    struct bytes head;
+    uint64_t size;
+    fixture->kv->ops->prefetch(fixture->kv, key_of(key, name));
+    if (!fixture->kv->ops->head_now(fixture->kv, key_of(key, name), &head, &size))
+        return;
+    assert_true(fixture->newest[key] % 4 != 0 && !has_expiry(fixture->newest[key]));
+    assert_true(bytes_equal(head, BYTES_LITERAL("\1\0")));
+    assert_int_equal(size, VALUE_MAX);
+    fixture->known_heads++;
+}
+
 static void read_all_keys(struct fixture *fixture, size_t at)
 {
     struct buf value = {0};
@@ -219,7 +241,8 @@ static void read_all_keys(struct fixture *fixture, size_t at)
         if (is_found)
             check_value(&value, fixture->states[at][key]);
         buf_clear(&value);
-        if (!fixture->kv->ops->get_now(fixture->kv, key_of(key, name), &value))
+        check_known_head(fixture, key);
+        if (fixture->kv->ops->get_now(fixture->kv, key_of(key, name), &value) != KV_NOW_READ)
             continue;
         check_value(&value, fixture->newest[key]);
         fixture->read_now++;
@@ -268,7 +291,7 @@ static void a_database_with_the_cache_returns_no_old_value(void **state)
             open_database(&fixture);
         }
     }
-    assert_true(fixture.read_now > 10000);
+    assert_true(fixture.read_now > 10000 && fixture.known_heads > 10000);
     close_database(&fixture);
     kv_values_free(fixture.env);
     kv_memory_free(fixture.below);

@@ -113,6 +113,8 @@ static enum exec_result run_without_fiber(struct exec_shard *es, struct request 
     struct once_reply once;
     exec_begin_once(&once, request, &c);
     call_run(&c);
+    if (exec->loader.replaced_key.data != NULL)
+        exec_drop_replaced_key(es, c.shard.keyspace);
     exec_end_once(&once, es, request, &c);
     if (c.needs_fiber) {
         exec_count_expired(exec, c.counts); /* The next start repeats the hits and misses. */

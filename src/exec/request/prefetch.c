@@ -1,15 +1,21 @@
-/* Fetches keys from memory before their requests are executed (server/resp/parse.h). */
+/* Fetches keys from memory or from the disk before their requests are executed
+ * (server/request/lookup.h). */
+#include "commands/call_run.h"
+#include "exec/state/load.h"
 #include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
 
-/* Returns NULL while a helper thread uses the table. */
-static const struct table *find_table(const struct exec *exec, int database, uint64_t order)
+static struct exec_shard *shard_of(const struct exec *exec, uint64_t order)
+{
+    return &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)(order >> 48))];
+}
+
+/* Returns NULL while a helper thread uses the keyspace. */
+static struct keyspace *find_keyspace(const struct exec_shard *es, int database)
 {
     ASSERT(database >= 0 && database < HOT_DATABASES);
-    uint32_t shard = router_shard_of_slot(exec->shard_count, (uint16_t)(order >> 48));
-    const struct hot *hot = exec->shards[shard].hot;
-    return hot == NULL ? NULL : &hot->databases[database]->table;
+    return es->hot == NULL ? NULL : es->hot->databases[database];
 }
 
 void exec_prefetch_table(const struct exec *exec, int database, struct bytes key,
@@ -17,16 +23,37 @@ void exec_prefetch_table(const struct exec *exec, int database, struct bytes key
 {
     hashed->order = key_order(exec->hash_seed, slot_of_key(key), key);
     hashed->key = key;
-    const struct table *table = find_table(exec, database, hashed->order);
-    if (table != NULL)
-        table_prefetch(table, hashed->order);
+    const struct keyspace *keyspace = find_keyspace(shard_of(exec, hashed->order), database);
+    if (keyspace != NULL)
+        table_prefetch(&keyspace->table, hashed->order);
 }
 
-void exec_prefetch_object(const struct exec *exec, int database,
-                          const struct exec_hashed_key *hashed)
+void exec_prefetch_object(struct exec *exec, int database, const struct exec_hashed_key *hashed)
 {
     ASSERT(hashed->key.data != NULL);
-    const struct table *table = find_table(exec, database, hashed->order);
-    if (table != NULL)
-        table_prefetch_object(table, hashed->order);
+    struct exec_shard *es = shard_of(exec, hashed->order);
+    const struct keyspace *keyspace = find_keyspace(es, database);
+    if (keyspace == NULL || table_prefetch_object(&keyspace->table, hashed->order) ||
+        keyspace->is_complete)
+        return;
+    key_filter_prefetch(&keyspace->filter, hashed->order);
+    exec_prefetch_row(es, keyspace, hashed->order, hashed->key);
+}
+
+void exec_load_ahead(struct exec *exec, int database, const struct queued *command,
+                     const struct exec_hashed_key *hashed)
+{
+    struct exec_shard *es = shard_of(exec, hashed->order);
+    struct command_key key;
+    struct object *object;
+    int count = command_find_keys(command->command, command->argv, command->argc, &key, 1);
+    if (count <= 0 || (key.flags & KEY_NOT_KEY) != 0 || !exec_may_change_shard(es))
+        return;
+    struct keyspace *keyspace = find_keyspace(es, database);
+    if (hot_find(es->hot, keyspace, hashed->order, hashed->key, HOT_HEAD, &object) != HOT_COLD ||
+        object != NULL)
+        return;
+    bool needs_value = call_needs_values(command->command, command->argv, command->argc);
+    exec_load_key_ahead(es, keyspace, hashed->order, hashed->key,
+                        load_replaces_key(&key, count, needs_value));
 }

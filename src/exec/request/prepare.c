@@ -51,14 +51,16 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
 /* Returns the load for which the command must wait, or NULL. A load that finishes at once may have
  * found only the head of a long string. */
 static struct load *load_if_cold(struct exec_shard *es, struct call *c, struct bytes key,
-                                 bool needs_value)
+                                 bool needs_value, bool is_replaced)
 {
     uint64_t order, errors = es->exec->counters.load_errors;
     struct object *object;
     struct load *load = NULL;
     while (load == NULL && es->exec->counters.load_errors == errors &&
            !call_find_in_memory(c, key, needs_value, &order, &object)) {
-        load = exec_load_key(es, c->shard.keyspace, order, key, object, needs_value);
+        if (!is_replaced || object != NULL ||
+            !exec_load_replaced_key(es, c->shard.keyspace, order, key))
+            load = exec_load_key(es, c->shard.keyspace, order, key, object, needs_value);
         /* The load may have moved objects that an earlier look-up has found. */
         call_clear_lookups(c);
     }
@@ -69,9 +71,13 @@ static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request
                            const struct command_key *keys, int count)
 {
     bool needs_value = call_needs_values(c->command, c->argv, c->argc);
+    /* After a failed load, the command does not run. */
+    bool is_replaced =
+        load_replaces_key(keys, count, needs_value) && !request->wait.has_load_failed;
     bool is_loaded = true;
     for (int i = 0; i < count; i++) {
-        struct load *load = load_if_cold(es, c, c->argv[keys[i].position], needs_value);
+        struct load *load =
+            load_if_cold(es, c, c->argv[keys[i].position], needs_value, is_replaced);
         if (load != NULL) {
             exec_join_load(load, request);
             is_loaded = false;

@@ -21,8 +21,9 @@ enum {
     READ_NOW_COST = 4096,
     /* If a value is not in the page cache, this attempt makes the kernel read it from the disk, and
      * a helper thread waits for it. Disks are faster with many such reads at once. But if the queue
-     * of the disk were full, the loop would have to wait for a place in it. */
-    READ_NOW_JOBS_MAX = 32,
+     * of the disk were full, the loop would have to wait for a place in it. Further loads are
+     * deferred: a helper thread would pass their reads to the disk one after the other. */
+    DISK_READS_MAX = 64,
     /* The loop needs a few µs to start a read and to handle its result, and all of them may end
      * before the same turn. */
     READS_MAX = 1000,
@@ -324,7 +325,8 @@ static void defer_load(struct load *load)
 
 static bool has_room_for_read(const struct exec *exec)
 {
-    return exec->loader.reads_in_progress < READS_MAX && !worker_is_full(exec->readers);
+    return exec->loader.reads_in_progress < READS_MAX && exec->loader.disk_reads < DISK_READS_MAX &&
+           !worker_is_full(exec->readers);
 }
 
 static void end_load_job(struct job *job);
@@ -426,14 +428,13 @@ static bool must_read_elements(const struct load *load, const struct head *head)
     return load->needs_value;
 }
 
-/* Processes the K row. If the value is needed and has element rows, starts to read them. Returns
- * true if the load has ended. */
-static bool process_key_row(struct load *load, bool has_row, struct bytes value)
+/* Processes the K row in load->value. If the value is needed and has element rows, starts to read
+ * them. Returns true if the load has ended. */
+static bool process_key_row(struct load *load, bool has_row)
 {
     ASSERT(load->object != NULL);
+    struct bytes value = buf_bytes(&load->value);
     load->has_row = has_row;
-    buf_clear(&load->value);
-    buf_append(&load->value, value);
     struct head head;
     if (!has_row || !head_row_decode(value, &head) || head.object_id == 0 ||
         !must_read_elements(load, &head)) {
@@ -461,7 +462,43 @@ static void handle_key_read(struct load *load)
         load_fail(load);
         return;
     }
-    (void)process_key_row(load, row.op != ROW_DELETE, row.value);
+    buf_append(&load->value, row.value);
+    (void)process_key_row(load, row.op != ROW_DELETE);
+}
+
+/* Reads the K row on the event loop, if its position is known and its file is in the page cache. So
+ * the request need not wait for a helper thread. */
+static enum kv_now read_row_now(struct load *load)
+{
+    struct loader *loader = &load->es->exec->loader;
+    if (loader->read_now_left == 0 || !has_room_for_read(load->es->exec))
+        return KV_NOW_UNKNOWN;
+    enum kv_now result = shard_read_now(load->es->shard, buf_bytes(&load->key_row), &load->value);
+    size_t cost = result == KV_NOW_UNKNOWN ? 0 : READ_NOW_COST + load->value.size;
+    loader->read_now_left -= cost < loader->read_now_left ? cost : loader->read_now_left;
+    loader->has_read_now |= result == KV_NOW_READ;
+    return result;
+}
+
+/* Takes the K row from the row buffer or the page cache, or starts its read. Returns true if the
+ * load has ended. */
+static bool fetch_key_row(struct load *load)
+{
+    ASSERT(load->value.size == 0 && !load->reads_body);
+    struct bytes value;
+    enum store_found found =
+        shard_find_buffered_row(load->es->shard, buf_bytes(&load->key_row), &value);
+    if (found == STORE_PUT)
+        buf_append(&load->value, value);
+    if (found != STORE_UNKNOWN)
+        return process_key_row(load, found == STORE_PUT);
+    enum kv_now result = read_row_now(load);
+    if (result == KV_NOW_READ)
+        return process_key_row(load, true);
+    load_start_read(load);
+    load->is_disk_read = result == KV_NOW_ON_DISK && load->is_running;
+    load->es->exec->loader.disk_reads += load->is_disk_read;
+    return false;
 }
 
 /* Processes the result of reading a slice of element rows. Reads the next slice if there is one. */
@@ -513,10 +550,13 @@ static void continue_load(struct job *job)
 
 static void end_load_job(struct job *job)
 {
-    struct exec_shard *es = CONTAINER_OF(job, struct load, read.job)->es;
+    struct load *load = CONTAINER_OF(job, struct load, read.job);
+    struct exec_shard *es = load->es;
     ASSERT(es->exec->loader.reads_in_progress > 0);
     /* A held read does not count, because it would delay the reads of other shards. */
     es->exec->loader.reads_in_progress--;
+    es->exec->loader.disk_reads -= load->is_disk_read;
+    load->is_disk_read = false;
     if (!exec_hold_job_if_lent(es, job, continue_load))
         continue_load(job);
 }
@@ -529,6 +569,8 @@ static void start_deferred_read(struct load *load)
         defer_load(load);
     else if (load->keyspace != NULL && shard_store_is_lost(load->es->shard))
         load_fail(load);
+    else if (load->object != NULL && !load->reads_body)
+        (void)fetch_key_row(load);
     else
         load_start_read(load);
 }
@@ -578,6 +620,14 @@ struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
     return load;
 }
 
+static struct bytes make_key_row(struct buf *out, const struct keyspace *keyspace, uint64_t order,
+                                 struct bytes key)
+{
+    buf_clear(out);
+    row_key_append_key(out, keyspace->id, (uint16_t)(order >> 48), order & ROW_KEY_HASH_MAX, key);
+    return buf_bytes(out);
+}
+
 static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *keyspace,
                                      uint64_t order, struct bytes key, struct object *object,
                                      bool needs_value)
@@ -585,28 +635,11 @@ static struct load *load_new_for_key(struct exec_shard *es, struct keyspace *key
     ASSERT(key.size <= OBJECT_KEY_MAX && keyspace != NULL);
     struct load *load = load_new(es, keyspace);
     load->needs_value = needs_value;
-    row_key_append_key(&load->key_row, keyspace->id, (uint16_t)(order >> 48),
-                       order & ROW_KEY_HASH_MAX, key);
+    (void)make_key_row(&load->key_row, keyspace, order, key);
     load->object = hot_begin_load(es->hot, keyspace, order, key, object);
     ASSERT(load->object->state == OBJECT_LOADING || load->object->state == OBJECT_LOADING_BODY);
     hash_index_add(&es->loads.by_object, &load->by_object, order);
     return load;
-}
-
-/* Reads the K row on the event loop, if its position is known and its file is in the page cache. So
- * the request need not wait for a helper thread. */
-static bool read_row_now(const struct load *load)
-{
-    struct exec *exec = load->es->exec;
-    buf_clear(&exec->loader.row_read_now);
-    if (exec->loader.read_now_left == 0 || worker_job_count(exec->readers) >= READ_NOW_JOBS_MAX ||
-        !shard_read_now(load->es->shard, buf_bytes(&load->key_row), &exec->loader.row_read_now))
-        return false;
-    size_t cost = READ_NOW_COST + exec->loader.row_read_now.size;
-    exec->loader.read_now_left -=
-        cost < exec->loader.read_now_left ? cost : exec->loader.read_now_left;
-    exec->loader.has_read_now = true;
-    return true;
 }
 
 void exec_drop_key_read_now(struct exec_shard *es, const struct call *c)
@@ -645,26 +678,54 @@ struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uin
     if (object != NULL)
         return load_elements(es, keyspace, object, needs_value);
     struct load *load = load_new_for_key(es, keyspace, order, key, NULL, needs_value);
-    struct bytes value;
-    bool is_finished = false;
-    switch (shard_find_buffered_row(es->shard, buf_bytes(&load->key_row), &value)) {
-    case STORE_PUT:
-        is_finished = process_key_row(load, true, value);
-        break;
-    case STORE_DELETED:
-        is_finished = process_key_row(load, false, bytes_of(NULL, 0));
-        break;
-    case STORE_UNKNOWN:
-        if (read_row_now(load))
-            is_finished = process_key_row(load, true, buf_bytes(&es->exec->loader.row_read_now));
-        else
-            load_start_read(load);
-        break;
-    }
+    bool is_finished = fetch_key_row(load);
     if (!is_finished || !needs_value)
         return is_finished ? NULL : load;
     object = table_find(&keyspace->table, order, key); /* It may need its index first. */
     return object != NULL && object->state == OBJECT_HEAD && object->type != TYPE_STRING
                ? load_elements(es, keyspace, object, needs_value)
                : NULL;
+}
+
+/* ---- before a command begins ---- */
+
+void exec_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
+                       struct bytes key)
+{
+    shard_prefetch_row(es->shard, make_key_row(&es->exec->loader.key_row, keyspace, order, key));
+}
+
+void exec_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                         struct bytes key, bool is_replaced)
+{
+    struct bytes key_row = make_key_row(&es->exec->loader.key_row, keyspace, order, key), head;
+    uint64_t size;
+    if (has_room_for_read(es->exec) &&
+        !(is_replaced && shard_find_head(es->shard, key_row, &head, &size)))
+        (void)exec_load_key(es, keyspace, order, key, NULL, false);
+}
+
+/* ---- keys that are overwritten or deleted ---- */
+
+bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                            struct bytes key)
+{
+    struct loader *loader = &es->exec->loader;
+    ASSERT(loader->replaced_key.data == NULL && key.data != NULL);
+    struct bytes key_row = make_key_row(&loader->key_row, keyspace, order, key), head;
+    uint64_t size;
+    if (es->hot->is_replica || !shard_find_head(es->shard, key_row, &head, &size) ||
+        hot_load_victim(es->hot, keyspace, order, key, head, size) == NULL)
+        return false;
+    loader->replaced_key = key;
+    loader->replaced_order = order;
+    return true;
+}
+
+/* An object that the command has changed is in the ahead ring, so it stays. */
+void exec_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace)
+{
+    struct loader *loader = &es->exec->loader;
+    (void)hot_drop_key(es->hot, keyspace, loader->replaced_order, loader->replaced_key);
+    loader->replaced_key = (struct bytes){0};
 }

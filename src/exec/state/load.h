@@ -38,10 +38,13 @@ struct loader {
     /* Loads that wait until LevelDB is open, or until fewer reads are in progress. */
     struct list deferred;
     size_t reads_in_progress;
+    size_t disk_reads;       /* reads in progress that the kernel has already passed to the disk */
+    struct buf key_row;      /* the LevelDB key of the last key that was used without a load */
     size_t read_now_left;    /* bytes that the loop itself may still read in this turn */
     struct request *request; /* of the last command without a fiber; valid while it runs */
-    struct buf row_read_now; /* the last row that the loop has read */
-    bool has_read_now;       /* The loop has read a key since loader_begin_command. */
+    struct bytes replaced_key; /* see exec_load_replaced_key; data NULL: none */
+    uint64_t replaced_order;
+    bool has_read_now;   /* The loop has read a key since loader_begin_command. */
     bool is_memory_full; /* In the last turn, the objects needed more memory than they may use. */
 };
 
@@ -62,6 +65,29 @@ static inline void loader_set_memory_full(struct loader *loader, bool is_full)
  * counters.load_errors was incremented. */
 struct load *exec_load_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
                            struct bytes key, struct object *object, bool needs_value);
+
+/* Starts to load the head of a key that has no object, for a request that has not begun. Does
+ * nothing if the load would be deferred, or if exec_load_replaced_key will need no read. */
+void exec_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                         struct bytes key, bool is_replaced);
+
+/* Lets the processor fetch the memory that exec_load_key needs for a key without an object. */
+void exec_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
+                       struct bytes key);
+
+/* Returns whether a command with `count` keys only overwrites or deletes one key. */
+static inline bool load_replaces_key(const struct command_key *first, int count, bool needs_value)
+{
+    return count == 1 && !needs_value && (first->flags & (KEY_OW | KEY_RM)) != 0;
+}
+
+/* Creates the object of a key that has none, if its head is known without a read
+ * (store_find_head). The object lacks the bytes of its string, so only a command that overwrites
+ * or deletes it may use it. exec_drop_replaced_key must be called directly after this command; it
+ * drops the object if the command has not changed it. Borrows the key until then. */
+bool exec_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
+                            struct bytes key);
+void exec_drop_replaced_key(struct exec_shard *es, struct keyspace *keyspace);
 
 /* Starts to load a page of a value in memory, or returns the load that is already active. Takes
  * `read`. */

@@ -29,6 +29,7 @@ struct load {
     struct store_read read;
     void (*read_run)(struct job *job);
     bool is_running;
+    bool is_disk_read; /* The running read counts in loader.disk_reads. */
     bool is_finished;
     bool is_pinned;
     bool reads_body;

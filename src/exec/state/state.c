@@ -82,7 +82,7 @@ void exec_state_free(struct exec *exec)
     for (uint32_t id = 0; id < exec->shard_count; id++)
         free_shard(&exec->shards[id]);
     ASSERT(list_is_empty(&exec->loader.deferred));
-    buf_free(&exec->loader.row_read_now);
+    buf_free(&exec->loader.key_row);
     mem_free(exec->blocked.deadlines);
     mem_free(exec->shards);
     mem_free(exec->gates);

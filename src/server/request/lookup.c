@@ -77,3 +77,17 @@ void lookup_fetch_object(const struct session *session, const struct parsed_requ
     if (parsed->hashed.key.data != NULL)
         exec_prefetch_object(session->sessions->exec, session->database, &parsed->hashed);
 }
+
+bool lookup_awaits_load(const struct session *session)
+{
+    return session->request_state == REQUEST_WAITING && session->request->wait.loads_left > 0;
+}
+
+void lookup_load_ahead(const struct session *session, const struct bytes *argv, int argc,
+                       const struct parsed_request *parsed)
+{
+    const struct queued command = {parsed->command, argv, argc};
+    if (parsed->is_looked_up && parsed->hashed.key.data != NULL &&
+        command_arity_fits(parsed->command, argc))
+        exec_load_ahead(session->sessions->exec, session->database, &command, &parsed->hashed);
+}

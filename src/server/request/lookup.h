@@ -39,6 +39,12 @@ void lookup_request(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);
 void lookup_fetch_object(const struct session *session, const struct parsed_request *parsed);
 
+/* While the session's request waits for a cold key, lookup_load_ahead may be called for the
+ * requests behind it. It starts to load their keys, too. */
+bool lookup_awaits_load(const struct session *session);
+void lookup_load_ahead(const struct session *session, const struct bytes *argv, int argc,
+                       const struct parsed_request *parsed);
+
 /* After lookup_request: statistics, SLOWLOG and MONITOR leave the request out. */
 static inline void lookup_omit_statistics(struct parsed_request *parsed)
 {

@@ -49,8 +49,22 @@ static uint32_t look_up_requests(struct connection *connection)
 static void fetch_objects(const struct connection *connection)
 {
     const struct input *input = &connection->input;
-    for (uint32_t i = input->next; i < input->count; i++)
+    /* A request that has begun may no longer have its key in the input. */
+    bool has_begun = connection->session->request_state != REQUEST_NONE;
+    for (uint32_t i = input->next + has_begun; i < input->count; i++)
         lookup_fetch_object(connection->session, &input->requests[i].parsed);
+}
+
+/* The current request waits for a cold key. Without this, each cold key of a pipeline would be read
+ * only after the previous one. */
+static void load_following_keys(const struct connection *connection)
+{
+    const struct input *input = &connection->input;
+    for (uint32_t i = input->next + 1; i < input->count; i++) {
+        const struct input_request *request = &input->requests[i];
+        lookup_load_ahead(connection->session, input->args + request->first_arg, (int)request->argc,
+                          &request->parsed);
+    }
 }
 
 /* Parses and looks up the requests of the first sessions of the list, which is not empty. Returns
@@ -175,6 +189,8 @@ static bool begin_request(struct connection *connection)
     if (next->parsed.command == NULL && close_if_foreign(connection, argv[0]))
         return false;
     session_execute(connection->session, argv, (int)next->argc, &next->parsed);
+    if (lookup_awaits_load(connection->session))
+        load_following_keys(connection);
     return true;
 }
 

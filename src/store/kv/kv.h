@@ -25,6 +25,13 @@ enum kv_err {
     KV_IO,      /* any other error */
 };
 
+/* The result of kv_ops.get_now. */
+enum kv_now {
+    KV_NOW_UNKNOWN = 0, /* The key must be looked up with `get`. */
+    KV_NOW_READ,
+    KV_NOW_ON_DISK, /* The kernel has begun to read the value, and `get` will wait for it. */
+};
+
 struct kv_options {
     bool create; /* create the database if it does not exist */
     /* Bytes that LevelDB collects in memory before it writes them to a sorted file; 0: default. */
@@ -77,11 +84,17 @@ struct kv_ops {
     enum kv_err (*get)(struct kv *kv, const struct kv_snapshot *snapshot, struct bytes key,
                        struct buf *out, bool *found, struct buf *error);
 
-    /* Appends the value of a key to `out` if this takes only microseconds. Returns false, without
-     * any change, if the key may have to be read from the disk, or does not exist. Returns the
-     * newest state, but possibly without the changes of a batch whose `write` has not returned.
-     * NULL: the database has no such function. */
-    bool (*get_now)(struct kv *kv, struct bytes key, struct buf *out);
+    /* The following functions take only microseconds. They return the newest state, but possibly
+     * without the changes of a batch whose `write` has not returned. A database has all of them or
+     * none (NULL).
+     *
+     * get_now appends the value of a key to `out` if it returns KV_NOW_READ. */
+    enum kv_now (*get_now)(struct kv *kv, struct bytes key, struct buf *out);
+    /* Returns true if the head of a K row is known without reading its value. *head then has all
+     * bytes before the string, and *value_size is the size of the complete value. */
+    bool (*head_now)(struct kv *kv, struct bytes key, struct bytes *head, uint64_t *value_size);
+    /* Lets the processor fetch the memory in which get_now and head_now will search the key. */
+    void (*prefetch)(struct kv *kv, struct bytes key);
 
     struct kv_iterator *(*iterator_new)(struct kv *kv, const struct kv_snapshot *snapshot);
     /* Like iterator_new, but the blocks that the iterator reads do not displace others in a cache.

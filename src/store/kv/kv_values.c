@@ -88,11 +88,6 @@ static struct values_iterator *iterator_of(struct kv_iterator *iterator)
     return (struct values_iterator *)(void *)iterator;
 }
 
-static struct values_kv *kv_of(struct kv *kv)
-{
-    return CONTAINER_OF(kv, struct values_kv, kv);
-}
-
 static struct values_env *env_of(struct kv_env *env)
 {
     return CONTAINER_OF(env, struct values_env, env);
@@ -195,7 +190,8 @@ static void put_large_value(struct values_batch *batch, struct bytes key, struct
     struct value_place place = {.file = batch->file->number,
                                 .size = (uint32_t)value.size,
                                 .offset = batch->end + batch->block.values.size,
-                                .checksum = value_checksum(value)};
+                                .checksum = value_checksum(value),
+                                .is_plain = value_is_plain(value)};
     uint8_t pointer[VALUE_POINTER_SIZE];
     value_pointer_encode(pointer, batch->owner->mark, &place, value);
     value_block_add(&batch->block, key, value, place.checksum);
@@ -304,7 +300,7 @@ static enum kv_err finish_values(struct values_batch *batch)
 }
 
 /* Updates the cache of positions. Only after that, the event loop releases the rows of the batch
- * from the row buffer, and may read their keys with op_get_now. */
+ * from the row buffer, and may read their keys with values_get_now. */
 static void apply_changes(const struct values_batch *batch)
 {
     struct value_positions *positions = batch->owner->positions;
@@ -441,14 +437,6 @@ static enum kv_err op_get(struct kv *kv, const struct kv_snapshot *snapshot, str
     if (err == KV_OK && is_cached && place.file != 0)
         remember_position(self, snapshot_of(snapshot)->version, key, &place);
     return err;
-}
-
-static bool op_get_now(struct kv *kv, struct bytes key, struct buf *out)
-{
-    struct values_kv *self = kv_of(kv);
-    struct value_place place;
-    return value_positions_find(self->positions, self->number, key, &place) &&
-           value_files_read_now(&self->files, &place, out);
 }
 
 static struct kv_iterator *new_iterator(struct kv *kv, const struct kv_snapshot *snapshot,
@@ -642,7 +630,9 @@ static const struct kv_ops values_kv_ops = {
     .snapshot_new = op_snapshot_new,
     .snapshot_free = op_snapshot_free,
     .get = op_get,
-    .get_now = op_get_now,
+    .get_now = values_get_now,
+    .head_now = values_head_now,
+    .prefetch = values_prefetch,
     .iterator_new = op_iterator_new,
     .uncached_iterator_new = op_uncached_iterator_new,
     .iterator_free = op_iterator_free,

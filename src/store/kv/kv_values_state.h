@@ -1,4 +1,5 @@
-/* The internals of a database with value files, which kv_values.c and value_reclaim.c share. */
+/* The internals of a database with value files, which kv_values.c, value_reclaim.c and
+ * value_now.c share. */
 #pragma once
 
 #include "store/kv/kv_values.h"
@@ -33,6 +34,11 @@ struct values_kv {
     struct value_reclaim reclaim;
 };
 
+static inline struct values_kv *kv_of(struct kv *kv)
+{
+    return CONTAINER_OF(kv, struct values_kv, kv);
+}
+
 /* The key of the V row of a file. */
 enum { VALUES_KEY_SIZE = 5 };
 struct bytes values_key(uint32_t number, uint8_t out[VALUES_KEY_SIZE]);
@@ -40,5 +46,10 @@ struct bytes values_key(uint32_t number, uint8_t out[VALUES_KEY_SIZE]);
 /* Writes the values of the batch to the value file, but neither syncs them nor writes to LevelDB.
  * If this fails because the disk is full, the batch can be freed, and other batches can follow. */
 enum kv_err values_write_early(struct kv_batch *batch);
+
+/* The functions of kv_ops that the event loop calls. */
+enum kv_now values_get_now(struct kv *kv, struct bytes key, struct buf *out);
+bool values_head_now(struct kv *kv, struct bytes key, struct bytes *head, uint64_t *value_size);
+void values_prefetch(struct kv *kv, struct bytes key);
 
 enum kv_err value_reclaim_slice(struct values_kv *self, bool *more, struct buf *error);

@@ -10,6 +10,12 @@
 
 enum { TRAILER_SIZE = 24 };
 
+bool value_is_plain(struct bytes value)
+{
+    const struct bytes head = VALUE_PLAIN_HEAD;
+    return value.size >= head.size && bytes_equal(bytes_of(value.data, head.size), head);
+}
+
 void value_pointer_encode(uint8_t out[VALUE_POINTER_SIZE], uint64_t mark,
                           const struct value_place *place, struct bytes value)
 {
@@ -35,6 +41,7 @@ struct value_place value_pointer_decode(struct bytes stored)
         .offset = get_le64(stored.data + 12),
         .size = get_le32(stored.data + 20),
         .checksum = get_le32(stored.data + 24),
+        .is_plain = value_is_plain(value_pointer_head(stored)),
     };
 }
 

@@ -14,7 +14,12 @@ struct value_place {
     uint32_t size;
     uint64_t offset;
     uint32_t checksum; /* of the value */
+    bool is_plain;     /* the value begins with VALUE_PLAIN_HEAD */
 };
+
+/* The head of the K row of a string that has no expiry and no element rows (FORMAT.md). */
+#define VALUE_PLAIN_HEAD BYTES_LITERAL("\x01\x00")
+bool value_is_plain(struct bytes value);
 
 enum { VALUE_POINTER_SIZE = 28 + KV_HEAD_SIZE };
 

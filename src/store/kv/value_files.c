@@ -183,19 +183,21 @@ void value_files_set_size(struct value_files *files, struct value_file *file, ui
 /* Returns the open file that contains the place, or NULL. The size of a value is compared with the
  * size of its file, because a damaged pointer must not make a reader allocate gigabytes (L11).
  * REQUIRES: the caller holds the lock. */
-static struct disk_file *find_handle(struct value_files *files, const struct value_place *place)
+static const struct value_file *find_file_of(struct value_files *files,
+                                             const struct value_place *place)
 {
     const struct value_file *file = value_files_find(files, place->file);
     bool contains =
         file != NULL && place->size <= file->size && place->offset <= file->size - place->size;
-    return contains ? file->handle : NULL;
+    return contains ? file : NULL;
 }
 
 enum kv_err value_files_read(struct value_files *files, const struct value_place *place,
                              struct buf *out, struct buf *error)
 {
     pthread_mutex_lock(&files->lock);
-    struct disk_file *handle = find_handle(files, place);
+    const struct value_file *file = find_file_of(files, place);
+    struct disk_file *handle = file == NULL ? NULL : file->handle;
     pthread_mutex_unlock(&files->lock);
     size_t before = out->size;
     size_t got = 0;
@@ -215,29 +217,41 @@ enum kv_err value_files_read(struct value_files *files, const struct value_place
     return KV_DAMAGED;
 }
 
-/* The lock prevents that the file is closed during the read, which does not wait for the disk. */
-bool value_files_read_now(struct value_files *files, const struct value_place *place,
-                          struct buf *out)
+/* REQUIRES: the caller holds the lock. */
+static void add_pin(struct value_files *files, struct value_pin *pin)
 {
-    if (pthread_mutex_trylock(&files->lock) != 0)
-        return false;
-    struct disk_file *handle = find_handle(files, place);
-    size_t before = out->size;
-    uint8_t *value = handle == NULL ? NULL : buf_extend(out, place->size);
-    bool is_read =
-        handle != NULL && handle->ops->read_now(handle, place->offset, value, place->size);
+    pin->epoch = files->epoch;
+    list_push_back(&files->pins, &pin->node);
+}
+
+/* A pin keeps the file open, and not the lock: the kernel needs more than 10 µs to start a read of
+ * the disk, and all reader threads would sleep meanwhile. */
+enum kv_now value_files_read_now(struct value_files *files, const struct value_place *place,
+                                 struct buf *out)
+{
+    struct value_pin pin;
+    pthread_mutex_lock(&files->lock);
+    const struct value_file *file = find_file_of(files, place);
+    struct disk_file *handle = file != NULL && file->retired_at == 0 ? file->handle : NULL;
+    if (handle != NULL)
+        add_pin(files, &pin);
     pthread_mutex_unlock(&files->lock);
+    if (handle == NULL)
+        return KV_NOW_UNKNOWN;
+    size_t before = out->size;
+    uint8_t *value = buf_extend(out, place->size);
+    bool is_read = handle->ops->read_now(handle, place->offset, value, place->size);
+    value_files_unpin(files, &pin);
     if (is_read && value_checksum(bytes_of(value, place->size)) == place->checksum)
-        return true;
+        return KV_NOW_READ;
     out->size = before;
-    return false;
+    return is_read ? KV_NOW_UNKNOWN : KV_NOW_ON_DISK;
 }
 
 void value_files_pin(struct value_files *files, struct value_pin *pin)
 {
     pthread_mutex_lock(&files->lock);
-    pin->epoch = files->epoch;
-    list_push_back(&files->pins, &pin->node);
+    add_pin(files, pin);
     pthread_mutex_unlock(&files->lock);
 }
 

@@ -70,10 +70,10 @@ void value_files_set_size(struct value_files *files, struct value_file *file, ui
 enum kv_err value_files_read(struct value_files *files, const struct value_place *place,
                              struct buf *out, struct buf *error);
 
-/* Reads a value from the page cache. Returns false, without any change, if this is not possible at
- * once. The caller needs no pin: if the file is deleted, the result is false. */
-MUST_USE bool value_files_read_now(struct value_files *files, const struct value_place *place,
-                                   struct buf *out);
+/* Reads a value from the page cache, like kv_ops.get_now. The caller needs no pin: if the file is
+ * retired, the result is KV_NOW_UNKNOWN. */
+MUST_USE enum kv_now value_files_read_now(struct value_files *files,
+                                          const struct value_place *place, struct buf *out);
 
 void value_files_pin(struct value_files *files, struct value_pin *pin);
 void value_files_unpin(struct value_files *files, struct value_pin *pin);

@@ -16,9 +16,12 @@ enum {
     /* A segment is divided when both buckets of a new entry are full, but not before it has this
      * number of entries. */
     SEGMENT_FULL = SEGMENT_ENTRIES / 4 * 3,
+    /* With more entries, the search for an entry that can move to its other bucket often fails. */
+    SEGMENT_CROWDED = SEGMENT_ENTRIES / 16 * 15,
     DEPTH_MAX = 24,
     CHANGES_PER_LOCK = 64,
     CHECK_SEED = 0x51,
+    FILE_MAX = INT32_MAX,
 };
 
 struct segment {
@@ -104,9 +107,11 @@ struct value_position value_position_of(uint64_t database, struct bytes key,
         .hash = hash_bytes(key, database),
         .check = (uint16_t)hash_bytes(key, database ^ CHECK_SEED),
     };
-    if (place == NULL || place->size > UINT16_MAX || place->offset > UINT32_MAX)
+    if (place == NULL || place->size > UINT16_MAX || place->offset > UINT32_MAX ||
+        place->file > FILE_MAX)
         return position;
-    position.file = place->file;
+    position.file = place->file & FILE_MAX;
+    position.is_plain = place->is_plain;
     position.offset = (uint32_t)place->offset;
     position.size = (uint16_t)place->size;
     position.checksum = place->checksum;
@@ -153,6 +158,24 @@ static struct value_position *find_unused_entry(struct segment *segment,
         for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
             if (bucket[i].file == 0)
                 return &bucket[i];
+        }
+    }
+    return NULL;
+}
+
+/* Makes room for an entry whose buckets are full: moves one of their entries to its other bucket.
+ * Returns the place that has become unused, or NULL. */
+static struct value_position *move_one_entry(struct segment *segment,
+                                             const struct value_position *wanted)
+{
+    for (int choice = 0; choice < 2; choice++) {
+        struct value_position *bucket = bucket_of(segment, wanted, choice);
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
+            struct value_position *unused = find_unused_entry(segment, &bucket[i]);
+            if (unused != NULL) {
+                *unused = bucket[i];
+                return &bucket[i];
+            }
         }
     }
     return NULL;
@@ -232,6 +255,8 @@ static void insert_entry(struct value_positions *positions, const struct value_p
         segment = segment_of(positions, position->hash);
         entry = find_unused_entry(segment, position);
     }
+    if (entry == NULL && segment->count < SEGMENT_CROWDED)
+        entry = move_one_entry(segment, position);
     if (entry == NULL)
         entry = &bucket_of(segment, position, 0)[position->check % BUCKET_ENTRIES];
     else
@@ -267,9 +292,28 @@ bool value_positions_find(struct value_positions *positions, uint64_t database, 
         *place = (struct value_place){.file = entry->file,
                                       .offset = entry->offset,
                                       .size = entry->size,
-                                      .checksum = entry->checksum};
+                                      .checksum = entry->checksum,
+                                      .is_plain = entry->is_plain};
     pthread_mutex_unlock(&positions->lock);
     return entry != NULL;
+}
+
+/* Most entries are in their first bucket. */
+void value_positions_prefetch(struct value_positions *positions, uint64_t database,
+                              struct bytes key)
+{
+    if (positions->segment_count == 0)
+        return;
+    const struct value_position wanted = {.hash = hash_bytes(key, database)};
+    if (pthread_mutex_trylock(&positions->lock) != 0)
+        return;
+    if (positions->directory != NULL) {
+        const struct value_position *bucket =
+            bucket_of(segment_of(positions, wanted.hash), &wanted, 0);
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i += 2) /* two entries fit into a cache line */
+            __builtin_prefetch(&bucket[i]);
+    }
+    pthread_mutex_unlock(&positions->lock);
 }
 
 void value_positions_apply(struct value_positions *positions, const struct value_position *changes,

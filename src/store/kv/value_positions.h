@@ -21,9 +21,10 @@ struct value_position {
     uint64_t hash; /* of the key, with the number of its database as the seed */
     uint32_t checksum;
     uint32_t offset;
-    uint32_t file;  /* 0: the key has no large value */
-    uint16_t size;  /* size of the value */
-    uint16_t check; /* 16 bits of another hash of the key */
+    uint32_t file : 31;    /* 0: the key has no large value */
+    uint32_t is_plain : 1; /* see struct value_place */
+    uint16_t size;         /* size of the value */
+    uint16_t check;        /* 16 bits of another hash of the key */
 };
 
 /* size_max: see value_positions_set_size_max. */
@@ -45,6 +46,10 @@ struct value_position value_position_of(uint64_t database, struct bytes key,
  * thread is changing the cache. */
 MUST_USE bool value_positions_find(struct value_positions *positions, uint64_t database,
                                    struct bytes key, struct value_place *place);
+
+/* Lets the processor fetch the entries that value_positions_find will most likely read. */
+void value_positions_prefetch(struct value_positions *positions, uint64_t database,
+                              struct bytes key);
 
 /* Applies the changes of a batch that LevelDB has written, in their order. `changes` must contain
  * all K rows of the batch. */
