@@ -24,7 +24,9 @@ from resp import Client, ConnectionClosed, Error
 PRELOAD = os.path.join(ROOT, os.environ.get("QUOIN_PRELOAD", "build/preload"), "broken_disk.so")
 # Drawn anew for each start. With the first age nearly everything is in LevelDB when a life ends,
 # with the last all of it in the log alone; with a small budget values leave memory while in use.
-DRAWN = {"flush-age-ms": [20, 300, 10000], "maxmemory": ["0", "100kb"]}
+# With warm-keys, the keys of the last life are being loaded while the first commands arrive.
+DRAWN = {"flush-age-ms": [20, 300, 10000], "maxmemory": ["0", "100kb"],
+         "warm-keys": ["yes", "yes", "no"]}
 # When a server is killed: behind its last answer, or so long after a flush was asked for.
 MOMENTS_MS = [None, None, 0, 1, 3, 10, 30]
 # Large enough that an election is due to a life and not to a busy machine.

@@ -37,6 +37,12 @@ MAIN_DIRECTIVES = {
     "proto-max-bulk-len": [2 * MB, 8 * MB],
     "client-output-buffer-limit": ["normal 16mb 0 0 pubsub 4mb 1mb 1"],
 }
+# The same for the forms in which values are kept in memory.
+FORM_DIRECTIVES = {
+    "warm-keys": ["yes", "yes", "yes", "no"],
+    "paged-value-min": [0, 1, 1, 4 * KB],
+    "page-max-elements": [4, 4, 64],
+}
 FURTHER_DIRECTIVES = 8
 # Only CONFIG SET draws these: most of their values refuse or end everything, and stage.py sets the
 # values of the start again after a moment.
@@ -56,6 +62,7 @@ def configuration(random, directives, given):
                if one.has_effect and one.name not in {*drawn, *NOT_AT_THE_START, "memory-only"}]
     for directive in random.sample(further, FURTHER_DIRECTIVES):
         drawn[directive.name] = value(random, directive)
+    drawn.update({name: random.choice(values) for name, values in FORM_DIRECTIVES.items()})
     if drawn.get("save") == "0 100":  # A period of 0 seconds is invalid, and would stop the start.
         drawn["save"] = "1 100"
     if drawn["nodes"] > 1 and os.environ.get("QUOIN_SANITIZED"):
