@@ -203,15 +203,13 @@ void debug_reload(struct call *c)
 
 /* ---- DIGEST ---- */
 
-/* Lets the run read the pages of a paged value, until call_end_page_use. Aborts the call if the run
+/* Lets the run read the pages of a paged value, until call_end_page_use. Returns false if the run
  * does not hold the shard, because the value could change during a page fault. */
 static bool begin_reading_value(struct run *run, struct exec_shard *es, const struct object *object)
 {
-    if (object_is_paged(object) && es->holder != run)
-        call_abort(&run->call);
-    else if (object_is_paged(object))
+    if (object_is_paged(object) && es->holder == run)
         call_begin_page_use(&run->call, es->hot);
-    return !run->call.is_aborted;
+    return !object_is_paged(object) || es->holder == run;
 }
 
 /* Adds the keys of the slice to the digest. Returns false if the run was aborted or a key could not
@@ -287,18 +285,26 @@ void debug_digest_value(struct call *c)
 {
     struct run *run = run_of(c);
     ASSERT(run->is_exclusive && c->argc >= 2);
-    reply_array(&c->reply, (size_t)(c->argc - 2));
-    for (int i = 2; i < c->argc; i++) {
+    struct buf digests = {0};
+    for (int i = 2; i < c->argc && !c->is_aborted && !c->has_failed; i++) {
         struct digest digest = {0};
         struct exec_shard *es = shard_of_key(run->exec, c->argv[i]);
         struct object *object = find_or_load_object(run, es, c->database, c->argv[i]);
         if (object != NULL && begin_reading_value(run, es, object))
             digest = digest_of_value(object);
+        else if (object != NULL)
+            call_error(c,
+                       "ERR the value is loaded in pages; send this command in a transaction with "
+                       "another command that uses the key");
         call_end_page_use(c);
-        if (c->is_aborted)
-            return;
-        reply_digest(&c->reply, &digest);
+        buf_append(&digests, bytes_of(&digest, sizeof(digest)));
     }
+    if (!c->is_aborted && !c->has_failed) {
+        reply_array(&c->reply, (size_t)(c->argc - 2));
+        for (int i = 2; i < c->argc; i++)
+            reply_digest(&c->reply, (const struct digest *)(const void *)digests.data + i - 2);
+    }
+    buf_free(&digests);
 }
 
 /* ---- POPULATE ---- */

@@ -295,10 +295,13 @@ def read_digests(wire):
         selected, keys = wire.exchange([["SELECT", database], ["KEYS", "*"]])
         if isinstance(selected, Error) or isinstance(keys, Error):
             return None
-        wire.exchange([["HEXISTS", key, ""] for key in keys])  # deletes expired fields
-        digests = wire.ask("DEBUG", "DIGEST-VALUE", *keys) if keys else []
-        if isinstance(digests, Error):
+        # HEXISTS deletes expired fields. It also makes the transaction hold the shard of the key,
+        # which the digest of a paged value needs.
+        replies = wire.exchange([request for key in keys for request in (
+            ["MULTI"], ["HEXISTS", key, ""], ["DEBUG", "DIGEST-VALUE", key], ["EXEC"])])[3::4]
+        if any(isinstance(reply, Error) or isinstance(reply[1], Error) for reply in replies):
             return None
+        digests = [reply[1][0] for reply in replies]
         data.update({(database, key): digest for key, digest in zip(keys, digests)
                      if digest.strip(b"0")})
     return data
