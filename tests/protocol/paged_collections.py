@@ -129,6 +129,27 @@ def commands_that_use_only_the_head_see_no_expired_field(_):
             same(r(*command.split()), reply)
 
 
+@test(only="quoin", waits=True)
+def requests_wait_until_expired_fields_in_very_many_pages_are_deleted(_):
+    count, padding = 2500, "x" * 15000  # Each page has a field that expires, and one that stays.
+    with Server(maxmemory="4mb", appendfsync="no") as server, server.client(timeout=120) as r:
+        with server.leader.client() as leader:
+            same(leader("DEBUG", "SET-ACTIVE-EXPIRE", 0), b"OK")
+        fill(r, "HSET", "h", count, lambda n: [f"{n:04}", "", f"{n:04}-kept", padding])
+        wait_until_paged(server, 1)
+        # On a slow machine, the last of these commands delete their fields at once.
+        at = int(r("TIME")[0]) + 2
+        for first in range(0, count, 500):
+            r("HEXPIREAT", "h", at, "FIELDS", 500, *(f"{n:04}" for n in range(first, first + 500)))
+        wait_for(lambda: int(r("TIME")[0]) > at, 60, "the expiry")
+        with server.client(timeout=120) as script, server.client(timeout=120) as transaction:
+            script.send("EVAL", "return redis.call('hlen', KEYS[1])", 1, "h")
+            transaction.send_raw(b"MULTI\r\nHINCRBY h 0007 1\r\nHDEL h 0007\r\nEXEC\r\n")
+            same(r("HEXISTS", "h", "0001"), 0)
+            same(script.read(), count)
+            same([transaction.read() for _ in range(4)][-1], [1, 1])
+
+
 @test(only="quoin")
 def work_that_does_not_fit_is_refused_and_searches_need_no_memory(_):
     count, padding = 5000, "x" * 8000  # 40 MB; a command may use 32 MB

@@ -7,9 +7,14 @@
 #include "exec/state/entry.h"
 #include "exec/state/following.h"
 #include "keyspace/hot_pages.h"
+#include "keyspace/slot.h"
 #include "types/all/types.h"
 
-enum { RUNS_MAX = 8 }; /* in one turn; each deletes about a hundred elements */
+enum {
+    RUNS_MAX = 8, /* in one turn; each deletes about a hundred elements */
+    /* A command deletes the expired elements of a value with at most this many elements itself. */
+    SMALL_COUNT_MAX = 256,
+};
 
 struct element_expiry {
     struct candidates keys; /* paged values with expired elements */
@@ -17,7 +22,16 @@ struct element_expiry {
     struct candidate_key key;
     struct request request;
     struct buf reply;
+    uint64_t failed_id; /* of a value whose last run has failed; no request waits for it */
 };
+
+static struct element_expiry *get_or_create_expiry(struct exec_shard *es)
+{
+    struct element_expiry **expiry = &background_of(es)->elements;
+    if (*expiry == NULL)
+        *expiry = mem_zero(sizeof(**expiry));
+    return *expiry;
+}
 
 static void delete_elements(struct exec_shard *es, struct keyspace *keyspace, struct object *object,
                             struct bytes name)
@@ -36,7 +50,6 @@ static void delete_elements(struct exec_shard *es, struct keyspace *keyspace, st
 void exec_expire_elements(struct exec_shard *es, struct keyspace *keyspace, struct object *object,
                           struct bytes name)
 {
-    struct element_expiry **expiry = &background_of(es)->elements;
     const struct value *value = object_tail_pointer(object);
     if (value->object_id != 0 && value->object_id == es->hot->pages->frozen_id)
         return; /* A later pass finds the value again, after its conversion. */
@@ -44,28 +57,28 @@ void exec_expire_elements(struct exec_shard *es, struct keyspace *keyspace, stru
         delete_elements(es, keyspace, object, name);
         return;
     }
-    if (*expiry == NULL)
-        *expiry = mem_zero(sizeof(**expiry));
-    (void)candidates_add(&(*expiry)->keys, keyspace->id, object->order, name, false);
+    (void)candidates_add(&get_or_create_expiry(es)->keys, keyspace->id, object->order, name, false);
 }
 
 /* ---- runs ---- */
+
+/* `object` may be NULL. A pruned value differs from its rows, and must be loaded again. */
+static bool is_due(const struct exec_shard *es, const struct object *object, int64_t now_ms)
+{
+    if (object == NULL || !object_is_paged(object) || object->is_pruned)
+        return false;
+    const struct value *value = object_tail_pointer(object);
+    return value->object_id != es->hot->pages->frozen_id &&
+           value_has_expired_elements(value, now_ms);
+}
 
 /* Returns the paged value of the key if it is in memory and has expired elements, or NULL. */
 static struct object *find_due_object(struct exec_shard *es, const struct candidate_key *key)
 {
     struct keyspace *keyspace = hot_find_keyspace(es->hot, key->keyspace_id);
-    struct object *object = NULL;
-    if (keyspace == NULL ||
-        hot_find(es->hot, keyspace, key->order, buf_bytes(&key->name), HOT_VALUE, &object) !=
-            HOT_PRESENT ||
-        !object_is_paged(object))
-        return NULL;
-    const struct value *value = object_tail_pointer(object);
-    return value->object_id != es->hot->pages->frozen_id &&
-                   value_has_expired_elements(value, (int64_t)(es->now_us / 1000))
-               ? object
-               : NULL;
+    struct object *object =
+        keyspace == NULL ? NULL : table_find(&keyspace->table, key->order, buf_bytes(&key->name));
+    return is_due(es, object, (int64_t)(es->now_us / 1000)) ? object : NULL;
 }
 
 static void expire_some_elements(struct call *c)
@@ -73,9 +86,15 @@ static void expire_some_elements(struct call *c)
     struct exec_shard *es = run_of(c)->shard;
     struct element_expiry *expiry = background_of(es)->elements;
     const struct candidate_key *key = &expiry->key;
+    struct object *object = find_due_object(es, key);
+    uint64_t object_id = ((const struct value *)object_tail_pointer(object))->object_id;
     call_begin_page_use(c, es->hot);
-    delete_elements(es, hot_find_keyspace(es->hot, key->keyspace_id), find_due_object(es, key),
+    delete_elements(es, hot_find_keyspace(es->hot, key->keyspace_id), object,
                     buf_bytes(&key->name));
+    if (c->is_aborted && !run_of(c)->is_aborted)
+        expiry->failed_id = object_id;
+    else if (expiry->failed_id == object_id)
+        expiry->failed_id = 0;
     if (!c->is_aborted && find_due_object(es, key) != NULL)
         (void)candidates_add(&expiry->keys, key->keyspace_id, key->order, buf_bytes(&key->name),
                              false);
@@ -126,13 +145,17 @@ static void start_run(struct exec_shard *es, struct element_expiry *expiry)
         end_request(expiry);
 }
 
-static bool may_start_run(const struct exec_shard *es, const struct element_expiry *expiry)
+static bool may_delete_elements(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
+    return !exec->env.keeps_expired && exec->refusal.error == NULL && !exec_follows_upstream(es) &&
+           !exec->parts.runs->culprits.is_stopping;
+}
+
+static bool may_start_run(const struct exec_shard *es, const struct element_expiry *expiry)
+{
     return !expiry->is_running && expiry->keys.count > 0 && exec_may_change_shard(es) &&
-           !exec->env.keeps_expired && exec->refusal.error == NULL && !exec_follows_upstream(es) &&
-           !exec->parts.runs->culprits.is_stopping &&
-           shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
+           may_delete_elements(es) && shard_backlog_bytes(es->shard) < es->exec->limits.backlog_max;
 }
 
 void exec_continue_element_expiry(struct exec_shard *es)
@@ -145,7 +168,65 @@ void exec_continue_element_expiry(struct exec_shard *es)
         else
             buf_free(&expiry->key.name);
     }
+    if (expiry != NULL && may_start_run(es, expiry))
+        exec_wake_now(es->exec);
 }
+
+/* ---- requests that wait ---- */
+
+/* Adds the key to the next runs if it has many elements, of which some have expired at due_ms. */
+static bool request_expiry(struct exec_shard *es, const struct keyspace *keyspace, struct bytes key,
+                           int64_t due_ms)
+{
+    uint64_t order = hot_key_order(es->hot, slot_of_key(key), key);
+    const struct object *object = table_find(&keyspace->table, order, key);
+    if (!is_due(es, object, due_ms))
+        return false;
+    const struct value *value = object_tail_pointer(object);
+    struct element_expiry *expiry = get_or_create_expiry(es);
+    return value->count > SMALL_COUNT_MAX && value->object_id != expiry->failed_id &&
+           candidates_add(&expiry->keys, keyspace->id, order, key, true);
+}
+
+/* A write that uses only the head of such a value deletes no elements (commands/call.c). A queue
+ * limits the work of each command itself. */
+static bool request_expiry_for_command(struct exec_shard *es, const struct keyspace *keyspace,
+                                       const struct queued *queued, int64_t due_ms)
+{
+    if (command_uses_queues(queued->command) ||
+        ((queued->command->flags & CMD_WRITE) != 0 &&
+         !call_needs_values(queued->command, queued->argv, queued->argc)))
+        return false;
+    struct command_key_list list;
+    bool is_requested = false;
+    command_key_list_init(&list, queued->command, queued->argv, queued->argc);
+    for (int i = 0; i < list.count && !is_requested; i++)
+        is_requested = request_expiry(es, keyspace, queued->argv[list.keys[i].position], due_ms);
+    command_key_list_fini(&list);
+    return is_requested;
+}
+
+bool exec_awaits_element_expiry(struct exec_shard *es, struct request *request)
+{
+    const struct keyspace *keyspace = es->hot->databases[request->database];
+    if (paged_values_totals(keyspace->paged).values == 0 || es->hot->is_only_copy ||
+        es->stall.reason != NULL || !may_delete_elements(es))
+        return false;
+    int64_t due_ms = request->wait.expiry_since_ms;
+    due_ms = due_ms != 0 ? due_ms : (int64_t)(es->now_us / 1000);
+    const struct queued only = {request->command, request->argv, request->argc};
+    const struct queued *commands = request->queue == NULL ? &only : request->queue;
+    int count = request->queue == NULL ? 1 : request->queue_count;
+    for (int i = 0; i < count; i++) {
+        if (request_expiry_for_command(es, keyspace, &commands[i], due_ms)) {
+            request_note_wait_for_expiry(request, due_ms);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the end of a run ---- */
 
 bool exec_take_expiry_request(struct exec *exec, struct request *request)
 {

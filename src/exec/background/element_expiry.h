@@ -12,6 +12,12 @@ void exec_expire_elements(struct exec_shard *es, struct keyspace *keyspace, stru
 /* Starts the next runs. To be called in each turn. */
 void exec_continue_element_expiry(struct exec_shard *es);
 
+/* Returns whether the request must wait in the queue of the shard, because this component first
+ * deletes expired elements of one of its keys. The request itself could only delete all of them at
+ * once, which may need more memory than a command may use. Elements that expire during the wait do
+ * not prolong it. REQUIRES: this node leads the shard, and no run holds it. */
+bool exec_awaits_element_expiry(struct exec_shard *es, struct request *request);
+
 /* Returns true if a complete request belongs to this component, and not to a client. */
 bool exec_take_expiry_request(struct exec *exec, struct request *request);
 

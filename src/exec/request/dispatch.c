@@ -62,6 +62,14 @@ static enum exec_result begin_run(struct exec *exec, struct request *request, en
     return exec_resume_run(run);
 }
 
+/* Each run that deletes expired elements wakes the queue of the shard. */
+static enum exec_result begin_run_on_shard(struct exec_shard *es, struct request *request)
+{
+    if (!request->wait.reads_replica && exec_awaits_element_expiry(es, request))
+        return exec_wait_in_queue(es, request);
+    return begin_run(es->exec, request, ROUTE_ONE, es);
+}
+
 /* ---- commands that run without a fiber ---- */
 
 /* If a key has already turned out to be unreadable, admission refuses the request. */
@@ -96,7 +104,7 @@ static enum exec_result run_on_fiber(struct exec_shard *es, struct request *requ
     ASSERT(es->holder == NULL);
     if (request->wait.reads_replica && es->freshness.has_deferred)
         return exec_wait_in_queue(es, request);
-    return begin_run(es->exec, request, ROUTE_ONE, es);
+    return begin_run_on_shard(es, request);
 }
 
 static enum exec_result run_without_fiber(struct exec_shard *es, struct request *request)
@@ -154,7 +162,7 @@ static enum exec_result run_on_one_shard(struct exec_shard *es, struct request *
         return run_without_fiber(es, request);
     if (!exec_read_needs_fiber(request) && !exec_load_request_keys(es, request))
         return exec_wait_for_joined_loads(request);
-    return begin_run(es->exec, request, ROUTE_ONE, es);
+    return begin_run_on_shard(es, request);
 }
 
 static enum exec_result complete_with_error(struct exec *exec, struct request *request,

@@ -96,6 +96,8 @@ struct request_wait {
     /* call.random of a command that starts again after a page fault; 0: none. With another number
      * it would choose other elements, which need other pages. */
     uint64_t kept_random;
+    /* When the request first waited for the deletion of expired elements; 0: never. */
+    int64_t expiry_since_ms;
     bool has_load_failed;
     /* The request was admitted as a replica read: another node leads its shard. */
     bool reads_replica;
@@ -299,6 +301,11 @@ static inline void request_begin(struct request *request)
     result->has_failed = result->is_error_counted = result->has_published = false;
     result->is_undone = result->is_recorded = false;
     result->changes = result->busy_us = 0;
+}
+
+static inline void request_note_wait_for_expiry(struct request *request, int64_t since_ms)
+{
+    request->wait.expiry_since_ms = since_ms;
 }
 
 /* Copies the result of the command. */
