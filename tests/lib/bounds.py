@@ -22,10 +22,10 @@ DIRECTIVES = {"wal-segment-size": SEGMENT, "log-tail": 0}
 # The current segment, the next one, and WAL_SPARES_MAX spare files.
 SEGMENTS_MAX = 4
 # What deleted keys leave in memory: the table of a database keeps the smallest size of each of its
-# TABLE_PARTS parts, a header and eight slots, in each of HOT_DATABASES databases
+# TABLE_PARTS parts, a header and seven slots, in each of HOT_DATABASES databases
 # (src/keyspace/table.c). Any other remainder was counted wrongly.
 PARTS_MAX = 512 * 16
-PART_MEMORY = 8 + 8 * 8
+PART_MEMORY = 8 + 7 * 8
 # By kind, of a shard without keys (src/store/FORMAT.md): identity, applied index, databases,
 # members and the number of SCRIPT FLUSH commands; the counts of 16 databases. A generation that was
 # received has one more: where it began.
