@@ -375,6 +375,8 @@ def patterns_decide_for_each_queue_that_a_request_names_or_reveals(server, r3):
                       ("ReceiveMessage", "inbox"), ("DeleteQueue", "other-1"),
                       ("CreateQueue", "own-3", "Attributes", "RedrivePolicy", redrive("other-1")),
                       ("CreateQueue", "own-3", "Attributes", "RedrivePolicy", redrive("absent")),
+                      ("SetQueueAttributes", "inbox", "Attributes", "RedrivePolicy",
+                       redrive("own-dead")),
                       ("StartMessageMoveTask", "SourceArn", ARN + "other-dead"),
                       ("StartMessageMoveTask", "SourceArn", ARN + "own-dead"),
                       ("StartMessageMoveTask", "SourceArn", ARN + "own-dead", "DestinationArn",
@@ -383,6 +385,20 @@ def patterns_decide_for_each_queue_that_a_request_names_or_reveals(server, r3):
             ask(app, ("SQS", *words), denied)
         ask(app, "ONCE all-queues SQS ListQueues QueueNamePrefix other-", denied)
         start_task(app, "own-dead", "DestinationArn", ARN + "own-2")
+
+
+@quoin_test
+def a_task_returns_no_message_to_a_former_source_for_which_its_user_has_no_permission(server, r3):
+    make_dead_letters(r3, "former", "mine-dead", ["a"])
+    make_dead_letters(r3, "mine-1", "mine-dead", [])
+    change(r3, "former", RedrivePolicy="")
+    ask(r3, "ACL SETUSER mover on nopass +@sqs ~mine-*", "OK")
+    with server.client(protocol=3) as mover:
+        ask(mover, "AUTH mover any", "OK")
+        start_task(mover, "mine-dead")
+    task = wait_for_task(r3, "mine-dead")
+    same((depth(r3, "former"), depth(r3, "mine-dead")), (0, 1))
+    same((task["Status"], task["FailureReason"]), ("FAILED", "CouldNotDetermineMessageSource"))
 
 
 @quoin_test

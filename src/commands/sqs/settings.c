@@ -196,6 +196,8 @@ static bool apply_policy(struct sqs_settings *settings, struct call *c, struct b
     return is_valid;
 }
 
+/* A policy passes messages to the readers of another queue, so its author must be permitted to read
+ * them. */
 static bool apply_redrive_policy(struct sqs_settings *settings, struct call *c, struct bytes text)
 {
     struct redrive_policy *policy = &settings->redrive;
@@ -203,7 +205,8 @@ static bool apply_redrive_policy(struct sqs_settings *settings, struct call *c, 
     bool is_valid = redrive_parse_policy(text, policy, &failure);
     settings->attributes.receive_count_max = policy->receive_count_max;
     if (is_valid && policy->target.size > 0) {
-        if (!sqs_check_permission(c, sqs_name_bytes(&policy->target), KEY_INSERT))
+        if (!sqs_check_permission(c, settings->name, KEY_ACCESS | KEY_UPDATE) ||
+            !sqs_check_permission(c, sqs_name_bytes(&policy->target), KEY_INSERT))
             return false;
         is_valid = redrive_check_target(c, settings->name, text, policy, &failure);
     }

@@ -101,6 +101,13 @@ static bool remove_expired_message(struct call *c, struct bytes source,
     return true;
 }
 
+static bool has_dead_letter_queue(const struct value *queue, struct bytes name)
+{
+    struct bytes target;
+    return queue_get_setting(queue, QUEUE_TEXT, QUEUE_DEAD_LETTER_TARGET, &target) &&
+           bytes_equal(target, name);
+}
+
 /* Moves the next message or ends the task. Returns false if the task must wait. */
 static bool advance_task(struct call *c, struct bytes source, struct move_task *task, size_t *size)
 {
@@ -124,6 +131,9 @@ static bool advance_task(struct call *c, struct bytes source, struct move_task *
     const struct value *destination = sqs_look_up_queue(c, sqs_name_bytes(&name));
     if (destination == NULL || queue_attributes(destination)->is_fifo != is_fifo)
         return end_task(task, MOVE_TASK_NO_DESTINATION);
+    /* The start of the task has checked no permission for a former source. */
+    if (task->destination.size == 0 && !has_dead_letter_queue(destination, source))
+        return end_task(task, MOVE_TASK_NO_ORIGIN);
     if (!sqs_move_message(c, source, sqs_name_bytes(&name), &message, SQS_MOVE_AS_NEW, size))
         return false;
     task->moved++;
