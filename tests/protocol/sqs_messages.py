@@ -470,6 +470,21 @@ def a_waiting_receive_wakes_when_a_message_becomes_available(server, r3):
         is_error(client.read(), "SQS QueueDoesNotExist …")
 
 
+@test(only="quoin")
+def a_receive_takes_no_message_at_its_timeout_if_its_user_has_lost_the_permission(server, r3):
+    queue = Queue(r3)
+    same(r3("ACL", "SETUSER", "late", "reset", "on", "nopass", "+@all", "~*"), b"OK")
+    with server.client(protocol=3) as late:
+        late("AUTH", "late", "any")
+        number = late("CLIENT", "ID")
+        late.send(*queue.request("ReceiveMessage", WaitTimeSeconds=20))
+        wait_until_blocked(r3, 1)
+        same(r3("ACL", "SETUSER", "late", "resetkeys"), b"OK")
+        r3.pipeline(("CLIENT", "UNBLOCK", number), queue.request("SendMessage", MessageBody="m"))
+        is_error(late.read(), "NOPERM …")
+    same(queue.depth(), (1, 0, 0))
+
+
 @test(only="quoin", waits=True)
 def waiting_receives_get_a_message_in_turn_and_a_closed_one_takes_none(_):
     with Server() as server, server.client(protocol=3) as r3:

@@ -164,12 +164,19 @@ static bool is_write_refused(struct exec *exec, const struct request *request)
     return !makes_room || !exec_take_room_for_deletes(exec, log_size_of_deletes(request));
 }
 
+/* A blocked command whose timeout has passed examines no keys, and writes nothing. But a receive of
+ * SQS still takes a message that is available at this moment. */
+static bool only_reports_timeout(const struct request *request)
+{
+    return request->wait.block.is_timed_out && !command_uses_queues(request->command);
+}
+
 /* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to
- * `last`. A blocked command whose timeout has passed writes nothing. */
+ * `last`. */
 static bool lacks_replicas(const struct exec *exec, const struct request *request, uint32_t first,
                            uint32_t last)
 {
-    if (exec->limits.replicas_min == 0 || request->wait.block.is_timed_out ||
+    if (exec->limits.replicas_min == 0 || only_reports_timeout(request) ||
         !exec_has_flagged_write(request))
         return false;
     for (uint32_t id = first; id <= last; id++) {
@@ -422,11 +429,11 @@ static bool must_retry_at_leader(struct request *request)
 }
 
 /* Returns the error for a request whose user has lost a permission while the request waited, or
- * NULL. A blocked command whose timeout has passed examines no keys, so it needs no permission. */
+ * NULL. */
 static const char *find_lost_permission(const struct exec *exec, const struct request *request)
 {
     const struct exec_callbacks *callbacks = &exec->callbacks;
-    if (request->wait.stage == STAGE_NEW || request->wait.block.is_timed_out ||
+    if (request->wait.stage == STAGE_NEW || only_reports_timeout(request) ||
         callbacks->check_again == NULL || move_driver_is_step(request) ||
         queue_sampler_is_step(request))
         return NULL;
