@@ -52,8 +52,7 @@ bool ports_connect(struct ports *ports, const struct cluster_state *cluster, str
     ports->sentinel = sentinel_new(cluster, server, rpc, seed);
     if (!ports->has_sockets || ports->config->sqs_port == 0)
         return true;
-    struct sqs_options options = {
-        .config = ports->config, .log = cluster->log, .server = server, .seed = seed};
+    struct sqs_options options = {.config = ports->config, .log = cluster->log, .server = server};
     ports->sqs = sqs_open(&options, error);
     return ports->sqs != NULL;
 }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "metrics/metrics.h"
 #include "os/clock.h"
+#include "os/random.h"
 #include "server/resp/tls_settings.h"
 #include "server/server.h"
 #include "server/session/session.h"
@@ -140,13 +141,16 @@ struct sqs *sqs_open(const struct sqs_options *options, struct buf *error)
 {
     const struct config *config = options->config;
     ASSERT(config->sqs_port != 0);
+    /* Any client can compute this seed from the id of a request, so nothing else may use it. */
+    uint64_t seed;
+    random_fill(&seed, sizeof(seed));
     struct sqs *sqs = mem_alloc(sizeof(*sqs));
     *sqs = (struct sqs){.config = config,
                         .log = options->log,
                         .server = options->server,
                         .once_name = find_name(options->server, BYTES_LITERAL("once")),
                         .sqs_name = find_name(options->server, BYTES_LITERAL("sqs")),
-                        .prng = prng_init(options->seed),
+                        .prng = prng_init(seed),
                         .verifier = sqs_verifier_new()};
     struct buf why = {0};
     if (open_server(sqs, &why)) {

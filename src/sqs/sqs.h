@@ -17,7 +17,6 @@ struct sqs_options { /* all pointers are borrowed */
     const struct config *config;
     struct log *log;
     struct server *server;
-    uint64_t seed; /* of the ids of requests */
 };
 
 /* Listens on sqs-port. On failure returns NULL, and `error` has the reason in one line. REQUIRES:

@@ -6,6 +6,7 @@ import re
 import signal
 import sys
 import time
+import uuid
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
@@ -202,6 +203,16 @@ def no_command_and_no_log_shows_a_secret(_):
             shown.append(line)
         assert "ACCESSKEY" in repr(shown[4])
         assert "very-secret" not in repr(shown) + server.log(), shown
+
+
+@test(only="quoin")
+def the_id_of_a_request_does_not_reveal_the_random_numbers_of_the_node(_):
+    """The store id is the first of these numbers, and the seed of the hashes of keys follows."""
+    with SqsServer(requirepass="pw") as server, server.sqs() as sqs:
+        shown = sqs.exchange(sqs.request("ListQueues")).headers["x-amzn-RequestId"]
+        with open(os.path.join(server.data, "quoin.id")) as file:
+            identity = file.read()
+        assert uuid.UUID(shown).bytes[5::-1].hex() not in identity, (shown, identity)
 
 
 @test(only="quoin")
