@@ -77,6 +77,13 @@ static struct bytes sender_of(struct bytes key_id)
     return key_id;
 }
 
+/* The SDK for PHP has its own name for this header. */
+static struct bytes find_invocation_id(const struct http_request *request)
+{
+    struct bytes id = http_request_header(request, "amz-sdk-invocation-id");
+    return id.size > 0 ? id : http_request_header(request, "aws-sdk-invocation-id");
+}
+
 /* The token identifies a call of an SDK with its retries. It depends on the key, so no other user
  * gets the reply. It depends on the arguments, so a client that reuses its id loses no message. */
 static void compute_token(struct sqs_client *client, struct bytes invocation)
@@ -115,7 +122,7 @@ void sqs_handle_request(void *context, struct http_connection *connection,
     buf_clear(&client->call_error);
     bool is_signed = sqs_signature_parse(&client->signature, request, &client->signature_error);
     ASSERT(is_signed == (client->signature_error.size == 0));
-    struct bytes invocation = http_request_header(request, "amz-sdk-invocation-id");
+    struct bytes invocation = find_invocation_id(request);
     struct sqs_additions additions = {
         .once = sqs->once_name,
         .sqs = sqs->sqs_name,

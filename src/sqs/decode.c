@@ -253,6 +253,10 @@ static bool add_queue(const struct decoder *decoder, const struct http_request *
         return true;
     if (!read_member(decoder, root, (traits & SQS_BY_URL) != 0 ? "QueueUrl" : "QueueName", &name))
         return false;
+    if ((traits & SQS_BY_NAME) != 0 && name.size == 0)
+        return sqs_refuse(decoder->error, SQS_INVALID_VALUE,
+                          "Value for parameter QueueName is invalid. Reason: Must specify a queue "
+                          "name.");
     if ((traits & SQS_BY_URL) != 0 && name.size == 0 && request->path.size <= 1)
         return sqs_refuse(decoder->error, "MissingParameter",
                           "The request must contain the parameter QueueUrl.");

@@ -69,6 +69,7 @@ static const struct {
     {"NOAUTH ", "AccessDenied"},
     {"DENIED ", "AccessDenied"},
     {"ERR key is longer ", "InvalidParameterValue"},
+    {"ERR the change does not fit ", "InvalidParameterValue"},
     {"ERR unknown command ", "UnsupportedOperation"}, /* rename-command has removed it */
     {"ABORTED ", "UnsupportedOperation"},             /* A repeat might crash the next node. */
     {"ERR SQS needs ", "UnsupportedOperation"},

@@ -175,6 +175,8 @@ def errors_have_both_names_and_their_status(server):
                 ("CreateQueue",
                  {"QueueName": url.split("/")[-1], "Attributes": {"DelaySeconds": "9"}},
                  (400, "QueueAlreadyExists", own + "QueueNameExists")),
+                ("GetQueueUrl", {},
+                 (400, "InvalidParameterValue", common + "InvalidParameterValueException")),
                 ("CreateQueue", {"QueueName": "x" * 100000},
                  (400, "InvalidParameterValue", common + "InvalidParameterValueException")),
                 ("DeleteMessage", {"QueueUrl": url, "ReceiptHandle": "\x01<"},
@@ -497,6 +499,24 @@ def another_key_or_message_with_the_same_invocation_id_is_no_retry(server):
         for _ in range(2):
             sqs("SendMessage", QueueUrl=url, MessageBody="c")
         same(bodies(sqs, url), ["a", "a", "b", "c", "c"])
+
+
+@test(only="quoin")
+def a_retry_of_the_sdk_for_php_is_recognized_by_its_own_header(server):
+    with client_of(server) as sqs:
+        url = new_queue(sqs)
+        request = sqs.request("SendMessage", QueueUrl=url, MessageBody="m")
+        request.headers["aws-sdk-invocation-id"] = "0" * 32
+        same(sqs.exchange(request).body, sqs.exchange(request).body)
+        same(bodies(sqs, url), ["m"])
+
+
+@test(only="quoin")
+def a_message_that_fits_into_no_log_entry_is_an_error_that_sdks_do_not_retry(_):
+    with SqsServer(entry_max="1mb") as server, server.sqs() as sqs:
+        error = sqs.error("SendMessage", QueueUrl=new_queue(sqs), MessageBody="m" * (1 << 20))
+        same((error.status, error.code), (400, "InvalidParameterValue"))
+        assert "entry-max" in error.message, error.message
 
 
 @test(only="quoin")
