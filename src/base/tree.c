@@ -61,7 +61,6 @@ struct slab {
 struct tree {
     struct tree_node *root;         /* NULL when empty */
     struct tree_node *first, *last; /* leaves */
-    struct tree_node *spare;        /* sort_leaf copies the slots of a leaf into this node */
     struct slab *slabs; /* list of slabs, newest first; new nodes are allocated from the newest */
     int height;         /* number of levels above the leaves */
     size_t slot_count;  /* slots of all leaves */
@@ -494,41 +493,93 @@ static uint32_t order_tail(const struct tree_node *leaf, uint8_t *order)
     return count;
 }
 
+static void prefetch_key(const struct slot *slot)
+{
+    __builtin_prefetch(slot->key);
+    __builtin_prefetch(slot->key + slot->key_size - 1);
+}
+
+/* Where the items of a tail belong among the sorted slots. */
+struct tail_places {
+    uint32_t count;
+    uint8_t order[TAIL_MAX];   /* the result of order_tail */
+    uint16_t before[TAIL_MAX]; /* number of sorted slots with a lower key */
+    bool replaces[TAIL_MAX];   /* the next sorted slot has the same key */
+};
+
+/* Keys with equal heads must be read, and are rarely in the processor's cache. So the first loop
+ * only compares heads, and prefetches the keys that the second loop compares. */
+static void find_tail_places(const struct tree_node *leaf, struct tail_places *tail)
+{
+    tail->count = order_tail(leaf, tail->order);
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < tail->count; i++) {
+        uint64_t head = leaf->heads[tail->order[i]];
+        while (at < leaf->sorted && leaf->heads[at] < head)
+            at++;
+        tail->before[i] = (uint16_t)at;
+        if (at < leaf->sorted && leaf->heads[at] == head) {
+            prefetch_key(&leaf->slots[at]);
+            prefetch_key(&leaf->slots[tail->order[i]]);
+        }
+    }
+    at = 0;
+    for (uint32_t i = 0; i < tail->count; i++) {
+        int difference = 1;
+        at = at > tail->before[i] ? at : tail->before[i];
+        while (at < leaf->sorted && (difference = compare_slots(leaf, at, tail->order[i])) < 0)
+            at++;
+        tail->before[i] = (uint16_t)at;
+        tail->replaces[i] = difference == 0;
+    }
+}
+
 /* Writes the positions of the slots to `order`, in ascending key order, without replaced items.
  * Returns their number. */
 static uint32_t order_slots(const struct tree_node *leaf, uint8_t *order)
 {
-    uint8_t tail[TAIL_MAX];
-    uint32_t tail_count = order_tail(leaf, tail);
+    struct tail_places tail;
+    find_tail_places(leaf, &tail);
     uint32_t count = 0, at = 0;
-    for (uint32_t i = 0; i < tail_count; i++) {
-        int difference = 1;
-        while (at < leaf->sorted && (difference = compare_slots(leaf, at, tail[i])) < 0)
+    for (uint32_t i = 0; i < tail.count; i++) {
+        while (at < tail.before[i])
             order[count++] = (uint8_t)at++;
-        at += at < leaf->sorted && difference == 0; /* the newer item replaces this one */
-        order[count++] = tail[i];
+        at += tail.replaces[i];
+        order[count++] = tail.order[i];
     }
     while (at < leaf->sorted)
         order[count++] = (uint8_t)at++;
     return count;
 }
 
-/* Moves the items of the tail to their places. */
+/* Moves the items of the tail to their places. The merge begins at the end, so each sorted slot
+ * moves at most once, and not at all if the tail only replaces items. */
 static void sort_leaf(struct tree *tree, struct tree_node *leaf)
 {
-    if (tree->spare == NULL)
-        tree->spare = node_new(tree, true);
-    struct tree_node *spare = tree->spare;
-    uint8_t order[NODE_SLOTS];
-    uint32_t count = order_slots(leaf, order);
-    for (uint32_t i = 0; i < count; i++) {
-        spare->heads[i] = leaf->heads[order[i]];
-        spare->slots[i] = leaf->slots[order[i]];
+    struct tail_places tail;
+    uint64_t heads[TAIL_MAX];
+    struct slot slots[TAIL_MAX];
+    find_tail_places(leaf, &tail);
+    uint32_t added = 0, end = leaf->sorted;
+    for (uint32_t i = 0; i < tail.count; i++) {
+        heads[i] = leaf->heads[tail.order[i]];
+        slots[i] = leaf->slots[tail.order[i]];
+        added += !tail.replaces[i];
     }
-    memcpy(leaf->heads, spare->heads, count * sizeof(leaf->heads[0]));
-    memcpy(leaf->slots, spare->slots, count * sizeof(leaf->slots[0]));
-    tree->slot_count -= leaf->count - count;
-    leaf->count = leaf->sorted = (uint16_t)count;
+    tree->slot_count -= leaf->count - (end + added);
+    leaf->count = leaf->sorted = (uint16_t)(end + added);
+    for (uint32_t i = tail.count; i-- > 0;) {
+        uint32_t from = tail.before[i] + tail.replaces[i];
+        if (added > 0 && from < end) {
+            memmove(&leaf->heads[from + added], &leaf->heads[from], (end - from) * sizeof(*heads));
+            memmove(&leaf->slots[from + added], &leaf->slots[from], (end - from) * sizeof(*slots));
+        }
+        leaf->heads[from + added - 1] = heads[i];
+        leaf->slots[from + added - 1] = slots[i];
+        added -= !tail.replaces[i];
+        end = tail.before[i];
+    }
+    ASSERT(added == 0);
 }
 
 static void append_slot(struct tree *tree, struct tree_node *leaf, const struct tree_item *item)
