@@ -110,14 +110,18 @@ static struct object *delete_if_expired(struct call *c, struct object *object)
     return object;
 }
 
+static bool has_expired_elements(const struct call *c, const struct object *object)
+{
+    return object->encoding == ENCODING_VALUE && object->state == OBJECT_LOADED &&
+           value_has_expired_elements(object_tail_pointer(object), c->expired_ms);
+}
+
 /* Deletes the expired elements of a value before a command uses it. Returns the object, which may
  * have moved. Returns NULL if `object` is NULL. */
 static struct object *delete_expired_elements(struct call *c, struct object *object)
 {
-    while (object != NULL && object->state == OBJECT_LOADED && object->encoding == ENCODING_VALUE) {
-        if (!value_has_expired_elements(object_tail_pointer(object), c->expired_ms) ||
-            follows_upstream(c) || c->is_aborted)
-            break;
+    while (object != NULL && has_expired_elements(c, object) && !follows_upstream(c) &&
+           !c->is_aborted) {
         struct bytes key = object_key(object);
         c->env->notify(c, 'h', "hexpired", key);
         uint64_t order = object->order;
@@ -200,7 +204,8 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
     if (!find_in_memory(c, key, needs_value, *order, object))
         return false;
     *object = c->is_replica ? hide_expired(c, *object, false) : delete_if_expired(c, *object);
-    if (*object != NULL && !c->is_replica && !object_is_paged(*object))
+    if (*object != NULL && !c->is_replica && has_expired_elements(c, *object) &&
+        !object_is_paged(*object))
         *object = delete_expired_elements(c, *object);
     cache_lookup(c, key, *order, needs_value, *object);
     return true;

@@ -1,6 +1,7 @@
 /* Loads the pages of a paged value before a command uses them. See collection.h. */
 #include "base/prng.h"
 #include "commands/collection.h"
+#include "keyspace/hot.h"
 #include "types/all/types.h"
 #include "types/paged/collections.h"
 
@@ -11,6 +12,8 @@ static struct paged *pages_of(const struct value *value)
 
 const struct value *collection_find_paged(struct call *c, struct bytes key, enum object_type type)
 {
+    if (c->shard.keyspace->is_complete && c->shard.keyspace->paged == NULL)
+        return NULL; /* All keys are in memory, and none is paged. This saves a lookup. */
     const struct object *object = call_peek(c, key);
     if (object == NULL || object->type != (uint8_t)type)
         return NULL;
