@@ -53,7 +53,7 @@ char *mem_copy_string(const char *text)
 
 size_t mem_size(const void *pointer)
 {
-    return malloc_usable_size((void *)(size_t)pointer);
+    return pointer == NULL ? 0 : malloc_usable_size((void *)(size_t)pointer);
 }
 
 bool mem_is_sparse(const void *pointer)

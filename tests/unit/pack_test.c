@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/buf.h"
+#include "base/mem.h"
 #include "base/number.h"
 #include "base/prng.h"
 #include "types/containers/pack.h"
@@ -254,6 +255,39 @@ static void an_integer_is_appended_like_its_text(void **state)
     pack_free(integers);
 }
 
+static void entries_are_appended_to_bytes_as_to_a_pack(void **state)
+{
+    (void)state;
+    static const uint8_t long_text[TEXT_MAX] = {'x'};
+    struct pack *pack = pack_new();
+    struct buf bytes = {0};
+    for (size_t i = 0; i <= COUNT_OF(EDGES); i++) {
+        struct bytes text =
+            i < COUNT_OF(EDGES) ? bytes_of_string(EDGES[i]) : bytes_of(long_text, TEXT_MAX);
+        pack = pack_append(pack, text);
+        pack_bytes_append(&bytes, text);
+    }
+    assert_true(bytes_equal(buf_bytes(&bytes), pack_bytes(pack)));
+    buf_free(&bytes);
+    pack_free(pack);
+}
+
+/* pack_memory does not query the allocator, so it must compute the same size. */
+static void the_memory_of_a_pack_is_its_allocation_while_it_grows_and_shrinks(void **state)
+{
+    (void)state;
+    struct pack *pack = pack_new();
+    while (pack_size(pack) < 100000) {
+        assert_int_equal(pack_memory(pack), mem_size(pack));
+        pack = pack_append(pack, BYTES_LITERAL("text"));
+    }
+    while (pack_count(pack) > 0) {
+        pack = pack_remove(pack, pack_last(pack), 1);
+        assert_int_equal(pack_memory(pack), mem_size(pack));
+    }
+    pack_free(pack);
+}
+
 static void invalid_bytes_are_refused(void **state)
 {
     (void)state;
@@ -281,6 +315,8 @@ int main(void)
         cmocka_unit_test(a_pack_is_a_sequence_of_texts),
         cmocka_unit_test(the_bytes_match_the_documented_example),
         cmocka_unit_test(an_integer_is_appended_like_its_text),
+        cmocka_unit_test(entries_are_appended_to_bytes_as_to_a_pack),
+        cmocka_unit_test(the_memory_of_a_pack_is_its_allocation_while_it_grows_and_shrinks),
         cmocka_unit_test(invalid_bytes_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -26,7 +26,8 @@ enum {
     STRING_12_MAX = 4095,
     HEAD_SIZE_MAX = 9,
     BACK_SIZE_MAX = 5,
-    GROUPS_MAX = 256, /* maximum number of groups for pack_reorder */
+    COPIED_SIZE_MAX = 8192, /* see reallocate */
+    GROUPS_MAX = 256,       /* maximum number of groups for pack_reorder */
 };
 
 struct pack {
@@ -217,9 +218,17 @@ static uint32_t read_back_field(const uint8_t *end, uint32_t *size)
 
 /* ---- the pack ---- */
 
+/* Returns the size of the allocation of a pack whose entries have `size` bytes. It is always the
+ * size class of the allocator, so most changes need not call the allocator, not even for the size.
+ */
+static size_t allocation_size(size_t size)
+{
+    return mem_size_class(PACK_HEAD_SIZE + (size == 0 ? 1 : size));
+}
+
 struct pack *pack_new(void)
 {
-    struct pack *pack = mem_alloc(sizeof(*pack));
+    struct pack *pack = mem_alloc(allocation_size(0));
     pack->size = pack->count = 0;
     return pack;
 }
@@ -231,7 +240,7 @@ void pack_free(struct pack *pack)
 
 struct pack *pack_copy(const struct pack *pack)
 {
-    struct pack *copy = mem_alloc(sizeof(*copy) + pack->size);
+    struct pack *copy = mem_alloc(allocation_size(pack->size));
     memcpy(copy, pack, sizeof(*copy) + pack->size);
     return copy;
 }
@@ -248,7 +257,7 @@ size_t pack_size(const struct pack *pack)
 
 size_t pack_memory(const struct pack *pack)
 {
-    return mem_size(pack);
+    return allocation_size(pack->size);
 }
 
 pack_position pack_first(const struct pack *pack)
@@ -350,36 +359,58 @@ pack_position pack_find(const struct pack *pack, pack_position from, struct byte
 
 /* ---- changing ---- */
 
+/* Moves a pack to an allocation of another size class. jemalloc must copy a small allocation
+ * anyway, and its realloc needs three times the instructions of malloc and free. */
+static struct pack *reallocate(struct pack *pack, size_t room)
+{
+    if (room > COPIED_SIZE_MAX)
+        return mem_realloc(pack, room);
+    struct pack *moved = memcpy(mem_alloc(room), pack, sizeof(*pack) + pack->size);
+    mem_free(pack);
+    return moved;
+}
+
 /* Changes the size of the range that begins at offset `at` from `old` to `fresh` bytes, and moves
  * the bytes after it. The caller then writes the range. */
 static struct pack *resize_range(struct pack *pack, uint32_t at, uint32_t old, uint32_t fresh)
 {
     uint32_t size = pack->size - old + fresh;
     ASSERT(size <= PACK_SIZE_MAX && at + old <= pack->size);
-    size_t room = mem_size(pack), needed = sizeof(*pack) + size;
+    size_t room = allocation_size(pack->size), needed = allocation_size(size);
     if (needed > room)
-        pack = mem_realloc(pack, needed);
+        pack = reallocate(pack, needed);
     if (at + old < pack->size)
         memmove(pack->data + at + fresh, pack->data + at + old, pack->size - at - old);
     pack->size = size;
-    if (needed < room / 2 && room > 64)
-        pack = mem_realloc(pack, needed);
-    return pack;
+    return needed < room ? reallocate(pack, needed) : pack;
+}
+
+static uint32_t encoded_size(const struct head *head, struct bytes data)
+{
+    uint32_t body_size = head->size + (uint32_t)data.size;
+    return body_size + size_of_back_field(body_size);
+}
+
+/* Writes the encoded_size bytes of an entry. `data` follows the head. */
+static inline void put_entry(uint8_t *to, const struct head *head, struct bytes data)
+{
+    ASSERT(head->size <= HEAD_SIZE_MAX);
+    uint32_t body_size = head->size + (uint32_t)data.size;
+    to[0] = head->bytes[0];
+    if (head->size > 1)
+        memcpy(to + 1, head->bytes + 1, head->size - 1);
+    if (data.size > 0)
+        memcpy(to + head->size, data.data, data.size);
+    write_back_field(to + body_size, body_size);
 }
 
 /* Writes an entry at offset `at`, in place of `old` bytes. If `old` is 0, inserts the entry there.
- * `data` follows the head. */
+ */
 static struct pack *write_encoded(struct pack *pack, uint32_t at, uint32_t old,
                                   const struct head *head, struct bytes data)
 {
-    uint32_t body_size = head->size + (uint32_t)data.size;
-    pack = resize_range(pack, at, old, body_size + size_of_back_field(body_size));
-    pack->data[at] = head->bytes[0];
-    if (head->size > 1)
-        memcpy(pack->data + at + 1, head->bytes + 1, head->size - 1);
-    if (data.size > 0)
-        memcpy(pack->data + at + head->size, data.data, data.size);
-    write_back_field(pack->data + at + body_size, body_size);
+    pack = resize_range(pack, at, old, encoded_size(head, data));
+    put_entry(pack->data + at, head, data);
     return pack;
 }
 
@@ -451,7 +482,7 @@ struct pack *pack_reorder(struct pack *pack, uint32_t stride, const uint8_t *pla
             at += entry_at(pack, at).size;
         groups[places[i]] = bytes_of(pack->data + from, at - from);
     }
-    struct pack *reordered = mem_alloc(sizeof(*reordered) + pack->size);
+    struct pack *reordered = mem_alloc(allocation_size(pack->size));
     reordered->count = pack->count;
     reordered->size = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -467,7 +498,7 @@ struct pack *pack_split(struct pack **pack, pack_position at)
 {
     struct pack *first = *pack;
     uint32_t from = at == PACK_END ? first->size : at, size = first->size - from;
-    struct pack *second = mem_alloc(sizeof(*second) + size);
+    struct pack *second = mem_alloc(allocation_size(size));
     second->size = size;
     second->count = 0;
     if (size > 0)
@@ -522,6 +553,13 @@ bool pack_bytes_are_valid(struct bytes bytes, uint32_t count)
     return seen == count;
 }
 
+void pack_bytes_append(struct buf *bytes, struct bytes text)
+{
+    struct head head;
+    struct bytes data = encode_head(text, &head);
+    put_entry(buf_extend(bytes, encoded_size(&head, data)), &head, data);
+}
+
 struct bytes pack_bytes_take(struct bytes *bytes, char *scratch)
 {
     struct entry entry = {0};
@@ -536,7 +574,7 @@ struct pack *pack_from_bytes(struct bytes bytes, uint32_t count)
 {
     if (!pack_bytes_are_valid(bytes, count))
         return NULL;
-    struct pack *pack = mem_alloc(sizeof(*pack) + bytes.size);
+    struct pack *pack = mem_alloc(allocation_size(bytes.size));
     pack->size = (uint32_t)bytes.size;
     pack->count = count;
     if (bytes.size > 0)

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "base/assert.h"
-#include "base/bytes.h"
+#include "base/buf.h"
 
 enum {
     PACK_SIZE_MAX = 1 << 30,
@@ -94,6 +94,8 @@ struct bytes pack_bytes(const struct pack *pack);
 MUST_USE struct pack *pack_from_bytes(struct bytes bytes, uint32_t count);
 
 /* These functions use such bytes in place. pack_bytes_are_valid is the check of pack_from_bytes.
- * pack_bytes_take removes the first entry from valid bytes, and returns it like pack_get. */
+ * pack_bytes_take removes the first entry from valid bytes, and returns it like pack_get.
+ * pack_bytes_append adds an entry at their end. */
 MUST_USE bool pack_bytes_are_valid(struct bytes bytes, uint32_t count);
 struct bytes pack_bytes_take(struct bytes *bytes, char *scratch);
+void pack_bytes_append(struct buf *bytes, struct bytes text);

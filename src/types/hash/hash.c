@@ -107,7 +107,8 @@ static size_t allocated_size(const struct value *value)
     if (value_is_paged(value))
         return hash_paged_memory(value);
     const struct hash *hash = as_hash(value);
-    size_t size = mem_size(hash);
+    bool has_order = (value->flags & FLAG_HAS_ORDER) != 0;
+    size_t size = has_order ? mem_size(hash) : mem_size_class(sizeof(*hash));
     if (is_packed(hash))
         return size + pack_memory(hash->pack);
     if (hash->value.form != FORM_TABLE)

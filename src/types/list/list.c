@@ -75,7 +75,7 @@ static size_t allocated_size(const struct value *value)
     if (value_is_paged(value))
         return list_paged_memory(value);
     const struct list_value *list = as_list(value);
-    size_t size = mem_size(list);
+    size_t size = mem_size_class(sizeof(*list));
     if (value->form == FORM_PACK)
         return size + pack_memory(list->pack);
     return value->form == FORM_NODES ? size + list_nodes_memory(list->nodes) : size;

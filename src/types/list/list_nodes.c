@@ -40,8 +40,8 @@ size_t list_nodes_memory(const struct list_nodes *nodes)
 
 static size_t node_memory(const struct list_node *node)
 {
-    size_t size = mem_size(node) + mem_size(node->plain) + mem_size(node->orders);
-    return node->pack == NULL ? size : size + pack_memory(node->pack);
+    size_t size = mem_size_class(sizeof(*node)) + mem_size(node->orders);
+    return size + (node->pack == NULL ? mem_size(node->plain) : pack_memory(node->pack));
 }
 
 static size_t node_size(const struct list_node *node)

@@ -47,12 +47,9 @@ void stream_delete_row(struct edit *edit, struct bytes element)
 
 static void encode_pairs(const struct bytes *pairs, uint32_t pair_count, struct buf *out)
 {
-    struct pack *pack = pack_new();
-    for (uint32_t i = 0; i < 2 * pair_count; i++)
-        pack = pack_append(pack, pairs[i]);
     put_le32(buf_extend(out, 4), pair_count);
-    buf_append(out, pack_bytes(pack));
-    pack_free(pack);
+    for (uint32_t i = 0; i < 2 * pair_count; i++)
+        pack_bytes_append(out, pairs[i]);
 }
 
 void stream_put_entry(struct edit *edit, struct stream_id id, const struct bytes *pairs,

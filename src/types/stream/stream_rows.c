@@ -218,8 +218,8 @@ static size_t allocated_size(const struct value *value)
     const struct stream *stream = as_stream(value);
     if (value_is_paged(value))
         return stream_paged_memory(stream);
-    return mem_size(stream) + stream->nodes.memory + stream->nodes_memory + stream->groups_memory +
-           stream->maps_memory + message_history_memory(stream->history);
+    return mem_size_class(sizeof(*stream)) + stream->nodes.memory + stream->nodes_memory +
+           stream->groups_memory + stream->maps_memory + message_history_memory(stream->history);
 }
 
 static const char *encoding_name(const struct value *value)

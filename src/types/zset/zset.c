@@ -90,7 +90,7 @@ static size_t allocated_size(const struct value *value)
     if (value_is_paged(value))
         return zset_paged_memory(value);
     const struct zset *zset = as_zset(value);
-    size_t size = mem_size(zset);
+    size_t size = mem_size_class(sizeof(*zset));
     if (value->form == FORM_PACK)
         return size + pack_memory(zset->pack);
     if (value->form != FORM_TABLE)
