@@ -23,7 +23,7 @@ static void fetch_keys(const struct call *c)
         table_prefetch(&c->shard.keyspace->table, orders[i]);
     }
     for (int i = 0; i < count; i++)
-        table_prefetch_object(&c->shard.keyspace->table, orders[i]);
+        (void)table_prefetch_object(&c->shard.keyspace->table, orders[i]);
 }
 
 static const char *choose_abort_error(const struct call *c)

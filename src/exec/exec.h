@@ -13,6 +13,7 @@
 
 struct call;
 struct exec;
+struct object;
 struct record_owner;
 struct stored_scripts;
 struct session;
@@ -152,7 +153,12 @@ void exec_keep_expired_keys(struct exec *exec, bool is_on);
  * key. */
 void exec_prefetch_table(const struct exec *exec, int database, struct bytes key,
                          struct exec_hashed_key *hashed);
-void exec_prefetch_object(struct exec *exec, int database, const struct exec_hashed_key *hashed);
+const struct object *exec_prefetch_object(struct exec *exec, int database,
+                                          const struct exec_hashed_key *hashed);
+
+/* Fetches the memory to which several objects point. It takes results of exec_prefetch_object that
+ * are not NULL. REQUIRES: no request has run since these calls. */
+void exec_prefetch_values(const struct object *const *objects, size_t count);
 
 /* Starts to load the first key of a command that follows a waiting request in a pipeline, if the
  * key is cold and this node leads its shard. So the reads of a pipeline overlap. The command is not

@@ -142,27 +142,27 @@ void table_prefetch(const struct table *table, uint64_t order)
         __builtin_prefetch(&root->part->slots[first_position(root->capacity, order)]);
 }
 
-bool table_prefetch_object(const struct table *table, uint64_t order)
+const struct object *table_prefetch_object(const struct table *table, uint64_t order)
 {
     if (table->roots == NULL)
-        return false;
+        return NULL;
     const struct table_root *root = &table->roots[order & (TABLE_PARTS - 1)];
     const struct table_part *part = root->part;
     if (part == NULL)
-        return false;
+        return NULL;
     uint64_t tag = slot_tag(order);
     uint32_t i = first_position(root->capacity, order);
     while (part->slots[i] != 0 && (part->slots[i] & ~ADDRESS_MASK) != tag)
         i = next_position(root->capacity, i);
-    const uint8_t *object = (const uint8_t *)object_in_slot(part->slots[i]);
+    const struct object *object = object_in_slot(part->slots[i]);
     if (object == NULL) {
         __builtin_prefetch(part); /* A load or a write will add the key, and count it here. */
-        return false;
+        return NULL;
     }
     /* A small object with its key and value has at most two cache lines. */
     __builtin_prefetch(object);
-    __builtin_prefetch(object + CACHE_LINE_SIZE);
-    return true;
+    __builtin_prefetch((const uint8_t *)object + CACHE_LINE_SIZE);
+    return object;
 }
 
 static void part_add_slot(struct table_part *part, uint64_t slot, uint64_t order)

@@ -40,9 +40,9 @@ void table_free(struct table *table);
 struct object *table_find(const struct table *table, uint64_t order, struct bytes key);
 /* These functions tell the processor to fetch memory that table_find will read: first the place of
  * the key in the table, and later the object. They do not wait for the memory.
- * table_prefetch_object returns false if the table does not contain the key. */
+ * table_prefetch_object returns the object that probably has the key, or NULL. */
 void table_prefetch(const struct table *table, uint64_t order);
-bool table_prefetch_object(const struct table *table, uint64_t order);
+const struct object *table_prefetch_object(const struct table *table, uint64_t order);
 /* Adds an object. REQUIRES: the table does not contain the key of the object. */
 void table_insert(struct table *table, struct object *object);
 /* Updates the address of an object that has moved in memory. REQUIRES: both have the same key. */

@@ -164,6 +164,9 @@ enum digest_scope {
 struct type {
     const char *name;  /* the name that the command TYPE replies */
     bool may_be_empty; /* a value without elements is not deleted (streams) */
+    /* Offset of the pointer that most commands follow first, in a value that is not paged. Its
+     * target is prefetched. 0: there is no such pointer. */
+    size_t content_offset;
     struct value *(*create)(const struct type_env *env); /* returns an empty value */
     void (*free)(struct value *value);                   /* frees a value in any form */
     size_t (*memory)(const struct value *value);         /* allocated size; O(1) */

@@ -435,11 +435,19 @@ void exec_prefetch_table(const struct exec *exec, int database, struct bytes key
     hashed->key = key;
 }
 
-void exec_prefetch_object(struct exec *exec, int database, const struct exec_hashed_key *hashed)
+const struct object *exec_prefetch_object(struct exec *exec, int database,
+                                          const struct exec_hashed_key *hashed)
 {
     (void)exec;
     (void)database;
     ASSERT(hashed->key.data != NULL);
+    return NULL;
+}
+
+void exec_prefetch_values(const struct object *const *objects, size_t count)
+{
+    (void)objects;
+    (void)count;
 }
 
 void exec_load_ahead(struct exec *exec, int database, const struct queued *command,

@@ -372,6 +372,26 @@ static void a_process_may_end_during_a_long_command(void **state)
     fixture_free(f);
 }
 
+/* The sanitizers notice a content_offset that lies outside of its value. */
+static void values_of_each_type_are_prefetched(void **state)
+{
+    (void)state;
+    static const char *const KEYS[] = {"{1}s", "{1}l", "{1}h", "{1}e", "{1}x", "{1}big"};
+    const struct object *objects[COUNT_OF(KEYS)];
+    struct fixture *f = fixture_new();
+    (void)box_transact(&f->box, &f->b,
+                       "SET {1}s v\nRPUSH {1}l v\nHSET {1}h f v\nSADD {1}e v\nXADD {1}x * f v");
+    for (size_t i = 0; i < COUNT_OF(KEYS); i++) {
+        struct exec_hashed_key hashed;
+        exec_prefetch_table(f->box.exec, 0, bytes_of_string(KEYS[i]), &hashed);
+        objects[i] = exec_prefetch_object(f->box.exec, 0, &hashed);
+        assert_non_null(objects[i]);
+        assert_true(bytes_equal(object_key(objects[i]), hashed.key));
+    }
+    exec_prefetch_values(objects, COUNT_OF(KEYS));
+    fixture_free(f);
+}
+
 /* These functions may be called at any time, for instance to parse requests or for INFO. */
 static void the_loop_does_not_need_the_memory_of_a_lent_shard(void **state)
 {
@@ -383,7 +403,7 @@ static void the_loop_does_not_need_the_memory_of_a_lent_shard(void **state)
     start(f, "COPY {1}big {1}copy");
     assert_null(f->es->hot);
     exec_prefetch_table(exec, 0, BYTES_LITERAL("{1}big"), &hashed);
-    exec_prefetch_object(exec, 0, &hashed);
+    assert_null(exec_prefetch_object(exec, 0, &hashed));
     assert_int_equal(exec_counters(exec).paged_out, 0);
     assert_int_equal(exec_key_filter_state(exec).keys, keys);
     assert_non_null(exec_records(exec));
@@ -473,6 +493,7 @@ int main(void)
         cmocka_unit_test(a_long_command_in_a_transaction_comes_at_its_place),
         cmocka_unit_test(an_error_of_a_long_command_is_replied),
         cmocka_unit_test(a_process_may_end_during_a_long_command),
+        cmocka_unit_test(values_of_each_type_are_prefetched),
         cmocka_unit_test(the_loop_does_not_need_the_memory_of_a_lent_shard),
         cmocka_unit_test(an_aborted_transaction_does_not_read_a_lent_shard),
         cmocka_unit_test(an_encoded_entry_counts_as_executed),

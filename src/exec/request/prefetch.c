@@ -5,6 +5,9 @@
 #include "exec/state/state.h"
 #include "keyspace/slot.h"
 #include "placement/router.h"
+#include "types/all/types.h"
+
+enum { CACHE_LINE_SIZE = 64 };
 
 static struct exec_shard *shard_of(const struct exec *exec, uint64_t order)
 {
@@ -28,16 +31,58 @@ void exec_prefetch_table(const struct exec *exec, int database, struct bytes key
         table_prefetch(&keyspace->table, hashed->order);
 }
 
-void exec_prefetch_object(struct exec *exec, int database, const struct exec_hashed_key *hashed)
+/* A suspended run may be in the middle of an edit, during which the pointer of an object to its
+ * value is not valid. So no object of a shard that a run holds is returned. */
+const struct object *exec_prefetch_object(struct exec *exec, int database,
+                                          const struct exec_hashed_key *hashed)
 {
     ASSERT(hashed->key.data != NULL);
     struct exec_shard *es = shard_of(exec, hashed->order);
     const struct keyspace *keyspace = find_keyspace(es, database);
-    if (keyspace == NULL || table_prefetch_object(&keyspace->table, hashed->order) ||
-        keyspace->is_complete)
-        return;
+    if (keyspace == NULL)
+        return NULL;
+    const struct object *object = table_prefetch_object(&keyspace->table, hashed->order);
+    if (object != NULL || keyspace->is_complete)
+        return es->holder == NULL ? object : NULL;
     key_filter_prefetch(&keyspace->filter, hashed->order);
     exec_prefetch_row(es, keyspace, hashed->order, hashed->key);
+    return NULL;
+}
+
+static void prefetch_beginning(const uint8_t *memory)
+{
+    __builtin_prefetch(memory);
+    __builtin_prefetch(memory + CACHE_LINE_SIZE);
+}
+
+static void prefetch_content(const struct object *object)
+{
+    if (object->encoding != ENCODING_VALUE || object->state != OBJECT_LOADED)
+        return;
+    const struct value *value = object_tail_pointer(object);
+    size_t offset = type_of(value->type)->content_offset;
+    if (offset == 0 || value_is_paged(value))
+        return;
+    const uint8_t *content;
+    memcpy(&content, (const uint8_t *)value + offset, sizeof(content));
+    if (content != NULL)
+        prefetch_beginning(content);
+}
+
+/* Each loop reads the memory that the step before it has requested for all objects. So the cache
+ * misses of all objects overlap. */
+void exec_prefetch_values(const struct object *const *objects, size_t count)
+{
+    bool has_values = false;
+    for (size_t i = 0; i < count; i++) {
+        const struct object *object = objects[i];
+        if (object->encoding != ENCODING_VALUE && object->encoding != ENCODING_SEPARATE)
+            continue;
+        prefetch_beginning(object_tail_pointer(object));
+        has_values |= object->encoding == ENCODING_VALUE;
+    }
+    for (size_t i = 0; i < count && has_values; i++)
+        prefetch_content(objects[i]);
 }
 
 void exec_load_ahead(struct exec *exec, int database, const struct queued *command,

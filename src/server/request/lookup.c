@@ -72,10 +72,12 @@ void lookup_request(struct session *session, const struct bytes *argv, int argc,
         exec_prefetch_table(session->sessions->exec, session->database, *key, &parsed->hashed);
 }
 
-void lookup_fetch_object(const struct session *session, const struct parsed_request *parsed)
+const struct object *lookup_fetch_object(const struct session *session,
+                                         const struct parsed_request *parsed)
 {
-    if (parsed->hashed.key.data != NULL)
-        exec_prefetch_object(session->sessions->exec, session->database, &parsed->hashed);
+    if (parsed->hashed.key.data == NULL)
+        return NULL;
+    return exec_prefetch_object(session->sessions->exec, session->database, &parsed->hashed);
 }
 
 bool lookup_awaits_load(const struct session *session)

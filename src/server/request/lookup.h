@@ -34,10 +34,12 @@ void parsed_request_init(struct parsed_request *parsed, const struct bytes *argv
                          size_t size);
 
 /* lookup_request finds the command, and begins to fetch the place of the first key in the hash
- * table. lookup_fetch_object is called some time later, and fetches the object of the key. */
+ * table. lookup_fetch_object is called some time later, and fetches the object of the key. Its
+ * result is that of exec_prefetch_object. */
 void lookup_request(struct session *session, const struct bytes *argv, int argc,
                     struct parsed_request *parsed);
-void lookup_fetch_object(const struct session *session, const struct parsed_request *parsed);
+const struct object *lookup_fetch_object(const struct session *session,
+                                         const struct parsed_request *parsed);
 
 /* While the session's request waits for a cold key, lookup_load_ahead may be called for the
  * requests behind it. It starts to load their keys, too. */

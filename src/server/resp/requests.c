@@ -46,13 +46,32 @@ static uint32_t look_up_requests(struct connection *connection)
     return input->count - input->next;
 }
 
-static void fetch_objects(const struct connection *connection)
+/* The objects that are being fetched, and whose values are fetched next. */
+struct fetched {
+    const struct object *objects[2 * REQUESTS_AHEAD];
+    size_t count;
+};
+
+static void fetch_objects(const struct connection *connection, struct fetched *fetched)
 {
     const struct input *input = &connection->input;
     /* A request that has begun may no longer have its key in the input. */
     bool has_begun = connection->session->request_state != REQUEST_NONE;
-    for (uint32_t i = input->next + has_begun; i < input->count; i++)
-        lookup_fetch_object(connection->session, &input->requests[i].parsed);
+    const struct object *previous = NULL;
+    for (uint32_t i = input->next + has_begun; i < input->count; i++) {
+        const struct object *object =
+            lookup_fetch_object(connection->session, &input->requests[i].parsed);
+        if (object != NULL && object != previous && fetched->count < 2 * REQUESTS_AHEAD)
+            fetched->objects[fetched->count++] = previous = object;
+    }
+}
+
+static void fetch_objects_and_values(const struct connection *connection)
+{
+    struct fetched fetched;
+    fetched.count = 0;
+    fetch_objects(connection, &fetched);
+    exec_prefetch_values(fetched.objects, fetched.count);
 }
 
 /* The current request waits for a cold key. Without this, each cold key of a pipeline would be read
@@ -81,8 +100,12 @@ static size_t parse_ahead(struct list *sessions)
         if (session->request_state == REQUEST_NONE && parse_input(connection) == INPUT_OK)
             request_count += look_up_requests(connection);
     }
+    struct fetched fetched;
+    fetched.count = 0;
     for (struct list *at = sessions->next; at != end && request_count > 1; at = at->next)
-        fetch_objects(connection_of(CONTAINER_OF(at, struct session, run_link)));
+        fetch_objects(connection_of(CONTAINER_OF(at, struct session, run_link)), &fetched);
+    if (fetched.count > 1)
+        exec_prefetch_values(fetched.objects, fetched.count);
     return session_count;
 }
 
@@ -95,7 +118,7 @@ static bool parse_next_request(struct connection *connection)
     connection->has_bad_input = err == INPUT_BAD;
     if (err == INPUT_OK && !input_current(&connection->input)->parsed.is_looked_up &&
         look_up_requests(connection) > 1)
-        fetch_objects(connection);
+        fetch_objects_and_values(connection);
     return err == INPUT_OK;
 }
 

@@ -786,6 +786,7 @@ static void check_invariants(const struct value *value)
 
 const struct type hash_type = {
     .name = "hash",
+    .content_offset = offsetof(struct hash, pack),
     .create = create,
     .free = free_hash,
     .memory = allocated_size,

@@ -673,6 +673,7 @@ static void check_invariants(const struct value *value)
 
 const struct type list_type = {
     .name = "list",
+    .content_offset = offsetof(struct list_value, pack),
     .create = create,
     .free = free_list,
     .memory = allocated_size,

@@ -641,6 +641,7 @@ static void check_invariants(const struct value *value)
 
 const struct type set_type = {
     .name = "set",
+    .content_offset = offsetof(struct set, pack),
     .create = create,
     .free = free_set,
     .memory = allocated_size,

@@ -411,6 +411,7 @@ static void check_invariants(const struct value *value)
 const struct type stream_type = {
     .name = "stream",
     .may_be_empty = true,
+    .content_offset = offsetof(struct stream, nodes.chunks),
     .create = stream_create,
     .free = stream_free,
     .memory = allocated_size,

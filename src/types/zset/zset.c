@@ -774,6 +774,7 @@ static void check_invariants(const struct value *value)
 
 const struct type zset_type = {
     .name = "zset",
+    .content_offset = offsetof(struct zset, pack),
     .create = create,
     .free = free_zset,
     .memory = allocated_size,
