@@ -128,7 +128,7 @@ static void acl_has_one_user_and_the_categories(void **state)
 {
     struct fixture *f = *state;
     EXPECT(f, "acl whoami\r\n", "$7\r\ndefault\r\n");
-    HAS(box_ask(&f->box, f->client, "acl cat\r\n"), "*21\r\n$8\r\nkeyspace\r\n");
+    HAS(box_ask(&f->box, f->client, "acl cat\r\n"), "*22\r\n$8\r\nkeyspace\r\n");
     const char *text = box_ask(&f->box, f->client, "acl cat transaction\r\n");
     HAS(text, "*6\r\n");
     HAS(text, "$7\r\nunwatch\r\n");

@@ -76,7 +76,7 @@ static const struct metric rows[] = {
     {"warm_saves", METRIC_COUNTER, UNIT_COUNT, AT(saves),
      "Times that the list of the keys in memory was written for the next start."},
     {"warm_loading", METRIC_GAUGE, UNIT_COUNT, AT(is_loading),
-     "1 while the keys that the last process had in memory are being loaded."},
+     "Is 1 while the keys that the last process had in memory are being loaded."},
     {0},
 };
 #undef AT
