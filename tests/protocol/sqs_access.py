@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Who may use sqs-port: access keys, signatures, permissions, and pages of other sites."""
 
+import concurrent.futures
 import os
 import re
 import signal
@@ -123,6 +124,21 @@ def the_rules_of_the_user_decide_and_denials_are_logged(server, r):
     same([(entry[b"reason"], entry[b"object"], entry[b"username"]) for entry in entries],
          [(b"auth", key[0].encode(), b"sender"), (b"command", b"sqs|purgequeue", b"sender"),
           (b"key", b"other", b"sender")])
+
+
+@test(only="quoin")
+def a_waiting_receive_outlives_its_key(_):
+    with SqsServer(requirepass="pw") as server, server.client() as r:
+        ask(r, "AUTH pw", "OK")
+        key = new_user(r, "ann")
+        with server.sqs(key=key) as sqs, concurrent.futures.ThreadPoolExecutor() as pool:
+            queue = sqs("CreateQueue", QueueName="q")["QueueUrl"]
+            waiting = pool.submit(sqs, "ReceiveMessage", QueueUrl=queue, WaitTimeSeconds=20)
+            wait_for(lambda: b"cmd=sqs|receivemessage" in r("CLIENT", "LIST"), 60, "the receive")
+            ask(r, f"ACCESSKEY DELETE {key[0]}", 1)
+            r("SQS", "SendMessage", "q", "MessageBody", "hello")
+            same(waiting.result()["Messages"][0]["Body"], "hello")
+            same(outcome(sqs), UNKNOWN_KEY)
 
 
 @test(only="quoin")

@@ -97,7 +97,7 @@ def a_message_with_its_attributes_and_a_whole_batch_have_at_most_1_mib(r3):
 @test(only="quoin")
 def the_digest_of_attributes_covers_those_that_are_returned(r3):
     queue = Queue(r3, VisibilityTimeout=0)
-    attributes = {"size": ("Number.float", "-1.5e3"), "color": ("String", "grün"),
+    attributes = {"size": ("Number.float", "-01.50e3"), "color": ("String", "grün"),
                   "col.umn": ("Binary.gif", "\0\1"), "Z": ("String", "z")}
     same(queue.send("x", MessageAttributes=attributes)["MD5OfMessageAttributes"],
          md5_of_attributes(attributes))
