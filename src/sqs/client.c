@@ -6,12 +6,12 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "codec/hex.h"
 #include "server/caller/caller.h"
 #include "server/server.h"
 #include "server/session/session.h"
 #include "sqs/encode.h"
 #include "sqs/internal.h"
-#include "sqs/text.h"
 
 enum { SENDER_MAX = 128 };
 
@@ -30,19 +30,14 @@ static void free_if_ended(struct sqs_client *client)
 
 /* ---- responses ---- */
 
-/* A random UUID (RFC 9562, version 4). */
-static void format_request_id(struct prng *prng, char out[static SQS_REQUEST_ID_SIZE + 1])
+static void format_request_id(struct prng *prng, char out[static UUID_TEXT_SIZE + 1])
 {
-    static const size_t groups[] = {4, 2, 2, 2, 6};
-    uint8_t bytes[16];
-    put_le64(bytes, prng_next(prng));
-    put_le64(bytes + 8, prng_next(prng));
-    bytes[6] = (bytes[6] & 0x0f) | 0x40;
-    bytes[8] = (bytes[8] & 0x3f) | 0x80;
-    for (size_t i = 0, at = 0; i < COUNT_OF(groups); at += groups[i++]) {
-        sqs_format_hex(bytes_of(bytes + at, groups[i]), out + 2 * at + i);
-        out[2 * (at + groups[i]) + i] = i + 1 < COUNT_OF(groups) ? '-' : 0;
-    }
+    uint8_t uuid[UUID_SIZE];
+    put_le64(uuid, prng_next(prng));
+    put_le64(uuid + 8, prng_next(prng));
+    uuid_mark_random(uuid);
+    uuid_format(uuid, out);
+    out[UUID_TEXT_SIZE] = 0;
 }
 
 /* The connection may end, and with it the client. */
@@ -102,7 +97,7 @@ static void compute_token(struct sqs_client *client, struct bytes invocation)
     buf_append_u8(source, '\n'); /* which no header contains */
     buf_append(source, client->signature.key_id);
     sqs_sha256(client->sqs->verifier, buf_bytes(source), digest);
-    sqs_format_hex(bytes_of(digest, SQS_TOKEN_SIZE / 2), client->token);
+    hex_format(bytes_of(digest, SQS_TOKEN_SIZE / 2), client->token);
 }
 
 /* Nobody can tell a closed connection from one whose client has only ended its input. */

@@ -2,9 +2,8 @@
 #pragma once
 
 #include "base/buf.h"
+#include "codec/hex.h"
 #include "sqs/api.h"
-
-enum { SQS_REQUEST_ID_SIZE = 36 };
 
 /* Plain data: what the response depends on, besides the reply. */
 struct sqs_recipient {
@@ -12,7 +11,7 @@ struct sqs_recipient {
     const struct sqs_action *action; /* may be NULL if the reply is an error */
     bool has_tls;                    /* The URLs of queues begin with "https". */
     struct bytes host;               /* of these URLs */
-    char request_id[SQS_REQUEST_ID_SIZE + 1];
+    char request_id[UUID_TEXT_SIZE + 1];
 };
 
 /* Plain data: sqs_encode fills it in. */

@@ -2,6 +2,7 @@
  * checked for UTF-8: the command does this, and has the error of SQS for it. */
 #include <ctype.h>
 
+#include "codec/hex.h"
 #include "sqs/document.h"
 #include "sqs/errors.h"
 #include "sqs/text.h"
@@ -59,7 +60,7 @@ static bool take_code_unit(struct reader *reader, uint32_t *unit)
 {
     *unit = 0;
     for (int i = 0; i < 4; i++, reader->at++) {
-        int digit = sqs_hex_value(peek(reader));
+        int digit = hex_digit_value(peek(reader));
         if (digit < 0)
             return false;
         *unit = *unit << 4 | (uint32_t)digit;

@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "codec/hex.h"
 #include "sqs/errors.h"
 #include "sqs/text.h"
 
@@ -202,7 +203,7 @@ void sqs_sha256(struct sqs_verifier *verifier, struct bytes bytes, uint8_t out[s
 
 static void append_digest(struct sqs_verifier *verifier, const uint8_t digest[static HMAC_SIZE])
 {
-    sqs_format_hex(bytes_of(digest, HMAC_SIZE), (char *)buf_extend(&verifier->text, DIGITS_SIZE));
+    hex_format(bytes_of(digest, HMAC_SIZE), (char *)buf_extend(&verifier->text, DIGITS_SIZE));
 }
 
 /* `out` may be the key. */
@@ -431,7 +432,7 @@ bool sqs_verify(struct sqs_verifier *verifier, const struct sqs_verification *wh
     buf_append_u8(&verifier->text, '\n');
     append_digest(verifier, digest);
     sign(verifier, bytes_of(what->cache->key, HMAC_SIZE), buf_bytes(&verifier->text), digest);
-    sqs_format_hex(bytes_of(digest, HMAC_SIZE), digits);
+    hex_format(bytes_of(digest, HMAC_SIZE), digits);
     return (signature->digits.size == DIGITS_SIZE &&
             CRYPTO_memcmp(digits, signature->digits.data, DIGITS_SIZE) == 0) ||
            sqs_refuse(error, "SignatureDoesNotMatch",

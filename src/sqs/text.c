@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/endian.h"
+#include "codec/hex.h"
 
 #define REPLACEMENT "\xef\xbf\xbd"
 
@@ -17,23 +18,6 @@ struct bytes sqs_take_until(struct bytes *text, char separator)
     taken.size = (size_t)(end - text->data);
     *text = bytes_of(end + 1, text->size - taken.size - 1);
     return taken;
-}
-
-int sqs_hex_value(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9')
-        return byte - '0';
-    uint8_t lower = byte | 0x20;
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
-void sqs_format_hex(struct bytes bytes, char *out)
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < bytes.size; i++) {
-        out[2 * i] = digits[bytes.data[i] >> 4];
-        out[2 * i + 1] = digits[bytes.data[i] & 15];
-    }
 }
 
 #define EACH_BYTE(byte) (UINT64_C(0x0101010101010101) * (byte))
@@ -73,8 +57,8 @@ static bool decode_part(struct bytes *part, struct buf *text)
             *out++ = byte == '+' ? ' ' : byte;
             continue;
         }
-        int high = at + 2 < part->size ? sqs_hex_value(part->data[at + 1]) : -1;
-        int low = high < 0 ? -1 : sqs_hex_value(part->data[at + 2]);
+        int high = at + 2 < part->size ? hex_digit_value(part->data[at + 1]) : -1;
+        int low = high < 0 ? -1 : hex_digit_value(part->data[at + 2]);
         if (low < 0)
             return false;
         *out++ = (uint8_t)(high << 4 | low);

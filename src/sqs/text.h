@@ -8,12 +8,6 @@
  * from *text. */
 struct bytes sqs_take_until(struct bytes *text, char separator);
 
-/* Returns -1 if the byte is no hexadecimal digit. */
-int sqs_hex_value(uint8_t byte);
-
-/* Writes two lower-case digits for each byte, and no terminator. */
-void sqs_format_hex(struct bytes bytes, char *out);
-
 /* Plain data: one "name=value" of a form. */
 struct sqs_parameter {
     struct bytes name, value;

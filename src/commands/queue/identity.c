@@ -18,21 +18,10 @@ enum { RECEIPT_SIZE = 20, SIGNATURE_SIZE = 12, HANDLE_SIZE = RECEIPT_SIZE + SIGN
 
 #define SEQUENCE_FIRST UINT64_C(10000000000000000000)
 
-static uint8_t *write_hex(uint8_t *out, const uint8_t *bytes, size_t size)
-{
-    static const uint8_t DIGITS[] = "0123456789abcdef";
-    for (size_t i = 0; i < size; i++) {
-        *out++ = DIGITS[bytes[i] >> 4];
-        *out++ = DIGITS[bytes[i] & 0xf];
-    }
-    return out;
-}
-
+/* A handle has only one spelling, so upper-case digits are refused. */
 static int value_of_digit(uint8_t digit)
 {
-    if (digit >= '0' && digit <= '9')
-        return digit - '0';
-    return digit >= 'a' && digit <= 'f' ? digit - 'a' + 10 : -1;
+    return digit >= 'A' && digit <= 'F' ? -1 : hex_digit_value(digit);
 }
 
 static bool read_hex(struct bytes text, uint8_t *bytes, size_t size)
@@ -57,14 +46,15 @@ void sqs_md5(struct bytes bytes, uint8_t md5[QUEUE_MD5_SIZE])
 
 void sqs_reply_md5(struct reply *reply, const uint8_t md5[QUEUE_MD5_SIZE])
 {
-    (void)write_hex(reply_reserve_bulk(reply, (size_t)2 * QUEUE_MD5_SIZE), md5, QUEUE_MD5_SIZE);
+    hex_format(bytes_of(md5, QUEUE_MD5_SIZE),
+               reply_reserve_bulk(reply, (size_t)2 * QUEUE_MD5_SIZE));
 }
 
 void sqs_make_content_id(struct bytes body, uint8_t id[SQS_CONTENT_ID_SIZE])
 {
     uint8_t digest[SHA256_DIGEST_LENGTH];
     (void)SHA256(body.data, body.size, digest);
-    (void)write_hex(id, digest, sizeof(digest));
+    hex_format(bytes_of(digest, sizeof(digest)), id);
 }
 
 /* ---- ids ---- */
@@ -77,24 +67,12 @@ void sqs_make_id(const struct call *c, const struct value *queue, uint8_t id[QUE
     put_le64(source + 16, c->random);
     put_le64(source + 24, (uint64_t)c->now_us);
     sqs_md5(bytes_of(source, sizeof(source)), id);
-    /* RFC 9562: these bits mark a random UUID. */
-    id[6] = (id[6] & 0x0f) | 0x40;
-    id[8] = (id[8] & 0x3f) | 0x80;
-}
-
-void sqs_format_id(const uint8_t id[QUEUE_ID_SIZE], uint8_t text[SQS_ID_TEXT_SIZE])
-{
-    static const uint8_t PART_SIZES[] = {4, 2, 2, 2, 6};
-    for (size_t i = 0; i < COUNT_OF(PART_SIZES); id += PART_SIZES[i++]) {
-        if (i > 0)
-            *text++ = '-';
-        text = write_hex(text, id, PART_SIZES[i]);
-    }
+    uuid_mark_random(id);
 }
 
 void sqs_reply_id(struct reply *reply, const uint8_t id[QUEUE_ID_SIZE])
 {
-    sqs_format_id(id, reply_reserve_bulk(reply, SQS_ID_TEXT_SIZE));
+    uuid_format(id, reply_reserve_bulk(reply, UUID_TEXT_SIZE));
 }
 
 void sqs_reply_sequence(struct reply *reply, uint64_t sequence)
@@ -122,7 +100,7 @@ void sqs_reply_handle(struct reply *reply, const struct value *queue,
     put_be64(handle + 8, message->position.sequence);
     put_be32(handle + 16, message->receipts);
     sign_receipt(queue, handle, handle + RECEIPT_SIZE);
-    (void)write_hex(reply_reserve_bulk(reply, SQS_HANDLE_TEXT_SIZE), handle, HANDLE_SIZE);
+    hex_format(bytes_of(handle, HANDLE_SIZE), reply_reserve_bulk(reply, SQS_HANDLE_TEXT_SIZE));
 }
 
 bool sqs_parse_handle(const struct value *queue, struct bytes handle, struct sqs_receipt *receipt)

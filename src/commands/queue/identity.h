@@ -1,10 +1,10 @@
 /* The digests, ids and receipt handles of messages. */
 #pragma once
 
+#include "codec/hex.h"
 #include "commands/queue/request.h"
 
 enum {
-    SQS_ID_TEXT_SIZE = 36,    /* a UUID */
     SQS_CONTENT_ID_SIZE = 64, /* SHA-256 in hexadecimal digits */
     SQS_HANDLE_TEXT_SIZE = 64,
 };
@@ -17,7 +17,6 @@ void sqs_make_content_id(struct bytes body, uint8_t id[SQS_CONTENT_ID_SIZE]);
 
 /* Makes the id of the next message of the queue. It does not reveal c->random. */
 void sqs_make_id(const struct call *c, const struct value *queue, uint8_t id[QUEUE_ID_SIZE]);
-void sqs_format_id(const uint8_t id[QUEUE_ID_SIZE], uint8_t text[SQS_ID_TEXT_SIZE]);
 void sqs_reply_id(struct reply *reply, const uint8_t id[QUEUE_ID_SIZE]);
 
 /* Replies a SequenceNumber. All have 20 digits, so they also sort as text. */

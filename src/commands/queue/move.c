@@ -7,7 +7,7 @@
 struct moved_content {
     struct queue_content content;
     struct buf bytes;
-    uint8_t id_text[SQS_ID_TEXT_SIZE];
+    uint8_t id_text[UUID_TEXT_SIZE];
 };
 
 static void copy_texts(struct moved_content *moved)
@@ -31,8 +31,8 @@ static void add_to_target(const struct call *c, struct edit *edit,
     bool is_fifo = queue_attributes(edit->value)->is_fifo;
     if (is_fifo) {
         /* As at AWS, the old id of the message becomes its deduplication id. */
-        sqs_format_id(moved->content.id, moved->id_text);
-        moved->content.deduplication_id = bytes_of(moved->id_text, SQS_ID_TEXT_SIZE);
+        uuid_format(moved->content.id, moved->id_text);
+        moved->content.deduplication_id = bytes_of(moved->id_text, UUID_TEXT_SIZE);
     }
     if (how == SQS_MOVE_AS_NEW) {
         sqs_make_id(c, edit->value, moved->content.id);

@@ -36,20 +36,20 @@ static const struct value *find_queue_by_arn(struct call *c, const struct sqs_me
 }
 
 /* A handle is the id of the task as text, a hyphen, and the name of its source. */
-enum { HANDLE_NAME_AT = SQS_ID_TEXT_SIZE + 1 };
+enum { HANDLE_NAME_AT = UUID_TEXT_SIZE + 1 };
 
 static void reply_handle(struct call *c, struct bytes source, const struct move_task *task)
 {
     reply_bulk_string(&c->reply, "TaskHandle");
     uint8_t *handle = reply_reserve_bulk(&c->reply, HANDLE_NAME_AT + source.size);
-    sqs_format_id(task->id, handle);
-    handle[SQS_ID_TEXT_SIZE] = '-';
+    uuid_format(task->id, handle);
+    handle[UUID_TEXT_SIZE] = '-';
     memcpy(handle + HANDLE_NAME_AT, source.data, source.size);
 }
 
 static bool find_source_in_handle(struct bytes handle, struct bytes *source)
 {
-    if (handle.size < HANDLE_NAME_AT || handle.data[SQS_ID_TEXT_SIZE] != '-')
+    if (handle.size < HANDLE_NAME_AT || handle.data[UUID_TEXT_SIZE] != '-')
         return false;
     *source = bytes_of(handle.data + HANDLE_NAME_AT, handle.size - HANDLE_NAME_AT);
     return sqs_is_identifier(*source) || sqs_is_fifo_name(*source);
@@ -57,8 +57,8 @@ static bool find_source_in_handle(struct bytes handle, struct bytes *source)
 
 static bool has_handle(const struct move_task *task, struct bytes handle)
 {
-    uint8_t id[SQS_ID_TEXT_SIZE];
-    sqs_format_id(task->id, id);
+    uint8_t id[UUID_TEXT_SIZE];
+    uuid_format(task->id, id);
     return bytes_start_with(handle, bytes_of(id, sizeof(id)));
 }
 
