@@ -1,19 +1,6 @@
 #include "commands/queue/batch.h"
 
-enum { ENTRY_ID_MAX = 80 };
-
 /* ---- reading ---- */
-
-static bool is_valid_id(const struct bytes *id)
-{
-    if (id == NULL || id->size == 0 || id->size > ENTRY_ID_MAX)
-        return false;
-    for (size_t i = 0; i < id->size; i++) {
-        if (!sqs_is_name_character(id->data[i]))
-            return false;
-    }
-    return true;
-}
 
 static const struct bytes *id_of(const struct sqs_entry *entry)
 {
@@ -24,7 +11,7 @@ static bool check_ids(struct call *c, const struct sqs_batch *batch)
 {
     for (int i = 0; i < batch->count; i++) {
         const struct bytes *id = id_of(&batch->entries[i]);
-        if (!is_valid_id(id)) {
+        if (id == NULL || !sqs_is_identifier(*id)) {
             sqs_error(c, "InvalidBatchEntryId",
                       "A batch entry id can only contain alphanumeric characters, hyphens and "
                       "underscores. It can be at most 80 letters long.");

@@ -53,14 +53,6 @@ static uint32_t existing_attributes(const struct value *queue, const struct queu
            (uint32_t)(content->source.size > 0) << SOURCE_ARN;
 }
 
-static void reply_arn(struct reply *reply, struct bytes name)
-{
-    struct buf arn = {0};
-    sqs_append_arn(&arn, name);
-    reply_bulk(reply, buf_bytes(&arn));
-    buf_free(&arn);
-}
-
 static void reply_system_value(struct reply *reply, enum system_attribute attribute,
                                const struct queue_message *message,
                                const struct queue_content *content)
@@ -91,7 +83,7 @@ static void reply_system_value(struct reply *reply, enum system_attribute attrib
         reply_bulk(reply, content->trace_header);
         break;
     case SOURCE_ARN:
-        reply_arn(reply, content->source);
+        sqs_reply_arn(reply, content->source);
         break;
     case SYSTEM_ATTRIBUTE_COUNT:
         UNREACHABLE();

@@ -190,6 +190,15 @@ static bool is_plain_word(const uint8_t *text)
     return ((word | (word - UINT64_C(0x2020202020202020))) & UINT64_C(0x8080808080808080)) == 0;
 }
 
+bool sqs_is_identifier(struct bytes text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (!sqs_is_name_character(text.data[i]))
+            return false;
+    }
+    return text.size > 0 && text.size <= QUEUE_NAME_MAX;
+}
+
 size_t sqs_xml_text_size(struct bytes text)
 {
     size_t at = 0;
@@ -225,4 +234,12 @@ void sqs_append_arn(struct buf *out, struct bytes name)
 {
     buf_append_string(out, SQS_ARN_PREFIX);
     buf_append(out, name);
+}
+
+void sqs_reply_arn(struct reply *reply, struct bytes name)
+{
+    struct buf arn = {0};
+    sqs_append_arn(&arn, name);
+    reply_bulk(reply, buf_bytes(&arn));
+    buf_free(&arn);
 }

@@ -106,6 +106,9 @@ static inline bool sqs_is_name_character(uint8_t byte)
            (byte >= '0' && byte <= '9') || byte == '-' || byte == '_';
 }
 
+/* Returns whether the text has 1 to QUEUE_NAME_MAX letters, digits, hyphens and underscores. */
+bool sqs_is_identifier(struct bytes text);
+
 /* Returns the size of the longest beginning of the text that is UTF-8 and has only characters of
  * XML 1.0. */
 size_t sqs_xml_text_size(struct bytes text);
@@ -130,3 +133,4 @@ const struct value *sqs_look_up_queue(struct call *c, struct bytes name);
 const struct value *sqs_find_queue(struct call *c, struct bytes name);
 
 void sqs_append_arn(struct buf *out, struct bytes name);
+void sqs_reply_arn(struct reply *reply, struct bytes name);

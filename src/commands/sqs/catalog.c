@@ -2,8 +2,6 @@
  * format of its own. A key with an unexpected type counts as missing (L11). */
 #include "commands/sqs/catalog.h"
 
-#include <ctype.h>
-
 #include "types/string/string.h"
 
 enum { KEY_PREFIX_MAX = 16 };
@@ -18,16 +16,6 @@ struct sqs_name sqs_copy_name(struct bytes name)
         memcpy(copy.data, name.data, name.size);
     }
     return copy;
-}
-
-bool sqs_is_identifier(struct bytes text)
-{
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        if (byte >= 0x80 || (!isalnum(byte) && byte != '-' && byte != '_'))
-            return false;
-    }
-    return text.size > 0 && text.size <= QUEUE_NAME_MAX;
 }
 
 bool sqs_is_fifo_name(struct bytes name)

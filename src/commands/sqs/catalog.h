@@ -19,8 +19,6 @@ static inline struct bytes sqs_name_bytes(const struct sqs_name *name)
     return bytes_of(name->data, name->size);
 }
 
-/* Returns whether the text has 1 to QUEUE_NAME_MAX letters, digits, hyphens and underscores. */
-bool sqs_is_identifier(struct bytes text);
 /* Returns whether the name is an identifier with the suffix ".fifo", which counts for its size. */
 bool sqs_is_fifo_name(struct bytes name);
 

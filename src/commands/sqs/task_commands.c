@@ -205,15 +205,6 @@ static void reply_text(struct call *c, const char *member, const char *text)
     reply_bulk_string(&c->reply, text);
 }
 
-static void reply_arn(struct call *c, const char *member, struct bytes name)
-{
-    struct buf arn = {0};
-    sqs_append_arn(&arn, name);
-    reply_bulk_string(&c->reply, member);
-    reply_bulk(&c->reply, buf_bytes(&arn));
-    buf_free(&arn);
-}
-
 static void reply_task(struct call *c, struct bytes source, const struct move_task *task)
 {
     static const struct {
@@ -235,9 +226,12 @@ static void reply_task(struct call *c, struct bytes source, const struct move_ta
     if (is_running)
         reply_handle(c, source, task);
     reply_text(c, "Status", states[task->state].status);
-    reply_arn(c, "SourceArn", source);
-    if (shows_destination)
-        reply_arn(c, "DestinationArn", destination);
+    reply_bulk_string(&c->reply, "SourceArn");
+    sqs_reply_arn(&c->reply, source);
+    if (shows_destination) {
+        reply_bulk_string(&c->reply, "DestinationArn");
+        sqs_reply_arn(&c->reply, destination);
+    }
     if (task->rate > 0)
         reply_number(c, "MaxNumberOfMessagesPerSecond", task->rate);
     reply_number(c, "ApproximateNumberOfMessagesMoved", task->moved);
