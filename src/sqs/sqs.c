@@ -1,6 +1,7 @@
 #include "sqs/sqs.h"
 
 #include "base/mem.h"
+#include "http/port/port.h"
 #include "metrics/metrics.h"
 #include "os/clock.h"
 #include "os/random.h"
@@ -32,24 +33,19 @@ void sqs_use_certificates(struct sqs *sqs, struct tls *tls)
     http_server_use_tls(sqs->http, tls);
 }
 
-static bool listen_on_bind(struct sqs *sqs, struct buf *error)
+static struct http_port describe_port(const struct config *config)
 {
-    const struct config *config = sqs->config;
-    struct listen_options options = {.addresses = (const char *const *)config->bind.items,
-                                     .address_count = config->bind.count,
-                                     .port = (uint16_t)config->sqs_port,
-                                     .backlog = (int)config->tcp_backlog};
-    return http_server_listen(sqs->http, options, error);
+    return (struct http_port){.component = "SQS",
+                              .directive = "sqs-port",
+                              .number = (uint16_t)config->sqs_port,
+                              .config = config,
+                              .load_certificates = config->sqs_tls ? sqs_load_certificates : NULL};
 }
 
 void sqs_apply_config(struct sqs *sqs)
 {
-    struct buf error = {0};
-    if (!sqs->is_stopping && !listen_on_bind(sqs, &error))
-        log_write(sqs->log, LOG_LEVEL_WARNING,
-                  "SQS: sqs-port accepts no new connections: %.*s. Change bind with CONFIG SET",
-                  (int)error.size, (const char *)error.data);
-    buf_free(&error);
+    if (!sqs->is_stopping)
+        http_port_apply_config(describe_port(sqs->config), sqs->http, sqs->log);
 }
 
 void sqs_stop_listening(struct sqs *sqs)
@@ -76,20 +72,12 @@ static const struct metric rows[] = {
 };
 #undef AT
 
-static void collect(void *http, struct metric_output *out)
-{
-    metrics_put(out, http_server_counters(http));
-}
-
-static void reset(void *http)
-{
-    http_server_reset_counters(http);
-}
-
 int sqs_attach(struct sqs *sqs, struct metrics *metrics)
 {
-    static const struct metric_table table = {
-        .section = SECTION_STATS, .rows = rows, .collect = collect, .reset = reset};
+    static const struct metric_table table = {.section = SECTION_STATS,
+                                              .rows = rows,
+                                              .collect = http_port_collect_metrics,
+                                              .reset = http_port_reset_metrics};
     metrics_add(metrics, &table, sqs->http);
     return http_server_fd(sqs->http);
 }
@@ -105,7 +93,7 @@ static bool open_server(struct sqs *sqs, struct buf *error)
                                  "for its clients (port 0)");
         return false;
     }
-    sqs->http = http_server_new(&(struct http_options){
+    const struct http_options options = {
         .routes = routes,
         .owner = sqs_connection_functions,
         .context = sqs,
@@ -116,18 +104,9 @@ static bool open_server(struct sqs *sqs, struct buf *error)
                    .write_us = 30 * SECOND_US,
                    .idle_us = 120 * SECOND_US, /* longer than SDKs keep an idle connection */
                    .memory_max = SQS_MEMORY_MAX},
-    });
-    if (sqs->http == NULL) {
-        buf_append_string(error, "the kernel refused to create an epoll or timer descriptor");
-        return false;
-    }
-    if (sqs->config->sqs_tls) {
-        struct tls *tls = sqs_load_certificates(sqs->config, error);
-        if (tls == NULL)
-            return false;
-        sqs_use_certificates(sqs, tls);
-    }
-    return listen_on_bind(sqs, error);
+    };
+    sqs->http = http_port_open(describe_port(sqs->config), &options, error);
+    return sqs->http != NULL;
 }
 
 /* A command that rename-command has removed keeps its name here, so requests get its error. */

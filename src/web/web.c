@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "http/port/port.h"
 #include "metrics/metrics.h"
 #include "os/clock.h"
 #include "os/crash.h"
@@ -131,26 +132,19 @@ void web_use_certificates(struct web *web, struct tls *tls)
     http_server_use_tls(web->http, tls);
 }
 
-static bool listen_on_bind(struct web *web, struct buf *error)
+static struct http_port describe_port(const struct config *config)
 {
-    const struct config *config = web->config;
-    struct listen_options options = {.addresses = (const char *const *)config->bind.items,
-                                     .address_count = config->bind.count,
-                                     .port = (uint16_t)config->http_port,
-                                     .backlog = (int)config->tcp_backlog};
-    return http_server_listen(web->http, options, error);
+    return (struct http_port){.component = "HTTP",
+                              .directive = "http-port",
+                              .number = (uint16_t)config->http_port,
+                              .config = config,
+                              .load_certificates = config->http_tls ? web_load_certificates : NULL};
 }
 
 void web_apply_config(struct web *web)
 {
-    if (web == NULL)
-        return;
-    struct buf error = {0};
-    if (!listen_on_bind(web, &error))
-        log_write(web->log, LOG_LEVEL_WARNING,
-                  "HTTP: http-port accepts no new connections: %.*s. Change bind with CONFIG SET",
-                  (int)error.size, (const char *)error.data);
-    buf_free(&error);
+    if (web != NULL)
+        http_port_apply_config(describe_port(web->config), web->http, web->log);
 }
 
 /* ---- metrics ---- */
@@ -168,25 +162,17 @@ static const struct metric rows[] = {
 };
 #undef AT
 
-static void collect(void *http, struct metric_output *out)
-{
-    metrics_put(out, http_server_counters(http));
-}
-
-static void reset(void *http)
-{
-    http_server_reset_counters(http);
-}
-
-static const struct metric_table table = {
-    .section = SECTION_STATS, .rows = rows, .collect = collect, .reset = reset};
+static const struct metric_table table = {.section = SECTION_STATS,
+                                          .rows = rows,
+                                          .collect = http_port_collect_metrics,
+                                          .reset = http_port_reset_metrics};
 
 /* ---- start and end ---- */
 
 static bool open_server(struct web *web, struct buf *error)
 {
     enum { SECOND_US = 1000 * 1000 };
-    web->http = http_server_new(&(struct http_options){
+    const struct http_options options = {
         .routes = routes,
         .context = web,
         .headers = security_headers,
@@ -195,18 +181,9 @@ static bool open_server(struct web *web, struct buf *error)
                    .request_us = 30 * SECOND_US,
                    .write_us = 30 * SECOND_US,
                    .idle_us = 120 * SECOND_US}, /* longer than usual intervals of scrapes */
-    });
-    if (web->http == NULL) {
-        buf_append_string(error, "the kernel refused to create an epoll or timer descriptor");
-        return false;
-    }
-    if (web->config->http_tls) {
-        struct tls *tls = web_load_certificates(web->config, error);
-        if (tls == NULL)
-            return false;
-        web_use_certificates(web, tls);
-    }
-    return listen_on_bind(web, error);
+    };
+    web->http = http_port_open(describe_port(web->config), &options, error);
+    return web->http != NULL;
 }
 
 static void log_listening(const struct web *web)
