@@ -433,6 +433,21 @@ def queues_count_for_maxdata_but_are_never_evicted():
 
 
 @quoin_test
+def a_growing_queue_evicts_the_keys_of_a_cache():
+    with Server(maxdata="2mb", maxmemory_policy="allkeys-lru") as server, \
+            server.client(protocol=3) as r3:
+        create(r3, "q")
+        for number in range(15):
+            ask(r3, ("SET", f"key{number}", "v" * 100000), "OK")
+        ask(r3, "DBSIZE", 15)
+        for _ in range(12):
+            reply = r3("SQS", "SendMessage", "q", "MessageBody", "x" * 100000)
+            assert not isinstance(reply, Error), reply
+        wait_for(lambda: r3("DBSIZE") < 15, PATIENCE)
+        same(len(drain(r3, "q")), 12)
+
+
+@quoin_test
 def transactions_and_scripts_use_queues_together_with_keys_of_the_first_shard():
     script = "redis.call('SQS', 'SendMessage', 'q', 'MessageBody', redis.call('INCR', KEYS[1]))"
     with Server(shards=3) as server, server.client(protocol=3) as r3:
