@@ -4,6 +4,7 @@
 
 #include "codec/row_key.h"
 #include "exec/background/background.h"
+#include "exec/background/own_request.h"
 #include "exec/paging/paging.h"
 #include "exec/records/functions.h"
 #include "exec/records/owner.h"
@@ -199,18 +200,20 @@ void exec_save_warm_keys(struct exec *exec)
     warm_save(exec->parts.warm);
 }
 
-static void cancel_step(struct exec *exec, struct request *step)
+static void cancel_own_requests(struct exec *exec)
 {
-    bool has_no_run = step == NULL || exec_cancel_request(exec, step);
-    ASSERT(has_no_run); /* The caller of exec_free has abandoned all runs. */
+    struct request *request;
+    while ((request = exec_take_own_request(exec)) != NULL) {
+        bool has_no_run = exec_cancel_request(exec, request);
+        ASSERT(has_no_run); /* The caller of exec_free has abandoned all runs. */
+    }
 }
 
 void exec_free(struct exec *exec)
 {
     if (exec == NULL)
         return;
-    cancel_step(exec, move_driver_active_step(exec->parts.move_driver));
-    cancel_step(exec, queue_sampler_active_step(exec->parts.queue_sampler));
+    cancel_own_requests(exec);
     exec_free_runs(exec);
     warm_free(exec->parts.warm);
     exec_free_background(exec);

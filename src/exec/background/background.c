@@ -15,6 +15,7 @@ struct background *background_new(uint32_t shard_count)
     struct background *background = mem_zero(sizeof(*background));
     background->shards = mem_zero(shard_count * sizeof(*background->shards));
     background->expires_actively = true;
+    list_init(&background->own_requests);
     return background;
 }
 

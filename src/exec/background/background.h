@@ -45,6 +45,7 @@ struct background {
     bool expires_actively;
     struct hot_mirror mirror; /* see exec_get_mirror */
     uint64_t mirror_us;       /* the turn for which mirror.room was measured */
+    struct list own_requests; /* the active ones (own_request.h) */
 };
 
 static inline struct shard_background *background_of(const struct exec_shard *es)

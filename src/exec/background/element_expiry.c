@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "exec/background/background.h"
+#include "exec/background/own_request.h"
 #include "exec/run/undo.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
@@ -18,10 +19,8 @@ enum {
 
 struct element_expiry {
     struct candidates keys; /* paged values with expired elements */
-    bool is_running;        /* exec uses `request` */
     struct candidate_key key;
-    struct request request;
-    struct buf reply;
+    struct own_request own;
     uint64_t failed_id; /* of a value whose last run has failed; no request waits for it */
 };
 
@@ -117,24 +116,24 @@ static void execute_expiry(struct run *run)
 static void end_request(struct element_expiry *expiry)
 {
     buf_free(&expiry->key.name);
-    buf_free(&expiry->reply);
-    buf_free(&expiry->request.result.unpublished);
-    expiry->is_running = false;
+    own_request_clear(&expiry->own);
+}
+
+/* The run was suspended, so another turn must start the next one. */
+static void end_resumed_request(struct exec *exec, struct own_request *own)
+{
+    end_request(CONTAINER_OF(own, struct element_expiry, own));
+    exec_wake_now(exec);
 }
 
 static void start_run(struct exec_shard *es, struct element_expiry *expiry)
 {
-    static const struct bytes argv[] = {{(const uint8_t *)"expire-elements", 15}};
     struct exec *exec = es->exec;
-    struct request *request = &expiry->request;
-    *request = (struct request){.command = &expiry_command,
-                                .argv = argv,
-                                .argc = 1,
-                                .reply = {.out = &expiry->reply, .protocol = 2}};
+    struct request *request =
+        exec_begin_own_request(exec, &expiry->own, &expiry_command, end_resumed_request);
     request_begin(request);
-    expiry->is_running = true;
     struct run *run = exec_create_run(exec, request, es, false, execute_expiry);
-    call_init(&run->call, &(struct call_setup){.argv = argv,
+    call_init(&run->call, &(struct call_setup){.argv = request->argv,
                                                .argc = 1,
                                                .command = &expiry_command,
                                                .reply = request->reply,
@@ -154,7 +153,7 @@ static bool may_delete_elements(const struct exec_shard *es)
 
 static bool may_start_run(const struct exec_shard *es, const struct element_expiry *expiry)
 {
-    return !expiry->is_running && expiry->keys.count > 0 && exec_may_change_shard(es) &&
+    return !expiry->own.is_active && expiry->keys.count > 0 && exec_may_change_shard(es) &&
            may_delete_elements(es) && shard_backlog_bytes(es->shard) < es->exec->limits.backlog_max;
 }
 
@@ -226,24 +225,11 @@ bool exec_awaits_element_expiry(struct exec_shard *es, struct request *request)
     return false;
 }
 
-/* ---- the end of a run ---- */
-
-bool exec_take_expiry_request(struct exec *exec, struct request *request)
-{
-    if (request->command != &expiry_command)
-        return false;
-    end_request(CONTAINER_OF(request, struct element_expiry, request));
-    exec_wake_now(exec);
-    return true;
-}
-
 void exec_free_element_expiry(struct exec_shard *es)
 {
     struct element_expiry *expiry = background_of(es)->elements;
     if (expiry == NULL)
         return;
-    if (expiry->is_running)
-        list_remove(&expiry->request.wait.link);
     end_request(expiry);
     candidates_clear(&expiry->keys);
     mem_free(expiry);

@@ -18,7 +18,4 @@ void exec_continue_element_expiry(struct exec_shard *es);
  * not prolong it. REQUIRES: this node leads the shard, and no run holds it. */
 bool exec_awaits_element_expiry(struct exec_shard *es, struct request *request);
 
-/* Returns true if a complete request belongs to this component, and not to a client. */
-bool exec_take_expiry_request(struct exec *exec, struct request *request);
-
 void exec_free_element_expiry(struct exec_shard *es);

@@ -4,8 +4,7 @@
 
 #include "base/mutants.h"
 #include "exec/background/evict.h"
-#include "exec/request/move_driver.h"
-#include "exec/request/queue_sampler.h"
+#include "exec/background/own_request.h"
 #include "exec/request/route.h"
 #include "exec/run/run.h"
 #include "exec/state/freshness.h"
@@ -434,8 +433,7 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
 {
     const struct exec_callbacks *callbacks = &exec->callbacks;
     if (request->wait.stage == STAGE_NEW || only_reports_timeout(request) ||
-        callbacks->check_again == NULL || move_driver_is_step(request) ||
-        queue_sampler_is_step(request))
+        callbacks->check_again == NULL || exec_is_own_request(exec, request))
         return NULL;
     return callbacks->check_again(callbacks->context, request->session);
 }

@@ -5,6 +5,7 @@
 #include "exec/background/background.h"
 #include "exec/background/element_expiry.h"
 #include "exec/background/memory.h"
+#include "exec/background/own_request.h"
 #include "exec/background/replica_reads.h"
 #include "exec/paging/paging.h"
 #include "exec/request/admit.h"
@@ -343,26 +344,19 @@ static struct request *continue_until_finished(struct exec *exec)
     return next_finished_request(exec);
 }
 
-static bool end_queue_step(struct exec *exec, const struct request *request)
-{
-    return move_driver_end_step(exec->parts.move_driver, request) ||
-           queue_sampler_end_step(exec->parts.queue_sampler, request);
-}
-
 struct request *exec_next_finished_request(struct exec *exec)
 {
     struct request *request;
     do /* No client waits for the requests of background work. */
         request = continue_until_finished(exec);
-    while (request != NULL &&
-           (end_queue_step(exec, request) || exec_take_expiry_request(exec, request)));
+    while (request != NULL && exec_end_own_request(exec, request));
     return request;
 }
 
 static void run_queue_step(struct exec *exec, struct request *step)
 {
     if (step != NULL && exec_run(exec, step) == EXEC_DONE)
-        (void)end_queue_step(exec, step);
+        (void)exec_end_own_request(exec, step);
 }
 
 void exec_continue_queue_jobs(struct exec *exec)

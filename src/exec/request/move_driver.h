@@ -9,12 +9,4 @@ struct move_driver *move_driver_new(void);
 void move_driver_free(struct move_driver *driver); /* after the runs of exec */
 
 /* Returns the next step, which the caller passes to exec_run, or NULL if none is due. */
-struct request *move_driver_begin_step(struct move_driver *driver, const struct exec *exec);
-
-/* If the complete request is a step, ends it and returns true. */
-bool move_driver_end_step(struct move_driver *driver, const struct request *request);
-
-/* Returns the step that exec has now, or NULL. */
-struct request *move_driver_active_step(struct move_driver *driver);
-
-bool move_driver_is_step(const struct request *request);
+struct request *move_driver_begin_step(struct move_driver *driver, struct exec *exec);

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "commands/sqs/overview.h"
+#include "exec/background/own_request.h"
 #include "exec/exec.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
@@ -29,9 +30,7 @@ struct queue_sampler {
     struct round shown, growing;
 
     /* The current step. It writes its queues behind those of `growing`. */
-    struct request request;
-    struct bytes name; /* the only argument */
-    struct buf reply;
+    struct own_request step;
     size_t step_count;
     struct exec_gate gate; /* index 0: none */
 };
@@ -51,7 +50,7 @@ void queue_sampler_free(struct queue_sampler *sampler)
 {
     clear_round(&sampler->shown);
     clear_round(&sampler->growing);
-    buf_free(&sampler->reply);
+    own_request_clear(&sampler->step);
     mem_free(sampler);
 }
 
@@ -59,7 +58,7 @@ void queue_sampler_free(struct queue_sampler *sampler)
 
 static void read_next_queues(struct call *c)
 {
-    struct queue_sampler *sampler = CONTAINER_OF(c->argv, struct queue_sampler, name);
+    struct queue_sampler *sampler = CONTAINER_OF(c->argv, struct queue_sampler, step.name);
     struct round *round = &sampler->growing;
     struct sqs_description queue = {0};
     if (round->count > 0)
@@ -96,12 +95,21 @@ static void check_gate(struct queue_sampler *sampler, const struct exec *exec)
 {
     enum exec_gate_state gate =
         sampler->gate.index == 0 ? EXEC_GATE_OPEN : exec_gate_state(exec, sampler->gate);
-    bool is_answered = bytes_start_with(buf_bytes(&sampler->reply), BYTES_LITERAL("+"));
+    bool is_answered = bytes_start_with(buf_bytes(&sampler->step.reply), BYTES_LITERAL("+"));
     if (gate != EXEC_GATE_CLOSED)
         use_result(sampler, gate == EXEC_GATE_OPEN && is_answered, exec->now.boot_us);
 }
 
-struct request *queue_sampler_begin_step(struct queue_sampler *sampler, const struct exec *exec)
+static void end_step(struct exec *exec, struct own_request *step)
+{
+    struct queue_sampler *sampler = exec->parts.queue_sampler;
+    const struct request_result *result = &step->request.result;
+    ASSERT(sampler->state == SAMPLER_RUNNING && result->gate_count <= 1);
+    sampler->state = SAMPLER_GATED;
+    sampler->gate = result->gate_count == 0 ? (struct exec_gate){0} : result->gates[0];
+}
+
+struct request *queue_sampler_begin_step(struct queue_sampler *sampler, struct exec *exec)
 {
     const struct exec_shard *es = &exec->shards[0];
     if (sampler->state == SAMPLER_GATED)
@@ -120,35 +128,8 @@ struct request *queue_sampler_begin_step(struct queue_sampler *sampler, const st
     struct round *round = &sampler->growing;
     round->queues =
         mem_realloc(round->queues, (round->count + STEP_QUEUES) * sizeof(round->queues[0]));
-    buf_clear(&sampler->reply);
     sampler->state = SAMPLER_RUNNING;
-    sampler->name = bytes_of_string(step_command.name);
-    sampler->request = (struct request){.command = &step_command,
-                                        .argv = &sampler->name,
-                                        .argc = 1,
-                                        .reply = {.out = &sampler->reply, .protocol = 3}};
-    return &sampler->request;
-}
-
-bool queue_sampler_end_step(struct queue_sampler *sampler, const struct request *request)
-{
-    if (request != &sampler->request)
-        return false;
-    ASSERT(sampler->state == SAMPLER_RUNNING && request->result.gate_count <= 1);
-    sampler->state = SAMPLER_GATED;
-    sampler->gate =
-        request->result.gate_count == 0 ? (struct exec_gate){0} : request->result.gates[0];
-    return true;
-}
-
-struct request *queue_sampler_active_step(struct queue_sampler *sampler)
-{
-    return sampler->state == SAMPLER_RUNNING ? &sampler->request : NULL;
-}
-
-bool queue_sampler_is_step(const struct request *request)
-{
-    return request->command == &step_command;
+    return exec_begin_own_request(exec, &sampler->step, &step_command, end_step);
 }
 
 /* ---- metrics ---- */

@@ -12,8 +12,5 @@ struct queue_sampler *queue_sampler_new(void);
 void queue_sampler_free(struct queue_sampler *sampler); /* after the runs of exec */
 void queue_sampler_add_metrics(struct exec *exec, struct metrics *metrics);
 
-/* These functions are used like those of move_driver.h. */
-struct request *queue_sampler_begin_step(struct queue_sampler *sampler, const struct exec *exec);
-bool queue_sampler_end_step(struct queue_sampler *sampler, const struct request *request);
-struct request *queue_sampler_active_step(struct queue_sampler *sampler);
-bool queue_sampler_is_step(const struct request *request);
+/* Returns the next step, which the caller passes to exec_run, or NULL if none is due. */
+struct request *queue_sampler_begin_step(struct queue_sampler *sampler, struct exec *exec);

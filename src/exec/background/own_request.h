@@ -1,0 +1,37 @@
+/* Requests that exec makes itself, for background work that needs a run: it may have to load keys
+ * or pages. Such a request has no client, no arguments and no permissions to check, and
+ * exec_next_finished_request never returns it. exec_free cancels those that are active. */
+#pragma once
+
+#include "exec/state/request.h"
+
+struct own_request;
+typedef void own_request_end_fn(struct exec *exec, struct own_request *own);
+
+/* The component that makes the request embeds this struct, zeroed at first. Only own_request.c
+ * writes the fields. */
+struct own_request {
+    struct request request;
+    struct bytes name; /* of the command; request.argv points here */
+    struct buf reply;  /* kept until the next request begins */
+    bool is_active;
+    struct list link; /* on background.own_requests, while the request is active */
+    own_request_end_fn *end;
+};
+
+/* Returns the request, which the caller then starts. `end` may be NULL. REQUIRES: !is_active. */
+struct request *exec_begin_own_request(struct exec *exec, struct own_request *own,
+                                       const struct command *command, own_request_end_fn *end);
+
+/* Costs O(active own requests): one for each shard, and two for queues. */
+bool exec_is_own_request(const struct exec *exec, const struct request *request);
+
+/* If the complete request is an own request, makes it inactive, calls `end` and returns true. */
+bool exec_end_own_request(struct exec *exec, struct request *request);
+
+/* Makes any active own request inactive without calling `end`, and returns it. NULL: none. */
+struct request *exec_take_own_request(struct exec *exec);
+
+/* Makes a complete request inactive without calling `end`, and frees its buffers. The struct may be
+ * used again. */
+void own_request_clear(struct own_request *own);
