@@ -1,6 +1,6 @@
 /* The table for WATCH records which connections must be notified when a key changes, on leaders and
- * followers. It has no rows, and costs nothing while no key is watched. Loads of parts of long
- * strings use it like connections (exec/state/load.c). */
+ * followers. It has no rows, and costs nothing while no key is watched. Only WATCH adds entries
+ * (exec/request/transaction.c). */
 #pragma once
 
 #include "base/bytes.h"
