@@ -196,6 +196,12 @@ static inline void *call_context(const struct call *c)
     return command_table_find_context(c->table, c->argv[0]);
 }
 
+/* Returns whether a master or an AOF has sent the command. Only such commands ignore expiry. */
+static inline bool call_is_from_upstream(const struct call *c)
+{
+    return c->expired_ms != c->now_ms;
+}
+
 #define CALL_CROSS_SLOT "CROSSSLOT Keys in request don't hash to the same slot"
 
 /* Each of these functions writes an error reply and sets has_failed. Clients compare the texts, so

@@ -150,12 +150,6 @@ void call_reserve_entry_size(struct call *c, uint64_t size);
 /* From now on, the call treats keys and fields as alive whatever their expiry is. */
 void call_ignore_expiry(struct call *c);
 
-/* Returns whether an upstream has sent the command. Only such commands ignore expiry. */
-static inline bool call_is_from_upstream(const struct call *c)
-{
-    return c->expired_ms != c->now_ms;
-}
-
 /* Replaces the environment, while the command is on a helper thread. */
 void call_set_env(struct call *c, struct call_env *env);
 

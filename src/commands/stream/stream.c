@@ -75,7 +75,8 @@ static bool parse_xadd(struct call *c, int *at, struct stream_options *options,
         call_error(c, "ERR The ID specified in XADD must be greater than 0-0");
         return false;
     }
-    if (!wanted->is_auto && options->producer.size > 0 && !stream_is_from_upstream(c)) {
+    /* An upstream replaces the id * when it passes XADD on, but keeps IDMP. */
+    if (!wanted->is_auto && options->producer.size > 0 && !call_is_from_upstream(c)) {
         call_error(c, "ERR IDMP/IDMPAUTO can be used only with auto-generated IDs");
         return false;
     }
@@ -108,7 +109,7 @@ static bool reply_if_duplicate(struct call *c, struct edit *edit, const struct n
     if (options->producer.size == 0)
         return false;
     *is_known = stream_message_find(edit, options->producer, options->message, c->now_ms, &id);
-    if (!(stream_is_from_upstream(c) ? wanted->is_auto : *is_known))
+    if (!(call_is_from_upstream(c) ? wanted->is_auto : *is_known))
         return false;
     if (*is_known)
         stream_message_count_duplicate(edit);

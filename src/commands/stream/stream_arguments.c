@@ -131,7 +131,8 @@ bool stream_options_check(struct call *c, bool is_xadd, struct stream_options *o
         error = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy";
     else if (!is_xadd && !options->has_trim)
         error = "ERR syntax error, XTRIM must be called with a trimming strategy";
-    else if (options->has_limit && !options->trim.is_approximate && !stream_is_from_upstream(c))
+    /* An upstream replaces the option ~ when it passes a command on, but keeps LIMIT. */
+    else if (options->has_limit && !options->trim.is_approximate && !call_is_from_upstream(c))
         error = "ERR syntax error, LIMIT cannot be used without the special ~ option";
     if (error != NULL) {
         call_error(c, "%s", error);

@@ -78,10 +78,3 @@ void stream_reply_delivery(struct call *c, struct stream_entry *entry, int64_t i
  * number. `count` is the maximum number; 0 means all. */
 uint64_t stream_reply_range(struct call *c, const struct value *stream, struct stream_id from,
                             struct stream_id to, bool is_reverse, uint64_t count);
-
-/* Returns whether a master or an AOF has sent the command. Redis rewrites XADD and XTRIM to forms
- * that it refuses to clients: it replaces the id * and the option ~, but keeps IDMP and LIMIT. */
-static inline bool stream_is_from_upstream(const struct call *c)
-{
-    return c->expired_ms != c->now_ms;
-}
