@@ -444,11 +444,6 @@ struct hot_mirror {
 void hot_mirror_entry(struct hot *hot, uint64_t index, struct bytes rows, struct hot_mirror *mirror,
                       bool has_elements);
 
-static inline void hot_apply_entry(struct hot *hot, uint64_t index, struct bytes rows)
-{
-    hot_mirror_entry(hot, index, rows, NULL, false);
-}
-
 /* An entry may have so many K rows that they must be processed in several turns. The caller then
  * passes the K rows not to the functions above, but to hot_update_filters: first to add the new
  * keys (ROW_PUT_NEW) before the entry is applied, and then to remove the deleted keys (ROW_DELETE)

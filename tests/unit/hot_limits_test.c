@@ -151,7 +151,7 @@ static void rows_of_unknown_keyspaces_and_names_are_ignored(void **state)
     uint8_t name[2 + ROW_KEY_META_MAX] = {ROW_KIND_META}; /* one byte too long */
     rows_append(&rows, ROW_PUT, bytes_of(name, sizeof(name)), BYTES_LITERAL("v"));
     append_key_row(hot, &rows, ROW_PUT_NEW, 999, KEY);
-    hot_apply_entry(hot, 1, buf_bytes(&rows));
+    hot_mirror_entry(hot, 1, buf_bytes(&rows), NULL, false);
     struct object *object;
     for (int i = 0; i < HOT_DATABASES; i++)
         assert_int_equal(
@@ -234,7 +234,7 @@ static void entries_of_other_leaders_notify_watches(void **state)
     watch_add(hot->signals.watches, &other, &is_other, 0, BYTES_LITERAL("other"), false);
     append_key_row(hot, &rows, ROW_PUT_NEW, ksid, KEY);
     append_key_row(hot, &rows, ROW_DELETE, ksid, BYTES_LITERAL("gone"));
-    hot_apply_entry(hot, 1, buf_bytes(&rows));
+    hot_mirror_entry(hot, 1, buf_bytes(&rows), NULL, false);
     assert_true(is_changed && is_deleted);
     assert_false(is_other);
     watch_remove_all(&changed);

@@ -81,7 +81,7 @@ static void the_leader_sees_its_change_at_once_and_others_when_it_is_applied(voi
     expect_change(hot, NULL);
 
     struct hot *follower = hot_new(7);
-    hot_apply_entry(follower, 1, buf_bytes(&first));
+    hot_mirror_entry(follower, 1, buf_bytes(&first), NULL, false);
     expect_newest(follower, "on");
     expect_change(follower, "on");
     hot_free(follower);
@@ -102,9 +102,9 @@ static void a_deleted_record_is_gone_everywhere(void **state)
     expect_change(hot, "-");
     expect_change(hot, NULL);
     struct hot *follower = hot_new(7);
-    hot_apply_entry(follower, 1, buf_bytes(&put));
+    hot_mirror_entry(follower, 1, buf_bytes(&put), NULL, false);
     expect_change(follower, "on");
-    hot_apply_entry(follower, 2, buf_bytes(&delete));
+    hot_mirror_entry(follower, 2, buf_bytes(&delete), NULL, false);
     expect_change(follower, "-");
     hot_free(follower);
     buf_free(&put);
@@ -174,7 +174,7 @@ static void a_row_with_a_wrong_name_is_ignored(void **state)
     assert_non_null(name);
     name[0]++;
     struct hot *follower = hot_new(7);
-    hot_apply_entry(follower, 1, buf_bytes(&rows));
+    hot_mirror_entry(follower, 1, buf_bytes(&rows), NULL, false);
     expect_change(follower, NULL);
     assert_null(records_next(follower->records, RECORD_USER, NULL));
     hot_free(follower);
