@@ -167,7 +167,6 @@ static struct page_read *new_read(struct paged *paged, uint32_t first, uint32_t 
         (struct page_read){.from = encode_key(keys, paged->object_id, first),
                            .to = encode_key(keys + CHUNK_KEY_SIZE, paged->object_id, first + count),
                            .row_count = count,
-                           .size = (uint64_t)count * CHUNK_SIZE,
                            .ticket = ++paged->pager->last_ticket,
                            .order = CHUNK_ORDER};
     return read;

@@ -43,7 +43,6 @@ static struct page_read *new_read(struct paged *paged, const struct descent *pat
         missing->ticket = ++paged->pager->last_ticket;
     struct page_read *read = mem_alloc(sizeof(*read) + from.size + to.size + first_key.size);
     *read = (struct page_read){.row_count = missing->width,
-                               .size = descriptor_page_memory(missing, path->level),
                                .ticket = missing->ticket,
                                .order = path->order,
                                .level = path->level};

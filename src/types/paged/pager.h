@@ -37,7 +37,6 @@ struct page_limits {
 struct page_read {
     struct bytes from, to; /* complete row keys */
     uint32_t row_count;    /* 1 to PAGE_ROWS_MAX */
-    uint64_t size;         /* approximate memory of the page */
     /* Not 0. Reads of one pager have the same ticket only if they load the same page in the same
      * state, so one of them suffices. */
     uint64_t ticket;
