@@ -158,6 +158,13 @@ def a_command_that_needs_too_much_memory_fails_and_changes_nothing():
         assert replies[-1].endswith(too_much.encode()), replies[-1][:100]
         ask(client, "LLEN list", 80)
         same(len(client("LRANGE", "list", 0, 9)), 10)
+        ask(client, "MOVE list 1", E(too_much))
+        for _ in range(30):
+            client("RPUSH", "short", *["element"] * 10_000)
+        wait_for(lambda: count(server, "page_index_builds") >= 2, PATIENCE, "the conversion")
+        ask(client, "LTRIM short -1 -1", E(too_much))
+        ask(client, "LTRIM short 100000 -1", "OK")
+        ask(client, "LLEN short", 200_000)
 
 
 if __name__ == "__main__":

@@ -16,6 +16,9 @@ enum {
     /* A command may keep pages of this part of maxmemory, but at least of this size. */
     PINNED_SHARE = 2,
     PINNED_SIZE_MIN = 32 << 20,
+    /* What a deleted element needs until it is flushed: in the entry, the row buffer and the batch.
+     * Measured with LTRIM of a million elements. */
+    DELETION_SIZE = 150,
 };
 
 /* A run that uses all shards has no shard of its own. */
@@ -58,7 +61,8 @@ static bool uses_too_much_memory(const struct exec_shard *es, const struct call 
     uint64_t pinned_max = memory_max / PINNED_SHARE;
     pinned_max = pinned_max > PINNED_SIZE_MIN ? pinned_max : PINNED_SIZE_MIN;
     const struct edit *edit = es->hot->pages->edit;
-    return es->hot->pages->pager.pinned_size > pinned_max ||
+    const struct pager *pager = &es->hot->pages->pager;
+    return pager->pinned_size + pager->deleted_count * DELETION_SIZE > pinned_max ||
            (edit != NULL && edit->rows != NULL &&
             edit->rows->size - edit->rows_before > pinned_max) ||
            c->reply.out->size > c->pages.reply_begin + exec_large_value_max(es->exec) ||

@@ -129,5 +129,7 @@ bool paged_delete(struct paged *paged, struct edit *edit, struct bytes key)
     if (!page_tree_find(paged, PAGED_ELEMENTS, key, &path) || !path.is_found)
         return false;
     change_element(paged, edit, &path, NULL);
+    if (paged->pager != NULL)
+        paged->pager->deleted_count++;
     return !is_failed(paged);
 }

@@ -90,6 +90,7 @@ void pager_end_command(struct pager *pager)
     pager->command++;
     pager->is_running = pager->has_failed = pager->has_changed = false;
     pager->pinned_size = 0;
+    pager->deleted_count = 0;
 }
 
 void pager_begin_command(struct pager *pager, uint64_t clock)

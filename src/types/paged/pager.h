@@ -60,10 +60,11 @@ struct pager {
 
     /* The command in progress. */
     bool is_running;
-    bool has_failed;    /* all values of this pager find nothing, and change nothing */
-    bool has_changed;   /* it has changed a paged value; after a failure, that value is invalid */
-    size_t pinned_size; /* approximate memory of the pages that it has pinned */
-    uint64_t command;   /* its number */
+    bool has_failed;      /* all values of this pager find nothing, and change nothing */
+    bool has_changed;     /* it has changed a paged value; after a failure, that value is invalid */
+    size_t pinned_size;   /* approximate memory of the pages that it has pinned */
+    size_t deleted_count; /* element rows that it has deleted */
+    uint64_t command;     /* its number */
     uint64_t clock;
 
     uint64_t last_ticket;
