@@ -9,6 +9,7 @@ Commands whose documentation in Redis says so may cost more; cost_cases.py lists
 
 import functools
 import os
+import re
 import sys
 import threading
 
@@ -78,7 +79,9 @@ class Meter:
             self.run(encode([["CONFIG", "SET", "maxmemory", 0]]))
 
     def has_paged_out(self):
-        return b"in_memory=0" in self.client("INFO", "keyspace")
+        """A queue is in no database, but is always a paged value."""
+        info = self.client("INFO")
+        return not re.search(rb"in_memory=[1-9]", info) and parse_info(info)["paged_values"] == "0"
 
     def flushes(self):
         return int(parse_info(self.client("INFO"))["flushes"])
