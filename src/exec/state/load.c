@@ -196,6 +196,11 @@ static void store_loaded_value(struct load *load)
     struct exec_shard *es = load->es;
     /* Only a follower changes the rows of a key that is being loaded. */
     if (load->object->is_stale) {
+        /* Freeing many elements would make the turn long. */
+        if (load->body.value != NULL && load->body.value->count >= es->exec->env.long_work_min) {
+            garbage_add_value(&es->hot->garbage, load->body.value);
+            load->body.value = NULL;
+        }
         hot_cancel_load(es->hot, load->keyspace, load->object);
         load_end(load, false); /* The requests load the key again. */
         return;
