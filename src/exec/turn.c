@@ -103,7 +103,7 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
     ASSERT(!es->hot->is_open);
     struct keyspace *before[HOT_KEYSPACES];
     memcpy(before, es->hot->databases, sizeof(before));
-    struct hot_mirror *mirror = exec_get_mirror(es->exec);
+    struct hot_mirror *mirror = exec_get_mirror(es, entry, rows);
     hot_mirror_entry(es->hot, entry->index, rows, mirror, entry->elements_to == 0);
     if (entry->key_count > 0)
         hot_mirror_key_rows(es->hot, exec_separate_key_rows(entry), entry->key_count, mirror);
@@ -163,7 +163,7 @@ static void apply_entries(struct exec_shard *es)
     hot_release_applied_changes(es->hot);
     bool is_done = exec_remove_deleted_keys(es);
     while (is_done && (entry = shard_next_committed(es->shard)) != NULL) {
-        is_done = exec_add_new_keys(es, entry);
+        is_done = !exec_should_mirror_later(es) && exec_add_new_keys(es, entry);
         if (!is_done)
             break;
         shard_apply(es->shard, entry, now_ms);

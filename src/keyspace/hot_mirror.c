@@ -15,7 +15,12 @@
 #include "keyspace/hot_internal.h"
 #include "types/all/types.h"
 
-enum { ELEMENT_PREFIX_SIZE = 1 + sizeof(uint64_t) }; /* 'E' and the object id */
+enum {
+    ELEMENT_PREFIX_SIZE = 1 + sizeof(uint64_t), /* 'E' and the object id */
+    /* An old value with more rows in one entry is loaded again instead. The segments of its hash
+     * table become full at about the same time, so these rows could split many of them. */
+    CHANGED_ELEMENTS_MAX = 512,
+};
 
 /* ---- the element rows of one value ---- */
 
@@ -88,6 +93,15 @@ static bool next_element_row(struct element_rows *rows, struct row *row)
     return true;
 }
 
+/* Returns the number of rows, but at most count_max. */
+static uint64_t count_element_rows(struct element_rows rows, uint64_t count_max)
+{
+    uint64_t count = 0;
+    for (struct row row; count < count_max && next_element_row(&rows, &row);)
+        count++;
+    return count;
+}
+
 /* ---- long strings ---- */
 
 /* Returns false if the row does not fit a string of this size. */
@@ -145,6 +159,14 @@ static bool matches_head(const struct value *value, const struct head *head)
     return is_equal;
 }
 
+/* Returns the count in the K row, but at most the number of rows. Without this count, a large value
+ * would first fill a pack, which is searched for each row. */
+static uint64_t expected_count(const struct head *head, struct element_rows rows)
+{
+    bool has_count = head->inlined.size >= sizeof(uint32_t);
+    return has_count ? count_element_rows(rows, get_le32(head->inlined.data)) : 0;
+}
+
 /* Like update_string. A new value is complete if it has as many elements as the K row says. */
 static struct value *update_value(struct hot *hot, struct keyspace *keyspace, struct value *value,
                                   const struct head *head, struct element_rows rows)
@@ -152,10 +174,12 @@ static struct value *update_value(struct hot *hot, struct keyspace *keyspace, st
     const struct type *type = type_of(head->type);
     struct edit edit = {.value = value, .env = &hot->env};
     struct row row;
-    bool is_valid = true;
+    bool is_valid =
+        value == NULL || count_element_rows(rows, CHANGED_ELEMENTS_MAX + 1) <= CHANGED_ELEMENTS_MAX;
     if (value == NULL) {
         edit.value = type->create(&hot->env);
         value_set_object_id(edit.value, head->object_id);
+        type->reserve(&edit, expected_count(head, rows));
     }
     while (is_valid && next_element_row(&rows, &row))
         is_valid = type->apply_row(&edit, row.key, row.op == ROW_DELETE ? NULL : &row.value);

@@ -210,6 +210,8 @@ struct type {
      * NULL: a delete. The edit has no rows. Returns false if the row is damaged or cannot be
      * applied; the caller then frees the value. NULL: followers load a changed value again. */
     bool (*apply_row)(struct edit *edit, struct bytes element, const struct bytes *row_value);
+    /* Gives an empty value the form for `count` elements. Each type with apply_row has it. */
+    void (*reserve)(struct edit *edit, uint64_t count);
 
     /* due_ms returns the Unix time in ms before which no element expires, or 0 if no element has an
      * expiry. It works for any form. `expire` removes elements that have expired at now_ms and

@@ -34,6 +34,7 @@ struct shard_background {
     uint64_t uses;  /* see exec_use_stamp */
     uint64_t drops; /* how often the objects of a database were dropped at once on a follower */
     uint64_t postponed_page_out; /* bytes that had to stay at the end of the last turn */
+    uint64_t mirrored_rows;      /* in this turn; see exec_get_mirror */
 };
 
 struct background {

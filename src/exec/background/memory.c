@@ -20,6 +20,9 @@ enum {
     FOLLOWED_SHARE = 4,      /* see exec_may_replace_followed_objects */
     KEPT_SIZE_MIN = 1 << 20, /* A smaller value is loaded as fast as a few batches are applied. */
     KEPT_US = 5 * 1000 * 1000,
+    /* A follower applies this many rows to objects in about half a millisecond. */
+    MIRRORED_ROWS_MAX = 1000, /* per turn and shard; the last entry may exceed it */
+    MIRROR_LAG_MAX = 4 << 20, /* bytes of entries that may wait for later turns */
 };
 
 struct free_job {
@@ -211,12 +214,32 @@ bool exec_may_replace_followed_objects(const struct exec *exec)
            exec_sum_of_shards(exec, memory_if_followed) < object_memory_max(exec) / FOLLOWED_SHARE;
 }
 
-/* Objects above the limit are paged out at the end of the turn. */
-struct hot_mirror *exec_get_mirror(struct exec *exec)
+/* ---- applying entries to the objects of a follower ---- */
+
+bool exec_should_mirror_later(const struct exec_shard *es)
 {
+    return background_of(es)->mirrored_rows >= MIRRORED_ROWS_MAX &&
+           shard_log_bytes_above(es->shard, shard_applied_index(es->shard)) <= MIRROR_LAG_MAX;
+}
+
+static uint64_t count_rows(struct bytes rows)
+{
+    uint64_t count = 0;
+    for (struct row row; rows_next(&rows, &row) == ROWS_OK;)
+        count++;
+    return count;
+}
+
+/* Objects above the limit are paged out at the end of the turn. */
+struct hot_mirror *exec_get_mirror(struct exec_shard *es, const struct entry *entry,
+                                   struct bytes rows)
+{
+    struct exec *exec = es->exec;
     struct background *background = exec->parts.background;
-    if (!exec->limits.keeps_warm)
+    if (!exec->limits.keeps_warm || background_of(es)->mirrored_rows >= MIRRORED_ROWS_MAX ||
+        entry->key_count > exec->env.long_work_min)
         return NULL;
+    background_of(es)->mirrored_rows += count_rows(rows) + entry->key_count;
     if (background->mirror_us != exec->now.boot_us) {
         uint64_t memory_max = object_memory_max(exec);
         background->mirror_us = exec->now.boot_us;
@@ -274,6 +297,7 @@ void exec_reduce_memory(struct exec *exec)
     ASSERT(exec->env.context == NULL);
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         background_of(&exec->shards[id])->postponed_page_out = 0;
+        background_of(&exec->shards[id])->mirrored_rows = 0;
         page_out_tokens(&exec->shards[id]);
     }
     page_out_objects(exec);

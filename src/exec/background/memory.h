@@ -22,9 +22,15 @@ uint64_t exec_free_object_memory(const struct exec *exec);
  * On a node that also leads shards, they may use only a part of the memory in this way. */
 bool exec_may_replace_followed_objects(const struct exec *exec);
 
-/* Returns the argument for hot_mirror_entry, with the room that is left in this turn; NULL without
- * exec_limits.keeps_warm. */
-struct hot_mirror *exec_get_mirror(struct exec *exec);
+/* True if the shard has applied enough rows to its objects in this turn, so that its further
+ * entries should wait for the next turn. False if they are too many to wait. */
+bool exec_should_mirror_later(const struct exec_shard *es);
+
+/* Returns the argument for hot_mirror_entry, with the room that is left in this turn, and counts
+ * the entry as work of this turn. `rows` is from exec_rows_for_memory. Returns NULL if the objects
+ * must be dropped instead: without warm-keys, or if the turn would become too long. */
+struct hot_mirror *exec_get_mirror(struct exec_shard *es, const struct entry *entry,
+                                   struct bytes rows);
 
 /* Pages out what had to stay at the end of the last turn, because a suspended run used the objects
  * of the shard. REQUIRES: no run holds the shard. */

@@ -804,6 +804,7 @@ const struct type hash_type = {
     .load_row = load_row,
     .finish_load = finish_load,
     .apply_row = apply_row,
+    .reserve = hash_reserve,
     .due_ms = earliest_expiry_ms,
     .expire = remove_expired_fields,
     .digest = compute_digest,

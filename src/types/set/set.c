@@ -659,6 +659,7 @@ const struct type set_type = {
     .load_row = load_row,
     .finish_load = finish_load,
     .apply_row = apply_row,
+    .reserve = set_reserve,
     .digest = compute_digest,
     .check = check_invariants,
     .paged = &set_paged_type,

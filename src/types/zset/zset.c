@@ -790,6 +790,7 @@ const struct type zset_type = {
     .load_row = load_row,
     .finish_load = finish_load,
     .apply_row = zset_apply_row,
+    .reserve = zset_reserve,
     .digest = compute_digest,
     .check = check_invariants,
     .paged = &zset_paged_type,
