@@ -12,7 +12,8 @@
 #include "types/all/types.h"
 
 enum {
-    BODY_SLICE_ROWS = 16384,
+    /* The loop collects up to this many rows from each of the two row buffers for a slice. */
+    BODY_SLICE_ROWS = 4096,
     BODY_SLICE_SIZE = 8 << 20,
     /* In each turn, the event loop itself reads this many bytes. Each read counts as some bytes
      * more. Other reads use the helper threads, so that an MGET of very many keys does not block
