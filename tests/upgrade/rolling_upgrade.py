@@ -13,6 +13,7 @@ import releases  # noqa: E402
 from nodes import Nodes, shard_line  # noqa: E402
 from observing import wait_for_finding  # noqa: E402
 from quoin import Server, StartFailed, flush, main, program, same, test, wait_for  # noqa: E402
+from resp import Error  # noqa: E402
 from rolling import Load, wait_for_upgrade, wait_until_caught_up  # noqa: E402
 from sentinels import SentinelNodes  # noqa: E402
 
@@ -152,6 +153,31 @@ def sentinel_names_a_master_beside_a_node_with_the_old_program():
         same(nodes[master].stop(), 0)
         nodes.master([4 - master])
         same(nodes.raft(2)["links_frames_refused"], "0")
+
+
+@test_of_formats
+def queues_and_pages_are_used_only_after_the_last_node_is_upgraded():
+    elements = [b"%0100d" % number for number in range(20_000)]
+    create = ("SQS", "CreateQueue", "jobs")
+    with form(NEW, OLD, NEW, maxmemory="1mb") as nodes:
+        wait_for(lambda: nodes.leader() == 1 or not nodes.on_leader("RAFT", "TRANSFER", 1),
+                 120, "node 1 as the leader")
+        with nodes[3].client(timeout=120) as client:
+            for at in range(0, len(elements), 2000):
+                client("RPUSH", "large", *elements[at:at + 2000])
+            same(client("LINDEX", "large", 12_345), elements[12_345])
+            for request in (create, ("ACCESSKEY", "CREATE", "default")):
+                assert b"cluster_version" in client(*request), request
+        same([nodes[number].info()["page_index_builds"] for number in (1, 3)], ["0", "0"])
+        nodes[2].restart()  # The old program can read all that was written.
+        wait_until_caught_up(nodes, 2)
+        use(nodes[2], NEW).restart()
+        wait_for_upgrade(nodes.servers.values(), NEW_VERSION, "complete")
+        wait_for(lambda: nodes[nodes.leader()].info()["page_index_builds"] != "0", 120,
+                 "the conversion")
+        with nodes[2].client(timeout=120) as client:
+            same(client("LINDEX", "large", 12_345), elements[12_345])
+            assert not isinstance(client(*create), Error)
 
 
 @test_of_formats
