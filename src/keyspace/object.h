@@ -164,9 +164,10 @@ static inline void *object_tail_pointer(const struct object *object)
     return pointer;
 }
 
-/* Returns the size that follows the pointer in the tail. REQUIRES: its encoding has one. */
+/* Returns the size that follows the pointer in the tail. */
 static inline uint32_t object_tail_number(const struct object *object)
 {
+    ASSERT(object->encoding == ENCODING_SEPARATE || object->encoding == ENCODING_VALUE);
     uint32_t number;
     memcpy(&number, object_tail_const(object) + sizeof(void *), sizeof(number));
     return number;

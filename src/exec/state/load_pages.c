@@ -94,8 +94,8 @@ bool exec_request_index(struct exec_shard *es, const struct keyspace *keyspace,
                         const struct object *object)
 {
     if (object == NULL || object->state != OBJECT_HEAD ||
-        !hot_needs_index_first(es->hot, object->type, object_value_size(object)) ||
-        !hot_should_convert_object(es->hot, object))
+        !hot_should_convert_object(es->hot, object) ||
+        !hot_needs_index_first(es->hot, object->type, object_value_size(object)))
         return false;
     (void)candidates_add(&es->hot->pages->candidates, keyspace->id, object->order,
                          object_key(object), true);
