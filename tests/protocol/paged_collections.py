@@ -56,7 +56,7 @@ def wait_until_paged(server, count):
 
 @test(only="quoin")
 def a_command_loads_only_the_pages_that_it_touches(_):
-    with Server(paged_value_min="50kb") as server, server.client(timeout=120) as r:
+    with Server() as server, server.client(timeout=120) as r:
         fill(r, "RPUSH", "list", COUNT, lambda n: [f"m{n}"])
         fill(r, "SADD", "set", COUNT, lambda n: [f"m{n}"])
         fill(r, "HSET", "hash", COUNT, lambda n: [f"m{n}", n])
@@ -64,6 +64,8 @@ def a_command_loads_only_the_pages_that_it_touches(_):
         fill(r, "ZADD", "lex", COUNT, lambda n: [0, f"m{n}"])
         fill(r, "GEOADD", "geo", COUNT, lambda n: [n % 100, n // 100 / 2, f"m{n}"])
         r("SADD", "small", "m1", "m7000")
+        # Only now, because the pages would otherwise depend on when the conversion has begun.
+        same(r("CONFIG", "SET", "paged-value-min", "50kb"), b"OK")
         wait_until_paged(server, 6)
         loads = {}
         for command in PATHS:

@@ -67,7 +67,8 @@ static uint64_t next_missing_id(const struct inner *parent, int position, int st
 
 /* Returns how many leaves to read ahead. The number doubles while the faults are sequential, as
  * those of a cursor, or of consumers that drain a queue. All waiting consumers fault on the same
- * leaf, and then get the same reads. */
+ * leaf, and then get the same reads. Only a sequence that has begun continues under another parent:
+ * otherwise faults at both ends of a list would look like one. */
 static int choose_read_ahead(const struct read_ahead *last, const struct descent *path)
 {
     uint64_t id = path->steps[0]->id + 1;
@@ -76,9 +77,10 @@ static int choose_read_ahead(const struct read_ahead *last, const struct descent
     count = count < READ_AHEAD_MAX ? count : READ_AHEAD_MAX;
     if (id == last->last_id)
         return last->count;
-    if (id == last->after_id || (last->after_id == OTHER_PARENT && position == 0))
+    bool is_first = last->count > 0 && position == 0;
+    if (id == last->after_id || (last->after_id == OTHER_PARENT && is_first))
         return count;
-    bool is_last = position + 1 == descent_parent(path, 0)->page.width;
+    bool is_last = last->count < 0 && position + 1 == descent_parent(path, 0)->page.width;
     return id == last->before_id || (last->before_id == OTHER_PARENT && is_last) ? -count : 0;
 }
 
