@@ -2,6 +2,7 @@
 
     Bounds(server).check(keys)       # when nothing is under way, and nobody else is connected
     Bounds(server).check_rows()      # of a stopped server without keys, on disk
+    Bounds(server).check_new_log()   # of a server that was restarted after check()
 
 Nothing here is measured and then allowed for. Each figure is either exact, or its limit follows
 from the number of keys and from limits that the sources state. The servers have log-tail 0 and
@@ -19,8 +20,13 @@ from quoin import parse_info, same, wait_for
 
 SEGMENT = 1 << 20
 DIRECTIVES = {"wal-segment-size": SEGMENT, "log-tail": 0}
-# The current segment, the next one, and WAL_SPARES_MAX spare files.
-SEGMENTS_MAX = 4
+# A log without entries has the current segment and the next one.
+SEGMENTS_MAX = 2
+# It keeps the files of a burst of writes as spare files for up to two minutes, but not over a
+# restart (src/wal/FORMAT.md; WAL_SPARES_MAX and WAL_SPARES_MIN). tests/unit/wal_test.c checks that
+# they are deleted after that time.
+SPARES_MAX = 64
+SPARES_AFTER_START_MAX = 2
 # What deleted keys leave in memory: the table of a database keeps the smallest size of each of its
 # TABLE_PARTS parts, a header and seven slots, in each of HOT_DATABASES databases
 # (src/keyspace/table.c). Any other remainder was counted wrongly.
@@ -75,14 +81,18 @@ class Bounds:
             wrong.append(f"data_size {info['data_size']}")
         return wrong
 
-    @staticmethod
-    def log_on_disk(info):
+    def log_on_disk(self, info):
         """All rows are flushed, so no entry is needed any more."""
         shard = dict(part.split("=", 1) for part in info["shard0"].split(","))
         wrong = [f"{name} {shard[name]} of {shard['last']} entries" for name in
                  ("commit", "applied", "mark", "base") if shard[name] != shard["last"]]
-        if int(info["wal_size"]) > SEGMENTS_MAX * SEGMENT:
-            wrong.append(f"wal_size {info['wal_size']}")
+        sizes = examine_files(os.path.getsize, f"{self.server.data}/wal/*")
+        total = sum(sizes.values())
+        spares = sum(size for path, size in sizes.items() if path.endswith(".spare"))
+        if (total - spares > SEGMENTS_MAX * SEGMENT or spares > SPARES_MAX * SEGMENT
+                or total != int(info["wal_size"])):
+            files = {os.path.basename(path): size for path, size in sorted(sizes.items())}
+            wrong.append(f"wal_size {info['wal_size']} and the log files {files}")
         return wrong
 
     def descriptors(self, info):
@@ -106,6 +116,13 @@ class Bounds:
             current = file.read().strip()
         found = sorted(os.listdir(folder))
         return [] if found == ["CURRENT", current] else [f"{found} on disk"]
+
+    def check_new_log(self):
+        """Of a server that passed check(), was restarted, and has had no writes since."""
+        with self.server.client() as client:
+            size = int(parse_info(client("INFO", "persistence"))["wal_size"])
+        assert size <= (SEGMENTS_MAX + SPARES_AFTER_START_MAX) * SEGMENT, \
+            f"a restarted server without keys has wal_size {size}"
 
     def check_rows(self):
         """Of a stopped server that had no keys."""

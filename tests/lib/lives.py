@@ -115,6 +115,8 @@ class World:
             same(client("SCRIPT", "FLUSH"), b"OK")
         self.check_bounds(0)
         self.restart(lambda server: bounds.Bounds(server).check_rows())
+        for server in self.servers():
+            bounds.Bounds(server).check_new_log()
 
     def check_bounds(self, keys):
         for server in self.servers():
