@@ -111,8 +111,9 @@ struct store {
     uint64_t open_at_ms; /* earliest time of the next attempt to open LevelDB */
     bool lacks_room;     /* the disk has less space than store_disk_space_needed */
     bool is_closing;     /* store_prepare_close was called */
-    /* True after the disk lacked space. A compaction of LevelDB may have failed meanwhile, and only
-     * the next write reports that. So a flush is due, even without new rows. */
+    /* True after the disk lacked space or a job found it full. A compaction of LevelDB may have
+     * failed meanwhile, and only the next write reports that. So a flush is due, even without new
+     * rows. */
     bool is_doubted;
     /* Failed reads and failed attempts to open LevelDB since the last successful flush. */
     uint32_t failures;

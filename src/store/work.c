@@ -110,6 +110,9 @@ void store_handle_error(struct store *store, enum store_err err, const struct bu
         return;
     mark_leveldb_failed(store, err, error);
     schedule_open(store);
+    /* After LevelDB is opened again, value files are deleted only after a batch was written. On a
+     * full disk writes are refused, so no new row would cause that flush. */
+    store->is_doubted |= err == STORE_FULL;
     /* LevelDB needs disk space to open. If it cannot be opened, it cannot be read either. So it
      * stays open until the free space has been checked. */
     if (err == STORE_FULL && store->open_at_ms < store->now_ms + FULL_PAUSE_MS)

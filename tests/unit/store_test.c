@@ -14,6 +14,7 @@
 #include "kv_memory.h"
 #include "sim_disk.h"
 #include "codec/row_key.h"
+#include "store/kv/kv_values.h"
 #include "store/store.h"
 
 struct fixture {
@@ -669,6 +670,46 @@ static void store_probes_leveldb_when_the_disk_has_room_again(void **state)
     assert_false(store_flush_is_due(fixture->store, SIZE_MAX));
 }
 
+static bool has_file(const struct fixture *fixture, const char *path)
+{
+    struct disk_file *file;
+    if (fixture->disk->ops->open(fixture->disk, path, false, &file) != DISK_OK)
+        return false;
+    file->ops->close(file);
+    return true;
+}
+
+/* Writes of clients are refused meanwhile, so no new row causes a flush. */
+static void store_frees_dead_values_after_a_full_disk_has_interrupted_that(void **state)
+{
+    static const char *const FIRST_FILE = "data/0/gen-00000001/values-00000001";
+    struct fixture *fixture = *state;
+    struct kv_env *inner = fixture->env;
+    fixture->env = kv_values_new(fixture->disk, inner, &(struct kv_values_options){.file_size = 1});
+    must_open(fixture);
+    char value[1000] = {0};
+    memset(value, 'v', sizeof(value) - 1);
+    for (int i = 0; i < 2; i++) {
+        apply_put(fixture->store, "Ea", value);
+        assert_int_equal(flush(fixture->store), STORE_OK);
+    }
+    kv_memory_fail(inner, KV_MEMORY_FAULT_WRITE_FULL, false);
+    while (do_work(fixture))
+        ;
+    assert_false(store_is_open(fixture->store));
+    assert_true(has_file(fixture, FIRST_FILE));
+    for (; fixture->now_ms < 60000; fixture->now_ms += 100) {
+        (void)do_work(fixture);
+        if (store_flush_is_due(fixture->store, SIZE_MAX))
+            assert_int_equal(flush(fixture->store), STORE_OK);
+    }
+    assert_false(has_file(fixture, FIRST_FILE));
+    store_free(fixture->store);
+    fixture->store = NULL;
+    kv_values_free(fixture->env);
+    fixture->env = inner;
+}
+
 static void store_gives_up_when_leveldb_lost_what_it_had_confirmed(void **state)
 {
     struct fixture *fixture = *state;
@@ -925,6 +966,7 @@ int main(void)
         TEST(store_is_read_while_the_disk_has_no_room_to_open_it_again),
         TEST(store_writes_nothing_while_the_disk_lacks_room),
         TEST(store_probes_leveldb_when_the_disk_has_room_again),
+        TEST(store_frees_dead_values_after_a_full_disk_has_interrupted_that),
         TEST(store_gives_up_when_leveldb_lost_what_it_had_confirmed),
         TEST(store_read_that_fails_reports_it_and_kills_the_handle),
         TEST(store_read_that_meets_damage_leaves_others_alone),
