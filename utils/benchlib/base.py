@@ -190,6 +190,7 @@ def sample_size(servers, words, seconds=SAMPLE_SECONDS, prepare=None):
     """Returns how many requests the slowest server handles in this time, rounded down."""
     probe = 500
     rate = min(sample_awake(one, words, probe, prepare).rate for one in servers.values())
+    rate = min(rate, probe * 1000)  # Below a millisecond, redis-benchmark reports an infinite rate.
     rate = min(sample_awake(one, words, max(probe, int(rate * seconds / 5)), prepare).rate
                for one in servers.values())
     count = max(probe, int(rate * seconds))

@@ -67,7 +67,8 @@ def fio_rate(folder):
     words = ["fio", "--name=reads", "--readonly", "--rw=randread", "--bs=4k", "--direct=1",
              "--ioengine=libaio", f"--iodepth={CLIENTS}", "--norandommap", "--randrepeat=0",
              "--file_service_type=random", f"--number_ios={UNCACHED_READS}",
-             "--output-format=json", "--filename=" + ":".join(paths)]
+             "--output-format=json", "--directory=" + os.path.dirname(paths[0]),
+             "--filename=" + ":".join(map(os.path.basename, paths))]  # at most 4,096 bytes
     output = subprocess.run(words, check=True, capture_output=True, timeout=300,
                             preexec_fn=die_with_parent).stdout
     return json.loads(output)["jobs"][0]["read"]["iops"]
