@@ -66,7 +66,9 @@ void ballast_reserve(struct health *health)
     if (ballast->size >= size || !read_free_bytes(health, &free_bytes))
         return;
     size = size < ballast->size + free_bytes ? size : ballast->size + free_bytes;
-    for (ballast->size = 0; size >= USEFUL_MIN && ballast->size == 0; size -= size / 8)
+    /* The file system needs a few of the free blocks itself. The steps are small, because each
+     * start on a full disk may take one, and the ballast must still suffice for a flush. */
+    for (ballast->size = 0; size >= USEFUL_MIN && ballast->size == 0; size -= size / 64)
         ballast->size = ballast_create(ballast->path, size) ? size : 0;
 }
 
