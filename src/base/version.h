@@ -10,9 +10,10 @@ enum {
     VERSION_0_1 = 1,
     VERSION_0_2 = 2,
     VERSION_0_3 = 3,
+    VERSION_0_4 = 4,
     /* This program can read and write all versions of this range. */
     VERSION_OLDEST = VERSION_0_1,
-    VERSION_NEWEST = VERSION_0_3,
+    VERSION_NEWEST = VERSION_0_4,
 };
 
 /* For printf: "version " VERSION_FORMAT, VERSION_PARTS(version) */

@@ -10,12 +10,14 @@
 #include "base/buf.h"
 
 enum row_kind {
-    ROW_KIND_CHANGES = 'C', /* only in log entries (changes.h); row_key_decode refuses them */
+    ROW_KIND_CHANGES = 'C',  /* only in log entries (changes.h); row_key_decode refuses them */
+    ROW_KIND_DECISION = 'D', /* txn_rows.h */
     ROW_KIND_ELEMENT = 'E',
     ROW_KIND_SWEEP = 'G',
     ROW_KIND_KEY = 'K',
     ROW_KIND_META = 'M',
     ROW_KIND_KEYSPACE = 'N',
+    ROW_KIND_PREPARED = 'P', /* txn_rows.h */
     ROW_KIND_REQUEST = 'S',
     ROW_KIND_EXPIRY = 'T',
     ROW_KIND_VALUES = 'V', /* only kv_values.c uses these rows; row_key_decode refuses them */

@@ -62,6 +62,8 @@ uint16_t rpc_kind_version(enum rpc_kind kind)
         return VERSION_0_2;
     case RPC_KEY_USES:
         return VERSION_0_3;
+    case RPC_TXN:
+        return VERSION_0_4;
     }
     UNREACHABLE();
 }

@@ -31,6 +31,7 @@ enum rpc_kind {
     RPC_OBSERVE = 14,   /* observe/queries.h */
     RPC_SENTINEL = 15,  /* sentinel/monitor.h */
     RPC_KEY_USES = 16,  /* exec/warm/leader_uses.h */
+    RPC_TXN = 17,       /* txn/wire.h */
 };
 
 /* Identifies a request. Its answer has the same id. */

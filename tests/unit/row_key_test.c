@@ -84,6 +84,8 @@ static void encode(struct buf *out, const struct row_key *key)
         row_key_append_meta(out, key->name);
         return;
     case ROW_KIND_CHANGES:
+    case ROW_KIND_DECISION:
+    case ROW_KIND_PREPARED:
     case ROW_KIND_VALUES: /* row_key_decode refuses these rows */
         break;
     }
