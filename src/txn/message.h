@@ -55,6 +55,8 @@ enum txn_flag {
      * with a full disk, refuses it before it changes anything. */
     TXN_ADDS_DATA = 1 << 6,
     TXN_WRITES = 1 << 7,
+    /* OUTCOME: only ends the waiters of the attempt. It is no outcome for a prepared part. */
+    TXN_ENDS_WAIT = 1 << 8,
 };
 
 /* Orders transactions for wait-die. It is the same for all attempts of a request. */
@@ -99,7 +101,8 @@ enum txn_command_flag {
     /* The command is not inside MULTI or a script. If it would block, it leaves a waiter in the
      * queues of its keys, and its result has TXN_RESULT_BLOCKED. */
     TXN_COMMAND_MAY_BLOCK = 1 << 3,
-    TXN_COMMAND_QUIET = 1 << 4, /* causes no events, counts no hits, and touches no keys */
+    TXN_COMMAND_QUIET = 1 << 4,  /* causes no events, counts no hits, and touches no keys */
+    TXN_COMMAND_STORED = 1 << 5, /* The reply has the protocol REPLY_STORED, for ONCE. */
 };
 
 struct txn_command {

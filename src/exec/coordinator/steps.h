@@ -1,0 +1,61 @@
+/* What the rules for commands over several shards (exec/spread/) use of their transaction. All
+ * functions are called on the fiber of the coordinator, which holds no shard.
+ *
+ * The call of the command has its arguments, database, time, reply and block state, but no keys.
+ * The coordinator locks the declared keys of the command with its first step, in all their shards.
+ * A part locks any other key when a command names it. After a conflict or a lost part, the
+ * coordinator discards the reply, and runs the whole request again. */
+#pragma once
+
+#include "commands/call.h"
+#include "txn/message.h"
+
+struct transaction;
+
+/* One command for the leader of one shard. Plain data: the caller fills it in, except for `result`.
+ * The command is found by the name with which it was declared, so rename-command has no effect. */
+struct txn_call {
+    uint32_t shard;
+    uint8_t database;
+    uint8_t flags; /* enum txn_command_flag */
+    const struct bytes *argv;
+    int argc;
+    /* The bytes are valid until the command of the client has ended. */
+    struct txn_result result;
+};
+
+/* Executes the calls: those of one shard in their order, and the shards in parallel. Suspends the
+ * fiber until all have a result. Adds their events, changes and counts to the transaction, in the
+ * order of `calls`. Returns false if the attempt has ended, also by TXN_RESULT_FAILS_RUN: the
+ * caller must then free its memory and return, and its reply is discarded. */
+MUST_USE bool txn_execute(struct transaction *transaction, struct txn_call *calls, size_t count);
+
+uint32_t txn_shard_of_key(const struct transaction *transaction, struct bytes key);
+
+/* Returns the flags of a call whose reply is passed to c->reply as it is: its protocol, and
+ * TXN_COMMAND_IN_SCRIPT. */
+uint8_t txn_reply_flags(const struct call *c);
+
+/* Appends the reply of such a call to c->reply, and sets c->has_failed if it is an error. */
+void txn_pass_reply(struct call *c, const struct txn_result *result);
+
+/* Returns memory that is valid until the command of the client has ended. It is not cleared. */
+void *txn_allocate(struct transaction *transaction, size_t size);
+
+/* Adds a keyspace event, if its class is configured. call_notify(c, …) does the same for the
+ * database of the call. */
+void txn_add_event(struct transaction *transaction, char event_class, struct txn_event event);
+
+/* Adds to keyspace_hits and keyspace_misses, for lookups that the parts have not counted. */
+void txn_count_lookups(struct transaction *transaction, uint32_t hits, uint32_t misses);
+
+/* Makes the whole request fail with this error, which has no '-': nothing of it takes effect. The
+ * caller must return. */
+void txn_fail(struct transaction *transaction, struct bytes error);
+
+/* Blocking needs no function of its own. The rule sends calls with TXN_COMMAND_MAY_BLOCK, which
+ * leave waiters, and then calls call_block(c, …) like any command. The coordinator commits the
+ * attempt, and blocks the request. The request runs again after TXN_WAKE, at its timeout, after
+ * call_retry_after, and when one of its shards changes its leader. When that later attempt has
+ * ended, or the request is complete or cancelled, the parts of the blocked attempt receive an
+ * OUTCOME with TXN_ENDS_WAIT. */
