@@ -200,7 +200,8 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
         c->lookups.hashed_key.data == key.data && c->lookups.hashed_key.size == key.size;
     *order = is_hashed
                  ? c->lookups.hashed_order
-                 : hot_key_order(c->shard.hot, keyspace_slot_of_key(c->shard.keyspace, key), key);
+                 : hot_key_order(c->shard.hot,
+                                 keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key), key);
     if (!find_in_memory(c, key, needs_value, *order, object))
         return false;
     *object = c->is_replica ? hide_expired(c, *object, false) : delete_if_expired(c, *object);

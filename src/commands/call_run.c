@@ -19,7 +19,7 @@ static void fetch_keys(const struct call *c)
     count = count < KEYS_MAX ? count : KEYS_MAX;
     for (int i = 0; i < count; i++) {
         struct bytes key = c->argv[keys[i].position];
-        orders[i] = hot_key_order(c->shard.hot, slot_of_key(key), key);
+        orders[i] = hot_order_of_key(c->shard.hot, key);
         table_prefetch(&c->shard.keyspace->table, orders[i]);
     }
     for (int i = 0; i < count; i++)

@@ -32,7 +32,7 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
     struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
     if (exec->limits.events[0] == 0 || command_uses_queues(c->command))
         return;
-    uint32_t shard = router_shard_of_slot(exec->shard_count, slot_of_key(key));
+    uint32_t shard = exec_shard_of_key(exec, key);
     exec_record_event(&exec->shards[shard], c->database, event_class, event, key);
 }
 

@@ -47,6 +47,7 @@ struct hot *hot_new(uint64_t hash_seed)
 void hot_set_shard(struct hot *hot, struct hot_shard shard)
 {
     ASSERT(shard.first_slot <= shard.last_slot && hot->released == 0);
+    hot->slot_rules = shard.slot_rules;
     hot->first_slot = shard.first_slot;
     hot->last_slot = shard.last_slot;
     hot->released = shard.applied_index;

@@ -44,7 +44,6 @@ enum {
     HOT_TOKENS = HOT_DATABASES, /* the tokens of ONCE (exec/request/once.h) */
     HOT_QUEUES,                 /* the queues of SQS (commands/sqs/README.md) */
     HOT_KEYSPACES,
-    HOT_QUEUES_SLOT = 0, /* of all keys in HOT_QUEUES, so that they belong to the first shard */
     /* Buffers and values with at least this many bytes are freed by a helper thread. */
     HOT_GARBAGE_SIZE = 1 << 20,
 };
@@ -97,12 +96,6 @@ struct keyspace {
 static inline bool keyspace_is_internal(const struct keyspace *keyspace)
 {
     return keyspace->database >= HOT_DATABASES;
-}
-
-/* Returns the slot of a key. Not for HOT_TOKENS, whose keys have the first slot of their shard. */
-static inline uint16_t keyspace_slot_of_key(const struct keyspace *keyspace, struct bytes key)
-{
-    return keyspace->database == HOT_QUEUES ? HOT_QUEUES_SLOT : slot_of_key(key);
 }
 
 /* A keyspace that FLUSHDB or FLUSHALL has replaced by an entry that is not applied yet. If
@@ -181,8 +174,9 @@ struct hot {
     struct hot_flushed *flushed; /* keyspaces whose flush is not applied yet, ordered by index */
     size_t flushed_count, flushed_capacity;
 
-    uint16_t first_slot, last_slot; /* the cluster slots of this shard; initially all slots */
-    bool is_replica;                /* this node is not the leader of the shard */
+    const struct slot_rules *slot_rules; /* of the cluster, for slot_of_key; may be NULL */
+    uint16_t first_slot, last_slot;      /* the cluster slots of this shard; initially all slots */
+    bool is_replica;                     /* this node is not the leader of the shard */
     /* The objects are the only copy of the data (directive memory-only). Entries contain only M
      * rows, and no object may be dropped. */
     bool is_only_copy;
@@ -208,6 +202,7 @@ void hot_free(struct hot *hot); /* NULL is legal */
 
 /* The shard to which hot memory belongs. */
 struct hot_shard {
+    const struct slot_rules *slot_rules; /* borrowed */
     uint16_t first_slot, last_slot;
     uint64_t applied_index;
     bool is_memory_only;
@@ -229,6 +224,20 @@ void hot_set_encoding_limits(struct hot *hot, const struct type_env *env);
 uint64_t hot_key_order(const struct hot *hot, uint16_t slot, struct bytes key);
 /* The same without the hot memory, which has the hash seed of the cluster. */
 uint64_t key_order(uint64_t hash_seed, uint16_t slot, struct bytes key);
+
+/* Returns the position of a key of a database that clients can select. */
+static inline uint64_t hot_order_of_key(const struct hot *hot, struct bytes key)
+{
+    return hot_key_order(hot, slot_of_key(hot->slot_rules, key), key);
+}
+
+/* Returns the slot of a key. Not for HOT_TOKENS, whose keys have the first slot of their shard. */
+static inline uint16_t keyspace_slot_of_key(const struct hot *hot, const struct keyspace *keyspace,
+                                            struct bytes key)
+{
+    return keyspace->database == HOT_QUEUES ? slot_of_queue_key(hot->slot_rules, key)
+                                            : slot_of_key(hot->slot_rules, key);
+}
 
 /* ---- finding ---- */
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/crc16.h"
+#include "codec/slot_rules.h"
 
 /* Returns the hash tag of a key: the bytes between the first '{' and the next '}'. Returns the
  * whole key if the tag would be empty or the brace is never closed. */
@@ -19,9 +20,42 @@ static struct bytes find_hash_tag(struct bytes key)
     return bytes_of(open + 1, (size_t)(close - open - 1));
 }
 
-uint16_t slot_of_key(struct bytes key)
+/* Returns the first words of a key, without the colon after them; the whole key if it has no more
+ * words. */
+static struct bytes find_first_words(struct bytes key, unsigned count)
 {
-    return crc16(find_hash_tag(key)) % SLOT_COUNT;
+    for (size_t i = 0; i < key.size; i++) {
+        if (key.data[i] == ':' && --count == 0)
+            return bytes_of(key.data, i);
+    }
+    return key;
+}
+
+/* Returns the part of a key that the first matching group selects, or else the whole key. */
+static struct bytes find_group_name(const struct slot_rules *rules, struct bytes key)
+{
+    for (size_t i = 0; i < rules->group_count; i++) {
+        const struct key_group *group = &rules->groups[i];
+        if (key.size >= group->prefix_size && key.data[0] == group->prefix[0] &&
+            memcmp(key.data, group->prefix, group->prefix_size) == 0)
+            return find_first_words(key, group->word_count);
+    }
+    return key;
+}
+
+uint16_t slot_of_key(const struct slot_rules *rules, struct bytes key)
+{
+    struct bytes hashed = find_hash_tag(key);
+    if (rules != NULL && hashed.size == key.size)
+        hashed = find_group_name(rules, key);
+    return crc16(hashed) % SLOT_COUNT;
+}
+
+uint16_t slot_of_queue_key(const struct slot_rules *rules, struct bytes key)
+{
+    if (rules == NULL || !rules->spreads_queues)
+        return SLOT_OF_CATALOG;
+    return crc16(key) % SLOT_COUNT;
 }
 
 /* A tag consists of six octal digits, so it has 18 bits that can be chosen. CRC16 is linear: a bit

@@ -2,8 +2,11 @@
 #include "placement/router.h"
 
 #include "base/assert.h"
-#include "keyspace/hot.h"
-#include "keyspace/slot.h"
+
+uint32_t router_shard_of_key(struct router router, struct bytes key)
+{
+    return router_shard_of_slot(router.shard_count, slot_of_key(router.slot_rules, key));
+}
 
 uint32_t router_shard_of_slot(uint32_t shard_count, uint16_t slot)
 {
@@ -26,21 +29,21 @@ static bool add_slot(uint32_t shard_count, uint16_t slot, uint32_t *shard)
     return true;
 }
 
-bool router_find_common_shard(uint32_t shard_count, struct bytes key, uint32_t *shard)
+bool router_find_common_shard(struct router router, struct bytes key, uint32_t *shard)
 {
-    return add_slot(shard_count, slot_of_key(key), shard);
+    return add_slot(router.shard_count, slot_of_key(router.slot_rules, key), shard);
 }
 
-bool router_find_shard_of_command(uint32_t shard_count, const struct command *command,
+bool router_find_shard_of_command(struct router router, const struct command *command,
                                   const struct bytes *argv, int argc, uint32_t *shard)
 {
     if (command_uses_queues(command))
-        return add_slot(shard_count, HOT_QUEUES_SLOT, shard);
+        return add_slot(router.shard_count, SLOT_OF_CATALOG, shard);
     struct command_key_list list;
     command_key_list_init(&list, command, argv, argc);
     bool is_one = true;
     for (int i = 0; i < list.count && is_one; i++)
-        is_one = router_find_common_shard(shard_count, argv[list.keys[i].position], shard);
+        is_one = router_find_common_shard(router, argv[list.keys[i].position], shard);
     command_key_list_fini(&list);
     return is_one;
 }

@@ -138,7 +138,7 @@ void hot_box_load_cancel(struct hot_box_load *load, struct hot *hot)
 struct object *hot_box_find(struct hot *hot, struct keyspace *keyspace, struct bytes key,
                             enum hot_need need, const struct row_map *rows)
 {
-    uint64_t order = hot_key_order(hot, slot_of_key(key), key);
+    uint64_t order = hot_order_of_key(hot, key);
     struct object *object;
     enum hot_found found = hot_find(hot, keyspace, order, key, need, &object);
     for (int i = 0; i < 2 && found == HOT_COLD; i++) { /* the first pass may load only the head */

@@ -102,7 +102,7 @@ static struct hot *open_hot(const struct row_map *rows)
 
 static void expect_long_key(const struct site *site, struct bytes key)
 {
-    uint16_t slot = slot_of_key(key);
+    uint16_t slot = slot_of_key(NULL, key);
     const struct row_map *rows = &site->rows[router_shard_of_slot(SHARDS, slot)];
     uint64_t order = key_order(builder_identity(site->builder)->seed, slot, key);
     struct buf name = {0};

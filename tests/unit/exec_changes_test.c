@@ -219,7 +219,7 @@ static void load_key(struct exec_box *box, struct box_client *client, int databa
 static void print_key(struct exec_box *box, int database, struct bytes key, struct buf *out)
 {
     char scratch[STRING_INT_TEXT_MAX];
-    uint16_t slot = slot_of_key(key);
+    uint16_t slot = slot_of_key(NULL, key);
     struct hot *hot = box->exec->shards[router_shard_of_slot(box->shard_count, slot)].hot;
     struct object *object;
     enum hot_found found = hot_find(hot, hot->databases[database], hot_key_order(hot, slot, key),
@@ -455,7 +455,7 @@ static void a_flush_of_one_shard_deletes_only_the_keys_of_its_slots(void **state
         const struct bytes argv[] = {BYTES_LITERAL("EXISTS"), bytes_of_string(keys[i])};
         call_arguments(&w->consumer, &w->applier, 5, argv, 2);
         assert_string_equal(box_reply(&w->applier),
-                            slot_of_key(argv[1]) < 8192 ? ":1\r\n" : ":0\r\n");
+                            slot_of_key(NULL, argv[1]) < 8192 ? ":1\r\n" : ":0\r\n");
     }
     world_free(w);
 }

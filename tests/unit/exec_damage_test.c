@@ -35,9 +35,9 @@ static void damage_key_row(struct fixture *f, const char *name, struct bytes val
     struct buf row = {0};
     const struct hot *hot = f->box.exec->shards[0].hot;
     struct bytes key = bytes_of_string(name);
-    uint64_t order = hot_key_order(hot, slot_of_key(key), key);
-    row_key_append_key(&row, hot->databases[0]->id, slot_of_key(key), order & ROW_KEY_HASH_MAX,
-                       key);
+    uint64_t order = hot_order_of_key(hot, key);
+    row_key_append_key(&row, hot->databases[0]->id, slot_of_key(NULL, key),
+                       order & ROW_KEY_HASH_MAX, key);
     put_on_disk(f, &row, value);
     buf_free(&row);
 }
@@ -49,7 +49,7 @@ static void damage_element(struct fixture *f, const char *name, struct bytes ele
     const struct hot *hot = f->box.exec->shards[0].hot;
     struct bytes key = bytes_of_string(name);
     const struct object *object =
-        table_find(&hot->databases[0]->table, hot_key_order(hot, slot_of_key(key), key), key);
+        table_find(&hot->databases[0]->table, hot_order_of_key(hot, key), key);
     assert_non_null(object);
     uint64_t id = object->type == TYPE_STRING
                       ? ((const struct string_raw *)object_tail_pointer(object))->object_id

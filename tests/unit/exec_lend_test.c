@@ -37,7 +37,7 @@ static struct fixture *fixture_new(void)
     box_client_init(&f->b);
     box_serve(&f->box);
     add_members(f, "{1}big", MEMBERS);
-    f->es = &f->box.exec->shards[router_shard_of_slot(2, slot_of_key(BYTES_LITERAL("{1}")))];
+    f->es = &f->box.exec->shards[router_shard_of_slot(2, slot_of_key(NULL, BYTES_LITERAL("{1}")))];
     f->hot = f->es->hot;
     return f;
 }
@@ -271,7 +271,7 @@ static void expect_no_pinned_object(struct fixture *f)
     const struct hot *hot = f->es->hot;
     struct bytes key = BYTES_LITERAL("{1}cold");
     const struct object *object =
-        table_find(&hot->databases[0]->table, hot_key_order(hot, slot_of_key(key), key), key);
+        table_find(&hot->databases[0]->table, hot_order_of_key(hot, key), key);
     assert_int_equal(object->pins, 0);
     assert_true(list_is_empty(&f->es->loads.all));
 }

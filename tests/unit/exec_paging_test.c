@@ -312,7 +312,7 @@ static void damage_field(struct fixture *f, const char *field)
     struct hot *hot = es_of(f)->hot;
     struct bytes key = BYTES_LITERAL("h");
     const struct object *object =
-        table_find(&hot->databases[0]->table, hot_key_order(hot, slot_of_key(key), key), key);
+        table_find(&hot->databases[0]->table, hot_order_of_key(hot, key), key);
     struct buf row = {0};
     row_key_append_element(&row, ((const struct value *)object_tail_pointer(object))->object_id,
                            bytes_of("\0\0", 2));

@@ -37,7 +37,7 @@ static const char *count(struct fixture *f, const char *key)
 {
     char line[64];
     (void)snprintf(line, sizeof(line), "CLUSTER COUNTKEYSINSLOT %d",
-                   slot_of_key(bytes_of_string(key)));
+                   slot_of_key(NULL, bytes_of_string(key)));
     return call(f, &f->a, line);
 }
 
@@ -45,7 +45,7 @@ static const char *get(struct fixture *f, const char *key, int max)
 {
     char line[64];
     (void)snprintf(line, sizeof(line), "CLUSTER GETKEYSINSLOT %d %d",
-                   slot_of_key(bytes_of_string(key)), max);
+                   slot_of_key(NULL, bytes_of_string(key)), max);
     return call(f, &f->a, line);
 }
 
@@ -165,7 +165,7 @@ a_slot_that_is_lost_while_a_transaction_reads_it_gets_an_error_in_its_place(void
     struct fixture *f = slots_new(2);
     char lines[128];
     (void)snprintf(lines, sizeof(lines), "SET {b}one 1\nCLUSTER COUNTKEYSINSLOT %d",
-                   slot_of_key(bytes_of_string("{a}")));
+                   slot_of_key(NULL, bytes_of_string("{a}")));
     f->box.holds_readers = true;
     box_begin(&f->box);
     box_exec(&f->box, &f->a, lines);

@@ -141,7 +141,7 @@ static void what_is_written_is_what_is_read(void **state)
         struct hot *hot = hot_new(1);
         hot_set_term(hot, 3);
         struct bytes key = BYTES_LITERAL("the key");
-        uint64_t order = hot_key_order(hot, slot_of_key(key), key);
+        uint64_t order = hot_order_of_key(hot, key);
         hot_open_entry(hot, 1);
         (void)hot_set_string(hot, hot->databases[0], order, key, NULL, bytes_of(bytes, size),
                              expire_ms);
@@ -176,8 +176,8 @@ static void write_chunked_head(struct buf *head)
     hot_set_term(hot, 3);
     struct bytes key = BYTES_LITERAL("the key");
     hot_open_entry(hot, 1);
-    (void)hot_set_string(hot, hot->databases[0], hot_key_order(hot, slot_of_key(key), key), key,
-                         NULL, bytes_of(bytes, size), 0);
+    (void)hot_set_string(hot, hot->databases[0], hot_order_of_key(hot, key), key, NULL,
+                         bytes_of(bytes, size), 0);
     struct buf rows = {0};
     hot_close_entry(hot, &rows);
     struct bytes rest = buf_bytes(&rows);
@@ -207,7 +207,7 @@ static void an_entry_that_deletes_very_many_strings_leaves_them_to_sweeps(void *
     hot_open_entry(hot, 1);
     for (uint32_t i = 0; i < KEYS; i++) {
         struct bytes key = bytes_of(&i, sizeof(i));
-        uint64_t order = hot_key_order(hot, slot_of_key(key), key);
+        uint64_t order = hot_order_of_key(hot, key);
         struct object *object = hot_begin_load(hot, keyspace, order, key, NULL);
         object = hot_end_load(hot, keyspace, object, true, buf_bytes(&head), (struct hot_body){0});
         assert_non_null(object);

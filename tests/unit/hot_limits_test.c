@@ -37,7 +37,7 @@ static int teardown(void **state)
 
 static uint64_t order_of(const struct hot *hot, struct bytes key)
 {
-    return hot_key_order(hot, slot_of_key(key), key);
+    return hot_order_of_key(hot, key);
 }
 
 /* Appends a K row of the keyspace. */

@@ -132,7 +132,7 @@ static uint64_t order_of(int key)
 {
     static const uint64_t MASK = ROW_KEY_HASH_MAX;
     struct bytes name = name_of(key);
-    return (uint64_t)slot_of_key(name) << 48 | (hash_bytes(name, SEED) >> 16 & MASK);
+    return (uint64_t)slot_of_key(NULL, name) << 48 | (hash_bytes(name, SEED) >> 16 & MASK);
 }
 
 /* ---- comparing with the models ---- */

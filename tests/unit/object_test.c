@@ -42,7 +42,7 @@ static int teardown(void **state)
 static struct object *set(struct hot *hot, struct bytes key, struct bytes value, int64_t expire_ms)
 {
     struct object *object;
-    uint64_t order = hot_key_order(hot, slot_of_key(key), key);
+    uint64_t order = hot_order_of_key(hot, key);
     (void)hot_find(hot, hot->databases[0], order, key, HOT_VALUE, &object);
     return hot_set_string(hot, hot->databases[0], order, key, object, value, expire_ms);
 }

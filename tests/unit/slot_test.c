@@ -9,7 +9,7 @@
 
 static uint16_t slot(const char *key)
 {
-    return slot_of_key(bytes_of_string(key));
+    return slot_of_key(NULL, bytes_of_string(key));
 }
 
 /* The CRC16 of "123456789" is from the specification of Redis Cluster. The slots of foo and bar are
@@ -21,7 +21,7 @@ static void slots_are_those_of_redis_cluster(void **state)
     assert_int_equal(slot("foo"), 12182);
     assert_int_equal(slot("bar"), 5061);
     assert_int_equal(slot(""), 0);
-    assert_int_equal(slot_of_key(bytes_of(NULL, 0)), 0);
+    assert_int_equal(slot_of_key(NULL, bytes_of(NULL, 0)), 0);
 }
 
 static void only_the_first_tag_that_is_not_empty_counts(void **state)
@@ -37,7 +37,8 @@ static void only_the_first_tag_that_is_not_empty_counts(void **state)
     assert_int_not_equal(slot("{bar"), slot("bar"));
     assert_int_not_equal(slot("bar}"), slot("bar"));
     assert_int_not_equal(slot("{"), slot(""));
-    assert_int_equal(slot_of_key(bytes_of("a{b\0c}d", 7)), slot_of_key(bytes_of("b\0c", 3)));
+    assert_int_equal(slot_of_key(NULL, bytes_of("a{b\0c}d", 7)),
+                     slot_of_key(NULL, bytes_of("b\0c", 3)));
 }
 
 static void every_slot_has_a_tag(void **state)

@@ -284,7 +284,7 @@ static void follow_entry(struct world *world, struct hot *hot, uint64_t index, s
 {
     struct keyspace *keyspace = hot->databases[0];
     struct bytes key = random_key((int)prng_below(&world->prng, RANDOM_KEYS));
-    uint64_t order = hot_key_order(hot, slot_of_key(key), key);
+    uint64_t order = hot_order_of_key(hot, key);
     struct object *object = table_find(&keyspace->table, order, key);
     if (object != NULL && object->state == OBJECT_LOADED && object->type == TYPE_HASH &&
         prng_chance(&world->prng, 300000))

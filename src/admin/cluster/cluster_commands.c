@@ -34,7 +34,7 @@ static void cluster_get_keys(struct call *c)
 
 static void cluster_keyslot(struct call *c)
 {
-    reply_int(&c->reply, slot_of_key(c->argv[2]));
+    reply_int(&c->reply, slot_of_key(NULL, c->argv[2]));
 }
 
 /* Has no effect, because members and addresses are already stored in the Raft log. */

@@ -177,7 +177,7 @@ void exec_continue_element_expiry(struct exec_shard *es)
 static bool request_expiry(struct exec_shard *es, const struct keyspace *keyspace, struct bytes key,
                            int64_t due_ms)
 {
-    uint64_t order = hot_key_order(es->hot, slot_of_key(key), key);
+    uint64_t order = hot_order_of_key(es->hot, key);
     const struct object *object = table_find(&keyspace->table, order, key);
     if (!is_due(es, object, due_ms))
         return false;

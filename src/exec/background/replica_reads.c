@@ -37,7 +37,7 @@ void exec_sample_replica_read(const struct exec_shard *es, const struct request 
 static void use_key(struct exec_shard *es, struct keyspace *keyspace, struct bytes key)
 {
     struct hot *hot = es->hot;
-    uint16_t slot = slot_of_key(key);
+    uint16_t slot = slot_of_key(hot->slot_rules, key);
     if (slot < hot->first_slot || slot > hot->last_slot)
         return;
     uint64_t order = hot_key_order(hot, slot, key);

@@ -55,8 +55,7 @@ static size_t serialized_size(const struct object *object)
 /* The run may not have locked this shard, if another node leads it. */
 static struct exec_shard *shard_of_key(const struct exec *exec, struct bytes key)
 {
-    struct exec_shard *es =
-        &exec->shards[router_shard_of_slot(exec->shard_count, slot_of_key(key))];
+    struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
     exec_take_shard_back(es);
     return es;
 }
@@ -75,8 +74,8 @@ static struct object *find_or_load_object(struct run *run, struct exec_shard *es
                                           struct bytes key)
 {
     ASSERT(!run->is_aborted);
-    uint64_t order =
-        hot_key_order(es->hot, keyspace_slot_of_key(es->hot->databases[database], key), key);
+    uint64_t order = hot_key_order(
+        es->hot, keyspace_slot_of_key(es->hot, es->hot->databases[database], key), key);
     enum run_wake wake = RUN_WOKEN;
     while (wake == RUN_WOKEN) {
         exec_take_shard_back(es); /* If the run does not hold it, another one may have lent it. */

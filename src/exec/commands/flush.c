@@ -40,7 +40,7 @@ static enum watched_state find_watched_state(const struct watched *watched, stru
     ASSERT(watched->database >= 0 && watched->database < HOT_DATABASES);
     struct keyspace *keyspace = watched->hot->databases[watched->database];
     struct object *object;
-    uint64_t order = hot_key_order(watched->hot, slot_of_key(key), key);
+    uint64_t order = hot_order_of_key(watched->hot, key);
     enum hot_found found = hot_find(watched->hot, keyspace, order, key, HOT_HEAD, &object);
     if (found == HOT_MISSING || keyspace->keys == 0)
         return WATCHED_MISSING;

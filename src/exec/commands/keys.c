@@ -272,7 +272,7 @@ static bool parse_cluster_cursor(struct bytes text, uint64_t *from)
         position > ROW_KEY_HASH_MAX)
         return false;
     bool is_own = bytes_equal(bytes_of(text.data, (size_t)(tag - text.data)), CURSOR_LIMIT);
-    *from = (uint64_t)slot_of_key(text) << 48 | (is_own ? position : 0);
+    *from = (uint64_t)slot_of_key(NULL, text) << 48 | (is_own ? position : 0);
     ASSERT(*from < (uint64_t)SLOT_COUNT << 48);
     return true;
 }

@@ -69,7 +69,8 @@ static struct admission redirect_to_leader(struct exec_shard *es, struct request
     ASSERT(!exec_leads(es));
     if (waits_here_for_leader(es))
         return admit_to_queue(es);
-    return redirect_request(request, exec_get_leader_redirect(es, exec_slot_of_request(request)));
+    return redirect_request(request,
+                            exec_get_leader_redirect(es, exec_slot_of_request(es->exec, request)));
 }
 
 /* ---- shards that are not ready ---- */
@@ -496,9 +497,9 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
     if ((command->runs & RUN_ALL_SHARDS) != 0)
         return none;
     if (exec->shard_count > 1 &&
-        !router_find_shard_of_command(exec->shard_count, command, argv, argc, &shard))
+        !router_find_shard_of_command(exec_router(exec), command, argv, argc, &shard))
         return (struct exec_redirect){.reason = EXEC_REDIRECT_CROSS_SLOT};
-    int slot = exec_slot_of_command(command, argv, argc);
+    int slot = exec_slot_of_command(exec, command, argv, argc);
     if (slot < 0)
         return none;
     struct exec_shard *es = &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)slot)];

@@ -29,7 +29,7 @@ static bool may_have_running_tasks(struct hot *hot)
     struct object *object;
     return hot->databases[HOT_QUEUES]->keys > 0 &&
            hot_find(hot, hot->databases[HOT_QUEUES],
-                    hot_key_order(hot, HOT_QUEUES_SLOT, CATALOG_MOVING_KEY), CATALOG_MOVING_KEY,
+                    hot_key_order(hot, SLOT_OF_CATALOG, CATALOG_MOVING_KEY), CATALOG_MOVING_KEY,
                     HOT_HEAD, &object) != HOT_MISSING;
 }
 

@@ -24,7 +24,7 @@ static struct keyspace *find_keyspace(const struct exec_shard *es, int database)
 void exec_prefetch_table(const struct exec *exec, int database, struct bytes key,
                          struct exec_hashed_key *hashed)
 {
-    hashed->order = key_order(exec->hash_seed, slot_of_key(key), key);
+    hashed->order = key_order(exec->hash_seed, slot_of_key(exec->slot_rules, key), key);
     hashed->key = key;
     const struct keyspace *keyspace = find_keyspace(shard_of(exec, hashed->order), database);
     if (keyspace != NULL)

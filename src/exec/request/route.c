@@ -55,24 +55,25 @@ bool exec_request_only_reads(struct exec *exec, const struct request *request)
 
 /* ---- slots and shards ---- */
 
-int exec_slot_of_command(const struct command *command, const struct bytes *argv, int argc)
+int exec_slot_of_command(const struct exec *exec, const struct command *command,
+                         const struct bytes *argv, int argc)
 {
     if (command_uses_queues(command))
-        return HOT_QUEUES_SLOT;
+        return SLOT_OF_CATALOG;
     struct command_key key;
     int count = command_find_keys(command, argv, argc, &key, 1);
-    return count < 1 ? -1 : slot_of_key(argv[key.position]);
+    return count < 1 ? -1 : slot_of_key(exec->slot_rules, argv[key.position]);
 }
 
 /* For a transaction, returns the slot of the first key in any of its commands. */
-int exec_slot_of_request(const struct request *request)
+int exec_slot_of_request(const struct exec *exec, const struct request *request)
 {
     if (request->queue == NULL)
-        return exec_slot_of_command(request->command, request->argv, request->argc);
+        return exec_slot_of_command(exec, request->command, request->argv, request->argc);
     int slot = -1;
     for (int i = 0; slot < 0 && i < request->queue_count; i++) {
         const struct queued *queued = &request->queue[i];
-        slot = exec_slot_of_command(queued->command, queued->argv, queued->argc);
+        slot = exec_slot_of_command(exec, queued->command, queued->argv, queued->argc);
     }
     return slot;
 }
@@ -89,7 +90,7 @@ static void check_shard_of_watched_key(void *context, int database, struct bytes
     (void)database;
     struct watch_route *route = context;
     route->is_one =
-        route->is_one && router_find_common_shard(route->exec->shard_count, key, &route->shard);
+        route->is_one && router_find_common_shard(exec_router(route->exec), key, &route->shard);
 }
 
 /* Sets *shard to the first shard, which stores the records of the cluster. Returns false if the
@@ -112,7 +113,7 @@ static bool route_transaction(const struct exec *exec, const struct request *req
             return false;
         if ((queued->command->runs & RUN_CHANGES_RECORDS) != 0 && !route_to_first_shard(shard))
             return false;
-        if (!router_find_shard_of_command(exec->shard_count, queued->command, queued->argv,
+        if (!router_find_shard_of_command(exec_router(exec), queued->command, queued->argv,
                                           queued->argc, shard))
             return false;
     }
@@ -144,7 +145,7 @@ struct route exec_route(const struct exec *exec, const struct request *request)
     uint32_t shard = ROUTER_NONE;
     bool is_one = request->queue != NULL
                       ? route_transaction(exec, request, &shard)
-                      : router_find_shard_of_command(exec->shard_count, request->command,
+                      : router_find_shard_of_command(exec_router(exec), request->command,
                                                      request->argv, request->argc, &shard);
     ASSERT(shard == ROUTER_NONE || shard < exec->shard_count);
     return (struct route){.kind = is_one ? ROUTE_ONE : ROUTE_CROSS_SLOT,

@@ -19,8 +19,9 @@ struct route {
 struct route exec_route(const struct exec *exec, const struct request *request);
 
 /* Returns the slot of the command's first key, or -1 if it has no keys. */
-int exec_slot_of_command(const struct command *command, const struct bytes *argv, int argc);
-int exec_slot_of_request(const struct request *request);
+int exec_slot_of_command(const struct exec *exec, const struct command *command,
+                         const struct bytes *argv, int argc);
+int exec_slot_of_request(const struct exec *exec, const struct request *request);
 
 /* Returns whether the command changes nothing, including its script if it has one. A replica may
  * then answer it. */

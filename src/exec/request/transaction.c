@@ -18,8 +18,7 @@ static struct object *find_watched_object(const struct exec_shard *es, int datab
                                           struct bytes key)
 {
     const struct hot *hot = es->hot;
-    return table_find(&hot->databases[database]->table, hot_key_order(hot, slot_of_key(key), key),
-                      key);
+    return table_find(&hot->databases[database]->table, hot_order_of_key(hot, key), key);
 }
 
 static bool is_watched_key_expired(const struct exec_shard *es, int database, struct bytes key,
@@ -208,7 +207,7 @@ void exec_run_transaction(struct run *run)
 void exec_watch_key(struct exec *exec, struct watch_set *set, int database, struct bytes key)
 {
     ASSERT(database >= 0 && database < HOT_DATABASES);
-    uint32_t shard = router_shard_of_slot(exec->shard_count, slot_of_key(key));
+    uint32_t shard = exec_shard_of_key(exec, key);
     struct exec_shard *es = &exec->shards[shard];
     int64_t now_ms = (int64_t)(exec_read_time_us(es) / 1000);
     /* If the key has expired but a helper thread uses the shard, the deletion of the key makes EXEC

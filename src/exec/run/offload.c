@@ -79,7 +79,7 @@ static void remove_keys_from_memory(const struct call *c)
     command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = c->argv[list.keys[i].position];
-        uint16_t slot = keyspace_slot_of_key(c->shard.keyspace, key);
+        uint16_t slot = keyspace_slot_of_key(c->shard.hot, c->shard.keyspace, key);
         counters_of(run_of(c)->exec)->paged_out += hot_drop_key(
             c->shard.hot, c->shard.keyspace, hot_key_order(c->shard.hot, slot, key), key);
     }

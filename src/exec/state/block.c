@@ -294,7 +294,7 @@ static bool may_have_data(struct exec_shard *es, const struct awaited *awaited)
     bool is_group = awaited->type == TYPE_STREAM && awaited->is_shared;
     if (is_group || awaited->database == HOT_QUEUES)
         return true;
-    uint64_t order = hot_key_order(es->hot, slot_of_key(awaited->key), awaited->key);
+    uint64_t order = hot_order_of_key(es->hot, awaited->key);
     enum hot_found found = hot_find(es->hot, es->hot->databases[awaited->database], order,
                                     awaited->key, HOT_HEAD, &object);
     return found == HOT_COLD || (found == HOT_PRESENT && object->type == awaited->type);

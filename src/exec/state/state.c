@@ -23,7 +23,8 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
     int end_slot =
         id + 1 < exec->shard_count ? router_first_slot(exec->shard_count, id + 1) : SLOT_COUNT;
     hot_set_shard(es->hot,
-                  (struct hot_shard){.first_slot = router_first_slot(exec->shard_count, id),
+                  (struct hot_shard){.slot_rules = options->slot_rules,
+                                     .first_slot = router_first_slot(exec->shard_count, id),
                                      .last_slot = (uint16_t)(end_slot - 1),
                                      .applied_index = shard_applied_index(es->shard),
                                      .is_memory_only = options->is_memory_only});
@@ -43,6 +44,7 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->freer = options->freer;
     exec->migrate_workers = options->migrate_workers;
     exec->log = options->log;
+    exec->slot_rules = options->slot_rules;
     exec->hash_seed = options->hash_seed;
     exec->is_memory_only = options->is_memory_only;
     exec->measure_us = options->measure_us;

@@ -16,6 +16,7 @@
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
+#include "placement/router.h"
 
 enum { EXEC_SHARDS_MAX = 1024 }; /* maximum of the directive `shards` */
 
@@ -84,7 +85,8 @@ struct exec {
     const struct command_table *table;
     struct worker *readers, *freer, *migrate_workers;
     struct log *log;
-    uint64_t hash_seed; /* hash seed of the cluster */
+    uint64_t hash_seed;                  /* hash seed of the cluster */
+    const struct slot_rules *slot_rules; /* of the cluster; may be NULL */
     bool is_memory_only;
     bool has_forwarding; /* The server forwards requests for shards of other nodes. */
     /* A clock for the run time of scripts; NULL: scripts are never suspended. */
@@ -145,6 +147,17 @@ void exec_set_long_work(struct exec *exec, uint64_t work_min);
 /* While writes are refused: returns whether a command may use this many bytes of log for deletes,
  * and counts them. */
 MUST_USE bool exec_take_room_for_deletes(struct exec *exec, size_t size);
+
+static inline struct router exec_router(const struct exec *exec)
+{
+    return (struct router){exec->shard_count, exec->slot_rules};
+}
+
+/* Returns the shard of a key of a database that clients can select. */
+static inline uint32_t exec_shard_of_key(const struct exec *exec, struct bytes key)
+{
+    return router_shard_of_key(exec_router(exec), key);
+}
 
 static inline bool exec_leads(const struct exec_shard *es)
 {

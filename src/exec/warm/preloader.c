@@ -100,7 +100,7 @@ static enum hot_found find_key(struct hot *hot, const struct wanted_key *key,
 /* Records the use in the object of the key. Returns true and sets *key if the key is cold. */
 static bool apply_use(struct hot *hot, const struct key_use *use, struct wanted_key *key)
 {
-    uint16_t slot = slot_of_key(use->key);
+    uint16_t slot = slot_of_key(hot->slot_rules, use->key);
     if (use->database >= HOT_DATABASES || slot < hot->first_slot || slot > hot->last_slot)
         return false;
     struct object *object;

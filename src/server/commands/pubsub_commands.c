@@ -140,7 +140,7 @@ static void subscribe_shard_channels(struct call *c)
         return;
     }
     for (int i = 2; i < c->argc && c->session->sessions->config->cluster_enabled; i++) {
-        if (slot_of_key(c->argv[i]) != slot_of_key(c->argv[1])) {
+        if (slot_of_key(NULL, c->argv[i]) != slot_of_key(NULL, c->argv[1])) {
             call_error(c, CALL_CROSS_SLOT);
             return;
         }

@@ -71,8 +71,8 @@ void key_capture_add(struct key_capture *capture, const struct bytes *argv,
     ASSERT(capture->is_active && key_count > 0);
     const struct capture_options *options = &capture->options;
     /* Slots are only selected in cluster mode, where all keys of a command have the same slot. */
-    bool is_selected =
-        !options->selects_slots || capture_has_slot(options, slot_of_key(argv[keys[0].position]));
+    bool is_selected = !options->selects_slots ||
+                       capture_has_slot(options, slot_of_key(NULL, argv[keys[0].position]));
     bool is_sampled = is_selected && (options->sample_ratio == 1 ||
                                       prng_below(&capture->prng, options->sample_ratio) == 0);
     for (int metric = 0; metric < CAPTURE_METRICS; metric++) {

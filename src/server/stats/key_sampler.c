@@ -101,7 +101,7 @@ void key_sampler_add(struct key_sampler *sampler, int database, const struct byt
     for (int i = 0; i < key_count; i++) {
         struct bytes key = argv[keys[i].position];
         top_keys_add(sampler->top, database, key, sampler->ratio);
-        sampler->open_row.accesses[slot_of_key(key) / SAMPLER_RANGE_SLOTS] += sampler->ratio;
+        sampler->open_row.accesses[slot_of_key(NULL, key) / SAMPLER_RANGE_SLOTS] += sampler->ratio;
         sampler->accesses += sampler->ratio;
     }
     sampler->period_samples++;

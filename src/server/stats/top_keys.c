@@ -118,7 +118,7 @@ static struct top_entry *add_entry(struct top_keys *top, uint64_t hash, int data
     buf_append(&entry->name, stored_part(name));
     entry->name_size = name.size;
     entry->database = database;
-    entry->slot = slot_of_key(name);
+    entry->slot = slot_of_key(NULL, name);
     entry->weight = 0;
     entry->bound = bound;
     hash_index_add(&top->index, &entry->node, hash);

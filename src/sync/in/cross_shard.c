@@ -18,7 +18,7 @@ struct crossing {
 
 static uint32_t shard_of(const struct crossing *crossing, struct bytes key)
 {
-    return router_shard_of_slot(lanes_count(crossing->lanes), slot_of_key(key));
+    return router_shard_of_slot(lanes_count(crossing->lanes), slot_of_key(NULL, key));
 }
 
 static bool has_applied(const struct crossing *crossing, struct bytes key)

@@ -13,7 +13,7 @@ struct shard_tag shard_tag_find(uint32_t shard_count, uint32_t shard)
     uint32_t next = 0;
     do /* The numbers up to 110,000 have all slots. */
         number = bytes_of(digits, number_format_u64(digits, next++));
-    while (router_shard_of_slot(shard_count, slot_of_key(number)) != shard);
+    while (router_shard_of_slot(shard_count, slot_of_key(NULL, number)) != shard);
     memcpy(tag.text + 1, number.data, number.size);
     tag.text[number.size + 1] = '}';
     return tag;

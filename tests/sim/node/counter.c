@@ -16,7 +16,7 @@ void counter_init(struct counter *counter, const struct cluster *cluster, uint32
     *counter = (struct counter){.shard = shard};
     for (uint16_t number = 0;; number++) {
         (void)snprintf(counter->key, sizeof(counter->key), "counter%u", number);
-        uint16_t slot = slot_of_key(bytes_of_string(counter->key));
+        uint16_t slot = slot_of_key(NULL, bytes_of_string(counter->key));
         if (router_shard_of_slot(cluster->shards, slot) == shard)
             return;
     }

@@ -49,7 +49,7 @@ static bool keeps_history(const struct owner *owner)
 static uint32_t shard_of(const struct owner *owner, int key)
 {
     char name[MODEL_KEY_NAME_MAX];
-    return (uint32_t)slot_of_key(model_key_name(key, name)) * owner->world->options.shards /
+    return (uint32_t)slot_of_key(NULL, model_key_name(key, name)) * owner->world->options.shards /
            SLOT_COUNT;
 }
 
