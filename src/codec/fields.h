@@ -74,6 +74,15 @@ static inline uint64_t read_u64(struct fields *fields)
     return taken.size == 0 ? 0 : get_le64(taken.data);
 }
 
+/* Ends the reading of one item of a sequence. Unless a field was missing, sets *rest to the bytes
+ * after the item and returns true. */
+static inline bool fields_take_rest(const struct fields *fields, struct bytes *rest)
+{
+    if (!fields->is_short)
+        *rest = fields->rest;
+    return !fields->is_short;
+}
+
 /* Returns whether no field was missing and no byte is left. */
 static inline bool fields_are_complete(const struct fields *fields)
 {

@@ -51,6 +51,9 @@ void txn_lock_append(struct buf *out, struct txn_lock lock);
 /* Removes the first lock from *rest. Returns false at the end, and for invalid bytes. */
 MUST_USE bool txn_lock_next(struct bytes *rest, struct txn_lock *lock);
 
+/* Returns false if `locks` is not a sequence of valid locks. */
+MUST_USE bool txn_count_locks(struct bytes locks, uint32_t *count);
+
 /* What a part adds to the N row of a keyspace. Other requests change this row meanwhile. */
 struct txn_delta {
     uint32_t ksid;

@@ -24,7 +24,8 @@ enum forward_kind {
     FORWARD_PART = 9, /* number, flags, payload */
     /* From both sides: the causal time of the sender; see transport.h. */
     FORWARD_TIME = 12, /* number */
-    FORWARD_KINDS = 13,
+    FORWARD_TXN = 13,  /* payload; only in the batches of txn/wire.h */
+    FORWARD_KINDS = 14,
 };
 
 struct forward_message {

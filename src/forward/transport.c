@@ -42,6 +42,7 @@ struct transport {
     struct buf complete;  /* the received stream from which transport_receive returns messages */
     size_t complete_read; /* bytes of `complete` that were returned */
     uint64_t time_us;     /* see transport_exchange_time */
+    enum rpc_kind rpc_kind;
 };
 
 /* Maximum bytes of a stream that a node accepts: a message of the maximum size, and small ones in
@@ -53,7 +54,14 @@ struct transport {
 
 struct transport *transport_new(void)
 {
-    return mem_zero(sizeof(struct transport));
+    struct transport *transport = mem_zero(sizeof(*transport));
+    transport->rpc_kind = RPC_FORWARD;
+    return transport;
+}
+
+void transport_set_rpc_kind(struct transport *transport, enum rpc_kind kind)
+{
+    transport->rpc_kind = kind;
 }
 
 static struct channel *find_channel(const struct transport *transport, uint64_t node)
@@ -300,7 +308,7 @@ void transport_send_batches(struct transport *transport, struct rpc *rpc, uint64
         return;
     do
         fill_batch(channel, transport->time_us);
-    while (batch_queue_send(&channel->batches, rpc, node, RPC_FORWARD));
+    while (batch_queue_send(&channel->batches, rpc, node, transport->rpc_kind));
 }
 
 bool transport_next_batch(struct transport *transport, uint64_t node, struct buf *out)

@@ -28,6 +28,9 @@ struct transport;
 struct transport *transport_new(void);
 void transport_free(struct transport *transport); /* NULL is legal */
 
+/* Lets the batches be requests of another kind than RPC_FORWARD. */
+void transport_set_rpc_kind(struct transport *transport, enum rpc_kind kind);
+
 /* A new link to the node: what was queued for the old link is dropped. Returns false if there are
  * TRANSPORT_NODES links. */
 MUST_USE bool transport_open_link(struct transport *transport, uint64_t node);

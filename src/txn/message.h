@@ -15,6 +15,9 @@
 
 #include "codec/txn_rows.h"
 
+enum { TXN_MESSAGE_MAX = 1000 << 20 }; /* maximum bytes of the locks and the payload together */
+#define TXN_TIME_MAX_US (UINT64_C(1) << 62) /* calculations with a later time could overflow */
+
 enum txn_kind {
     TXN_STEP = 1,    /* flags, age, term, time_us, locks, payload: commands */
     TXN_RESULT = 2,  /* status, flags, term, payload: results, or as the status says */

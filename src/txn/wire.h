@@ -23,7 +23,7 @@ struct txn_wire;
 struct txn_wire *txn_wire_new(uint64_t *causal_us);
 void txn_wire_free(struct txn_wire *wire); /* NULL is legal */
 
-/* The parts receive STEP, PREPARE and OUTCOME, and the coordinators all other kinds. */
+/* The coordinators receive RESULT, VOTE and WAKE, and the parts all other kinds. */
 void txn_wire_set_parts(struct txn_wire *wire, struct txn_receiver parts);
 void txn_wire_set_coordinators(struct txn_wire *wire, struct txn_receiver coordinators);
 
@@ -34,7 +34,7 @@ void txn_wire_connect(struct txn_wire *wire, struct rpc *rpc);
 #define TXN_THIS_NODE UINT64_MAX
 
 /* Queues a copy of the message. Returns false if the node is not linked, or if its program is too
- * old. Never calls a receiver. */
+ * old. Never calls a receiver. REQUIRES: the message fits TXN_MESSAGE_MAX. */
 bool txn_wire_send(struct txn_wire *wire, uint64_t node, const struct txn_message *message);
 
 /* Passes the received messages and the lost links to the receivers, in their order. So receivers
@@ -42,6 +42,9 @@ bool txn_wire_send(struct txn_wire *wire, uint64_t node, const struct txn_messag
  * this node sends to itself meanwhile. Returns whether there was any. */
 bool txn_wire_deliver(struct txn_wire *wire);
 bool txn_wire_has_input(const struct txn_wire *wire);
+
+/* Returns how many batches and messages were malformed. */
+uint64_t txn_wire_malformed_count(const struct txn_wire *wire);
 
 /* Sends the queued messages to the other nodes, as far as the windows of the links allow. */
 void txn_wire_flush(struct txn_wire *wire);
