@@ -24,6 +24,7 @@
 #include "keyspace/slot.h"
 #include "placement/router.h"
 #include "script/engine.h"
+#include "txn/wire.h"
 
 static void record_keyspace_event(struct call *c, char event_class, const char *event,
                                   struct bytes key)
@@ -152,6 +153,7 @@ static void create_parts(struct exec *exec, const struct exec_options *options)
         .paging = paging_new(exec),
         .scripts = script_engine_new(),
         .record_owner = record_owner_new(exec_records(exec)),
+        .txn_wire = txn_wire_new(&exec->causal_us),
     };
     parts.stored_scripts =
         stored_scripts_new(parts.record_owner, exec_records(exec), parts.scripts);
@@ -195,6 +197,16 @@ void exec_set_home(struct exec *exec, struct home *home)
     record_writer_set_home(record_owner_writer(exec->parts.record_owner), home);
 }
 
+void exec_connect_transactions(struct exec *exec, struct rpc *rpc)
+{
+    txn_wire_connect(exec->parts.txn_wire, rpc);
+}
+
+void exec_send_transaction_messages(struct exec *exec)
+{
+    txn_wire_flush(exec->parts.txn_wire);
+}
+
 void exec_save_warm_keys(struct exec *exec)
 {
     warm_save(exec->parts.warm);
@@ -224,6 +236,7 @@ void exec_free(struct exec *exec)
     stored_scripts_free(exec->parts.stored_scripts);
     record_owner_free(exec->parts.record_owner);
     script_engine_free(exec->parts.scripts);
+    txn_wire_free(exec->parts.txn_wire);
     exec_state_free(exec);
 }
 

@@ -115,6 +115,12 @@ bool exec_is_defragmenting(const struct exec *exec);
  * To be called once, before the first entry is applied. Borrows it. */
 void exec_set_home(struct exec *exec, struct home *home);
 
+/* Lets transactions over several shards reach other nodes (txn/wire.h). exec_connect_transactions
+ * is called at most once, and borrows `rpc`. exec_send_transaction_messages is called in each turn
+ * before the links are flushed. */
+void exec_connect_transactions(struct exec *exec, struct rpc *rpc);
+void exec_send_transaction_messages(struct exec *exec);
+
 /* Refuses writes with this error ("MISCONF …") until the function is called with NULL. Borrows the
  * error. Commands that only delete (RUN_MAKES_ROOM) are still admitted outside of MULTI, until they
  * have used deletes_max bytes of log. */

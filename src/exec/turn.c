@@ -21,6 +21,7 @@
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
 #include "exec/warm/warm.h"
+#include "txn/wire.h"
 
 enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
 
@@ -218,7 +219,8 @@ bool exec_has_work(const struct exec *exec)
             return true;
     }
     return !list_is_empty(&exec->queues.ready) || !list_is_empty(&exec->queues.finished) ||
-           exec->queues.wake_now || record_owner_has_work(exec->parts.record_owner);
+           exec->queues.wake_now || record_owner_has_work(exec->parts.record_owner) ||
+           txn_wire_has_input(exec->parts.txn_wire);
 }
 
 bool exec_resumes_run_next_turn(const struct exec *exec)

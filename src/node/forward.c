@@ -31,6 +31,8 @@ void node_open_forwarding(struct node *node)
         .node = node_id(node),
     };
     node->forwarding.links = forward_links_new(&links);
+    if (node->shard_count > 1)
+        exec_connect_transactions(node->exec, links.rpc);
 }
 
 /* To be called after the server and exec were freed, because both use the home. */
@@ -63,6 +65,8 @@ void node_send_forwarded(struct node *node)
         return;
     exchange_causal_time(node);
     forward_links_send(node->forwarding.links);
+    if (node->shard_count > 1)
+        exec_send_transaction_messages(node->exec);
 }
 
 static struct home_trouble find_trouble(const struct node *node, const struct shard *shard)

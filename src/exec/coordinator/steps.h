@@ -10,7 +10,8 @@
 #include "commands/call.h"
 #include "txn/message.h"
 
-struct transaction;
+struct exec;
+struct txn;
 
 /* One command for the leader of one shard. Plain data: the caller fills it in, except for `result`.
  * The command is found by the name with which it was declared, so rename-command has no effect. */
@@ -28,9 +29,10 @@ struct txn_call {
  * fiber until all have a result. Adds their events, changes and counts to the transaction, in the
  * order of `calls`. Returns false if the attempt has ended, also by TXN_RESULT_FAILS_RUN: the
  * caller must then free its memory and return, and its reply is discarded. */
-MUST_USE bool txn_execute(struct transaction *transaction, struct txn_call *calls, size_t count);
+MUST_USE bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count);
 
-uint32_t txn_shard_of_key(const struct transaction *transaction, struct bytes key);
+struct exec *txn_exec(const struct txn *txn);
+uint32_t txn_shard_of_key(const struct txn *txn, struct bytes key);
 
 /* Returns the flags of a call whose reply is passed to c->reply as it is: its protocol, and
  * TXN_COMMAND_IN_SCRIPT. */
@@ -40,18 +42,18 @@ uint8_t txn_reply_flags(const struct call *c);
 void txn_pass_reply(struct call *c, const struct txn_result *result);
 
 /* Returns memory that is valid until the command of the client has ended. It is not cleared. */
-void *txn_allocate(struct transaction *transaction, size_t size);
+void *txn_allocate(struct txn *txn, size_t size);
 
 /* Adds a keyspace event, if its class is configured. call_notify(c, …) does the same for the
  * database of the call. */
-void txn_add_event(struct transaction *transaction, char event_class, struct txn_event event);
+void txn_add_event(struct txn *txn, char event_class, struct txn_event event);
 
 /* Adds to keyspace_hits and keyspace_misses, for lookups that the parts have not counted. */
-void txn_count_lookups(struct transaction *transaction, uint32_t hits, uint32_t misses);
+void txn_count_lookups(struct txn *txn, uint32_t hits, uint32_t misses);
 
 /* Makes the whole request fail with this error, which has no '-': nothing of it takes effect. The
  * caller must return. */
-void txn_fail(struct transaction *transaction, struct bytes error);
+void txn_fail(struct txn *txn, struct bytes error);
 
 /* Blocking needs no function of its own. The rule sends calls with TXN_COMMAND_MAY_BLOCK, which
  * leave waiters, and then calls call_block(c, …) like any command. The coordinator commits the

@@ -29,6 +29,7 @@
 #include "exec/state/state.h"
 #include "keyspace/hot_pages.h"
 #include "os/crash.h"
+#include "txn/wire.h"
 
 /* ---- requests on fibers ---- */
 
@@ -324,6 +325,15 @@ static struct request *next_finished_request(struct exec *exec)
     return request;
 }
 
+/* The messages of transactions make requests ready, and these send further messages. So a
+ * transaction whose leaders are on this node needs a new turn only to wait for a log entry. */
+static bool has_ready_request(struct exec *exec)
+{
+    if (exec->shard_count > 1 && list_is_empty(&exec->queues.ready))
+        (void)txn_wire_deliver(exec->parts.txn_wire);
+    return !list_is_empty(&exec->queues.ready);
+}
+
 /* Returns a finished request. If there is none, continues the requests whose wait has ended, in the
  * order in which they became ready, until one of them finishes. */
 static struct request *continue_until_finished(struct exec *exec)
@@ -332,7 +342,7 @@ static struct request *continue_until_finished(struct exec *exec)
     struct request *finished = next_finished_request(exec);
     if (finished != NULL)
         return finished;
-    while (!list_is_empty(&exec->queues.ready)) {
+    while (has_ready_request(exec)) {
         struct request *request = CONTAINER_OF(exec->queues.ready.next, struct request, wait.link);
         ASSERT(request->wait.stage == STAGE_READY);
         list_remove(&request->wait.link);

@@ -71,6 +71,9 @@ struct exec_parts {
     struct functions *functions;           /* records/functions.h */
     struct stored_scripts *stored_scripts; /* records/stored_scripts.h */
     struct record_owner *record_owner;     /* records/owner.h */
+    struct txn_wire *txn_wire;             /* txn/wire.h */
+    struct coordinators *coordinators;     /* coordinator/coordinators.h */
+    struct parts *txn_parts;               /* part/parts.h */
 };
 
 struct exec_histograms {
