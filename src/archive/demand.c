@@ -13,6 +13,7 @@
 #include "exec/exec.h"
 #include "exec/state/change_stream.h"
 #include "exec/records/owner.h"
+#include "shard/agenda.h"
 #include "sync/cut/watermarks.h"
 
 enum {
@@ -220,7 +221,11 @@ void archive_observe(struct archive *archive, uint64_t keep_us)
     shorten_records(archive);
     bool has_reader = archive_has_reader(archive, ARCHIVE_FOR_BACKUP) ||
                       archive_has_reader(archive, ARCHIVE_FOR_STREAM);
-    for (uint32_t id = 0; id < archive->options.shard_count; id++) {
+    struct agenda *agenda = shard_agenda(archive->shards[0].shard);
+    if (has_reader && !archive->shards[0].is_on)
+        agenda_request_turn_of_all(agenda);
+    AGENDA_FOR_EACH(agenda, id, archive->options.shard_count)
+    {
         struct archive_shard *as = &archive->shards[id];
         archive->progress += examine_entries(as);
         bool is_needed = has_reader || may_lack_record(archive, as);

@@ -14,6 +14,7 @@
 #include "archive/internal.h"
 #include "base/mutants.h"
 #include "base/steps.h"
+#include "shard/agenda.h"
 #include "sync/cut/watermarks.h"
 
 enum {
@@ -123,6 +124,7 @@ static void end_job(struct job *job)
     struct archive_writer *writer = &archive->writer;
     struct archive_shard *as = &archive->shards[writer->shard];
     writer->is_busy = false;
+    shard_request_turn(as->shard); /* Its mark may rise, and the next job may be due. */
     if (writer->write.err != DISK_OK)
         note_failure(archive, as);
     else if (writer->write.entries.size > 0)
@@ -323,13 +325,27 @@ static void submit_due_job(struct archive *archive, struct archive_space space)
     ASSERT(writer->is_busy); /* The worker has no other jobs. */
 }
 
+/* While no active shard has an archive, the next review is early enough for any job. */
+static bool may_have_job(const struct archive *archive, const struct agenda *agenda)
+{
+    AGENDA_FOR_EACH(agenda, id, archive->options.shard_count)
+    {
+        if (archive->shards[id].is_on || archive->shards[id].files.count > 0)
+            return true;
+    }
+    return archive->writer.write.obsolete.size > 0;
+}
+
 void archive_continue(struct archive *archive, struct archive_space space)
 {
+    const struct agenda *agenda = shard_agenda(archive->shards[0].shard);
     uint64_t now_us = archive->options.now->boot_us;
     archive_free_parked_streams(archive, now_us - min_of(now_us, PARKED_MAX_US));
-    if (!archive->writer.is_busy && now_us >= archive->writer.retry_us)
+    if (!archive->writer.is_busy && now_us >= archive->writer.retry_us &&
+        may_have_job(archive, agenda))
         submit_due_job(archive, space);
-    for (uint32_t id = 0; id < archive->options.shard_count; id++) {
+    AGENDA_FOR_EACH(agenda, id, archive->options.shard_count)
+    {
         if (archive->shards[id].is_on)
             update_kept_log(archive, &archive->shards[id]);
     }

@@ -210,6 +210,12 @@ void exec_propose_entries(struct exec *exec); /* closes the open entries and pro
 void exec_apply_entries(struct exec *exec);   /* applies committed entries, which opens gates */
 void exec_end_turn(struct exec *exec);        /* pages out objects and frees garbage */
 
+/* Makes the shards without work quiet, after all phases of a turn. REQUIRES: they have an agenda.
+ */
+void exec_deactivate_shards(struct exec *exec);
+/* Asserts that a quiet shard has no work, and has not changed since it was last active. */
+void exec_check_quiet(const struct exec *exec, uint32_t shard);
+
 /* Returns whether the loop must start the next turn at once. */
 bool exec_has_work(const struct exec *exec);
 /* Returns whether everything is applied and no run or load is active. */

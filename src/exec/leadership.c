@@ -91,7 +91,8 @@ void exec_update_leadership(struct exec *exec, struct turn_time now)
     ASSERT(exec->env.context == NULL);
     exec_set_time(exec, now);
     exec_count_time_of_runs(exec); /* before a lost leadership aborts them */
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
+    AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
+    {
         struct exec_shard *es = &exec->shards[id];
         uint64_t term = shard_lead_term(es->shard);
         if (term == es->leadership.term)
@@ -109,6 +110,7 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
+    exec_activate(es);
     exec_take_shard_back(es);
     if (es->leadership.term != 0)
         change_leadership(es, 0);

@@ -2,8 +2,10 @@
 #include "base/mutants.h"
 #include "exec/background/background.h"
 #include "exec/background/defragment.h"
+#include "exec/background/evict.h"
 #include "exec/background/memory.h"
 #include "exec/commands/record_writes.h"
+#include "exec/paging/paging.h"
 #include "exec/records/owner.h"
 #include "exec/request/admit.h"
 #include "exec/request/dispatch.h"
@@ -47,8 +49,8 @@ static void propose_change_stream(struct exec *exec)
 {
     if (exec->change_stream.version == 0 || exec->refusal.error != NULL)
         return;
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
         if (!exec_may_change_shard(es) || !exec_must_store_change_stream(es))
             continue;
         exec_close_entry(es);
@@ -64,15 +66,12 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
 {
     ASSERT(exec->env.context == NULL);
     exec_set_time(exec, now);
+    exec_count_turn(exec);
     exec_allow_reads_now(exec);
     exec_wake_timed_out_requests(exec);
     exec_wake_requests_of_next_turn(exec);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
-        exec_update_shard_time(es);
-        if (!exec_is_lent(es))
-            hot_set_clock(es->hot, now.boot_us);
-        exec_forget_lease(es);
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
         if (!list_is_empty(&es->queue) && exec_should_wake_queue(es))
             exec_wake_queued_requests(es);
     }
@@ -183,8 +182,8 @@ static void apply_entries(struct exec_shard *es)
 void exec_apply_entries(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
         if (exec_must_defer_entries(es))
             continue;
         uint64_t before = es->hot->released;
@@ -193,7 +192,7 @@ void exec_apply_entries(struct exec *exec)
         exec_advance_causal_time(exec, shard_watermark_us(es->shard));
         bool has_applied = es->hot->released > before;
         if (has_applied && before < es->effects.announced_index)
-            exec_announce_commit(exec, id);
+            exec_announce_commit(exec, es->id);
         if (es->freshness.has_deferred || (has_applied && !exec_leads(es)))
             exec_wake_queued_requests(es); /* Replica reads wait until these entries are applied. */
         freshness_set_deferred(&es->freshness, false);
@@ -207,6 +206,41 @@ void exec_end_turn(struct exec *exec)
     exec_continue_defragmentation(exec);
 }
 
+/* ---- quiet shards ---- */
+
+/* Returns whether the next turn must visit the shard, even if nothing activates it. A full shard
+ * gets room when other shards shrink. */
+static bool has_work(const struct exec_shard *es)
+{
+    if (es->holder != NULL || exec_is_lent(es) || es->hot->is_open || !list_is_empty(&es->queue) ||
+        !list_is_empty(&es->loads.all) || waiters_has_woken(es->waiters))
+        return true;
+    return es->leadership.term != shard_lead_term(es->shard) || es->large.entry != NULL ||
+           hot_has_applied_changes(es->hot) || !garbage_is_empty(&es->hot->garbage) ||
+           exec_has_conversion_work(es) || exec_shard_is_full(es);
+}
+
+/* exec_wake_now does not name the shard whose work continues, so it keeps all of them active. */
+void exec_deactivate_shards(struct exec *exec)
+{
+    if (exec->queues.wake_now)
+        return;
+    AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
+    {
+        struct exec_shard *es = &exec->shards[id];
+        if (!agenda_needs_visit(exec->activity.agenda, id) && !has_work(es))
+            exec_end_visit(es, exec_measure_sizes(es));
+    }
+}
+
+void exec_check_quiet(const struct exec *exec, uint32_t shard)
+{
+    const struct exec_shard *es = &exec->shards[shard];
+    ASSERT(!has_work(es));
+    struct shard_sizes sizes = exec_measure_sizes(es);
+    ASSERT(memcmp(&sizes, &es->activity.sizes, sizeof(sizes)) == 0);
+}
+
 /* ---- checks before the loop sleeps ---- */
 
 /* Returns whether requests can continue at once. This includes a request that a change has woken
@@ -214,7 +248,8 @@ void exec_end_turn(struct exec *exec)
 bool exec_has_work(const struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
+    AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
+    {
         if (exec->shards[id].holder == NULL && waiters_has_woken(exec->shards[id].waiters))
             return true;
     }

@@ -78,6 +78,7 @@ void node_close_components(struct node *node)
     cuts_free(node->cuts);        /* after the owners of cuts, and before the shards */
     watermarks_free(node->watermarks);
     resident_free(node->resident);
+    agenda_free(node->agenda);
     for (uint32_t id = 0; node->shards != NULL && id < node->shard_count; id++)
         shard_close(node->shards[id]);
     mem_free(node->shards);

@@ -378,8 +378,12 @@ static void handle_raft_output(struct node *node, uint32_t id)
  * another shard. Otherwise a shard with many entries could prevent the others from sending. */
 void node_handle_raft_output(struct node *node)
 {
-    for (uint32_t i = 0; i < node->shard_count; i++)
-        handle_raft_output(node, (node->first_shard + i) % node->shard_count);
+    for (uint32_t id = agenda_next_ticking(node->agenda, node->first_shard); id < node->shard_count;
+         id = agenda_next_ticking(node->agenda, id + 1))
+        handle_raft_output(node, id);
+    for (uint32_t id = agenda_next_ticking(node->agenda, 0); id < node->first_shard;
+         id = agenda_next_ticking(node->agenda, id + 1))
+        handle_raft_output(node, id);
 }
 
 /* Sends everything that was queued in this turn. The messages of a turn are sent together, because
@@ -418,7 +422,7 @@ static void find_client_address(const struct node *node, uint32_t id, uint64_t l
 }
 
 /* Gives exec/ the address of the leader, to which it redirects clients. While the address is
- * unknown, each turn tries again, because a new link may have reported it. */
+ * unknown, each visit tries again, because a new link may have reported it. */
 static void report_leader_to_exec(struct node *node, uint32_t id)
 {
     const struct shard *shard = node->shards[id];
@@ -454,7 +458,8 @@ static void report_lead_term_to_links(struct node *node, uint32_t id)
  * the next term has new ids. A single node steps down as well, and elects itself again. */
 static void step_down_if_ids_run_out(struct node *node)
 {
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
+    {
         if (!shard_may_execute(node->shards[id]) || !exec_needs_new_term(node->exec, id))
             continue;
         log_write(node->log, LOG_LEVEL_NOTICE,
@@ -476,7 +481,8 @@ static void check_health(struct node *node)
 
 void node_update_cluster(struct node *node)
 {
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
+    {
         report_leader_to_exec(node, id);
         report_lead_term_to_links(node, id);
     }

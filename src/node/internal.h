@@ -19,6 +19,7 @@
 #include "observe/observe.h"
 #include "peers/peers.h"
 #include "sentinel/sentinel.h"
+#include "shard/agenda.h"
 #include "sync/in/upstream.h"
 #include "sync/cut/cut.h"
 #include "sync/save/saves.h"
@@ -85,6 +86,7 @@ struct node {
     struct wal *wal;
     struct shard **shards;
     uint32_t shard_count;
+    struct agenda *agenda; /* NULL with one shard */
     struct exec *exec;
     struct command_table *table;
     struct server *server;

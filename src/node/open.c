@@ -216,6 +216,8 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
         if (!open_shard(node, recovery, id, error))
             return false;
     }
+    if (node->shard_count > 1)
+        node->agenda = agenda_new(node->shards, node->shard_count);
     return true;
 }
 

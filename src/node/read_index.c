@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "codec/fields.h"
 #include "exec/executor.h"
+#include "shard/agenda.h"
 
 enum { REQUESTS_MAX = 4096 }; /* Further requests get no useful answer. */
 
@@ -102,9 +103,10 @@ static void send_request(struct read_index *reads, uint32_t id)
 
 void read_index_exchange(struct read_index *reads)
 {
+    const struct agenda *agenda = shard_agenda(reads->options.shards[0]);
     answer_requests(reads);
-    for (uint32_t id = 0; id < reads->options.shard_count; id++)
-        send_request(reads, id);
+    AGENDA_FOR_EACH(agenda, id, reads->options.shard_count)
+    send_request(reads, id);
 }
 
 static enum rpc_outcome receive_request(void *reads, const struct rpc_message *request,

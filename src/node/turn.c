@@ -29,7 +29,8 @@ static int64_t max_sleep_us(struct node *node)
     int64_t wait = server_max_sleep_us(node->server);
     if (wait < 0 || wait > WAIT_MAX_US)
         wait = WAIT_MAX_US;
-    for (uint32_t id = 0; id < node->shard_count && wait > 0; id++) {
+    AGENDA_FOR_EACH_TICKING(node->agenda, id, node->shard_count)
+    {
         uint64_t deadline = shard_deadline_us(node->shards[id]);
         if (deadline <= node->now.boot_us)
             return 0;
@@ -37,6 +38,8 @@ static int64_t max_sleep_us(struct node *node)
             wait = (int64_t)(deadline - node->now.boot_us);
     }
     uint64_t deadline = exec_next_deadline_us(node->exec);
+    if (node->agenda != NULL && node->agenda->deadline_us < deadline)
+        deadline = node->agenda->deadline_us;
     if (node->peers != NULL && peers_deadline(node->peers) < deadline)
         deadline = peers_deadline(node->peers);
     if (watermarks_deadline_us(node->watermarks) < deadline)
@@ -89,7 +92,8 @@ static void handle_wake_ups(struct node *node, struct net_events events)
 
 static void log_flush_errors(struct node *node)
 {
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
+    {
         struct bytes error = shard_take_flush_error(node->shards[id]);
         if (error.size > 0)
             log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
@@ -123,16 +127,18 @@ void node_handle_done_jobs(struct node *node)
 /* Lets the Raft cores check their deadlines: elections, heartbeats and leases. */
 static void tick_shards(struct node *node)
 {
-    for (uint32_t id = 0; id < node->shard_count; id++)
-        shard_tick(node->shards[id], node->now.boot_us);
+    if (node->agenda != NULL)
+        agenda_begin_turn(node->agenda, node->now.boot_us, wal_synced_batch(node->wal));
+    AGENDA_FOR_EACH_TICKING(node->agenda, id, node->shard_count)
+    shard_tick(node->shards[id], node->now.boot_us);
 }
 
 /* Reports synced log batches to the Raft cores. Only then may a core send a vote or acknowledge the
  * entries in these batches, because a promise must survive a crash. */
 static void acknowledge_durable_batches(struct node *node)
 {
-    for (uint32_t id = 0; id < node->shard_count; id++)
-        shard_acknowledge_durable(node->shards[id], node->now.boot_us);
+    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
+    shard_acknowledge_durable(node->shards[id], node->now.boot_us);
 }
 
 /* Writes the log batch on the event loop thread if no reply waits for a sync. Passing the batch to
@@ -187,7 +193,12 @@ static void flush_shards(struct node *node)
     /* On a full disk a flush frees space, because the log of flushed entries can be deleted. */
     bool is_wanted =
         is_last || exec_wants_flush(node->exec) || health_refusal_text(node->health) != NULL;
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    if (is_wanted)
+        agenda_request_turn_of_all(node->agenda);
+    else if (is_long)
+        shard_request_turn(node->shards[pinning]);
+    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
+    {
         struct fsm_flush_policy policy = {
             .bytes_max = limits->shard_flush_bytes,
             .rows_max = limits->shard_flush_rows,
@@ -200,6 +211,24 @@ static void flush_shards(struct node *node)
             .cluster_version = limits->cluster_version,
         };
         shard_flush(node->shards[id], &policy, node->now.boot_us / 1000, node->workers.store);
+    }
+}
+
+/* Removes the shards without work from the agenda. The simulators, which have no threads, then
+ * check that no wake-up was forgotten. */
+static void deactivate_shards(struct node *node)
+{
+    if (node->agenda == NULL)
+        return;
+    exec_deactivate_shards(node->exec);
+    agenda_end_turn(node->agenda);
+    for (uint32_t id = 0; !node->options.has_threads && id < node->shard_count; id++) {
+        if (shard_set_has(&node->agenda->active, id))
+            continue;
+        agenda_check_quiet(node->agenda, id);
+        exec_check_quiet(node->exec, id);
+        ASSERT(node->peers == NULL ||
+               node->published[id].lead_term == shard_lead_term(node->shards[id]));
     }
 }
 
@@ -315,6 +344,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_end_turn(node->exec);
     if (node->options.has_threads)
         resident_limit(node->resident, node->now.boot_us, node->limits.memory_max);
+    deactivate_shards(node);
 
     startup_check_ready(node->startup, node->now.boot_us);
     node_record_delays(node);

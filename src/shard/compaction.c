@@ -119,6 +119,7 @@ void shard_keep_log_above(struct shard *shard, uint64_t index)
     ASSERT(index <= entry_log_last(&shard->log));
     shard->pin_index = index;
     set_compaction_limit(shard);
+    shard_request_turn(shard);
 }
 
 void shard_keep_log_for_archive(struct shard *shard, uint64_t index)
@@ -201,6 +202,13 @@ static void continue_mark_steps(struct shard *shard)
         DURABLE_STEP_VOID(base_noted, advance_log_start(shard));
         break;
     }
+}
+
+bool shard_has_due_compaction(const struct shard *shard)
+{
+    const struct shard_compaction *compaction = &shard->compaction;
+    return (compaction->state == SHARD_MARK_NONE && !shard_mark_is_durable(shard)) ||
+           compaction->compact_to > shard->log.base || shard->replaced.last > shard->replaced.base;
 }
 
 void shard_continue_compaction(struct shard *shard)

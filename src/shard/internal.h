@@ -2,6 +2,7 @@
 #pragma once
 
 #include "codec/members.h"
+#include "shard/agenda.h"
 #include "shard/entry_log.h"
 #include "shard/shard.h"
 
@@ -44,6 +45,7 @@ struct shard {
     uint64_t node_id, store_id;
     struct raft *raft;
     struct wal *wal;
+    struct agenda *agenda; /* NULL: each turn visits the shard */
     struct fsm fsm;
     struct entry_log log;
     /* The log that a snapshot has replaced; each turn frees a part of it. */
@@ -97,7 +99,15 @@ struct shard {
 /* ---- shard.c ---- */
 void shard_note_truncation(struct shard *shard, uint64_t first);
 
+/* ---- agenda.c ---- */
+
+/* Call this after the Raft core has received input that may cause output or commit entries. */
+void shard_note_core_input(struct shard *shard);
+
 /* ---- compaction.c ---- */
+
+/* True if compaction has a step to do, other than those that wait for a sync of the WAL. */
+bool shard_has_due_compaction(const struct shard *shard);
 void shard_continue_compaction(struct shard *shard);
 
 /* ---- open.c ---- */

@@ -36,11 +36,13 @@ void shard_set_electable(struct shard *shard, bool is_electable)
 {
     shard->is_not_electable = !is_electable;
     raft_set_electable(shard->raft, is_electable);
+    shard_note_core_input(shard);
 }
 
 void shard_set_sickness(struct shard *shard, uint8_t sickness)
 {
     raft_set_sickness(shard->raft, sickness);
+    shard_note_core_input(shard);
 }
 
 /* ---- transfers ---- */
@@ -48,6 +50,7 @@ void shard_set_sickness(struct shard *shard, uint8_t sickness)
 enum raft_err shard_transfer_leadership(struct shard *shard, uint64_t boot_us, uint64_t to)
 {
     ASSERT(to != 0 && to != shard->node_id);
+    shard_request_turn(shard);
     return raft_transfer_leadership(shard->raft, boot_us, to);
 }
 
@@ -77,9 +80,8 @@ static uint64_t transfer_to_best_voter(struct shard *shard, uint64_t boot_us, ui
             (best == NULL || is_better_successor(&peers[i], best)))
             best = &peers[i];
     }
-    return best != NULL && raft_transfer_leadership(shard->raft, boot_us, best->id) == RAFT_OK
-               ? best->id
-               : 0;
+    return best != NULL && shard_transfer_leadership(shard, boot_us, best->id) == RAFT_OK ? best->id
+                                                                                          : 0;
 }
 
 uint64_t shard_transfer_leadership_now(struct shard *shard, uint64_t boot_us, uint64_t to)
@@ -103,6 +105,7 @@ void shard_resign(struct shard *shard)
 {
     ASSERT(raft_role(shard->raft) == RAFT_LEADER);
     raft_resign(shard->raft);
+    shard_request_turn(shard);
 }
 
 bool shard_commits_without_this_node(const struct shard *shard)
@@ -118,6 +121,8 @@ struct raft_read shard_confirm_read(struct shard *shard, uint64_t boot_us, bool 
     struct raft_read read = raft_read(shard->raft, boot_us, may_use_lease);
     /* Only a round that is sent after this call can confirm the read. */
     ASSERT(read.verdict != RAFT_READ_WAIT || read.round > shard->reads_confirmed);
+    if (read.verdict != RAFT_READ_NOW)
+        shard_note_core_input(shard);
     return read;
 }
 
@@ -128,6 +133,7 @@ void shard_announce_new_commit(struct shard *shard, uint64_t boot_us)
     shard->announced_commit = raft_commit_index(shard->raft);
     struct raft_read unused = raft_read(shard->raft, boot_us, false);
     (void)unused;
+    shard_note_core_input(shard);
 }
 
 uint64_t shard_confirmed_read_round(const struct shard *shard)

@@ -98,6 +98,7 @@ enum raft_err shard_change_members(struct shard *shard, uint64_t boot_us, struct
     ASSERT(self->node == shard->node_id);
     if (change.kind == RAFT_REPLACE && NODE_MUTANT(new_disks_inherit_entries))
         change.kind = RAFT_RESTATE;
+    shard_request_turn(shard);
     enum raft_err err = raft_propose_change(shard->raft, boot_us, change, &index);
     if (err != RAFT_OK)
         return err;

@@ -143,6 +143,7 @@ void shard_handle_message(struct shard *shard, uint64_t boot_us, struct raft_mes
         ASSERT(none.last < none.first);
     }
     shard_note_leader_message(shard, message);
+    shard_note_core_input(shard);
 }
 
 /* ---- links ---- */
@@ -160,6 +161,7 @@ void shard_note_append_sent(struct shard *shard, const struct raft_message *mess
 void shard_resume_append(struct shard *shard, uint64_t node)
 {
     raft_resume_appends(shard->raft, node);
+    shard_note_core_input(shard);
 }
 
 void shard_note_slow_append(struct shard *shard, uint64_t node)
@@ -170,14 +172,17 @@ void shard_note_slow_append(struct shard *shard, uint64_t node)
 void shard_handle_link_down(struct shard *shard, uint64_t node)
 {
     raft_note_unreachable(shard->raft, node);
+    shard_note_core_input(shard);
 }
 
 void shard_handle_pulse(struct shard *shard, uint64_t boot_us, uint64_t leader, uint64_t term)
 {
     raft_note_pulse(shard->raft, boot_us, leader, term);
+    shard_note_core_input(shard);
 }
 
 void shard_handle_pulse_answer(struct shard *shard, uint64_t boot_us, uint64_t node, uint64_t term)
 {
     raft_note_pulse_answer(shard->raft, boot_us, node, term);
+    shard_note_core_input(shard);
 }

@@ -135,6 +135,7 @@ static bool discard_rows(struct shard *shard)
     shard->has_caught_up = false;
     shard->leader_term = 0;
     raft_set_rows_lost(shard->raft);
+    shard_request_turn(shard);
     return true;
 }
 

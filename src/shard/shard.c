@@ -140,6 +140,10 @@ bool shard_next_raft_output(struct shard *shard, uint64_t boot_us, struct raft_r
     if (out->role_changed)
         shard->lead_term = out->role == RAFT_LEADER ? out->term : 0;
     ASSERT(out->role != RAFT_LEADER || shard->lead_term == out->term);
+    if (out->role_changed || out->hard_state_changed || out->install_count > 0)
+        shard_request_turn(shard);
+    if (out->must_store)
+        agenda_activate(shard->agenda, shard->id);
     if (out->noop != 0)
         add_noop(shard, out);
     return true;
@@ -294,6 +298,8 @@ void shard_apply(struct shard *shard, struct entry *entry, uint64_t now_ms)
     raft_note_applied(shard->raft, entry->index);
     if (entry->kind == ENTRY_MEMBERS)
         shard->members_applied = entry->index;
+    if (entry->kind != ENTRY_ROWS)
+        shard_request_turn(shard); /* A new leader may execute now, or the members have changed. */
     record_replay_end(shard, entry->index, now_ms);
     shard_update_caught_up(shard);
 }
@@ -334,6 +340,7 @@ uint64_t shard_propose(struct shard *shard, struct buf *payload)
     entry->term = raft_term_now(shard->raft);
     ASSERT(entry->term == shard->lead_term);
     entry_log_append(&shard->log, entry);
+    agenda_activate(shard->agenda, shard->id);
     return entry->index;
 }
 

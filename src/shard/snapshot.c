@@ -29,6 +29,7 @@ bool shard_export_begin(struct shard *shard, struct store_export *export)
 bool shard_export_read(struct shard *shard, struct store_export *export, size_t bytes_max,
                        struct worker *readers)
 {
+    shard_request_turn(shard);
     return fsm_submit_export_read(&shard->fsm, export, bytes_max, readers);
 }
 
@@ -37,11 +38,13 @@ void shard_report_snapshot_begun(struct shard *shard, uint64_t boot_us, uint64_t
 {
     ASSERT(shard->lead_term != 0 && index >= shard_log_start(shard));
     raft_note_install_begun(shard->raft, boot_us, node, index);
+    shard_request_turn(shard);
 }
 
 void shard_report_snapshot_aborted(struct shard *shard, uint64_t boot_us, uint64_t node)
 {
     raft_note_install_abandoned(shard->raft, boot_us, node);
+    shard_request_turn(shard);
 }
 
 /* ---- receiving ---- */
@@ -55,6 +58,7 @@ void shard_set_frozen(struct shard *shard, bool is_frozen)
 {
     ASSERT(!is_frozen || raft_role(shard->raft) != RAFT_LEADER);
     shard->is_frozen = is_frozen;
+    shard_request_turn(shard);
 }
 
 bool shard_needs_snapshot(const struct shard *shard, uint64_t index)
@@ -71,11 +75,18 @@ bool shard_accepts_snapshot(const struct shard *shard, uint64_t from, const stru
            shard_needs_snapshot(shard, meta->applied_index);
 }
 
+static void submit_import_job(struct shard *shard, struct store_import *import,
+                              struct worker *worker)
+{
+    fsm_submit_import_job(&shard->fsm, import, worker);
+    shard_request_turn(shard);
+}
+
 void shard_import_begin(struct shard *shard, struct store_import *import, struct worker *worker)
 {
     ASSERT(!shard->is_frozen && worker != NULL);
     store_import_begin(shard->fsm.store, import);
-    fsm_submit_import_job(&shard->fsm, import, worker);
+    submit_import_job(shard, import, worker);
 }
 
 void shard_import_write(struct shard *shard, struct store_import *import, struct bytes rows,
@@ -84,7 +95,7 @@ void shard_import_write(struct shard *shard, struct store_import *import, struct
     ASSERT(rows.size > 0);
     ASSERT(!shard->is_frozen); /* the snapshot is published only after its last row */
     store_import_write(import, rows);
-    fsm_submit_import_job(&shard->fsm, import, worker);
+    submit_import_job(shard, import, worker);
 }
 
 bool shard_import_finish(struct shard *shard, struct store_import *import,
@@ -95,7 +106,7 @@ bool shard_import_finish(struct shard *shard, struct store_import *import,
         raft_role(shard->raft) == RAFT_LEADER ||
         !store_import_finish(shard->fsm.store, import, meta))
         return false;
-    fsm_submit_import_job(&shard->fsm, import, worker);
+    submit_import_job(shard, import, worker);
     return true;
 }
 
@@ -150,13 +161,13 @@ void shard_import_delete_old(struct shard *shard, struct store_import *import,
     ASSERT(shard_log_reset_is_durable(shard)); /* a requirement of store_import_delete_old */
     ASSERT(!shard->is_frozen);
     store_import_delete_old(shard->fsm.store, import);
-    fsm_submit_import_job(&shard->fsm, import, worker);
+    submit_import_job(shard, import, worker);
 }
 
 bool shard_import_abandon(struct shard *shard, struct store_import *import, struct worker *worker)
 {
     if (!store_import_abandon(shard->fsm.store, import))
         return false;
-    fsm_submit_import_job(&shard->fsm, import, worker);
+    submit_import_job(shard, import, worker);
     return true;
 }

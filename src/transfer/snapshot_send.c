@@ -3,6 +3,7 @@
  * up to a limit (log_retention.c). */
 #include "base/mutants.h"
 #include "codec/fields.h"
+#include "shard/agenda.h"
 #include "transfer/internal.h"
 
 enum {
@@ -121,6 +122,8 @@ static void begin_sending(struct transfer *transfer, struct sending *sending)
      * soon be aborted. So a newer flush is needed. */
     sending->needs_flush = flushed < lowest_accepted_index(transfer, sending) ||
                            shard_log_bytes_above(shard, flushed) > transfer->limits.behind_max / 2;
+    if (sending->needs_flush)
+        shard_request_turn(shard);
     if (sending->needs_flush || !shard_export_begin(shard, &sending->rows))
         return;
     uint64_t index = sending->rows.meta.applied_index;

@@ -1,3 +1,4 @@
+#include "shard/agenda.h"
 #include "transfer/internal.h"
 
 #include "base/mem.h"
@@ -45,6 +46,7 @@ void transfer_handle_input(struct transfer *transfer, uint64_t now_us,
 {
     ASSERT(input->stream.group < transfer->options.shard_count);
     transfer->now_us = now_us;
+    shard_request_turn(shard_at(transfer, input->stream.group));
     if (input->kind == PEERS_IN_STREAM_OPEN)
         receiving_handle_open(transfer, input);
     else if (input->kind == PEERS_IN_STREAM_STOP && input->stream.is_ours)
@@ -81,12 +83,16 @@ void transfer_step(struct transfer *transfer, uint64_t now_us, const struct tran
         if (transfer->sending[i].state != SENDING_NONE)
             sending_step(transfer, &transfer->sending[i]);
     }
+    const struct agenda *agenda = shard_agenda(shard_at(transfer, 0));
     uint64_t room = limits->lag_max;
-    for (uint32_t id = 0; id < transfer->options.shard_count; id++) {
+    AGENDA_FOR_EACH(agenda, id, transfer->options.shard_count)
+    {
         uint64_t kept = retention_choose_entries(transfer, id, room);
         ASSERT(kept <= room);
         room -= kept;
         receiving_step(transfer, id);
+        if (kept > 0 || transfer->receiving[id].state != RECEIVING_NONE)
+            shard_request_turn(shard_at(transfer, id));
     }
 }
 

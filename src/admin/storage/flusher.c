@@ -1,6 +1,7 @@
 #include "admin/storage/flusher.h"
 
 #include "base/mem.h"
+#include "shard/agenda.h"
 
 void flusher_init(struct flusher *flusher, const struct cluster_state *cluster)
 {
@@ -16,6 +17,7 @@ void flusher_fini(struct flusher *flusher)
 void flusher_flush_shard(struct flusher *flusher, uint32_t shard)
 {
     flusher->marks_wanted[shard] = shard_applied_index(flusher->cluster->shards[shard]);
+    shard_request_turn(flusher->cluster->shards[shard]);
 }
 
 void flusher_flush_all(struct flusher *flusher)

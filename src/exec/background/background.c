@@ -40,8 +40,8 @@ void exec_set_active_expiry(struct exec *exec, bool is_on)
 
 void exec_continue_background_work(struct exec *exec)
 {
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
         if (!exec_is_lent(es))
             exec_start_reading_keys_for_filter(es);
         if (es->holder != NULL || !shard_may_execute(es->shard) || exec->clock_unknown)
@@ -52,6 +52,6 @@ void exec_continue_background_work(struct exec *exec)
     exec_continue_big_key_search(exec);
     exec_continue_paging(exec, exec->parts.runs->culprits.is_stopping);
     /* This step is the last one, because its run may hold the shard. */
-    for (uint32_t id = 0; id < exec->shard_count; id++)
-        exec_continue_element_expiry(&exec->shards[id]);
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    exec_continue_element_expiry(es);
 }

@@ -47,6 +47,7 @@ void exec_continue_defragmentation(struct exec *exec)
     left = left < OBJECTS_PER_TURN_MAX ? left : OBJECTS_PER_TURN_MAX;
     while (pass->is_active && left > 0) {
         struct exec_shard *es = &exec->shards[pass->shard];
+        exec_activate(es);
         /* A suspended run or a helper thread may have pointers to objects or values. */
         if (es->holder != NULL || exec_count_offloads(es) > 0)
             return;

@@ -113,7 +113,15 @@ static uint64_t data_of_shard(const struct exec_shard *es)
 
 uint64_t exec_memory_after_evictions(const struct exec *exec)
 {
-    return exec_sum_of_shards(exec, memory_after_evictions);
+    return exec_sum_of_sizes(exec, SHARD_SIZE_MEMORY, memory_after_evictions);
+}
+
+struct shard_sizes exec_measure_sizes(const struct exec_shard *es)
+{
+    uint64_t memory = memory_after_evictions(es);
+    return (struct shard_sizes){{[SHARD_SIZE_DATA] = data_of_shard(es),
+                                 [SHARD_SIZE_MEMORY] = memory,
+                                 [SHARD_SIZE_LED_MEMORY] = exec_leads(es) ? memory : 0}};
 }
 
 /* The bytes of all shards together. They are measured once for several shards: otherwise the time
@@ -126,8 +134,10 @@ struct usage {
 static struct usage measure_usage(const struct exec *exec)
 {
     return (struct usage){
-        .data = exec_sum_of_shards(exec, data_of_shard),
-        .memory = exec->limits.evicts_from_memory ? exec_sum_of_shards(exec, memory_if_led) : 0,
+        .data = exec_sum_of_sizes(exec, SHARD_SIZE_DATA, data_of_shard),
+        .memory = exec->limits.evicts_from_memory
+                      ? exec_sum_of_sizes(exec, SHARD_SIZE_LED_MEMORY, memory_if_led)
+                      : 0,
     };
 }
 
@@ -312,6 +322,7 @@ static bool evict_from_other_shards(const struct exec_shard *es, const struct us
         struct exec_shard *other = &es->exec->shards[id];
         if (other == es || !may_evict_now(other))
             continue;
+        exec_activate(other);
         struct excess excess = find_excess(other, usage, 0);
         has_victims |= is_over(excess) && evict_some(other, excess, reserve);
     }
@@ -364,8 +375,8 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
 void exec_evict_in_background(struct exec *exec)
 {
     bool has_limit = exec->limits.data_max > 0;
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
         background_of(es)->is_full &= has_limit;
         if (has_limit && may_evict_now(es))
             exec_evict_found_victims(es);
@@ -375,8 +386,8 @@ void exec_evict_in_background(struct exec *exec)
     struct usage usage = measure_usage(exec);
     uint64_t reserve_max = part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX);
     bool is_near_limit = exceeds_limits(exec, &usage, reserve_max);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
         background_of(es)->is_full &= is_near_limit;
         if (is_near_limit && may_evict_now(es))
             keep_room(es, &usage);

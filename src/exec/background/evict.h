@@ -44,3 +44,6 @@ uint64_t exec_token_memory_max(const struct exec_shard *es);
 uint64_t exec_memory_after_evictions(const struct exec *exec);
 
 void exec_free_eviction(struct exec_shard *es);
+
+/* Returns the sizes that count towards the limits. REQUIRES: the shard has no open entry. */
+struct shard_sizes exec_measure_sizes(const struct exec_shard *es);

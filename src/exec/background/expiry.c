@@ -21,12 +21,12 @@
 #include "exec/state/following.h"
 
 enum {
-    EXPIRY_PERIOD_US = 100000,
     EXPIRY_ROWS_MAX = 1000, /* maximum number of T rows per read */
     EXPIRY_SLICE_SIZE = 1 << 20,
     EXPIRY_MARGIN_MS = 10000,     /* Two successive passes overlap by this much time. */
     EXPIRY_FULL_PERIOD = 256,     /* Of 256 passes, the first two start at the oldest T row. */
     EXPIRY_DAMAGED_US = 10000000, /* pause after a read that found damaged rows */
+    EXPIRY_HORIZON_MS = 10000,    /* how far a probe looks ahead */
     /* The memory-only mode examines this many objects per millisecond, which takes about 2 % of the
      * processor time. If more than a quarter of them have expired, each turn examines
      * EXAMINED_DENSE objects. */
@@ -42,7 +42,12 @@ struct expiry_scan {
     uint64_t passed_ms; /* Finished passes have read every T row with a time before this one. */
     uint64_t passes;
     bool is_in_pass; /* A pass is active, and `from` is where its next read starts. */
-    bool is_dense;   /* Many of the objects that were examined last had expired. */
+    /* An idle shard reads no T rows until one is due. It finds that time with a probe, which reads
+     * the next T row. The result is valid while the applied index is `read_index`. */
+    bool is_probing;
+    uint64_t read_index;  /* the applied index at the last read */
+    uint64_t next_row_ms; /* no T row is due before this time; 0: unknown */
+    bool is_dense;        /* Many of the objects that were examined last had expired. */
 };
 
 static row_scan_fn handle_expiry_slice;
@@ -69,17 +74,32 @@ static struct expiry_scan *get_expiry_scan(struct exec_shard *es)
  * that were applied late, and cold keys, which one pass loads and the next one deletes. Keys that
  * expired long ago, while no node ran, are loaded by the first full pass and deleted by the second
  * one. */
-static void begin_expiry_pass(struct expiry_scan *scan)
+static void begin_expiry_pass(struct expiry_scan *scan, bool is_full, uint64_t to_ms)
 {
     ASSERT(!scan->is_in_pass);
-    bool is_full = scan->passes++ % EXPIRY_FULL_PERIOD < 2 || scan->passed_ms < EXPIRY_MARGIN_MS;
+    is_full |= scan->passed_ms < EXPIRY_MARGIN_MS;
     uint64_t from_ms = is_full ? 0 : scan->passed_ms - EXPIRY_MARGIN_MS;
     buf_clear(&scan->rows.from);
     buf_clear(&scan->rows.to);
     row_key_append_expiry(&scan->rows.from, from_ms, 0, 0, bytes_of(NULL, 0));
-    row_key_append_expiry(&scan->rows.to, scan->rows.es->now_us / 1000 + 1, 0, 0,
-                          bytes_of(NULL, 0));
-    scan->is_in_pass = true;
+    row_key_append_expiry(&scan->rows.to, to_ms, 0, 0, bytes_of(NULL, 0));
+}
+
+/* Prepares a pass or a probe. Returns false if neither is necessary. */
+static bool prepare_read(struct expiry_scan *scan)
+{
+    const struct exec_shard *es = scan->rows.es;
+    uint64_t now_ms = es->now_us / 1000, index = shard_applied_index(es->shard);
+    bool is_full = scan->passes++ % EXPIRY_FULL_PERIOD < 2;
+    bool is_idle = !is_full && index == scan->read_index;
+    if (is_idle && now_ms < scan->next_row_ms)
+        return false;
+    scan->is_probing = is_idle && scan->next_row_ms == 0;
+    scan->read_index = index;
+    scan->next_row_ms = 0;
+    begin_expiry_pass(scan, is_full, now_ms + (scan->is_probing ? EXPIRY_HORIZON_MS : 1));
+    scan->is_in_pass = !scan->is_probing;
+    return true;
 }
 
 /* Deletes a key that has expired, or the expired elements of its value. `name` is a copy of the
@@ -171,10 +191,9 @@ void exec_start_reading_expired_keys(struct exec_shard *es)
         expire_objects(scan);
         return;
     }
-    scan->due_us = exec->now.boot_us + EXPIRY_PERIOD_US;
-    if (!scan->is_in_pass)
-        begin_expiry_pass(scan);
-    (void)row_scan_read(&scan->rows, EXPIRY_ROWS_MAX);
+    scan->due_us = agenda_next_review_us(exec->now.boot_us);
+    if (scan->is_in_pass || prepare_read(scan))
+        (void)row_scan_read(&scan->rows, scan->is_probing ? 1 : EXPIRY_ROWS_MAX);
 }
 
 /* Deletes a T row whose key no longer has this TTL. */
@@ -254,11 +273,29 @@ static void process_due_rows(struct expiry_scan *scan)
     scan->is_in_pass = false;
 }
 
+/* If the probe has failed, or has found a row that is due, a pass begins at once. */
+static void end_probe(struct expiry_scan *scan, enum store_err err)
+{
+    struct bytes rows = buf_bytes(&scan->rows.read.rows);
+    struct row row = {.key = buf_bytes(&scan->rows.to)};
+    struct row_key next;
+    bool is_known = err == STORE_OK &&
+                    (rows.size > 0 ? rows_next(&rows, &row) == ROWS_OK : scan->rows.read.complete);
+    scan->next_row_ms =
+        is_known && row_key_decode(row.key, &next) && next.expire_ms > 0 ? next.expire_ms : 1;
+    if (scan->next_row_ms <= scan->rows.es->now_us / 1000)
+        scan->due_us = scan->rows.es->exec->now.boot_us;
+}
+
 static void handle_expiry_slice(struct row_scan *rows, enum store_err err)
 {
     struct expiry_scan *scan = CONTAINER_OF(rows, struct expiry_scan, rows);
     struct exec_shard *es = rows->es;
     struct exec *exec = es->exec;
+    if (scan->is_probing) {
+        end_probe(scan, err);
+        return;
+    }
     /* The result is only used if this node can still change the shard. Otherwise the same range is
      * read again later. */
     uint64_t begin_us = exec_measure_us(exec);

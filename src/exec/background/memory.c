@@ -152,6 +152,7 @@ static void page_out_share(struct exec *exec, double share, bool only_followed)
         struct exec_shard *es = &exec->shards[id];
         if (only_followed && exec_leads(es))
             continue;
+        exec_activate(es);
         uint64_t bytes = (uint64_t)((double)exec_memory_of_shard(es).all * share) + 1;
         if (exec_has_objects_in_use(es))
             background_of(es)->postponed_page_out = bytes;
@@ -295,12 +296,13 @@ static void start_garbage_job(struct exec_shard *es)
 void exec_reduce_memory(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        background_of(&exec->shards[id])->postponed_page_out = 0;
-        background_of(&exec->shards[id])->mirrored_rows = 0;
-        page_out_tokens(&exec->shards[id]);
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
+        background_of(es)->postponed_page_out = 0;
+        background_of(es)->mirrored_rows = 0;
+        page_out_tokens(es);
     }
     page_out_objects(exec);
-    for (uint32_t id = 0; id < exec->shard_count; id++)
-        start_garbage_job(&exec->shards[id]);
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    start_garbage_job(es);
 }

@@ -52,6 +52,7 @@ static void use_key(struct exec_shard *es, struct keyspace *keyspace, struct byt
 bool exec_use_sampled_keys(struct exec *exec, uint32_t shard, struct bytes sample)
 {
     struct exec_shard *es = &exec->shards[shard];
+    exec_activate(es);
     uint32_t database;
     struct bytes key;
     if (!exec_may_change_shard(es))

@@ -292,13 +292,20 @@ static bool do_step(struct conversion *conversion)
     return true;
 }
 
+bool conversion_has_work(const struct conversion *conversion)
+{
+    const struct exec_shard *es = conversion->rows.es;
+    const struct hot_pages *pages = es->hot->pages;
+    return conversion->stage != CONVERSION_IDLE || pages->candidates.count > 0 ||
+           pages->unfinished_index_id != 0 || es->loads.conversion != NULL;
+}
+
 void conversion_continue(struct conversion *conversion)
 {
     struct exec_shard *es = conversion->rows.es;
     struct hot_pages *pages = es->hot->pages;
     bool is_idle = conversion->stage == CONVERSION_IDLE;
-    if (is_idle && pages->candidates.count == 0 && pages->unfinished_index_id == 0 &&
-        es->loads.conversion == NULL)
+    if (!conversion_has_work(conversion))
         return;
     bool is_new_term = conversion->term != es->leadership.term;
     if (is_new_term) { /* The entries of the old term may never be applied. */

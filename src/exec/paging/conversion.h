@@ -46,3 +46,6 @@ void conversion_continue(struct conversion *conversion);
 
 /* Returns the object id of a value that must not be converted now, or 0. */
 uint64_t conversion_refused_id(const struct conversion *conversion);
+
+/* Returns whether conversion_continue may have something to do. */
+bool conversion_has_work(const struct conversion *conversion);

@@ -112,8 +112,8 @@ static struct paging_policy choose_policy(const struct exec *exec, bool is_stopp
 void exec_continue_paging(struct exec *exec, bool is_stopping)
 {
     const struct paging_policy common = choose_policy(exec, is_stopping);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
         if (exec_is_lent(es))
             continue;
         struct paging_policy policy = common;
@@ -123,6 +123,11 @@ void exec_continue_paging(struct exec *exec, bool is_stopping)
         conversion_continue(&paging_of(es)->conversion);
         paging_search_continue(&paging_of(es)->search);
     }
+}
+
+bool exec_has_conversion_work(const struct exec_shard *es)
+{
+    return conversion_has_work(&paging_of(es)->conversion);
 }
 
 void exec_continue_conversion(struct exec_shard *es)

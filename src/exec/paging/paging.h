@@ -10,6 +10,9 @@ void exec_free_paging(struct exec *exec); /* No read may be active. */
  * the requests of each turn. While the process is stopping, nothing is converted. */
 void exec_continue_paging(struct exec *exec, bool is_stopping);
 
+/* Returns whether a value of the shard is being converted, or waits for that. */
+bool exec_has_conversion_work(const struct exec_shard *es);
+
 /* Continues only the conversion of one shard. To be called when a suspended run has ended, because
  * the next run may hold the shard again before the turn ends. */
 void exec_continue_conversion(struct exec_shard *es);

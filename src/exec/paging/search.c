@@ -5,10 +5,9 @@
 #include "keyspace/hot_pages.h"
 
 enum {
-    /* At most 50,000 rows in a second take a few percent of a processor. */
+    /* One slice in each review makes 50,000 rows in a second: a few percent of a processor. */
     SLICE_ROWS = 5000,
     SLICE_SIZE = 1 << 20,
-    SLICE_PERIOD_US = 100000,
 };
 
 /* Returns false if the key should be converted, but the candidates have no room for it. */
@@ -83,7 +82,7 @@ void paging_search_continue(struct paging_search *search)
     if (now_us < search->due_us || search->rows.is_running || !es->hot->pages->policy.converts ||
         !shard_may_execute(es->shard))
         return;
-    search->due_us = now_us + SLICE_PERIOD_US;
+    search->due_us = agenda_next_review_us(now_us);
     begin_search_if_needed(search);
     if (search->is_active && es->hot->pages->candidates.count <= CANDIDATES_MAX / 2)
         (void)row_scan_read(&search->rows, SLICE_ROWS);

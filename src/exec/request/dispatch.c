@@ -230,6 +230,8 @@ static enum exec_result start_request(struct exec *exec, struct request *request
 {
     ASSERT(exec->env.context == NULL);
     struct route route = exec_route(exec, request);
+    if (route.kind == ROUTE_ONE)
+        exec_activate(&exec->shards[route.shard]);
     if (route.kind == ROUTE_ONE && waiters_has_woken(exec->shards[route.shard].waiters))
         run_woken_requests(&exec->shards[route.shard]);
     struct admission admission = exec_admit(exec, request, route);
@@ -313,9 +315,12 @@ enum exec_result exec_run(struct exec *exec, struct request *request)
  * key which has changed, because there may be no other request for their shard in this turn. */
 static struct request *next_finished_request(struct exec *exec)
 {
-    for (uint32_t id = 0; id < exec->shard_count && list_is_empty(&exec->queues.finished); id++) {
-        if (waiters_has_woken(exec->shards[id].waiters))
-            run_woken_requests(&exec->shards[id]);
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
+        if (!list_is_empty(&exec->queues.finished))
+            break;
+        if (waiters_has_woken(es->waiters))
+            run_woken_requests(es);
     }
     if (list_is_empty(&exec->queues.finished))
         return NULL;

@@ -11,23 +11,6 @@
 
 enum { EXEC_REFUSAL_SIZE = 256 };
 
-/* A set of shard ids. */
-struct shard_set {
-    uint64_t words[EXEC_SHARDS_MAX / 64];
-};
-
-static inline void shard_set_add(struct shard_set *set, uint32_t id)
-{
-    ASSERT(id < EXEC_SHARDS_MAX);
-    set->words[id / 64] |= 1ULL << (id % 64);
-}
-
-static inline bool shard_set_has(const struct shard_set *set, uint32_t id)
-{
-    ASSERT(id < EXEC_SHARDS_MAX);
-    return (set->words[id / 64] >> (id % 64) & 1) != 0;
-}
-
 /* The state of a transaction or script that may have to be undone (undo.h). */
 struct run_undo {
     bool has_savepoint; /* All changes of the run can be undone. */

@@ -54,6 +54,7 @@ void exec_lock_shards(struct run *run, bool uses_all_shards)
     for (struct exec_shard *es = exec_next_shard_of_run(run, 0); es != NULL;
          es = exec_next_shard_of_run(run, es->id + 1)) {
         ASSERT(exec_leads(es) != run->is_replica);
+        exec_activate(es);
         if (!run->is_exclusive)
             continue;
         ASSERT(es->holder == NULL || NODE_MUTANT(holder_is_ignored));

@@ -20,6 +20,7 @@ static void end_read(struct job *job)
     struct row_scan *scan = CONTAINER_OF(job, struct row_scan, read.job);
     if (scan->kind->uses_hot_memory && exec_hold_job_if_lent(scan->es, job, end_read))
         return;
+    exec_activate(scan->es);
     scan->is_running = false;
     scan->kind->on_slice(scan, shard_read_end(scan->es->shard, &scan->read));
     ASSERT(!scan->is_running);

@@ -12,7 +12,9 @@ enum { DEADLINES_START = 64 };
 static struct exec_shard *shard_of_request(struct exec *exec, const struct request *request)
 {
     ASSERT(request->wait.block.shard < exec->shard_count);
-    return &exec->shards[request->wait.block.shard];
+    struct exec_shard *es = &exec->shards[request->wait.block.shard];
+    exec_activate(es); /* A waiter that leaves may wake the next one. */
+    return es;
 }
 
 /* ---- deadlines: a binary heap of requests ---- */

@@ -12,6 +12,7 @@ void exec_set_change_stream(struct exec *exec, struct change_stream_setting sett
     if (exec->is_memory_only || setting.version <= exec->change_stream.version)
         return;
     exec->change_stream = setting;
+    agenda_request_turn_of_all(exec->activity.agenda);
     exec_wake_now(exec);
 }
 

@@ -52,7 +52,7 @@ uint64_t exec_hot_memory(const struct exec *exec)
 
 uint64_t exec_data_size(const struct exec *exec)
 {
-    return exec_sum_of_shards(exec, exec_data_size_of_shard);
+    return exec_sum_of_sizes(exec, SHARD_SIZE_DATA, exec_data_size_of_shard);
 }
 
 uint64_t exec_shard_data_size(const struct exec *exec, uint32_t shard)

@@ -12,6 +12,7 @@ void exec_open_entry(struct exec_shard *es)
     if (es->hot->is_open || es->hot->is_replica)
         return;
     ASSERT(exec_leads(es));
+    exec_activate(es);
     exec_update_change_stream(es);
     hot_open_entry(es->hot, shard_next_index(es->shard));
 }
@@ -93,6 +94,7 @@ void exec_propose_empty_entry(struct exec_shard *es)
 {
     ASSERT(!es->hot->is_open && es->effects.rows.size == 0);
     struct buf payload = {0};
+    exec_activate(es);
     begin_payload(es, 0, &payload);
     exec_update_change_stream(es);
     if (hot_has_change_stream(es->hot))
@@ -118,8 +120,8 @@ void exec_close_full_entry(struct exec_shard *es)
 void exec_propose_entries(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        struct exec_shard *es = &exec->shards[id];
+    EXEC_FOR_EACH_ACTIVE(exec, es)
+    {
         /* All changes of a suspended run must be in one entry, which closes when the run ends. */
         if (es->holder == NULL || NODE_MUTANT(close_in_suspended))
             exec_close_entry(es);

@@ -48,6 +48,8 @@ bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_
     struct freshness *freshness = &exec->shards[shard].freshness;
     bool is_new = time_us > freshness->wanted_us;
     freshness->wanted_us = later_of(freshness->wanted_us, time_us);
+    if (is_new)
+        shard_request_turn(exec->shards[shard].shard);
     return is_new;
 }
 
@@ -73,6 +75,7 @@ enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct reques
 {
     ASSERT(!exec_leads(es));
     struct freshness *freshness = &es->freshness;
+    exec_activate(es);
     uint64_t now_us = es->exec->now.boot_us, fresh_us = fresh_as_of_us(es);
     if (request->wait.replica_since_us == 0)
         request->wait.replica_since_us = now_us;
@@ -132,6 +135,8 @@ void exec_end_read_index(struct exec *exec, uint32_t shard, uint64_t round_us, u
         return; /* A later round has ended before, or the answer is invalid (L11). */
     if (NODE_MUTANT(rounds_count_from_answer))
         round_us = freshness->begun_us = exec->now.boot_us;
+    if (freshness->wanted_us > round_us)
+        exec_activate(es); /* The next round is due. */
     if (is_applied(es, freshness->awaited)) {
         freshness->applied = freshness->awaited;
         freshness->awaited = freshness->newest;

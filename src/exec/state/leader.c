@@ -185,6 +185,7 @@ bool exec_may_change_shard(const struct exec_shard *es)
 static bool has_lease(struct exec_shard *es)
 {
     ASSERT(exec_leads(es));
+    exec_activate(es); /* forgets the result of an earlier turn */
     if (!es->leadership.is_lease_checked) {
         struct raft_read read = shard_confirm_read(es->shard, es->exec->now.boot_us, true);
         es->leadership.has_lease = read.verdict == RAFT_READ_NOW;

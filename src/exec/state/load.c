@@ -623,6 +623,7 @@ struct load *load_new(struct exec_shard *es, struct keyspace *keyspace)
     list_init(&load->waiters);
     list_init(&load->deferred);
     list_push_back(&es->loads.all, &load->link);
+    exec_activate(es);
     return load;
 }
 

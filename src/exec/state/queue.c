@@ -23,6 +23,7 @@ enum exec_result exec_wait_in_queue(struct exec_shard *es, struct request *reque
 {
     ASSERT(request->wait.run == NULL && list_is_empty(&request->wait.link));
     ASSERT(request->wait.loads_left == 0); /* Otherwise two events could wake the request. */
+    exec_activate(es);
     request->wait.stage = STAGE_QUEUED;
     list_push_back(&es->queue, &request->wait.link);
     return EXEC_WAITING;

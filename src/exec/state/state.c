@@ -16,6 +16,7 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
 {
     struct exec_shard *es = &exec->shards[id];
     *es = (struct exec_shard){.exec = exec, .shard = options->shards[id], .id = id};
+    es->activity.turn = exec->activity.turn; /* There is no time before the first turn. */
     es->hot = hot_new(options->hash_seed);
     es->records = es->hot->records;
     es->watches = es->hot->signals.watches;
@@ -39,6 +40,7 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->shard_count = options->shard_count;
     exec->shards = mem_zero(options->shard_count * sizeof(*exec->shards));
     exec->gates = mem_zero(options->shard_count * sizeof(*exec->gates));
+    exec->activity = (struct exec_activity){.agenda = shard_agenda(options->shards[0]), .turn = 1};
     exec->table = options->table;
     exec->readers = options->readers;
     exec->freer = options->freer;
@@ -155,6 +157,7 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits)
         hot_set_encoding_limits(exec->shards[id].hot, &limits.types);
         hot_set_policy(exec->shards[id].hot, &limits.policy);
     }
+    agenda_request_turn_of_all(exec->activity.agenda);
 }
 
 bool exec_has_queues(const struct exec *exec)
@@ -165,6 +168,8 @@ bool exec_has_queues(const struct exec *exec)
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)
 {
     ASSERT(error == NULL || error[0] != 0);
+    if ((error == NULL) != (exec->refusal.error == NULL))
+        agenda_request_turn_of_all(exec->activity.agenda);
     exec->refusal.error = error;
     exec->refusal.deletes_left = deletes_max;
     exec->env.refuses_writes = error != NULL;

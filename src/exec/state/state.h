@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/prng.h"
 #include "exec/executor.h"
+#include "exec/state/activity.h"
 #include "exec/state/block.h"
 #include "exec/state/change_stream.h"
 #include "exec/state/effects.h"
@@ -17,8 +18,9 @@
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "placement/router.h"
+#include "shard/agenda.h"
 
-enum { EXEC_SHARDS_MAX = 1024 }; /* maximum of the directive `shards` */
+enum { EXEC_SHARDS_MAX = SHARD_SET_MAX }; /* maximum of the directive `shards` */
 
 struct exec_shard {
     struct exec *exec;
@@ -40,6 +42,7 @@ struct exec_shard {
     struct run *holder;
     struct list queue; /* requests that wait until the shard can run them (queue.h) */
 
+    struct shard_activity activity;
     struct leadership leadership;
     struct freshness freshness;
     struct exec_stall stall;
@@ -108,6 +111,7 @@ struct exec {
     _Atomic bool tracks_changes;
 
     struct turn_time now;
+    struct exec_activity activity;
     /* No quorum confirms now.wall_us, so leaders must not write it into log entries (L10). */
     bool clock_unknown;
     uint64_t causal_us; /* see exec_causal_time_us */
@@ -162,6 +166,27 @@ static inline uint32_t exec_shard_of_key(const struct exec *exec, struct bytes k
     return router_shard_of_key(exec_router(exec), key);
 }
 
+/* Makes the rest of this turn visit the shard, and gives it the time of the turn (activity.h). */
+static inline void exec_activate(struct exec_shard *es)
+{
+    if (es->activity.turn != es->exec->activity.turn)
+        exec_begin_visit(es);
+}
+
+/* Returns the first active shard from `id` on, with the time of the turn; NULL: there is none. */
+static inline struct exec_shard *exec_next_active(struct exec *exec, uint32_t id)
+{
+    id = agenda_next(exec->activity.agenda, id);
+    if (id == exec->shard_count)
+        return NULL;
+    exec_activate(&exec->shards[id]);
+    return &exec->shards[id];
+}
+
+#define EXEC_FOR_EACH_ACTIVE(exec, es)                                                             \
+    for (struct exec_shard *es = exec_next_active(exec, 0); es != NULL;                            \
+         es = exec_next_active(exec, es->id + 1))
+
 static inline bool exec_leads(const struct exec_shard *es)
 {
     return es->leadership.term != 0 && shard_lead_term(es->shard) == es->leadership.term;
@@ -205,8 +230,9 @@ static inline uint64_t exec_measure_us(const struct exec *exec)
 }
 
 /* Returns the time that commands on the shard use, for instance for TTLs (L10). */
-static inline uint64_t exec_read_time_us(const struct exec_shard *es)
+static inline uint64_t exec_read_time_us(struct exec_shard *es)
 {
+    exec_activate(es);
     return exec_leads(es) ? es->now_us : es->read_us;
 }
 

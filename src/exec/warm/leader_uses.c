@@ -210,8 +210,10 @@ static bool use_slice(struct leader_uses *uses, struct exec_shard *es)
         pass->stamp = slice->stamp;
         pass->has_skipped = false;
     }
-    if (slice->uses.size > 0)
+    if (slice->uses.size > 0) {
+        exec_activate(es);
         exec_note_uses(es);
+    }
     pass->has_skipped |=
         !preloader_begin(uses->preloader, es, buf_bytes(&slice->uses), PRELOAD_REPLACING);
     pass->cursor = slice->next;

@@ -120,6 +120,7 @@ static void continue_loading(struct saved_uses *saved)
     struct preloader *preloader = saved->options.preloader;
     if (saved->has_block && saved->block.shard < exec->shard_count) {
         struct exec_shard *es = &exec->shards[saved->block.shard];
+        exec_activate(es);
         if (!preloader_accepts(preloader, es))
             return;
         (void)preloader_begin(preloader, es, buf_bytes(&saved->block.uses),

@@ -20,6 +20,7 @@
 #include "exec/exec.h"
 #include "exec/executor.h"
 #include "os/pace.h"
+#include "shard/agenda.h"
 #include "store/view.h"
 
 /* A view keeps the row buffers in memory for as long as it is read. So if they have more than
@@ -374,6 +375,15 @@ void cuts_free(struct cuts *cuts)
     mem_free(cuts);
 }
 
+static void wake_shards_for_flush(const struct cut *cut)
+{
+    struct shard *const *shards = cut->cuts->options.shards;
+    for (uint32_t id = 0; id < cut_shard_count(cut); id++) {
+        if (shard_flushed_index(shards[id]) < cut->shards[id].flush_index)
+            shard_request_turn(shards[id]);
+    }
+}
+
 void cuts_update(struct cuts *cuts)
 {
     struct list *at, *after;
@@ -385,6 +395,7 @@ void cuts_update(struct cuts *cuts)
             continue_waiting(cut);
         else if (cut->owner_job == NULL)
             check_views(cut);
+        wake_shards_for_flush(cut);
     }
 }
 

@@ -1,0 +1,39 @@
+/* Begins and ends the visits of shards, and keeps the sizes of the quiet ones. */
+#include "exec/state/activity.h"
+
+#include "exec/state/state.h"
+
+void exec_count_turn(struct exec *exec)
+{
+    exec->activity.turn++;
+}
+
+void exec_begin_visit(struct exec_shard *es)
+{
+    struct exec *exec = es->exec;
+    es->activity.turn = exec->activity.turn;
+    agenda_activate(exec->activity.agenda, es->id);
+    exec_update_shard_time(es);
+    if (!exec_is_lent(es))
+        hot_set_clock(es->hot, exec->now.boot_us);
+    exec_forget_lease(es);
+}
+
+void exec_end_visit(struct exec_shard *es, struct shard_sizes sizes)
+{
+    struct exec_activity *all = &es->exec->activity;
+    for (int kind = 0; kind < SHARD_SIZE_COUNT; kind++)
+        all->sums.of[kind] += sizes.of[kind] - es->activity.sizes.of[kind];
+    es->activity = (struct shard_activity){.sizes = sizes};
+    agenda_deactivate(all->agenda, es->id);
+}
+
+uint64_t exec_sum_of_sizes(const struct exec *exec, enum shard_size kind,
+                           uint64_t (*measure)(const struct exec_shard *es))
+{
+    const struct agenda *agenda = exec->activity.agenda;
+    uint64_t sum = exec->activity.sums.of[kind];
+    AGENDA_FOR_EACH(agenda, id, exec->shard_count)
+    sum += measure(&exec->shards[id]) - exec->shards[id].activity.sizes.of[kind];
+    return sum;
+}

@@ -1,0 +1,48 @@
+/* The part of exec in the agenda (shard/agenda.h). A turn visits only the active shards, so the
+ * time and the lease of a quiet shard are old. exec_activate (state.h) renews them.
+ *
+ * Admitting a request, queuing it, locking a shard for a run, opening an entry, loading a key and
+ * completing a row scan all activate the shard. Other code that changes a shard must call
+ * exec_activate first. Work that is left for the next turn belongs into has_work of exec/turn.c. */
+#pragma once
+
+#include <stdint.h>
+
+struct exec;
+struct exec_shard;
+
+/* The sizes whose sum over all shards each turn needs. */
+enum shard_size {
+    SHARD_SIZE_DATA,
+    SHARD_SIZE_MEMORY,
+    SHARD_SIZE_LED_MEMORY,
+    SHARD_SIZE_COUNT,
+};
+
+struct shard_sizes {
+    uint64_t of[SHARD_SIZE_COUNT];
+};
+
+struct shard_activity {
+    uint64_t turn;            /* the turn for which the time of the shard is set; 0: it is quiet */
+    struct shard_sizes sizes; /* when the shard last became quiet */
+};
+
+struct exec_activity {
+    struct agenda *agenda;   /* NULL: all shards are always active */
+    uint64_t turn;           /* counts the turns, from 1 on */
+    struct shard_sizes sums; /* of shard_activity.sizes */
+};
+
+/* From now on, each shard gets the time of exec->now before it is used. */
+void exec_count_turn(struct exec *exec);
+
+/* The slow path of exec_activate. */
+void exec_begin_visit(struct exec_shard *es);
+
+/* Makes the shard quiet, and stores the sizes that it has until it is activated again. */
+void exec_end_visit(struct exec_shard *es, struct shard_sizes sizes);
+
+/* Returns the sum of `measure` for all shards, but calls it only for the active ones. */
+uint64_t exec_sum_of_sizes(const struct exec *exec, enum shard_size kind,
+                           uint64_t (*measure)(const struct exec_shard *es));
