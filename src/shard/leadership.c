@@ -36,13 +36,11 @@ void shard_set_electable(struct shard *shard, bool is_electable)
 {
     shard->is_not_electable = !is_electable;
     raft_set_electable(shard->raft, is_electable);
-    shard_note_core_input(shard);
 }
 
 void shard_set_sickness(struct shard *shard, uint8_t sickness)
 {
     raft_set_sickness(shard->raft, sickness);
-    shard_note_core_input(shard);
 }
 
 /* ---- transfers ---- */

@@ -478,7 +478,7 @@ void cluster_transfer(struct cluster *cluster)
         return;
     struct world *world = &cluster->nodes[leader].world;
     enum raft_err err =
-        raft_transfer_leadership(world->node->shards[id]->raft, world->now.boot_us, to);
+        shard_transfer_leadership(world->node->shards[id], world->now.boot_us, to);
     cluster_trace(cluster, "shard %u is to be led by node %llu%s", id, (unsigned long long)to,
                   err == RAFT_OK ? "" : ": refused");
 }
