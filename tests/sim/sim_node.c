@@ -3,6 +3,7 @@
  *
  *   sim_node --seeds FROM:COUNT                 many runs; one TAP line
  *   sim_node --seed N                           one, with a trace
+ *   sim_node --transactions --seeds ...         only runs with requests over several shards
  *   sim_node --mutant NAME --seeds FROM:COUNT   with a planted bug: must fail
  *   sim_node --mutants --seeds FROM:COUNT       every planted bug; one TAP line each, ok when found
  *
@@ -92,9 +93,11 @@ static enum mode draw_mode(uint64_t seed)
     return eighths[prng_below(&prng, COUNT_OF(eighths))];
 }
 
-static void run_seed(uint64_t seed, bool is_traced)
+static void run_seed(uint64_t seed, bool is_traced, bool has_transactions)
 {
-    if (draws_one_node(seed))
+    if (has_transactions)
+        cluster_run(seed, is_traced, seed % 4 == 0, MODE_TRANSACTIONS);
+    else if (draws_one_node(seed))
         alone_run(seed, is_traced);
     else
         cluster_run(seed, is_traced, draws_storm(seed), draw_mode(seed));
@@ -136,24 +139,36 @@ struct arguments {
     uint64_t first, count;
     bool is_one;
     bool each_mutant;
+    bool has_transactions; /* in all runs */
 };
-
-static void run_seeds(const struct arguments *arguments)
-{
-    for (uint64_t seed = arguments->first; seed < arguments->first + arguments->count; seed++) {
-        *seed_under_way = seed;
-        run_seed(seed, arguments->is_one);
-    }
-    printf("ok - sim_node: %llu seeds from %llu\n", (unsigned long long)arguments->count,
-           (unsigned long long)arguments->first);
-}
 
 #ifdef NODE_MUTANTS
 int node_mutant_planted;
 
 #define MUTANT_NAME(name) #name,
 static const char *const mutant_names[] = {"none", NODE_MUTANTS_LIST(MUTANT_NAME)};
+#endif
 
+static bool needs_transactions(const struct arguments *arguments)
+{
+#ifdef NODE_MUTANTS
+    if (strncmp(mutant_names[node_mutant_planted], "txn_", 4) == 0)
+        return true;
+#endif
+    return arguments->has_transactions;
+}
+
+static void run_seeds(const struct arguments *arguments)
+{
+    for (uint64_t seed = arguments->first; seed < arguments->first + arguments->count; seed++) {
+        *seed_under_way = seed;
+        run_seed(seed, arguments->is_one, needs_transactions(arguments));
+    }
+    printf("ok - sim_node: %llu seeds from %llu\n", (unsigned long long)arguments->count,
+           (unsigned long long)arguments->first);
+}
+
+#ifdef NODE_MUTANTS
 static bool plant(const char *name)
 {
     for (size_t i = 0; i < COUNT_OF(mutant_names); i++) {
@@ -242,6 +257,9 @@ static bool parse(int argc, char **argv, struct arguments *arguments)
     if (at < argc && strcmp(argv[at], "--mutants") == 0) {
         arguments->each_mutant = true;
         at++;
+    } else if (at < argc && strcmp(argv[at], "--transactions") == 0) {
+        arguments->has_transactions = true;
+        at++;
     } else if (at + 1 < argc && strcmp(argv[at], "--mutant") == 0) {
         if (!plant(argv[at + 1]))
             return false;
@@ -258,8 +276,8 @@ int main(int argc, char **argv)
 {
     struct arguments arguments = {0};
     if (!parse(argc, argv, &arguments)) {
-        fprintf(stderr,
-                "usage: sim_node [--mutants | --mutant NAME] --seeds FROM:COUNT | --seed N\n");
+        fprintf(stderr, "usage: sim_node [--transactions | --mutants | --mutant NAME] "
+                        "--seeds FROM:COUNT | --seed N\n");
         return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);

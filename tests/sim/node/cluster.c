@@ -308,6 +308,8 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
     struct prng *prng = &cluster->prng;
     cluster->founders = cluster->node_count = (int)draw_of(prng, counts, COUNT_OF(counts));
     cluster->shards = (uint32_t)prng_between(prng, 1, CLUSTER_SHARDS_MAX);
+    if (mode == MODE_TRANSACTIONS && cluster->shards == 1)
+        cluster->shards = CLUSTER_SHARDS_MAX;
     if (NODE_MUTANT(runs_delay_earlier_writes))
         cluster->founders = cluster->node_count = 1;
     cluster->options = draw_options(prng);
@@ -469,9 +471,8 @@ void cluster_freeze(struct cluster *cluster, int at, uint64_t us)
                   (unsigned long long)us);
 }
 
-void cluster_transfer(struct cluster *cluster)
+void cluster_transfer(struct cluster *cluster, uint32_t id)
 {
-    uint32_t id = (uint32_t)prng_below(&cluster->prng, cluster->shards);
     int leader = cluster_leader(cluster, id);
     uint64_t to = prng_below(&cluster->prng, (uint64_t)cluster->node_count) + 1;
     if (leader < 0 || (uint64_t)leader + 1 == to)
@@ -542,7 +543,7 @@ static void step(struct cluster *cluster)
     if (cluster->storm.is_drawn)
         storm_step(cluster);
     if (draws(cluster, cluster->options.transfer))
-        cluster_transfer(cluster);
+        cluster_transfer(cluster, (uint32_t)prng_below(&cluster->prng, cluster->shards));
     if (draws(cluster, cluster->options.replace))
         cluster_replace_members(cluster);
     if (cluster->options.wipe > 0 && draws(cluster, cluster->options.wipe))
@@ -695,6 +696,8 @@ static void read_back(struct cluster *cluster)
     for (int i = 0; i < cluster->caller_count; i++)
         caller_read_back(&cluster->callers[i]);
     wait_for(cluster, all_is_read_back, "reading back");
+    modes_read_back(cluster);
+    wait_for(cluster, modes_are_idle, "reading back with a mode");
 }
 
 static bool all_callers_are_blocked(const struct cluster *cluster)
@@ -743,6 +746,8 @@ static void end_well(struct cluster *cluster)
     }
     read_back(cluster);
     cluster_check_history(cluster);
+    modes_check(cluster);
+    auditor_check(&cluster->auditor, cluster);
     pipeliners_check(cluster);
     cutters_check(cluster);
 }

@@ -3,6 +3,7 @@
  * node. */
 #pragma once
 
+#include "auditor.h"
 #include "caller.h"
 #include "codec/entry.h"
 #include "cutter.h"
@@ -84,6 +85,7 @@ struct cluster {
     struct pipeliners pipeliners;
     struct cutters cutters;
     struct modes modes;
+    struct auditor auditor;
     struct history history;
     size_t active[CLUSTER_THINGS_MAX]; /* the things in use (thing.h) */
     int active_count;
@@ -116,8 +118,8 @@ void cluster_stop(struct cluster *cluster, int node);
 void cluster_crash(struct cluster *cluster, int node, bool loses);
 /* Stops the turns of a node for this time. */
 void cluster_freeze(struct cluster *cluster, int node, uint64_t us);
-/* Asks the leader of a random shard to transfer its leadership to another node. */
-void cluster_transfer(struct cluster *cluster);
+/* Asks the leader of the shard to transfer its leadership to a random node. */
+void cluster_transfer(struct cluster *cluster, uint32_t id);
 
 /* ---- replace.c ---- */
 

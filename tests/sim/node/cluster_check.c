@@ -129,6 +129,7 @@ static void check_entry(struct cluster *cluster, int node, uint32_t id, const st
             check_stamp(cluster, node, id, entry->index, fact->stamp_us);
             pipeliners_note_entry(cluster, id, entry);
             cutters_note_entry(cluster, id, entry);
+            auditor_note_entry(&cluster->auditor, cluster, id, entry);
             if (!cluster->history.has_evictions)
                 check_tokens(cluster, id, entry);
         }
@@ -305,7 +306,8 @@ static bool digest_rows(const struct shard *shard, uint64_t *digest)
     *digest = 0;
     for (kv->ops->seek(rows, bytes_of("", 0)); kv->ops->row(rows, &key, &value);
          kv->ops->next(rows)) {
-        has_garbage |= key.data[0] == ROW_KIND_SWEEP;
+        has_garbage |= key.data[0] == ROW_KIND_SWEEP || key.data[0] == ROW_KIND_PREPARED ||
+                       key.data[0] == ROW_KIND_DECISION;
         bool is_shared = bytes_equal(key, BYTES_LITERAL("Mdatabases")) || is_record(key);
         if (key.data[0] == ROW_KIND_META && !is_shared)
             continue;
@@ -399,6 +401,7 @@ void cluster_check_history(struct cluster *cluster)
 
 void cluster_forget_facts(struct cluster *cluster)
 {
+    auditor_fini(&cluster->auditor);
     for (uint32_t id = 0; id < cluster->shards; id++) {
         mem_free(cluster->facts[id].entries);
         mem_free(cluster->facts[id].leaders);

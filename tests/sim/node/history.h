@@ -6,10 +6,8 @@
  * checked.
  *
  * A caller may send several operations before it has received a reply. They must take effect in the
- * order in which the caller has sent them, except for those that it had to repeat.
- *
- * The search is that of Wing and Gong (1993) with the cache of Lowe (2017): each combination of
- * completed operations and state is searched only once. */
+ * order in which the caller has sent them, except for those that it had to repeat. linearize.h has
+ * the search. */
 #pragma once
 
 #include "thing.h"

@@ -91,6 +91,41 @@ static void prepare_queues(struct cluster *cluster)
     forbid_evictions(cluster); /* At maxdata, a send would be repeated for ever. */
 }
 
+/* Leaves only the faults that the aimer and the bystander cause. */
+static void remove_random_faults(struct cluster *cluster)
+{
+    if (cluster->options.replace > 0 || cluster->options.wipe > 0)
+        return;
+    storm_limit_wires(&cluster->wires.options);
+    cluster->options = (struct cluster_options){
+        .turn_chance = cluster->options.turn_chance, .step_us_max = 10000, .down_us_max = 1000000};
+    for (int i = 0; i < cluster->node_count; i++)
+        storm_limit_world(&cluster->nodes[i].world.options);
+}
+
+static void prepare_transactions(struct cluster *cluster)
+{
+    struct modes *modes = &cluster->modes;
+    bool is_storm = cluster->storm.is_drawn;
+    uint64_t drawn = prng_below(&modes->prng, 8);
+    enum teller_reach reach = (enum teller_reach)prng_below(&modes->prng, TELLER_REACHES);
+    forbid_evictions(cluster);
+    if (!is_storm && drawn < 5)
+        remove_random_faults(cluster);
+    if (!is_storm && drawn == 0 && bystander_init(&modes->bystander, cluster))
+        reach = TELLER_KEYS; /* A request for whole shards may delay all others. */
+    else if (!is_storm)
+        aimer_init(&modes->aimer);
+    if (is_storm && reach == TELLER_EVERYTHING)
+        reach = TELLER_DATABASES;
+    /* For the other clients, FLUSHALL is an eviction. */
+    cluster->history.has_evictions = reach == TELLER_EVERYTHING;
+    cluster->caller_count = 1; /* The tellers take the place of the others. */
+    tellers_init(&modes->tellers, cluster, reach);
+    if (reach != TELLER_EVERYTHING)
+        couriers_init(&modes->couriers);
+}
+
 void modes_init(struct cluster *cluster, enum mode mode)
 {
     if (mode == MODE_EVICTION && cluster->storm.is_drawn)
@@ -103,6 +138,8 @@ void modes_init(struct cluster *cluster, enum mode mode)
         repeater_limit_nodes(cluster);
     if (mode == MODE_QUEUES)
         prepare_queues(cluster);
+    if (mode == MODE_TRANSACTIONS)
+        prepare_transactions(cluster);
 }
 
 void modes_fini(struct cluster *cluster)
@@ -113,6 +150,7 @@ void modes_fini(struct cluster *cluster)
         modes_hang_up(cluster, i);
     for (uint32_t id = 0; id < cluster->shards; id++)
         counter_fini(&cluster->modes.counters[id]);
+    tellers_fini(&cluster->modes.tellers);
     messengers_fini(&cluster->modes.messengers, cluster);
 }
 
@@ -127,6 +165,10 @@ void modes_step(struct cluster *cluster)
         repeater_step(&modes->repeater, cluster);
     if (modes->mode == MODE_QUEUES)
         messengers_step(&modes->messengers, cluster);
+    tellers_step(&modes->tellers, cluster);
+    couriers_step(&modes->couriers, cluster);
+    bystander_step(&modes->bystander, cluster);
+    aimer_step(&modes->aimer, cluster);
 }
 
 void modes_hang_up(struct cluster *cluster, int node)
@@ -143,6 +185,9 @@ void modes_hang_up(struct cluster *cluster, int node)
     if (modes->repeater.talk.home == node)
         repeater_hang_up(&modes->repeater);
     messengers_hang_up(&modes->messengers, node);
+    tellers_hang_up(&modes->tellers, node);
+    couriers_hang_up(&modes->couriers, node);
+    bystander_hang_up(&modes->bystander, node);
 }
 
 bool modes_are_idle(const struct cluster *cluster)
@@ -154,5 +199,15 @@ bool modes_are_idle(const struct cluster *cluster)
         is_waiting |= modes->readers[i].due_count > 0;
     for (int i = 0; i < MODES_CACHES; i++)
         is_waiting |= modes->caches[i].replies > 0;
-    return !is_waiting;
+    return !is_waiting && tellers_are_idle(&modes->tellers) && couriers_are_idle(&modes->couriers);
+}
+
+void modes_read_back(struct cluster *cluster)
+{
+    tellers_read_back(&cluster->modes.tellers);
+}
+
+void modes_check(struct cluster *cluster)
+{
+    tellers_check(&cluster->modes.tellers, cluster);
 }

@@ -2,17 +2,23 @@
  * kind of them. Their headers list the checks. */
 #pragma once
 
+#include "aimer.h"
+#include "bystander.h"
 #include "cache.h"
 #include "counter.h"
+#include "courier.h"
 #include "messenger.h"
 #include "reader.h"
 #include "repeater.h"
+#include "teller.h"
 
 enum mode {
     MODE_NONE,
     MODE_REPLICAS, /* READONLY, WATCH and CLIENT TRACKING: readers and caches */
     MODE_EVICTION, /* ONCE while keys are evicted: a repeater */
     MODE_QUEUES,   /* SQS: messengers */
+    /* Requests over several shards: tellers, couriers and a bystander, with aimed faults. */
+    MODE_TRANSACTIONS,
 };
 
 enum { MODES_READERS = 6, MODES_CACHES = 2 };
@@ -25,6 +31,10 @@ struct modes {
     struct cache caches[MODES_CACHES];
     struct repeater repeater;
     struct messengers messengers;
+    struct tellers tellers;
+    struct couriers couriers;
+    struct bystander bystander;
+    struct aimer aimer;
     uint64_t checked; /* number of replies that were compared with earlier ones */
 };
 
@@ -34,3 +44,6 @@ void modes_fini(struct cluster *cluster);
 void modes_step(struct cluster *cluster);
 void modes_hang_up(struct cluster *cluster, int node); /* call before the node stops */
 bool modes_are_idle(const struct cluster *cluster);    /* all requests are answered */
+/* Makes the clients read their data once more. */
+void modes_read_back(struct cluster *cluster);
+void modes_check(struct cluster *cluster); /* call at the end of the run */

@@ -76,7 +76,10 @@ static void append_command(const struct op *op, int command, struct buf *out)
 {
     struct bytes argv[OP_ARGS_MAX];
     int argc = op_argv(op, command, argv);
-    buf_printf(out, "*%d\r\n", argc);
+    if (op->kind == OP_PLAIN)
+        begin_command(op, argc, out);
+    else
+        buf_printf(out, "*%d\r\n", argc);
     for (int i = 0; i < argc; i++) {
         buf_printf(out, "$%zu\r\n", argv[i].size);
         buf_append(out, argv[i]);

@@ -25,7 +25,7 @@ struct op {
     bool is_refused;     /* the reply is an error, and nothing was changed */
     int64_t earliest_ms; /* the lowest time of the node's clock since the request was sent */
     int command_count;
-    uint64_t token; /* EXEC or EVAL is sent with ONCE and this token; 0: without */
+    uint64_t token; /* The request is sent with ONCE and this token; 0: without */
     /* OP_SCRIPT: number of empty loops before each command, to make the script slow */
     int64_t loops;
     /* OP_SCRIPT: KEYS contains only the last key, so the others may not be loaded */

@@ -95,7 +95,7 @@ static void cause_fault(struct cluster *cluster, int leader)
                       (unsigned long long)us);
         break;
     default:
-        cluster_transfer(cluster);
+        cluster_transfer(cluster, (uint32_t)prng_below(&cluster->prng, cluster->shards));
         return;
     }
     cluster->storm.ends_at_us = cluster->now_us + us;

@@ -94,6 +94,19 @@ void wires_isolate(struct wires *wires, int node, int friend_node, uint64_t us)
     }
 }
 
+void wires_stall(struct wires *wires, int node, int channel, uint64_t us)
+{
+    wires->stalled_until_us[node][channel] = wires->now_us + us;
+}
+
+void wires_reset(struct wires *wires, int node, int channel)
+{
+    for (int other = 0; other < wires->count; other++) {
+        if (other != node)
+            break_wire(wires, wire_of(wires, node, other, channel));
+    }
+}
+
 static void draw_faults(struct wires *wires)
 {
     const struct wires_options *o = &wires->options;
@@ -123,6 +136,7 @@ void wires_calm(struct wires *wires)
 {
     wires->is_quiet = true;
     memset(wires->cut_until_us, 0, sizeof(wires->cut_until_us));
+    memset(wires->stalled_until_us, 0, sizeof(wires->stalled_until_us));
 }
 
 /* ---- making ---- */
@@ -189,7 +203,8 @@ static void arrive(struct wires *wires, int from, int to, int channel)
 {
     struct wires_pipe *pipe = &end_of(wires, from, to, channel)->out;
     size_t count = 0;
-    if (!end_of(wires, to, from, channel)->is_up || is_cut(wires, from, to))
+    if (!end_of(wires, to, from, channel)->is_up || is_cut(wires, from, to) ||
+        wires->now_us < wires->stalled_until_us[from][channel])
         return;
     while (count < pipe->count && pipe->segments[count].at_us <= wires->now_us)
         pipe->arrived += pipe->segments[count++].size;

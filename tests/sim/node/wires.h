@@ -60,6 +60,7 @@ struct wires {
     uint64_t serial;
     bool is_quiet;                                           /* there are no new faults */
     uint64_t cut_until_us[WIRES_NODES_MAX][WIRES_NODES_MAX]; /* from, to */
+    uint64_t stalled_until_us[WIRES_NODES_MAX][4];           /* the output of a node, by channel */
     struct wire wires[WIRES_NODES_MAX][WIRES_NODES_MAX][4];  /* [a][b], a < b */
     int target; /* half of the faults affect this node, a leader; -1: none */
     uint64_t breaks, cuts;
@@ -76,6 +77,11 @@ void wires_step(struct wires *wires, uint64_t now_us);
 
 /* Isolates a node from all others for some time, except from friend_node; -1: from all. */
 void wires_isolate(struct wires *wires, int node, int friend_node, uint64_t us);
+
+/* Delays everything that a node sends on one channel (enum peers_channel). */
+void wires_stall(struct wires *wires, int node, int channel, uint64_t us);
+/* Breaks the connections of a node on one channel. */
+void wires_reset(struct wires *wires, int node, int channel);
 
 /* Call before a turn: passes the arrived bytes to the node. */
 void wires_deliver(struct wires *wires, int node);

@@ -1,0 +1,100 @@
+#include "auditor.h"
+
+#include "cluster.h"
+#include "codec/row_key.h"
+#include "codec/rows.h"
+#include "codec/txn_rows.h"
+#include "exec/state/state.h"
+#include "node/internal.h"
+
+struct audited_row {
+    struct txn_id id;
+    uint32_t shard; /* The row is a D row if this is id.shard, and otherwise a P row. */
+    uint64_t index, put_us, deleted_us;
+    uint64_t part_indexes[CLUSTER_SHARDS_MAX]; /* of a D row; 0: the shard has no P row */
+};
+
+void auditor_fini(struct auditor *auditor)
+{
+    buf_free(&auditor->rows);
+}
+
+static size_t count_rows(const struct auditor *auditor)
+{
+    return auditor->rows.size / sizeof(struct audited_row);
+}
+
+static struct audited_row *row_at(const struct auditor *auditor, size_t at)
+{
+    return (struct audited_row *)(void *)auditor->rows.data + at;
+}
+
+static struct audited_row *find_row(const struct auditor *auditor, struct txn_id id, uint32_t shard)
+{
+    for (size_t i = count_rows(auditor); i-- > 0;) {
+        if (txn_id_equal(row_at(auditor, i)->id, id) && row_at(auditor, i)->shard == shard)
+            return row_at(auditor, i);
+    }
+    return NULL;
+}
+
+static void report(struct cluster *cluster, struct txn_id id, uint32_t shard, const char *what)
+{
+    cluster_violation(cluster, "L13: transaction %u.%llu.%llu, shard %u: %s", id.shard,
+                      (unsigned long long)id.term, (unsigned long long)id.number, shard, what);
+}
+
+void auditor_note_entry(struct auditor *auditor, struct cluster *cluster, uint32_t shard,
+                        const struct entry *entry)
+{
+    struct bytes rows = entry_rows(entry);
+    struct row row;
+    struct txn_position position;
+    while (rows_next(&rows, &row) == ROWS_OK) {
+        struct audited_row noted = {
+            .shard = shard, .index = entry->index, .put_us = entry_stamp_us(entry)};
+        bool is_decision = txn_row_key_decode(row.key, ROW_KIND_DECISION, &noted.id);
+        if (!is_decision && !txn_row_key_decode(row.key, ROW_KIND_PREPARED, &noted.id))
+            continue;
+        cluster_trace(cluster, "shard %u, entry %llu: %c%c %u.%llu.%llu", shard,
+                      (unsigned long long)entry->index, row.op == ROW_DELETE ? '-' : '+',
+                      row.key.data[0], noted.id.shard, (unsigned long long)noted.id.term,
+                      (unsigned long long)noted.id.number);
+        struct audited_row *earlier = find_row(auditor, noted.id, shard);
+        if (is_decision != (shard == noted.id.shard) || (row.op != ROW_DELETE && earlier != NULL))
+            report(cluster, noted.id, shard, "a row is in the wrong shard, or is written twice");
+        if (earlier != NULL && earlier->deleted_us == 0)
+            earlier->deleted_us = noted.put_us;
+        while (is_decision && txn_position_next(&row.value, &position))
+            noted.part_indexes[position.shard % CLUSTER_SHARDS_MAX] = position.index;
+        if (row.op != ROW_DELETE)
+            buf_append(&auditor->rows, bytes_of(&noted, sizeof(noted)));
+    }
+}
+
+static void check_part(const struct auditor *auditor, struct cluster *cluster,
+                       const struct audited_row *decision, uint32_t shard)
+{
+    const struct audited_row *part = find_row(auditor, decision->id, shard);
+    if ((part == NULL ? 0 : part->index) != decision->part_indexes[shard])
+        report(cluster, decision->id, shard, "the D row does not name the entry with the P row");
+    if (part != NULL && (part->put_us >= decision->put_us || decision->put_us >= part->deleted_us ||
+                         part->deleted_us >= decision->deleted_us))
+        report(cluster, decision->id, shard, "the times of the entries do not increase (L15)");
+}
+
+void auditor_check(const struct auditor *auditor, struct cluster *cluster)
+{
+    for (size_t i = 0; i < count_rows(auditor); i++) {
+        const struct audited_row *row = row_at(auditor, i);
+        for (uint32_t shard = 0; row->shard == row->id.shard && shard < cluster->shards; shard++) {
+            if (shard != row->shard)
+                check_part(auditor, cluster, row, shard);
+        }
+    }
+}
+
+uint64_t auditor_count_locks(const struct node *node, uint32_t shard)
+{
+    return shard_last_index(node->shards[shard]);
+}

@@ -1,0 +1,26 @@
+/* Checks the rows of transactions over several shards in the committed logs (codec/txn_rows.h):
+ *
+ *   - Each position in a D row names an entry with a P row of the same transaction.
+ *   - The times of a P row, the decision, the finish and the deletion of the D row increase (L15).
+ *   - No row is written twice. */
+#pragma once
+
+#include "base/buf.h"
+#include "codec/entry.h"
+
+struct cluster;
+struct node;
+
+struct auditor {
+    struct buf rows; /* struct audited_row */
+};
+
+void auditor_fini(struct auditor *auditor);
+/* Call for each entry with rows when the first node has applied it. */
+void auditor_note_entry(struct auditor *auditor, struct cluster *cluster, uint32_t shard,
+                        const struct entry *entry);
+/* REQUIRES: all entries were noted, and no transaction runs. */
+void auditor_check(const struct auditor *auditor, struct cluster *cluster);
+
+/* Returns the number of key locks that the node has in the shard. */
+uint64_t auditor_count_locks(const struct node *node, uint32_t shard);
