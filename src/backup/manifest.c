@@ -9,8 +9,9 @@
 #include "base/version.h"
 #include "os/path.h"
 
-/* A cluster below version 0.3 gets the first format, which older programs can restore. */
-enum { FORMAT_OF_0_1 = 1, VERSION = 2 };
+/* A cluster below version 0.3 gets the first format, which older programs can restore. The last
+ * format is written only if there are slot rules. */
+enum { FORMAT_OF_0_1 = 1, FORMAT_OF_0_3 = 2, VERSION = 3 };
 
 /* The text that is not parsed yet. After the first mistake, nothing more is read. */
 struct parser {
@@ -45,6 +46,18 @@ static uint64_t read_number(struct parser *parser, const char *before)
     return number;
 }
 
+static bool parse_slot_rules(struct parser *parser, struct slot_rules *rules)
+{
+    if (!continues_with(parser, "\nslots "))
+        return false;
+    skip(parser, strlen("\nslots "));
+    struct bytes text = bytes_of(parser->rest.data, 0);
+    while (text.size < parser->rest.size && text.data[text.size] != '\n')
+        text.size++;
+    skip(parser, text.size);
+    return slot_rules_decode(text, rules);
+}
+
 static bool parse_chain(struct parser *parser, struct backup_manifest *manifest)
 {
     struct backup_chain chain;
@@ -74,6 +87,8 @@ static bool parse_body(struct parser *parser, uint64_t format, struct backup_man
         if (manifest->cluster_version < VERSION_0_3)
             return false;
     }
+    if (format > FORMAT_OF_0_3 && !parse_slot_rules(parser, &manifest->slot_rules))
+        return false;
     while (continues_with(parser, "\nshard ") && manifest->shard_count < BACKUP_SHARDS_MAX) {
         struct backup_position *position = &manifest->positions[manifest->shard_count];
         if (read_number(parser, "\nshard ") != manifest->shard_count++)
@@ -144,10 +159,19 @@ enum backup_err backup_manifest_read(struct disk *disk, const char *dir,
 static void append_text(struct buf *text, const struct backup_manifest *manifest)
 {
     bool has_version = manifest->cluster_version >= VERSION_0_3;
+    bool has_rules = has_version && slot_rules_exist(&manifest->slot_rules);
     buf_printf(text, "quoin-backup %d\ncluster %" PRIu64 "\nrows %" PRIu64 "\n",
-               has_version ? VERSION : FORMAT_OF_0_1, manifest->cluster_id, manifest->row_version);
+               has_rules     ? VERSION
+               : has_version ? FORMAT_OF_0_3
+                             : FORMAT_OF_0_1,
+               manifest->cluster_id, manifest->row_version);
     if (has_version)
         buf_printf(text, "version %" PRIu64 "\n", manifest->cluster_version);
+    if (has_rules) {
+        buf_append_string(text, "slots ");
+        slot_rules_append(text, &manifest->slot_rules);
+        buf_append_string(text, "\n");
+    }
     for (uint64_t shard = 0; shard < manifest->shard_count; shard++) {
         const struct backup_position *position = &manifest->positions[shard];
         buf_printf(text, "shard %" PRIu64 " index %" PRIu64 " term %" PRIu64 " stamp %" PRIu64 "\n",

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/assert.h"
+#include "codec/slot_rules.h"
 #include "os/disk.h"
 
 enum {
@@ -38,6 +39,7 @@ struct backup_manifest {
     uint64_t row_version; /* the highest version of store/FORMAT.md that a row may have */
     /* The highest version of the cluster (base/version.h). One below 0.3 is read back as 0. */
     uint64_t cluster_version;
+    struct slot_rules slot_rules; /* for a restore into several shards */
     struct backup_position positions[BACKUP_SHARDS_MAX];
     struct backup_chain *chains; /* oldest first; freed by backup_manifest_fini */
     size_t chain_count;

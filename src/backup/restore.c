@@ -47,6 +47,9 @@ static bool add_key(const struct backup_restore *restore, int database,
                     const struct dataset_key *key)
 {
     struct builder *builder = restore->builder;
+    /* With other slots, the request of a token may belong to any shard. */
+    if (database == DATASET_TOKENS && restore->changes_slots)
+        return builder_add_token(builder, 0, 1, key->name, key->row_value);
     if (database == DATASET_TOKENS)
         return builder_add_token(builder, key->shard, restore->shard_count, key->name,
                                  key->row_value);

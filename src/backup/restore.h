@@ -10,6 +10,7 @@ struct backup_restore {
     uint32_t shard_count;
     uint64_t time_us; /* of the sources; keys that have expired at this time are left out */
     struct builder *builder;
+    bool changes_slots; /* The builder has other slot rules than the sources. */
     /* Optional. Called after each key, with the bytes that were copied so far. */
     void (*report_progress)(void *context, uint64_t done_size);
     void *context;

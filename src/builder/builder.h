@@ -27,6 +27,7 @@ struct builder_options {
      * that quoin.id is replaced. Borrowed. */
     const char *dir;
     uint32_t shards;
+    struct slot_rules slot_rules; /* If there are any, the version is at least 0.4. */
     /* The cluster version whose formats the rows and records have; 0: VERSION_OLDEST. Programs that
      * do not know it refuse the directory. At most VERSION_NEWEST. */
     uint16_t version;

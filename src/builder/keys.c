@@ -21,7 +21,7 @@ static bool begin_in_shard(struct builder *builder, struct bytes key, uint32_t s
 
 bool builder_begin_key(struct builder *builder, struct bytes key, bool has_elements)
 {
-    uint16_t slot = slot_of_key(NULL, key);
+    uint16_t slot = slot_of_key(&builder->options.slot_rules, key);
     uint32_t shard = router_shard_of_slot(builder->options.shards, slot);
     return begin_in_shard(builder, key, shard, slot, has_elements);
 }
@@ -82,8 +82,10 @@ bool builder_add_queue_key(struct builder *builder, struct bytes key, struct byt
     struct head head;
     uint16_t version = version_max(builder->identity.version.used, VERSION_0_3);
     builder->identity.version = (struct cluster_version){version, version};
+    uint16_t slot = slot_of_queue_key(&builder->options.slot_rules, key);
+    uint32_t shard = router_shard_of_slot(builder->options.shards, slot);
     return decode_head(builder, value, &head) &&
-           begin_in_shard(builder, key, 0, SLOT_OF_CATALOG, head.object_id != 0) &&
+           begin_in_shard(builder, key, shard, slot, head.object_id != 0) &&
            put_key_rows(builder, HOT_QUEUES_ID, key, replace_object_id(builder, value, &head),
                         head_row_earliest_expiry_ms(value));
 }

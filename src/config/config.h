@@ -213,7 +213,8 @@ struct config {
     bool memory_only; /* no log and no LevelDB: a restart begins empty */
     int appendfsync;  /* enum config_appendfsync */
     int64_t shards;
-    struct config_list save; /* (seconds changes)* */
+    struct config_list key_groups; /* "none", or (prefix words)*; empty: the default */
+    struct config_list save;       /* (seconds changes)* */
     char *dbfilename;
     bool rdbcompression, rdbchecksum;
     uint64_t wal_segment_size;

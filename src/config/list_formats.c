@@ -21,6 +21,24 @@ const struct config_list_format save_format = {
     .is_cumulative = true,
 };
 
+/* The start checks the prefixes and the ranges (membership/slot_setting.h). */
+static bool are_key_groups(const struct bytes *words, size_t count)
+{
+    uint64_t number;
+    for (size_t i = 1; i < count; i += 2) {
+        if (!number_parse_u64(words[i], &number))
+            return false;
+    }
+    return count % 2 == 0 || (count == 1 && bytes_equal(words[0], BYTES_LITERAL("none")));
+}
+
+const struct config_list_format key_groups_format = {
+    .is_valid = are_key_groups,
+    .plain = " does not begin up to 8 pairs of a prefix and a number of words, such as: bull: 2",
+    .reply = "Invalid key groups",
+    .is_cumulative = true,
+};
+
 static bool are_shutdown_words(const struct bytes *words, size_t count)
 {
     bool saves = false, saves_not = false;

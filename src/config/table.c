@@ -404,6 +404,8 @@ static const struct config_directive table[] = {
            "when the log is synced to disk"),
     INT("shards", FIXED, shards, 1, 1024, "1",
         "number of Raft groups; cannot change after the first start"),
+    FORMATTED_LIST("key-group", FIXED, key_groups, &key_groups_format, "",
+                   "pairs of a prefix and a number of words: keys that share a slot"),
     FORMATTED_LIST("save", NODE, save, &save_format, "",
                    "pairs of seconds and changes after which an RDB file is written"),
     STRING("dbfilename", FIXED, dbfilename, "dump.rdb", "name of the RDB file in dir"),

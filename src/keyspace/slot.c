@@ -38,7 +38,8 @@ static struct bytes find_group_name(const struct slot_rules *rules, struct bytes
         const struct key_group *group = &rules->groups[i];
         if (key.size >= group->prefix_size && key.data[0] == group->prefix[0] &&
             memcmp(key.data, group->prefix, group->prefix_size) == 0)
-            return find_first_words(key, group->word_count);
+            return group->word_count == 0 ? bytes_of(key.data, group->prefix_size)
+                                          : find_first_words(key, group->word_count);
     }
     return key;
 }

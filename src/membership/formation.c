@@ -9,20 +9,33 @@ typedef unsigned long long ull;
 
 enum {
     FORMAT_OF_0_1 = 1,
-    FORMATION_FORMAT = 2,
+    FORMAT_OF_0_2 = 2,
+    FORMATION_FORMAT = 3,
     LOG_PERIOD_US = 5000000,
 };
 
 /* ---- the request ---- */
 
+static void append_rules(struct buf *out, const struct slot_rules *rules)
+{
+    struct buf text = {0};
+    slot_rules_append(&text, rules);
+    put_u16(out, (uint16_t)text.size);
+    buf_append(out, buf_bytes(&text));
+    buf_free(&text);
+}
+
 void formation_append(struct buf *out, const struct formation *formation)
 {
     bool has_version = formation->version.required > VERSION_0_1;
-    put_u8(out, has_version ? FORMATION_FORMAT : FORMAT_OF_0_1);
+    bool has_rules = slot_rules_exist(&formation->slot_rules);
+    put_u8(out, has_rules ? FORMATION_FORMAT : has_version ? FORMAT_OF_0_2 : FORMAT_OF_0_1);
     if (has_version) {
         put_u16(out, formation->version.required);
         put_u16(out, formation->version.used);
     }
+    if (has_rules)
+        append_rules(out, &formation->slot_rules);
     put_u64(out, formation->cluster_id);
     put_u64(out, formation->seed);
     put_u32(out, formation->shards);
@@ -31,14 +44,18 @@ void formation_append(struct buf *out, const struct formation *formation)
     members_append(out, &formation->members);
 }
 
-static bool read_head(struct fields *fields, struct cluster_version *out)
+static bool read_head(struct fields *fields, struct cluster_version *out, struct slot_rules *rules)
 {
     uint8_t format = read_u8(fields);
     *out = (struct cluster_version){VERSION_0_1, VERSION_0_1};
-    if (format != FORMATION_FORMAT)
+    if (format != FORMAT_OF_0_2 && format != FORMATION_FORMAT)
         return format == FORMAT_OF_0_1;
     out->required = read_u16(fields);
     out->used = read_u16(fields);
+    if (format == FORMATION_FORMAT &&
+        (out->required < VERSION_0_4 ||
+         !slot_rules_decode(read_bytes(fields, read_u16(fields)), rules)))
+        return false;
     return VERSION_0_1 < out->required && out->required <= VERSION_NEWEST &&
            VERSION_OLDEST <= out->used && out->used <= out->required;
 }
@@ -47,7 +64,7 @@ bool formation_decode(struct bytes bytes, struct formation *out)
 {
     struct fields fields = fields_of(bytes);
     *out = (struct formation){0};
-    bool has_head = read_head(&fields, &out->version);
+    bool has_head = read_head(&fields, &out->version, &out->slot_rules);
     out->cluster_id = read_u64(&fields);
     out->seed = read_u64(&fields);
     out->shards = read_u32(&fields);
@@ -71,6 +88,7 @@ static struct formation make_invitation(const struct identity *identity,
         .cluster_id = identity->cluster_id,
         .seed = identity->seed,
         .shards = (uint32_t)identity->shards,
+        .slot_rules = identity->slot_rules,
         .store_id = store_id,
         .members = *members,
     };
@@ -127,6 +145,7 @@ static bool adopt_cluster(struct formation_wait *wait, const struct formation *f
     next.cluster_id = formation->cluster_id;
     next.seed = formation->seed;
     next.shards = formation->shards;
+    next.slot_rules = formation->slot_rules;
     next.members = formation->founds ? formation->members : (struct members){0};
     enum identity_err err =
         DURABLE_STEP(cluster_adopted, identity_write(options->disk, options->dir, &next, error));
@@ -155,6 +174,9 @@ static void check_invitation(const struct formation_wait *wait, const struct for
                    wait->options.shards, formation->shards);
     else if (formation->founds && members_find(&formation->members, identity->node_id) == NULL)
         buf_append_string(refusal, "this node is not among the founders of the cluster");
+    else if (!slot_setting_accepts(&wait->options.slot_setting, formation->shards,
+                                   &formation->slot_rules, refusal))
+        ASSERT(refusal->size > 0);
 }
 
 /* Handles a request to join a cluster and answers it. Returns false if the node accepted the
@@ -245,8 +267,7 @@ bool formation_may_found_cluster(const struct formation_wait *wait)
     return true;
 }
 
-/* A new cluster has no data in older formats, so it begins with the newest common version. */
-static struct cluster_version choose_first_version(const struct formation_wait *wait)
+uint16_t formation_common_version(const struct formation_wait *wait)
 {
     const struct formation_options *options = &wait->options;
     uint16_t version = options->allowed_version;
@@ -255,8 +276,7 @@ static struct cluster_version choose_first_version(const struct formation_wait *
         if (node != options->identity->node_id)
             version = version_min(version, peers_versions(options->peers, node).newest);
     }
-    version = version_max(version, VERSION_OLDEST); /* A link may have been lost just now. */
-    return (struct cluster_version){version, version};
+    return version_max(version, VERSION_OLDEST); /* A link may have been lost just now. */
 }
 
 /* Founds the cluster. Only one node does this, and it stores the cluster durably before it sends it
@@ -268,11 +288,14 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
     const struct identity *identity = options->identity;
     /* The ids of the data directory were made from `seed`, so another seed is needed. */
     struct prng prng = prng_init(~options->seed);
+    /* A new cluster has no data in older formats, so it begins with the newest common version. */
+    uint16_t version = formation_common_version(wait);
     struct formation formation = {
-        .version = choose_first_version(wait),
+        .version = {version, version},
         .cluster_id = prng_next(&prng) | 1,
         .seed = prng_next(&prng),
         .shards = options->shards,
+        .slot_rules = slot_setting_choose(&options->slot_setting, options->shards, version),
         .founds = true,
         .members = wait->listed,
     };
@@ -281,7 +304,9 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
         formation.members.at[i].store_id = is_self ? identity->store_id : wait->nodes[i].store_id;
         ASSERT(formation.members.at[i].store_id != 0); /* The caller has checked it (L4). */
     }
-    if (!adopt_cluster(wait, &formation, error))
+    if (!slot_setting_accepts(&options->slot_setting, options->shards, &formation.slot_rules,
+                              error) ||
+        !adopt_cluster(wait, &formation, error))
         return false;
     log_write(options->log, LOG_LEVEL_NOTICE,
               "Formation: founded cluster %016llx with %u nodes and %u shards",

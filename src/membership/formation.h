@@ -6,6 +6,7 @@
  *   form    := head cluster:le64 seed:le64 shards:le32 store_id:le64 founds:u8 members
  *   head    := 1               the cluster requires version 0.1
  *            | 2 required:le16 used:le16
+ *            | 3 required:le16 used:le16 size:le16 rules      the cluster has slot rules
  *   answer  := ""              the cluster is durable in the receiver's identity
  *            | text            why the receiver refused
  *
@@ -17,12 +18,14 @@
 #include "base/log.h"
 #include "peers/peers.h"
 #include "membership/identity.h"
+#include "membership/slot_setting.h"
 
 struct formation {
     struct cluster_version version;
     uint64_t cluster_id;
     uint64_t seed;
     uint32_t shards;
+    struct slot_rules slot_rules;
     uint64_t store_id;
     bool founds;
     struct members members;
@@ -46,6 +49,7 @@ struct formation_options {     /* all pointers must remain valid until the node 
     struct peers *peers;
     struct log *log;
     uint32_t shards; /* the configured number; a cluster with another number is refused */
+    struct slot_setting slot_setting;
     uint64_t seed;
     uint16_t allowed_version; /* a cluster that this node founds has at most this version */
 };
@@ -78,6 +82,9 @@ MUST_USE bool formation_continue_waiting(struct formation_wait *wait, uint64_t b
  * linked, and none of them belongs to a cluster. If one does, this node must be added to that
  * cluster instead. */
 bool formation_may_found_cluster(const struct formation_wait *wait);
+
+/* Returns the newest version that all listed nodes know and this node allows. */
+uint16_t formation_common_version(const struct formation_wait *wait);
 
 /* Blocks and fails like formation_continue_waiting. REQUIRES: formation_may_found_cluster. */
 MUST_USE bool formation_found_cluster(struct formation_wait *wait, struct buf *error);

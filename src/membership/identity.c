@@ -7,7 +7,7 @@
 #include "base/number.h"
 #include "os/path.h"
 
-enum { FORMAT_OF_0_1 = 3, IDENTITY_FORMAT = 4, HEX_SIZE = 16 };
+enum { FORMAT_OF_0_1 = 3, FORMAT_OF_0_2 = 4, IDENTITY_FORMAT = 5, HEX_SIZE = 16 };
 
 #define HEADER_ANY BYTES_LITERAL("quoin-id ")
 
@@ -15,17 +15,25 @@ static void format_identity(const struct identity *identity, struct buf *out)
 {
     ASSERT(identity->store_id != 0 && identity->node_id != 0 && identity->has_log <= 1);
     ASSERT(identity->version.used <= identity->version.required);
+    bool has_rules = slot_rules_exist(&identity->slot_rules);
+    ASSERT(!has_rules || identity->version.required >= VERSION_0_4);
     if (identity->version.required <= VERSION_0_1)
         buf_printf(out, "quoin-id %d\n", FORMAT_OF_0_1);
     else
-        buf_printf(out, "quoin-id %d\nrequired %016x\nused %016x\n", IDENTITY_FORMAT,
-                   identity->version.required, identity->version.used);
+        buf_printf(out, "quoin-id %d\nrequired %016x\nused %016x\n",
+                   has_rules ? IDENTITY_FORMAT : FORMAT_OF_0_2, identity->version.required,
+                   identity->version.used);
     buf_printf(out,
                "store %016llx\ncluster %016llx\nseed %016llx\nnode %016llx\nshards %016llx\n"
                "log %016llx\n",
                (unsigned long long)identity->store_id, (unsigned long long)identity->cluster_id,
                (unsigned long long)identity->seed, (unsigned long long)identity->node_id,
                (unsigned long long)identity->shards, (unsigned long long)identity->has_log);
+    if (has_rules) {
+        buf_append_string(out, "slots ");
+        slot_rules_append(out, &identity->slot_rules);
+        buf_append_string(out, "\n");
+    }
     struct buf members = {0};
     members_append(&members, &identity->members);
     buf_append_string(out, "members ");
@@ -43,15 +51,30 @@ static bool parse_hex_digit(uint8_t c, uint8_t *value)
     return is_letter || (c >= '0' && c <= '9');
 }
 
-/* Reads the line `members HEX*` from the beginning of `rest`, and removes it from `rest`. Returns
- * false if `rest` does not begin with such a line, or if the members are malformed. */
-static bool read_members_line(struct bytes *rest, struct members *out)
+/* Removes the first line from `rest`, and sets *text to the part after the label. Returns false if
+ * `rest` does not begin with a complete line that has this label. */
+static bool read_line(struct bytes *rest, struct bytes label, struct bytes *text)
 {
-    struct bytes label = BYTES_LITERAL("members ");
     const uint8_t *end = rest->size == 0 ? NULL : memchr(rest->data, '\n', rest->size);
     if (end == NULL || !bytes_start_with(*rest, label))
         return false;
-    struct bytes text = bytes_of(rest->data + label.size, (size_t)(end - rest->data) - label.size);
+    *text = bytes_of(rest->data + label.size, (size_t)(end - rest->data) - label.size);
+    *rest = bytes_of(end + 1, rest->size - (size_t)(end + 1 - rest->data));
+    return true;
+}
+
+static bool read_slots_line(struct bytes *rest, struct identity *out)
+{
+    struct bytes text;
+    return read_line(rest, BYTES_LITERAL("slots "), &text) &&
+           slot_rules_decode(text, &out->slot_rules) && out->version.required >= VERSION_0_4;
+}
+
+static bool read_members_line(struct bytes *rest, struct members *out)
+{
+    struct bytes text;
+    if (!read_line(rest, BYTES_LITERAL("members "), &text))
+        return false;
     struct buf bytes = {0};
     bool is_good = text.size % 2 == 0 && text.size > 0;
     for (size_t i = 0; is_good && i < text.size; i += 2) {
@@ -61,7 +84,6 @@ static bool read_members_line(struct bytes *rest, struct members *out)
     }
     is_good = is_good && members_decode(buf_bytes(&bytes), out);
     buf_free(&bytes);
-    *rest = bytes_of(end + 1, rest->size - (size_t)(end + 1 - rest->data));
     return is_good;
 }
 
@@ -90,15 +112,8 @@ static bool read_hex_line(struct bytes *rest, const char *name, uint64_t *value)
 static uint64_t read_version_line(struct bytes *rest)
 {
     uint64_t version;
-    struct bytes any = HEADER_ANY;
-    const uint8_t *end = rest->size == 0 ? NULL : memchr(rest->data, '\n', rest->size);
-    if (end == NULL || !bytes_start_with(*rest, any))
-        return 0;
-    size_t size = (size_t)(end - rest->data) - any.size;
-    if (!number_parse_u64(bytes_of(rest->data + any.size, size), &version))
-        return 0;
-    *rest = bytes_of(end + 1, rest->size - (size_t)(end + 1 - rest->data));
-    return version;
+    struct bytes text;
+    return read_line(rest, HEADER_ANY, &text) && number_parse_u64(text, &version) ? version : 0;
 }
 
 static bool read_cluster_version(struct bytes *rest, struct cluster_version *out)
@@ -128,6 +143,8 @@ static bool parse_identity(struct bytes text, struct identity *out)
     if (out->store_id == 0 || out->node_id == 0)
         return false;
     if (version >= 3 && (!read_hex_line(&rest, "log", &out->has_log) || out->has_log > 1))
+        return false;
+    if (version > FORMAT_OF_0_2 && !read_slots_line(&rest, out))
         return false;
     bool has_members = version == 1 ? members_decode(bytes_of(NULL, 0), &out->members)
                                     : read_members_line(&rest, &out->members);

@@ -12,6 +12,9 @@
  * as well (L4). `members` has the first voters of each shard. It is empty before the cluster is
  * formed, and on a node that was added later. `sum` is the XXH3 hash of everything before its line.
  *
+ * Format 5 has the line "slots " RULES (codec/slot_rules.h) before `members`. It is written only if
+ * the cluster has such rules.
+ *
  * Format 3 lacks `required` and `used`. It is written while both are 0.1, because release 0.1.0
  * refuses format 4. Format 2 has no `log` either. Format 1 has no `members`, and its only voter is
  * node 1. The file is text, so that an operator can read it. Example: "shards 0000000000000001". */
@@ -21,6 +24,7 @@
 #include "base/buf.h"
 #include "base/version.h"
 #include "codec/members.h"
+#include "codec/slot_rules.h"
 #include "os/disk.h"
 
 #define IDENTITY_FILE "quoin.id"
@@ -40,6 +44,7 @@ struct identity {
     uint64_t seed;    /* seed of the hashes in row keys */
     uint64_t node_id; /* not 0 */
     uint64_t shards;
+    struct slot_rules slot_rules;
     uint64_t has_log;       /* 1: the write-ahead log has been created; 0: not yet */
     struct members members; /* the first voters of each shard */
 };

@@ -78,8 +78,8 @@ static void append_single_node_advice(const struct identity *identity, struct bu
                    (unsigned long long)identity->node_id);
 }
 
-/* Checks that the configuration has the same node number and number of shards as the identity. Both
- * are fixed at the first start, because row keys and other nodes depend on them. */
+/* Checks that the configuration has the node number, the shards and the slots of the identity.
+ * These are fixed at the first start, because row keys and other nodes depend on them. */
 static bool identity_matches_config(const struct directory *directory, struct buf *error)
 {
     ASSERT(directory->identity.node_id != 0);
@@ -109,9 +109,11 @@ static bool identity_matches_config(const struct directory *directory, struct bu
         buf_append_string(error, NEEDS_NUMBER);
         return false;
     }
-    if (directory->identity.cluster_id == 0 ||
-        directory->identity.shards == (uint64_t)config->shards)
+    if (directory->identity.cluster_id == 0)
         return true;
+    if (directory->identity.shards == (uint64_t)config->shards)
+        return slot_setting_accepts(&directory->slot_setting, directory->identity.shards,
+                                    &directory->identity.slot_rules, error);
     buf_printf(error,
                "%s has %llu shards, but the configuration says shards %lld: the number cannot "
                "change after "
@@ -159,6 +161,8 @@ static bool draw_identity(struct directory *directory, struct prng *prng, struct
         .seed = random_id(prng),
         .node_id = number,
         .shards = (uint64_t)config->shards,
+        .slot_rules =
+            slot_setting_choose(&directory->slot_setting, (uint64_t)config->shards, version),
     };
     if (is_alone) {
         directory->identity.members.count = 1;
@@ -180,7 +184,8 @@ static bool create_identity(struct directory *directory, const struct identity *
                                                 .cluster_id = former->cluster_id,
                                                 .seed = former->seed,
                                                 .node_id = former->node_id,
-                                                .shards = former->shards};
+                                                .shards = former->shards,
+                                                .slot_rules = former->slot_rules};
     else if (!draw_identity(directory, &prng, error))
         return false;
     return identity_matches_config(directory, error) &&
@@ -319,7 +324,9 @@ bool directory_open(struct directory *directory, const struct node_options *opti
         .disk = config->memory_only ? disk_null_new() : options->disk,
         .kv = config->memory_only ? kv_temporary_new() : options->kv,
     };
-    if (!make_dir(directory, config->dir, error))
+    if (!slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
+                            config->cluster_enabled, &directory->slot_setting, error) ||
+        !make_dir(directory, config->dir, error))
         return false;
     if (has_lock &&
         DURABLE_STEP(lock_taken, lock_acquire(config->dir, &directory->lock, error)) != LOCK_OK)

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "membership/identity.h"
+#include "membership/slot_setting.h"
 #include "node/node.h"
 #include "os/lock.h"
 
@@ -14,11 +15,12 @@ struct directory {
     const struct config *config;
     struct log *log;
     struct disk *disk;
-    struct lock *lock;        /* NULL: the directory is not locked */
-    struct identity identity; /* the content of quoin.id */
-    uint64_t disk_size;       /* bytes; 0: unknown */
-    bool has_quarantine;      /* DIR/damaged exists: this node has belonged to a cluster */
-    bool has_lost_promises;   /* the start has found that votes or log entries are lost (L4) */
+    struct lock *lock;                /* NULL: the directory is not locked */
+    struct identity identity;         /* the content of quoin.id */
+    struct slot_setting slot_setting; /* of the configuration; the identity has the valid rules */
+    uint64_t disk_size;               /* bytes; 0: unknown */
+    bool has_quarantine;              /* DIR/damaged exists: this node has belonged to a cluster */
+    bool has_lost_promises; /* the start has found that votes or log entries are lost (L4) */
     char *wal_dir;
     struct kv_env *kv; /* opens the databases of the shards */
     /* `kv`, and the databases below it. Both are NULL if the rows are not in LevelDB. */

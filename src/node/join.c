@@ -22,7 +22,7 @@ static bool has_stop_signal(const struct node *node, struct net_events events)
  * If they were voters from the beginning, they could elect a leader without the data. */
 static bool found_cluster(struct node *node, struct formation_wait *wait, struct buf *error)
 {
-    if (!node_import_redis_files(node, error))
+    if (!node_import_redis_files(node, formation_common_version(wait), error))
         return false;
     if (node->directory.identity.cluster_id != 0) {
         peers_set_cluster(node->peers, node->directory.identity.cluster_id);
@@ -73,6 +73,7 @@ bool node_join_cluster(struct node *node, struct buf *error)
         .peers = node->peers,
         .log = node->log,
         .shards = node->shard_count,
+        .slot_setting = node->directory.slot_setting,
         .seed = node->options.seed,
         .allowed_version = version_plan_allowed((uint16_t)node->config->cluster_version_max),
     };

@@ -25,6 +25,7 @@ static void draw_next_identity(const struct recover_options *options, struct rec
         .seed = plan->old.seed, /* Row keys contain hashes with this seed. */
         .node_id = node,
         .shards = plan->old.shards,
+        .slot_rules = plan->old.slot_rules,
         .has_log = 1,
         /* The node writes its address when it adds the next member. */
         .members = {.count = 1, .at = {{.node = node, .is_voter = true, .store_id = store_id}}},

@@ -57,6 +57,7 @@ static void open_requests(struct server *server, const struct server_options *op
                                    .measure_us = options->measure_us,
                                    .find_tls_port = options->owner.find_tls_port,
                                    .context = options->owner.context,
+                                   .slot_rules = options->slot_rules,
                                    .seed = options->seed};
     requests_init(&server->requests, &own);
 }

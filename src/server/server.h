@@ -43,6 +43,7 @@ struct server_options {
     struct config *config; /* CONFIG SET changes it */
     const struct command_table *table;
     struct exec *exec;
+    const struct slot_rules *slot_rules; /* of the cluster; may be NULL */
     struct log *log;
     struct rpc *rpc;   /* NULL: there are no other nodes */
     struct loop *loop; /* NULL: without sockets (simulator, unit tests) */

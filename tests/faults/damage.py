@@ -213,7 +213,7 @@ def a_directory_of_a_newer_version_is_refused():
             text = file.read()
         assert text.startswith("quoin-id 4\n"), text
         with open(path, "w") as file:
-            file.write(text.replace("quoin-id 4\n", "quoin-id 5\n", 1))
+            file.write(text.replace("quoin-id 4\n", "quoin-id 6\n", 1))
         is_refused(server, "quoin.id")
 
 

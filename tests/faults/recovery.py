@@ -331,7 +331,7 @@ def wait_for_addresses(nodes):
 
 @test
 def one_node_moves_and_then_all_at_once(_):
-    with Nodes(3, shards=2, **PLAIN) as nodes:
+    with Nodes(3, shards=2, key_group="none", **PLAIN) as nodes:
         fill(nodes[1])
         nodes[3].kill()
         move(nodes, 3)  # the others dial it, and have its old address in their lists

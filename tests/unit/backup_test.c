@@ -176,7 +176,7 @@ static void the_manifest_of_the_document_is_read_and_a_newer_one_is_refused(void
     assert_int_equal(read_manifest_text("quoin-backup 2\n" HEAD_2 CHAIN), BACKUP_OK);
     assert_int_equal(read_manifest_text("quoin-backup 2\n" HEAD CHAIN), BACKUP_DAMAGED);
     assert_int_equal(read_manifest_text("quoin-backup 1\n" HEAD_2 CHAIN), BACKUP_DAMAGED);
-    assert_int_equal(read_manifest_text("quoin-backup 3\nanything\n"), BACKUP_NEWER);
+    assert_int_equal(read_manifest_text("quoin-backup 4\nanything\n"), BACKUP_NEWER);
 }
 
 static void rows_that_a_restore_does_not_need_make_no_file(void **state)

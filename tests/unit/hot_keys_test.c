@@ -23,7 +23,7 @@ static void weights_are_exact_while_all_keys_have_entries(void **state)
     (void)state;
     struct top_key keys[TOP_KEYS_MAX];
     for (uint32_t count = TOP_KEYS_MAX - 1; count <= TOP_KEYS_MAX + 1; count++) {
-        struct top_keys *top = top_keys_new(count);
+        struct top_keys *top = top_keys_new(NULL, count);
         for (uint32_t i = 0; i < 3 * count; i++)
             add_number(top, i % count, i % count + 1);
         size_t listed = top_keys_list(top, keys);
@@ -55,7 +55,7 @@ static void heavy_keys_are_found_and_never_overestimated(void **state)
 {
     (void)state;
     struct prng prng = prng_init(1);
-    struct top_keys *top = top_keys_new(2);
+    struct top_keys *top = top_keys_new(NULL, 2);
     uint64_t model[MODEL_KEYS] = {0}, total = 0;
     for (uint32_t round = 0; round < 8; round++) {
         for (int i = 0; i < 40000; i++) {
@@ -76,7 +76,7 @@ static void long_names_are_cut_but_not_confused(void **state)
     (void)state;
     uint8_t name[TOP_KEYS_NAME_MAX + 1] = {0};
     struct top_key keys[TOP_KEYS_MAX];
-    struct top_keys *top = top_keys_new(3);
+    struct top_keys *top = top_keys_new(NULL, 3);
     top_keys_add(top, 0, bytes_of(name, TOP_KEYS_NAME_MAX - 1), 5);
     top_keys_add(top, 0, bytes_of(name, TOP_KEYS_NAME_MAX), 4);
     top_keys_add(top, 0, bytes_of(name, sizeof(name)), 3);
@@ -124,7 +124,7 @@ static void the_sampler_estimates_rates_from_few_samples(void **state)
     struct hot_keys hot_keys;
     struct top_key keys[TOP_KEYS_MAX];
     struct turn_time now = {SECOND_US, SECOND_US};
-    hot_keys_init(&hot_keys, 4);
+    hot_keys_init(&hot_keys, NULL, 4);
     const struct key_sampler *sampler = hot_keys_keep_sampling(&hot_keys, now);
     assert_in_range(run_turns(&hot_keys, &now, 11000, 100), 40000, 110000);
     uint64_t window_ms = (now.boot_us - sampler->window_start_us) / 1000;
@@ -145,7 +145,7 @@ static void the_sampler_ends_with_its_lease_and_keeps_its_last_rows(void **state
     (void)state;
     struct hot_keys hot_keys;
     struct turn_time now = {SECOND_US, SECOND_US};
-    hot_keys_init(&hot_keys, 5);
+    hot_keys_init(&hot_keys, NULL, 5);
     assert_false(hot_keys.is_recording);
     for (int lease = 0; lease < 16; lease++) {
         (void)hot_keys_keep_sampling(&hot_keys, now);

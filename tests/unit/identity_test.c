@@ -129,7 +129,7 @@ static void a_newer_version_is_distinguished_from_damage(void **state)
     (void)state;
     struct identity read;
     struct buf error = {0};
-    assert_int_equal(read_text(BYTES_LITERAL("quoin-id 5\nanything"), true, &read, &error),
+    assert_int_equal(read_text(BYTES_LITERAL("quoin-id 6\nanything"), true, &read, &error),
                      IDENTITY_OTHER_VERSION);
     buf_append_u8(&error, 0);
     assert_non_null(strstr((const char *)error.data, "/d/quoin.id"));

@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "codec/slot_rules.h"
 #include "keyspace/slot.h"
 
 static uint16_t slot(const char *key)
@@ -52,12 +53,51 @@ static void every_slot_has_a_tag(void **state)
     }
 }
 
+static void the_longest_prefix_decides_which_words_are_hashed(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"a:b:c", "a:b"}, {"a:b", "a:b"}, {"a:b:", "a:b"},   {"a:", "a:"},
+        {"a", "a"},       {"a:::", "a:"}, {"a:b:{t}", "t"},  {"a:x:1:2:3", "a:x:1"},
+        {"pq", "p"},      {"", ""},       {"a:b:{}", "a:b"}, {"A:b:c", "A:b:c"},
+    };
+    struct slot_rules rules;
+    assert_true(slot_rules_decode(BYTES_LITERAL("0 a: 2 p 0 a:x: 3"), &rules));
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        assert_int_equal(slot_of_key(&rules, bytes_of_string(cases[i][0])), slot(cases[i][1]));
+}
+
+static void rules_have_one_text_and_limits(void **state)
+{
+    (void)state;
+    struct slot_rules rules;
+    struct buf text = {0};
+    assert_true(slot_rules_decode(BYTES_LITERAL("1 b 16  a 0 cc 1"), &rules));
+    slot_rules_append(&text, &rules);
+    assert_true(bytes_equal(buf_bytes(&text), BYTES_LITERAL("1 cc 1 a 0 b 16")));
+    static const char *const invalid[] = {"", "2", "1 a", "1 a 17", "1 a -1", "1 a\t 1", "1 } 1"};
+    for (size_t i = 0; i < COUNT_OF(invalid); i++)
+        assert_false(slot_rules_decode(bytes_of_string(invalid[i]), &rules));
+    buf_clear(&text);
+    buf_append_string(&text, "0");
+    for (int count = 1; count <= KEY_GROUPS_MAX + 1; count++) {
+        buf_printf(&text, " %0*d 1", KEY_GROUP_PREFIX_MAX, count);
+        assert_int_equal(slot_rules_decode(buf_bytes(&text), &rules), count <= KEY_GROUPS_MAX);
+    }
+    buf_clear(&text);
+    buf_printf(&text, "0 %0*d 1", KEY_GROUP_PREFIX_MAX + 1, 0);
+    assert_false(slot_rules_decode(buf_bytes(&text), &rules));
+    buf_free(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slots_are_those_of_redis_cluster),
         cmocka_unit_test(only_the_first_tag_that_is_not_empty_counts),
         cmocka_unit_test(every_slot_has_a_tag),
+        cmocka_unit_test(the_longest_prefix_decides_which_words_are_hashed),
+        cmocka_unit_test(rules_have_one_text_and_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 #include "commands/command_rows.h"
 #include "commands/help.h"
 #include "exec/records/owner.h"
+#include "membership/slot_setting.h"
 #include "server/access/denials.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
@@ -72,10 +73,28 @@ static void reply_members(struct reply *reply, const struct cluster_state *clust
     buf_free(&address);
 }
 
+/* Replies the slot rules for a restore into several shards. One shard has no rules, so this node
+ * names those with which it would create such a cluster. */
+static void reply_slot_rules(struct reply *reply, const struct cluster_state *cluster)
+{
+    const struct config *config = cluster->config;
+    struct slot_rules rules = cluster->identity->slot_rules;
+    struct slot_setting setting;
+    struct buf text = {0};
+    if (cluster->shard_count == 1 &&
+        slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
+                           config->cluster_enabled, &setting, &text))
+        rules = slot_setting_choose(&setting, 2, cluster->identity->version.used);
+    buf_clear(&text);
+    slot_rules_append(&text, &rules);
+    reply_bulk(reply, buf_bytes(&text));
+    buf_free(&text);
+}
+
 static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
                       const struct backup_export *export, bool has_tls)
 {
-    reply_map(reply, 7);
+    reply_map(reply, 8);
     reply_bulk_string(reply, "cluster");
     reply_bulk_string(reply, metric_number(cluster->identity->cluster_id).text);
     reply_bulk_string(reply, "rows");
@@ -93,6 +112,8 @@ static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
     /* A leader may have used this version already, even if this node does not yet. */
     reply_bulk_string(reply, "version");
     reply_int(reply, cluster->identity->version.required);
+    reply_bulk_string(reply, "slots");
+    reply_slot_rules(reply, cluster);
 }
 
 static bool is_wait_over(struct session *session, void *state)

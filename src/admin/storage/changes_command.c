@@ -69,7 +69,7 @@ static bool limit_to_slots(const struct changes_wait *wait, struct change *chang
     if (!change_limit_flush(change, (uint16_t)wait->first_slot, (uint16_t)wait->last_slot))
         return false;
     for (int i = 0; i < change->key_count; i++) {
-        uint16_t slot = slot_of_key(NULL, change->keys[i]);
+        uint16_t slot = slot_of_key(&wait->cluster->identity->slot_rules, change->keys[i]);
         if (slot >= wait->first_slot && slot <= wait->last_slot)
             return true;
     }

@@ -60,7 +60,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
                                   .find_tls_port = options->find_tls_port,
                                   .context = options->context,
                                   .stopwatch = {.measure_us = options->measure_us}};
-    hot_keys_init(&requests->hot_keys, options->seed);
+    hot_keys_init(&requests->hot_keys, options->slot_rules, options->seed);
     pause_init(&requests->pause, options->sessions->exec, &options->sessions->waits);
     script_kills_init(&requests->script_kills, options->sessions->exec, options->rpc);
     struct exec_callbacks callbacks = {.denial = permissions_check_script_command,

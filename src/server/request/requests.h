@@ -26,10 +26,11 @@ struct requests_options {
     struct tracking *tracking;
     struct monitors *monitors;
     struct command_logs *logs;
-    struct rpc *rpc;              /* NULL: there are no other nodes */
-    uint64_t (*measure_us)(void); /* NULL: all durations are 0 */
-    tls_port_fn *find_tls_port;   /* may be NULL */
-    void *context;                /* of find_tls_port */
+    const struct slot_rules *slot_rules; /* may be NULL */
+    struct rpc *rpc;                     /* NULL: there are no other nodes */
+    uint64_t (*measure_us)(void);        /* NULL: all durations are 0 */
+    tls_port_fn *find_tls_port;          /* may be NULL */
+    void *context;                       /* of find_tls_port */
     uint64_t seed;
 };
 

@@ -4,9 +4,9 @@
 #include "server/stats/key_capture.h"
 #include "server/stats/key_sampler.h"
 
-void hot_keys_init(struct hot_keys *hot_keys, uint64_t seed)
+void hot_keys_init(struct hot_keys *hot_keys, const struct slot_rules *slot_rules, uint64_t seed)
 {
-    *hot_keys = (struct hot_keys){.prng = prng_init(seed)};
+    *hot_keys = (struct hot_keys){.slot_rules = slot_rules, .prng = prng_init(seed)};
 }
 
 void hot_keys_fini(struct hot_keys *hot_keys)
@@ -40,7 +40,7 @@ void hot_keys_stop_capture(struct hot_keys *hot_keys, struct turn_time now)
 const struct key_sampler *hot_keys_keep_sampling(struct hot_keys *hot_keys, struct turn_time now)
 {
     if (hot_keys->sampler == NULL)
-        hot_keys->sampler = key_sampler_new(prng_next(&hot_keys->prng));
+        hot_keys->sampler = key_sampler_new(hot_keys->slot_rules, prng_next(&hot_keys->prng));
     key_sampler_renew(hot_keys->sampler, now);
     update_flags(hot_keys);
     return hot_keys->sampler;

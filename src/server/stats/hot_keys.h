@@ -10,12 +10,14 @@ struct capture_options;
 struct command;
 struct key_capture;
 struct key_sampler;
+struct slot_rules;
 
 struct hot_keys {
-    bool is_recording;           /* is_capturing, or the sampler is active */
-    bool is_capturing;           /* the capture is active */
-    struct key_capture *capture; /* NULL: there is none; remains after its stop */
-    struct key_sampler *sampler; /* NULL until it is first needed */
+    bool is_recording;                   /* is_capturing, or the sampler is active */
+    bool is_capturing;                   /* the capture is active */
+    struct key_capture *capture;         /* NULL: there is none; remains after its stop */
+    struct key_sampler *sampler;         /* NULL until it is first needed */
+    const struct slot_rules *slot_rules; /* borrowed; may be NULL */
     struct prng prng;
 };
 
@@ -29,7 +31,7 @@ struct key_use {
     uint64_t net_size; /* bytes of the request and the reply */
 };
 
-void hot_keys_init(struct hot_keys *hot_keys, uint64_t seed);
+void hot_keys_init(struct hot_keys *hot_keys, const struct slot_rules *slot_rules, uint64_t seed);
 void hot_keys_fini(struct hot_keys *hot_keys);
 
 /* Replaces the capture, which must not be active. With options NULL, only deletes it. */

@@ -29,7 +29,7 @@ struct key_capture *key_capture_new(const struct capture_options *options, struc
                                     .start = measure_times(now),
                                     .prng = prng_init(seed)};
     for (int metric = 0; metric < CAPTURE_METRICS; metric++)
-        capture->top[metric] = options->has_metric[metric] ? top_keys_new(seed) : NULL;
+        capture->top[metric] = options->has_metric[metric] ? top_keys_new(NULL, seed) : NULL;
     return capture;
 }
 

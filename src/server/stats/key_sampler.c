@@ -7,9 +7,10 @@
  * 1 % of the load gets at least 250 samples in a window, so its rate is right within about 6 %. */
 enum { PERIOD_US = 100 * 1000, PERIOD_SAMPLES = 500 };
 
-struct key_sampler *key_sampler_new(uint64_t seed)
+struct key_sampler *key_sampler_new(const struct slot_rules *slot_rules, uint64_t seed)
 {
     struct key_sampler *sampler = mem_zero(sizeof(*sampler));
+    sampler->slot_rules = slot_rules;
     sampler->prng = prng_init(seed);
     return sampler;
 }
@@ -46,7 +47,7 @@ void key_sampler_renew(struct key_sampler *sampler, struct turn_time now)
     sampler->lease_end_us = now.boot_us + SAMPLER_LEASE_US;
     if (sampler->top != NULL)
         return;
-    sampler->top = top_keys_new(prng_next(&sampler->prng));
+    sampler->top = top_keys_new(sampler->slot_rules, prng_next(&sampler->prng));
     sampler->window_start_us = now.boot_us;
     sampler->accesses = 0;
     sampler->open_row = (struct slot_heat){.time_ms = end_of_interval_ms(now)};
@@ -101,7 +102,8 @@ void key_sampler_add(struct key_sampler *sampler, int database, const struct byt
     for (int i = 0; i < key_count; i++) {
         struct bytes key = argv[keys[i].position];
         top_keys_add(sampler->top, database, key, sampler->ratio);
-        sampler->open_row.accesses[slot_of_key(NULL, key) / SAMPLER_RANGE_SLOTS] += sampler->ratio;
+        sampler->open_row.accesses[slot_of_key(sampler->slot_rules, key) / SAMPLER_RANGE_SLOTS] +=
+            sampler->ratio;
         sampler->accesses += sampler->ratio;
     }
     sampler->period_samples++;

@@ -27,7 +27,8 @@ struct slot_heat {
 };
 
 struct key_sampler {
-    struct top_keys *top; /* NULL: the lease has ended */
+    struct top_keys *top;                /* NULL: the lease has ended */
+    const struct slot_rules *slot_rules; /* borrowed; may be NULL */
     uint64_t lease_end_us;
     struct prng prng;
 
@@ -44,7 +45,8 @@ struct key_sampler {
     uint64_t rows_added;
 };
 
-struct key_sampler *key_sampler_new(uint64_t seed); /* without a lease */
+struct key_sampler *key_sampler_new(const struct slot_rules *slot_rules,
+                                    uint64_t seed); /* without a lease */
 void key_sampler_free(struct key_sampler *sampler); /* NULL is legal */
 
 /* Begins or extends the lease. */

@@ -26,6 +26,7 @@ struct top_entry {
 };
 
 struct top_keys {
+    const struct slot_rules *slot_rules;
     uint64_t hash_seed;
     struct hash_index index;
     size_t count;
@@ -34,9 +35,10 @@ struct top_keys {
     uint64_t filter[FILTER_CELLS];
 };
 
-struct top_keys *top_keys_new(uint64_t hash_seed)
+struct top_keys *top_keys_new(const struct slot_rules *slot_rules, uint64_t hash_seed)
 {
     struct top_keys *top = mem_zero(sizeof(*top));
+    top->slot_rules = slot_rules;
     top->hash_seed = hash_seed;
     return top;
 }
@@ -118,7 +120,7 @@ static struct top_entry *add_entry(struct top_keys *top, uint64_t hash, int data
     buf_append(&entry->name, stored_part(name));
     entry->name_size = name.size;
     entry->database = database;
-    entry->slot = slot_of_key(NULL, name);
+    entry->slot = slot_of_key(top->slot_rules, name);
     entry->weight = 0;
     entry->bound = bound;
     hash_index_add(&top->index, &entry->node, hash);

@@ -13,6 +13,7 @@ enum {
     TOP_KEYS_NAME_MAX = 1024, /* Of a longer name, only so many bytes are stored. */
 };
 
+struct slot_rules;
 struct top_keys;
 
 /* Plain data: a key and its weight. */
@@ -24,7 +25,8 @@ struct top_key {
     uint64_t weight;
 };
 
-struct top_keys *top_keys_new(uint64_t hash_seed);
+/* Borrows the rules for top_key.slot, which may be NULL. */
+struct top_keys *top_keys_new(const struct slot_rules *slot_rules, uint64_t hash_seed);
 void top_keys_free(struct top_keys *top); /* NULL is legal */
 
 /* Adds weight to a key. Copies the name. O(name + log TOP_KEYS_MAX). */

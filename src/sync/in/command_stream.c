@@ -61,7 +61,7 @@ static bool add_command(struct command_stream *stream, const struct cross_comman
                             ATTEMPT_SHOWN(in->argv[0]), item.database);
     if ((in->command->runs & RUN_ALL_SHARDS) != 0)
         add_to_all(stream, &item, in->end.offset);
-    else if (count > 1 && !router_find_shard_of_command((struct router){count, NULL}, in->command,
+    else if (count > 1 && !router_find_shard_of_command(lanes_router(stream->lanes), in->command,
                                                         in->argv, in->argc, &shard))
         return cross_shard_apply(stream->attempt, stream->lanes, in);
     else

@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "base/number.h"
-#include "keyspace/slot.h"
 #include "placement/router.h"
 #include "sync/in/shard_tag.h"
 #include "sync/in/words.h"
@@ -18,7 +17,7 @@ struct crossing {
 
 static uint32_t shard_of(const struct crossing *crossing, struct bytes key)
 {
-    return router_shard_of_slot(lanes_count(crossing->lanes), slot_of_key(NULL, key));
+    return router_shard_of_key(lanes_router(crossing->lanes), key);
 }
 
 static bool has_applied(const struct crossing *crossing, struct bytes key)

@@ -71,6 +71,11 @@ void lanes_free(struct lanes *lanes)
     mem_free(lanes);
 }
 
+struct router lanes_router(const struct lanes *lanes)
+{
+    return (struct router){lanes->mailbox->count, lanes->mailbox->slot_rules};
+}
+
 uint32_t lanes_count(const struct lanes *lanes)
 {
     return lanes->mailbox->count;

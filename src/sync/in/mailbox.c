@@ -6,12 +6,14 @@
 
 #include "base/mem.h"
 
-bool mailbox_init(struct mailbox *mailbox, uint32_t count, int loop_fd)
+bool mailbox_init(struct mailbox *mailbox, uint32_t count, const struct slot_rules *slot_rules,
+                  int loop_fd)
 {
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (fd < 0)
         return false;
     *mailbox = (struct mailbox){.slots = mem_zero(count * sizeof(*mailbox->slots)),
+                                .slot_rules = slot_rules,
                                 .count = count,
                                 .loop_fd = loop_fd,
                                 .thread_fd = fd};

@@ -30,14 +30,16 @@ enum mailbox_order {
 struct mailbox {
     struct mailbox_slot *slots;
     uint32_t count;
-    _Atomic int order; /* enum mailbox_order */
+    const struct slot_rules *slot_rules; /* of the cluster; they never change */
+    _Atomic int order;                   /* enum mailbox_order */
     /* The directive import-skip-unsupported. An attempt may run for weeks, so it uses no copy. */
     atomic_bool skips_unsupported;
     int loop_fd, thread_fd; /* the eventfds that wake the two threads */
 };
 
-/* Borrows loop_fd. Returns false if the process has no descriptor left. */
-MUST_USE bool mailbox_init(struct mailbox *mailbox, uint32_t count, int loop_fd);
+/* Borrows the rules and loop_fd. Returns false if the process has no descriptor left. */
+MUST_USE bool mailbox_init(struct mailbox *mailbox, uint32_t count,
+                           const struct slot_rules *slot_rules, int loop_fd);
 void mailbox_fini(struct mailbox *mailbox); /* A zeroed struct is legal. */
 
 /* ---- for the loop ---- */

@@ -31,6 +31,7 @@ EXCLUDED_DIRECTIVES = {
     "tls-.*|.*-tls": "needs certificates",
     "daemonize|pidfile|logfile|syslog-.*|supervised": "the test needs the process and its log",
     "enable-debug-command|databases": "the checks use DEBUG, and a database of their own",
+    "key-group": "needs cluster-enabled no, and pairs of a prefix and a number",
     "sqs-once-ttl": "like once-ttl",
     "once-ttl": "audit.py repeats a token at any later time",
 }

@@ -45,6 +45,7 @@ static enum copy_result adopt_cluster(struct copy *copy, struct buf *error)
         manifest->row_version = cut->row_version;
     if (cut->cluster_version > manifest->cluster_version)
         manifest->cluster_version = cut->cluster_version;
+    manifest->slot_rules = cut->slot_rules;
     if (manifest->chain_count > 0)
         return COPY_DONE;
     manifest->cluster_id = cut->cluster_id;

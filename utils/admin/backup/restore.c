@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "commands.h"
+#include "membership/slot_setting.h"
 #include "os/clock.h"
 #include "os/disk_read_only.h"
 #include "os/lock.h"
@@ -36,6 +37,7 @@ struct restoration {
     const char *dir;
     struct backup_manifest manifest;
     uint64_t time_us, shard_count;
+    struct slot_rules slot_rules;
     struct lock *lock;
     bool has_old_data;
     struct backup_fold *fold;
@@ -83,6 +85,17 @@ static enum tool_exit choose_time(struct restoration *work)
                tool_format_time(manifest->chains[0].from_us, first),
                tool_format_time(last_us, last));
     return TOOL_PROBLEM;
+}
+
+static enum tool_exit choose_slot_rules(struct restoration *work)
+{
+    const char *groups = tool_option(work->tool, "--key-group");
+    size_t count = groups != NULL && strcmp(groups, "default") != 0;
+    struct slot_setting setting = {.rules = work->manifest.slot_rules};
+    if (groups != NULL && !slot_setting_parse(&groups, count, false, &setting, &work->error))
+        return TOOL_UNABLE;
+    work->slot_rules = slot_setting_choose(&setting, work->shard_count, VERSION_NEWEST);
+    return TOOL_OK;
 }
 
 static enum tool_exit report_disk_error(struct restoration *work, const char *path)
@@ -301,6 +314,7 @@ static enum tool_exit build(struct restoration *work)
     struct builder_options options = {.disk = disk_real(),
                                       .dir = work->dir,
                                       .shards = (uint32_t)work->shard_count,
+                                      .slot_rules = work->slot_rules,
                                       .version = (uint16_t)work->manifest.cluster_version,
                                       .self = {.node = RESTORED_NODE},
                                       .stamp_us = work->time_us,
@@ -308,12 +322,15 @@ static enum tool_exit build(struct restoration *work)
                                       .context = work->tool};
     random_fill(&options.seed, sizeof(options.seed));
     work->builder = builder_new(&options);
-    struct backup_restore copy = {.sources = backup_fold_sources(work->fold),
-                                  .shard_count = (uint32_t)work->manifest.shard_count,
-                                  .time_us = work->time_us,
-                                  .builder = work->builder,
-                                  .report_progress = report_copying,
-                                  .context = work->tool};
+    struct backup_restore copy = {
+        .sources = backup_fold_sources(work->fold),
+        .shard_count = (uint32_t)work->manifest.shard_count,
+        .time_us = work->time_us,
+        .builder = work->builder,
+        .changes_slots =
+            memcmp(&work->slot_rules, &work->manifest.slot_rules, sizeof(work->slot_rules)) != 0,
+        .report_progress = report_copying,
+        .context = work->tool};
     if (!backup_restore_copy(&copy, &work->error))
         return builder_error(work->builder) == NULL && backup_fold_error(work->fold) == NULL
                    ? TOOL_PROBLEM
@@ -350,11 +367,15 @@ static void print_result(const struct restoration *work)
 
 static enum tool_exit restore(struct restoration *work)
 {
-    static enum tool_exit (*const steps[])(struct restoration *) = {
-        choose_time,    check_is_outside_of_backup,
-        open_directory, fold,
-        check_import,   move_old_data,
-        build,          mark_finished};
+    static enum tool_exit (*const steps[])(struct restoration *) = {choose_time,
+                                                                    choose_slot_rules,
+                                                                    check_is_outside_of_backup,
+                                                                    open_directory,
+                                                                    fold,
+                                                                    check_import,
+                                                                    move_old_data,
+                                                                    build,
+                                                                    mark_finished};
     enum tool_exit code = read_manifest(work);
     if (work->shard_count == 0)
         work->shard_count = work->manifest.shard_count;
@@ -386,6 +407,9 @@ static const struct tool_option options[] = {
      .value = "TIME",
      .help = "2025-11-12T10:20:30Z, or Unix seconds (default: the end)"},
     {.name = "--shards", .value = "N", .help = "the number of shards (default: as in the backup)"},
+    {.name = "--key-group",
+     .value = "GROUPS",
+     .help = "'bull: 2 ...', none or default (default: as in the backup)"},
     {.name = "--force", .help = "move existing data in DIR to a subdirectory"},
     {0},
 };

@@ -67,6 +67,9 @@ static bool parse_cut(const struct client_reply *reply, struct source_cut *cut)
     cut->time_us = time_us == 0 ? 1 : (uint64_t)time_us; /* 0: nothing was ever written */
     cut->row_version = (uint64_t)client_field(reply, "rows")->integer;
     cut->cluster_version = (uint64_t)client_field(reply, "version")->integer; /* 0 before 0.3 */
+    struct bytes rules = client_field(reply, "slots")->text;                  /* empty before 0.4 */
+    if (!slot_rules_decode(rules.size > 0 ? rules : BYTES_LITERAL("0"), &cut->slot_rules))
+        return false;
     cut->has_archive = client_field(reply, "archive")->integer != 0;
     cut->shard_count = indexes->count;
     for (size_t shard = 0; shard < indexes->count; shard++)

@@ -16,6 +16,7 @@ enum source_err {
 /* Plain data: the reply of BACKUP BEGIN. */
 struct source_cut {
     uint64_t cluster_id, shard_count, row_version, cluster_version, time_us;
+    struct slot_rules slot_rules;
     bool has_archive;
     uint64_t indexes[BACKUP_SHARDS_MAX];
 };

@@ -19,6 +19,10 @@ static void put_identity(struct json *json, const struct report *report)
         json_hex(json, "cluster", report->identity.cluster_id);
         json_number(json, "node", report->identity.node_id);
         json_number(json, "shards", report->identity.shards);
+        struct buf groups = {0};
+        slot_rules_append_groups(&groups, &report->identity.slot_rules);
+        json_text(json, "key_groups", buf_bytes(&groups));
+        buf_free(&groups);
     }
     json_end(json, '}');
 }

@@ -26,6 +26,10 @@ static void print_identity(const struct report *report, FILE *to)
                       " shards %" PRIu64 "\n",
                       identity->store_id, identity->cluster_id, identity->node_id,
                       identity->shards);
+    struct buf groups = {0};
+    slot_rules_append_groups(&groups, &identity->slot_rules);
+    print_line(to, "key groups: ", &groups);
+    buf_free(&groups);
 }
 
 static void print_log(const struct log_report *log, FILE *to)
