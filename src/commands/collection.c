@@ -5,6 +5,7 @@
 
 #include "base/glob.h"
 #include "base/number.h"
+#include "rdb/value.h"
 #include "types/all/types.h"
 
 enum { SCAN_COUNT = 10, CURSOR_BITS = 48 };
@@ -212,10 +213,24 @@ bool collection_find_first_existing_key(struct call *c, int first, int count, en
     return true;
 }
 
+static void reply_payload(struct call *c, struct value *value)
+{
+    struct buf payload = {0};
+    if (value->count > 0)
+        rdb_write_payload(&(struct rdb_source){.value = value}, &payload);
+    reply_bulk(&c->reply, buf_bytes(&payload));
+    buf_free(&payload);
+    value_free(value);
+}
+
 void collection_store_result(struct call *c, struct bytes key, struct value *value,
                              char event_class, const char *event)
 {
     ASSERT(value->object_id == 0);
+    if ((c->command->runs & RUN_INTERNAL) != 0) {
+        reply_payload(c, value);
+        return;
+    }
     int64_t count = value->count;
     if (count > 0 && !call_check_value_size(c, value)) {
         value_free(value);

@@ -68,7 +68,10 @@ bool collection_find_first_existing_key(struct call *c, int first, int count, en
                                         int *at);
 
 /* Stores the result of a command such as SUNIONSTORE: sets the key to the value, or deletes the key
- * if the value is empty, and replies the number of elements. Takes ownership of the value. */
+ * if the value is empty, and replies the number of elements. Takes ownership of the value.
+ *
+ * If the command is RUN_INTERNAL, the key is in another shard. The reply is then the value as DUMP
+ * writes it, or an empty string. */
 void collection_store_result(struct call *c, struct bytes key, struct value *value,
                              char event_class, const char *event);
 

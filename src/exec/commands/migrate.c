@@ -346,10 +346,10 @@ static void finish_migration(struct call *c, const struct migration *migration)
  * migration. */
 static bool migrate_keys(struct call *c, struct migration *migration)
 {
-    ASSERT(run_of(c) != NULL && !c->in_transaction);
     int first, count;
     if (!parse_arguments(c, migration, &first, &count))
         return true;
+    ASSERT(run_of(c) != NULL && !c->in_transaction);
     const struct bytes *keys = c->argv + first;
     if (!wait_until_committed(c, keys, count) || !prepare_payloads(c, migration, keys, count))
         return true;

@@ -55,6 +55,14 @@ void txn_count_lookups(struct txn *txn, uint32_t hits, uint32_t misses);
  * caller must return. */
 void txn_fail(struct txn *txn, struct bytes error);
 
+/* If the attempt ends from now on without a commit, the request gets this error, and does not start
+ * again. For a command that has had an effect on another server. Borrows the text. */
+void txn_set_abort_error(struct txn *txn, const char *error);
+
+/* Calls `run` on a helper thread, and suspends the fiber until it has returned, even if the attempt
+ * ends meanwhile. Returns false if the attempt has ended. */
+MUST_USE bool txn_offload(struct txn *txn, void (*run)(void *context), void *context);
+
 /* Blocking needs no function of its own. The rule sends calls with TXN_COMMAND_MAY_BLOCK, which
  * leave waiters, and then calls call_block(c, …) like any command. The coordinator commits the
  * attempt, and blocks the request. The request runs again after TXN_WAKE, at its timeout, after
