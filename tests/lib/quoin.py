@@ -101,6 +101,8 @@ class Server:
         self.directives = {key.replace("_", "-"): value for key, value in directives.items()}
         if OPTIONS.memory_only:
             self.directives.setdefault("memory-only", "yes")
+        if OPTIONS.shards:
+            self.directives.setdefault("shards", OPTIONS.shards)
         if OPTIONS.paged:
             self.directives = PAGED | self.directives
             if program(self.target).endswith("redis-server"):  # 7.0 has no sets as listpacks
@@ -500,6 +502,7 @@ def read_options():
                         help="memory-only yes for all servers; only tests of the shared one run")
     parser.add_argument("--paged", action="store_true",
                         help="all servers page each value that has element rows, in tiny pages")
+    parser.add_argument("--shards", type=int, help="for all servers that do not set the directive")
     parser.add_argument("--via-follower", action="store_true",
                         help="each single server is a follower in a cluster of three")
     options, OPTIONS_REST[:] = parser.parse_known_args()

@@ -2,7 +2,7 @@
 """Random commands to a reference and to Quoin: the replies must be equal.
 
     differential.py [--commands N] [--seed S] [--case K] [--family NAME ...] [--protocol 2|3]
-                    [--paged]
+                    [--paged] [--shards N]
 
 Commands come in cases of a few hundred, each from empty servers over three connections: right and
 wrong arities and options, numbers at their edges, binary and empty strings, expiries with margins
@@ -550,6 +550,7 @@ def replay_line(options, case):
     words = "".join(f" --family {name}" for name in options.family)
     words += f" --protocol {options.protocol}" if options.protocol else ""
     words += " --paged" if OPTIONS.paged else ""
+    words += f" --shards {OPTIONS.shards}" if OPTIONS.shards else ""
     return f"{sys.argv[0]} --seed {options.seed} --case {case}{words}"
 
 
