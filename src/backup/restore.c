@@ -97,16 +97,17 @@ static bool copy_keys(const struct backup_restore *restore, struct dataset *walk
 bool backup_restore_finds_incomplete_import(struct row_source *const *sources, uint32_t shard_count)
 {
     bool is_incomplete = false;
+    struct dataset *walk = dataset_new(sources, shard_count, 0);
     for (uint32_t shard = 0; shard < shard_count; shard++) {
-        struct dataset *walk = dataset_new(&sources[shard], 1, 0);
         struct dataset_record record;
         struct upstream_position position;
+        dataset_begin_records(walk, shard);
         while (dataset_next_record(walk, &record) == ROW_STEP_ROW)
             is_incomplete |= record.kind == RECORD_UPSTREAM_POSITION &&
                              upstream_position_parse(record.data, &position) &&
                              upstream_is_incomplete(position.mode);
-        dataset_free(walk);
     }
+    dataset_free(walk);
     return is_incomplete;
 }
 

@@ -76,7 +76,8 @@ static bool is_needed(struct bytes key)
         return false;
     uint8_t first = key.size == 0 ? 0 : key.data[0];
     return first == ROW_KIND_KEY || first == ROW_KIND_ELEMENT || first == ROW_KIND_META ||
-           first == ROW_KIND_KEYSPACE || first == ROW_KIND_SWEEP;
+           first == ROW_KIND_KEYSPACE || first == ROW_KIND_SWEEP || first == ROW_KIND_PREPARED ||
+           first == ROW_KIND_DECISION;
 }
 
 static bool copy_needed_rows(struct bytes rows, struct buf *out)

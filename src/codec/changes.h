@@ -8,8 +8,9 @@
  *   argument := size:u8 bytes | 0xff size:le32 bytes                 size:u8 is below 0xff
  *
  * The changes are in the order in which they were made, and those of one entry are atomic. The
- * commands are deterministic, and their times are absolute. store/FORMAT.md lists them.
- * change_writer.h has the encoder. All functions here may run on any thread. */
+ * entry that decides a transaction has its changes of all shards. The commands are deterministic,
+ * and their times are absolute. store/FORMAT.md lists them. change_writer.h has the encoder. All
+ * functions here may run on any thread. */
 #pragma once
 
 #include "base/assert.h"
@@ -19,7 +20,7 @@ enum change_kind {
     CHANGE_KEY = 1,        /* NAME key ... */
     CHANGE_SUBCOMMAND = 2, /* NAME SUBCOMMAND key ... (XGROUP) */
     CHANGE_TWO_KEYS = 3,   /* RENAME key key */
-    CHANGE_DATABASES = 4,  /* FLUSHDB, FLUSHALL and SWAPDB of a cluster with one shard */
+    CHANGE_DATABASES = 4,  /* FLUSHDB, FLUSHALL and SWAPDB of all shards */
     CHANGE_FUNCTIONS = 5,  /* FUNCTION LOAD REPLACE code, FUNCTION DELETE name */
     /* FLUSHDB first last, FLUSHALL first last: one of several shards has deleted the keys of its
      * slots. Redis has no such command, so change_append_resp writes a script. */

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/assert.h"
-#include "base/bytes.h"
+#include "base/buf.h"
 
 enum row_step {
     ROW_STEP_ROW,
@@ -59,6 +59,10 @@ MUST_USE static inline enum row_step row_cursor_next(struct row_cursor *cursor, 
 {
     return cursor->source->ops->next(cursor, key, value);
 }
+
+/* Appends the value of the row with this key. ROW_STEP_END: there is no such row. */
+MUST_USE enum row_step row_source_find(struct row_source *source, struct bytes key,
+                                       struct buf *value);
 
 /* Returns why a step has failed. The text is valid as long as the source. */
 static inline const char *row_source_error(const struct row_source *source)

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "codec/row_key.h"
+#include "dataset/settle.h"
 #include "keyspace/database_rows.h"
 
 _Static_assert((int)DATASET_DATABASES == (int)HOT_DATABASES &&
@@ -20,9 +21,11 @@ struct walked_shard {
 };
 
 struct dataset {
+    struct settled *settled; /* has the sources of the shards */
     int64_t now_ms;
     struct buf from, to;        /* the range of the last seek */
     struct row_cursor *records; /* NULL: no record was requested yet */
+    uint32_t records_shard;
 
     int database;
     uint32_t shard;              /* of the current key; shard_count: the database has ended */
@@ -43,8 +46,9 @@ struct dataset *dataset_new(struct row_source *const *sources, uint32_t count, i
     struct dataset *walk = mem_zero(sizeof(*walk) + count * sizeof(walk->shards[0]));
     walk->now_ms = now_ms;
     walk->shard = walk->shard_count = count;
+    walk->settled = settled_new(sources, count);
     for (uint32_t id = 0; id < count; id++)
-        walk->shards[id].source = sources[id];
+        walk->shards[id].source = settled_source(walk->settled, id);
     return walk;
 }
 
@@ -62,6 +66,7 @@ void dataset_free(struct dataset *walk)
         return;
     leave_shard(walk);
     row_cursor_free(walk->records);
+    settled_free(walk->settled);
     buf_free(&walk->from);
     buf_free(&walk->to);
     buf_free(&walk->row);
@@ -94,6 +99,14 @@ static void clear_range(struct dataset *walk)
 
 /* ---- records ---- */
 
+void dataset_begin_records(struct dataset *walk, uint32_t shard)
+{
+    ASSERT(shard < walk->shard_count);
+    row_cursor_free(walk->records);
+    walk->records = NULL;
+    walk->records_shard = shard;
+}
+
 enum row_step dataset_next_record(struct dataset *walk, struct dataset_record *out)
 {
     if (dataset_error(walk) != NULL)
@@ -101,13 +114,13 @@ enum row_step dataset_next_record(struct dataset *walk, struct dataset_record *o
     if (walk->records == NULL) {
         clear_range(walk);
         records_append_key_range(&walk->from, &walk->to);
-        walk->records = row_cursor_new(walk->shards[0].source);
+        walk->records = row_cursor_new(walk->shards[walk->records_shard].source);
         row_cursor_seek(walk->records, buf_bytes(&walk->from), buf_bytes(&walk->to));
     }
     struct row row = {.op = ROW_PUT};
-    enum row_step step = next_row(walk, 0, walk->records, &row.key, &row.value);
+    enum row_step step = next_row(walk, walk->records_shard, walk->records, &row.key, &row.value);
     if (step == ROW_STEP_ROW && !records_decode_row(&row, &out->kind, &out->name, &out->data))
-        return fail(walk, 0, "the row of a record is damaged");
+        return fail(walk, walk->records_shard, "the row of a record is damaged");
     return step;
 }
 
@@ -116,16 +129,9 @@ enum row_step dataset_next_record(struct dataset *walk, struct dataset_record *o
 /* Appends the value of the row whose key is in walk->from. ROW_STEP_END: there is no such row. */
 static enum row_step read_row(struct dataset *walk, uint32_t shard, struct buf *out)
 {
-    struct row_cursor *cursor = row_cursor_new(walk->shards[shard].source);
-    buf_append(&walk->to, buf_bytes(&walk->from));
-    buf_append_u8(&walk->to, 0);
-    row_cursor_seek(cursor, buf_bytes(&walk->from), buf_bytes(&walk->to));
-    struct bytes key, value;
-    enum row_step step = next_row(walk, shard, cursor, &key, &value);
-    if (step == ROW_STEP_ROW)
-        buf_append(out, value);
-    row_cursor_free(cursor);
-    return step;
+    struct row_source *source = walk->shards[shard].source;
+    enum row_step step = row_source_find(source, buf_bytes(&walk->from), out);
+    return step == ROW_STEP_FAILED ? fail(walk, shard, row_source_error(source)) : step;
 }
 
 static bool read_keyspace_ids(struct dataset *walk, uint32_t shard)

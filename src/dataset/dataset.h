@@ -1,6 +1,8 @@
 /* A walk over the data that row sources contain, one source for each shard: the records, and for
  * each database its keys with their elements. Rows of deleted values and of flushed databases are
- * never returned. The memory of a walk does not depend on the size of the data or of one value.
+ * never returned. The sources must be the shards at one time; the walk then has each transaction
+ * completely or not at all (settle.h). Its memory depends on the prepared parts of that time, but
+ * not on the size of the data or of one value.
  *
  *   while (dataset_next_record(walk, &record) == ROW_STEP_ROW) ...
  *   for each database:
@@ -44,6 +46,10 @@ struct dataset_record {
     enum record_kind kind; /* may be a kind that this program does not know */
     struct bytes name, data;
 };
+
+/* Lets dataset_next_record return the records of this shard. A new walk returns those of shard 0,
+ * which has the records of the cluster. */
+void dataset_begin_records(struct dataset *walk, uint32_t shard);
 
 /* Returns the next record. The records are sorted by their kind. */
 MUST_USE enum row_step dataset_next_record(struct dataset *walk, struct dataset_record *out);

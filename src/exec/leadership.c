@@ -122,6 +122,7 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
     if (exec->home != NULL)
         home_handle_snapshot(exec->home, shard, index);
     exec_forget_applied_terms(es);
+    exec_note_snapshot_for_replicas(exec);
     hot_replace_by_snapshot(es->hot, index, rows);
     exec_note_dropped_objects(es);
     if (!NODE_MUTANT(snapshots_invalidate_nothing))

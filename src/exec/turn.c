@@ -22,6 +22,7 @@
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
+#include "exec/state/txn_positions.h"
 #include "exec/warm/warm.h"
 #include "txn/wire.h"
 
@@ -138,6 +139,8 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     struct bytes rows = exec_rows_for_memory(entry, &copy);
     bool is_own = shard_has_executed(es->shard, entry) && !NODE_MUTANT(own_entries_apply_again);
     exec_record_applied_term(es, entry);
+    if (has_rows) /* before any message reports the entry (L15) */
+        exec_advance_causal_time(es->exec, entry_stamp_us(entry));
     if (has_rows && is_own)
         record_commit_duration(es->exec, entry);
     if (!has_rows || is_own || NODE_MUTANT(followers_keep_objects))
@@ -149,6 +152,8 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     if (es->exec->tracks_changes && has_rows &&
         (is_own || !NODE_MUTANT(followers_invalidate_nothing)))
         exec_report_changes(es, entry->index, rows);
+    if (es->exec->shard_count > 1)
+        exec_note_txn_positions(es->exec, rows);
     if (es->events.queue.size > 0)
         exec_publish_events(es, entry);
     buf_free(&copy);

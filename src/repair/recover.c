@@ -3,10 +3,13 @@
 
 #include "base/mem.h"
 #include "base/steps.h"
+#include "codec/row_key.h"
+#include "dataset/settle.h"
 #include "os/path.h"
 #include "os/random.h"
 #include "repair/files.h"
 #include "repair/recover_internal.h"
+#include "repair/stored_rows.h"
 #include "wal/create.h"
 
 enum {
@@ -81,26 +84,82 @@ static bool complete_rows(struct run *run, uint32_t id)
     return is_ok;
 }
 
-/* Writes the new cluster id and the new member list, in one batch. */
+static const char *find_outcome(void *survey, struct txn_id id, bool *is_committed)
+{
+    *is_committed = txn_survey_is_committed(survey, id);
+    return NULL;
+}
+
+static bool end_prepared_parts(struct run *run, struct kv *kv, struct buf *rows)
+{
+    struct settle_outcomes outcomes = {find_outcome, run->plan->transactions};
+    struct stored_rows stored;
+    stored_rows_init(&stored, kv);
+    const char *error =
+        run->plan->old.shards == 1 ? NULL : settle_append_rows(&stored.source, outcomes, rows);
+    if (error != NULL)
+        buf_append_string(run->error, error);
+    stored_rows_fini(&stored);
+    return error == NULL;
+}
+
+static struct kv_batch *new_batch(struct kv *kv, struct bytes rows)
+{
+    struct kv_batch *batch = kv->ops->batch_new(kv);
+    for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
+        if (row.op == ROW_DELETE)
+            kv->ops->batch_delete(batch, row.key);
+        else
+            kv->ops->batch_put(batch, row.key, row.value);
+    }
+    return batch;
+}
+
+/* Writes the new cluster id, the new member list and the ends of the parts, in one batch. */
 static bool convert_rows(struct run *run, uint32_t id)
 {
     struct meta meta = {0};
     bool is_converted;
     struct kv *kv =
         recover_open_rows(run->options, run->plan, id, &meta, &is_converted, run->error);
-    bool is_ok = kv != NULL;
+    struct buf rows = {0};
+    bool is_ok = kv != NULL && end_prepared_parts(run, kv, &rows);
     if (is_ok) {
         buf_clear(&meta.members);
         buf_append(&meta.members, buf_bytes(&run->members));
-        struct kv_batch *batch = kv->ops->batch_new(kv);
+        struct kv_batch *batch = new_batch(kv, buf_bytes(&rows));
         meta_put_identity(
             kv, batch,
             &(struct meta_identity){run->plan->next.cluster_id, id, run->plan->next.version.used});
         meta_put_position(kv, batch, &meta);
         is_ok = DURABLE_STEP(recover_converted, kv->ops->write(kv, batch, run->error)) == KV_OK;
         kv->ops->batch_free(batch);
-        kv->ops->close(kv);
     }
+    if (kv != NULL)
+        kv->ops->close(kv);
+    buf_free(&rows);
+    meta_free(&meta);
+    return is_ok;
+}
+
+/* REQUIRES: no shard has a P row. A repeated run would otherwise miss its outcome. */
+static bool delete_decisions(struct run *run, uint32_t id)
+{
+    struct meta meta = {0};
+    struct buf rows = {0};
+    bool is_converted;
+    struct kv *kv =
+        recover_open_rows(run->options, run->plan, id, &meta, &is_converted, run->error);
+    bool is_ok =
+        kv != NULL && recover_list_rows(kv, ROW_KIND_DECISION, ROW_DELETE, &rows, run->error);
+    if (is_ok && rows.size > 0) {
+        struct kv_batch *batch = new_batch(kv, buf_bytes(&rows));
+        is_ok = DURABLE_STEP(recover_converted, kv->ops->write(kv, batch, run->error)) == KV_OK;
+        kv->ops->batch_free(batch);
+    }
+    if (kv != NULL)
+        kv->ops->close(kv);
+    buf_free(&rows);
     meta_free(&meta);
     return is_ok;
 }
@@ -114,6 +173,10 @@ static bool convert_shards(struct run *run)
     }
     for (uint32_t id = 0; id < plan->old.shards; id++) {
         if (!complete_rows(run, id) || !convert_rows(run, id))
+            return false;
+    }
+    for (uint32_t id = 0; id < plan->old.shards && plan->old.shards > 1; id++) {
+        if (!delete_decisions(run, id))
             return false;
     }
     return true;

@@ -4,8 +4,10 @@
  *
  *   1. write the new identity to quoin.id.recovering       from here on, no server starts
  *   2. for each shard: flush the entries to LevelDB, then write the new cluster id and members
- *   3. replace the log by an empty one that begins after the rows
- *   4. rename quoin.id.recovering to quoin.id
+ *      in one batch with the end of its prepared parts (txn_survey.h)
+ *   3. delete the D rows, whose ids and positions mean nothing in the new cluster
+ *   4. replace the log by an empty one that begins after the rows
+ *   5. rename quoin.id.recovering to quoin.id
  *
  * After a crash at any point, a second run has the same result: a shard that has the new cluster id
  * needs no log, and step 3 begins only when all shards have it.
@@ -15,6 +17,7 @@
 #pragma once
 
 #include "membership/identity.h"
+#include "repair/txn_survey.h"
 #include "store/kv/kv.h"
 #include "wal/wal.h"
 
@@ -39,6 +42,7 @@ struct recover_plan {
     struct buf log_damage;
     struct recover_shard *shards; /* old.shards elements */
     struct wal_recovery *log;     /* NULL: no entry can be read */
+    struct txn_survey *transactions;
 };
 
 struct recover_options {

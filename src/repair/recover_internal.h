@@ -1,6 +1,7 @@
 /* What recover_plan.c and recover.c share. */
 #pragma once
 
+#include "codec/rows.h"
 #include "repair/recover.h"
 #include "store/meta.h"
 
@@ -13,8 +14,12 @@ struct kv *recover_open_rows(const struct recover_options *options, const struct
                              uint32_t shard, struct meta *meta, bool *is_converted,
                              struct buf *error);
 
-/* Returns an entry of the plan. REQUIRES: index is above the applied index, and at most the last
- * one. */
+/* Appends the P rows or the D rows of a database with this `op`. Only puts of D rows have values.
+ */
+MUST_USE bool recover_list_rows(struct kv *kv, uint8_t kind, enum row_op op, struct buf *rows,
+                                struct buf *error);
+
+/* Returns an entry of the plan. REQUIRES: the log has this index. */
 static inline struct entry *recover_entry(const struct recover_plan *plan, uint32_t shard,
                                           uint64_t index)
 {

@@ -3,10 +3,12 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
+#include "codec/row_key.h"
 #include "os/path.h"
 #include "repair/files.h"
 #include "repair/quarantine.h"
 #include "repair/recover_internal.h"
+#include "repair/stored_rows.h"
 #include "store/generation.h"
 #include "wal/format.h"
 #include "wal/scan.h"
@@ -180,13 +182,47 @@ static bool refuse_shard(uint32_t id, const char *why, struct buf *error)
     return false;
 }
 
+bool recover_list_rows(struct kv *kv, uint8_t kind, enum row_op op, struct buf *rows,
+                       struct buf *error)
+{
+    const uint8_t next_kind = (uint8_t)(kind + 1);
+    bool has_values = kind == ROW_KIND_DECISION && op != ROW_DELETE;
+    struct stored_rows stored;
+    struct bytes key, value;
+    enum row_step step;
+    stored_rows_init(&stored, kv);
+    struct row_cursor *cursor = row_cursor_new(&stored.source);
+    row_cursor_seek(cursor, bytes_of(&kind, 1), bytes_of(&next_kind, 1));
+    while ((step = row_cursor_next(cursor, &key, &value)) == ROW_STEP_ROW &&
+           key.size <= ROWS_KEY_MAX)
+        rows_append(rows, op, key, has_values ? value : bytes_of(NULL, 0));
+    if (step != ROW_STEP_END)
+        buf_append_string(error, step == ROW_STEP_FAILED ? row_source_error(&stored.source)
+                                                         : "the key of a row is too long");
+    row_cursor_free(cursor);
+    stored_rows_fini(&stored);
+    return step == ROW_STEP_END;
+}
+
+static bool survey_rows(struct recover_plan *plan, uint32_t id, struct kv *kv, struct buf *error)
+{
+    struct buf rows = {0};
+    bool is_ok =
+        plan->old.shards == 1 || (recover_list_rows(kv, ROW_KIND_DECISION, ROW_PUT, &rows, error) &&
+                                  recover_list_rows(kv, ROW_KIND_PREPARED, ROW_PUT, &rows, error));
+    txn_survey_add_rows(plan->transactions, id, 0, buf_bytes(&rows));
+    buf_free(&rows);
+    return is_ok;
+}
+
 static bool read_position(const struct recover_options *options, struct recover_plan *plan,
                           uint32_t id, bool *is_installed, struct buf *error)
 {
     struct recover_shard *shard = &plan->shards[id];
     struct meta meta = {0};
     struct kv *kv = recover_open_rows(options, plan, id, &meta, &shard->is_converted, error);
-    bool is_ok = kv != NULL && members_decode(buf_bytes(&meta.members), &shard->members);
+    bool is_ok = kv != NULL && members_decode(buf_bytes(&meta.members), &shard->members) &&
+                 survey_rows(plan, id, kv, error);
     shard->last = (struct wal_position){meta.index, meta.term};
     shard->applied_index = meta.index;
     shard->stamp_us = meta.stamp_us;
@@ -242,6 +278,25 @@ static bool compare_with_log(struct recover_plan *plan, uint32_t id, bool is_ins
     return true;
 }
 
+/* Also reads the entries that are flushed, because they may have deleted a D row. */
+static void survey_log(struct recover_plan *plan, uint32_t id)
+{
+    const struct recover_shard *shard = &plan->shards[id];
+    struct txn_unseen unseen = {shard->last.index, shard->stamp_us};
+    if (plan->log != NULL && log_has(&plan->log->groups[id], shard->last))
+        unseen.index = plan->log->groups[id].base.index;
+    for (uint64_t index = shard->last.index; index > unseen.index; index--) {
+        const struct entry *entry = recover_entry(plan, id, index);
+        if (entry->kind != ENTRY_ROWS || entry->size < ENTRY_STAMP_SIZE)
+            continue;
+        unseen.time_us = entry_stamp_us(entry);
+        txn_survey_add_rows(plan->transactions, id, entry_stamp_us(entry), entry_rows(entry));
+    }
+    if (unseen.index == 0)
+        unseen.time_us = 0;
+    txn_survey_set_shard(plan->transactions, id, unseen);
+}
+
 static bool plan_shards(const struct recover_options *options, struct recover_plan *plan,
                         bool *is_installed, struct buf *error)
 {
@@ -259,7 +314,9 @@ static bool plan_shards(const struct recover_options *options, struct recover_pl
             return false;
         if (plan->shards[id].last.index == 0)
             return refuse_shard(id, "this node has none of its data", error);
+        survey_log(plan, id);
     }
+    txn_survey_finish(plan->transactions);
     return true;
 }
 
@@ -272,6 +329,7 @@ bool recover_make_plan(const struct recover_options *options, struct recover_pla
         !read_identities(options, plan, error))
         return false;
     plan->shards = mem_zero(plan->old.shards * sizeof(*plan->shards));
+    plan->transactions = txn_survey_new((uint32_t)plan->old.shards);
     bool *is_installed = mem_zero(plan->old.shards * sizeof(bool));
     bool is_ok = plan_shards(options, plan, is_installed, error);
     mem_free(is_installed);
@@ -281,6 +339,7 @@ bool recover_make_plan(const struct recover_options *options, struct recover_pla
 void recover_plan_free(struct recover_plan *plan)
 {
     wal_recovery_free(plan->log);
+    txn_survey_free(plan->transactions);
     mem_free(plan->shards);
     buf_free(&plan->log_damage);
 }

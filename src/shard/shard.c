@@ -391,6 +391,12 @@ struct entry *shard_applied_entry(const struct shard *shard, uint64_t index)
     return entry_log_at(&shard->log, index);
 }
 
+const struct entry *shard_find_entry(const struct shard *shard, uint64_t index)
+{
+    bool exists = index > shard->log.base && index <= entry_log_last(&shard->log);
+    return exists ? entry_log_at(&shard->log, index) : NULL;
+}
+
 uint64_t shard_backlog_bytes(const struct shard *shard)
 {
     return shard_log_bytes_above(shard, shard->compaction.mark.index);

@@ -258,6 +258,8 @@ uint64_t shard_log_start_time_us(const struct shard *shard);
 /* Returns an entry of the log in memory, which is borrowed until the next call that changes the
  * shard. REQUIRES: log start < index <= applied index, and the rows are not lost. */
 struct entry *shard_applied_entry(const struct shard *shard, uint64_t index);
+/* Like shard_applied_entry, but the entry need not be committed. NULL: the log has none. */
+const struct entry *shard_find_entry(const struct shard *shard, uint64_t index);
 /* Until the next call, neither the mark nor the log start rises above `index`, unless a snapshot
  * replaces the log. UINT64_MAX: no limit. */
 void shard_keep_log_for_archive(struct shard *shard, uint64_t index);

@@ -440,7 +440,7 @@ def an_import_and_a_backup_are_shown_in_each_state(_):
     offer = full_sync(string_item(b"a", b"1"), string_item(b"b", b"2"))
     with WebServer() as server, server.client() as r, open_tab(server.url, "nodes") as tab:
         with server.client() as copier:
-            execute(copier, ("BACKUP", "BEGIN"))
+            execute(copier, ("BACKUP", "BEGIN", "TRANSACTIONS"))
             tab.wait_for_text(panel("Last backup"), "The first backup is running")
         admin("backup", "-u", url(server), os.path.join(server.directory, "backup"), code=0)
         tab.wait_for_text(panel("Last backup"), "Age", "Has the writes up to20")

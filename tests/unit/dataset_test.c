@@ -8,6 +8,7 @@
 
 #include "base/endian.h"
 #include "codec/row_key.h"
+#include "codec/txn_rows.h"
 #include "dataset/dataset.h"
 #include "rows_in_memory.h"
 
@@ -17,6 +18,8 @@ struct fixture {
     struct row_source *sources[SHARDS];
     struct dataset *walk;
     struct buf key, text;
+    bool is_in_part; /* The rows are collected in `part`, instead of being applied. */
+    struct buf part, deltas;
 };
 
 static int begin(void **state)
@@ -35,18 +38,25 @@ static int end(void **state)
         rows_in_memory_free(f->sources[i]);
     buf_free(&f->key);
     buf_free(&f->text);
+    buf_free(&f->part);
+    buf_free(&f->deltas);
     test_free(f);
     return 0;
 }
 
-/* Puts the row whose key is in f->key. */
-static void put(struct fixture *f, int shard, struct bytes value)
+/* Changes the row whose key is in f->key. */
+static void change(struct fixture *f, int shard, enum row_op op, struct bytes value)
 {
     struct buf rows = {0};
-    rows_append(&rows, ROW_PUT, buf_bytes(&f->key), value);
+    rows_append(f->is_in_part ? &f->part : &rows, op, buf_bytes(&f->key), value);
     rows_in_memory_apply(f->sources[shard], buf_bytes(&rows));
     buf_free(&rows);
     buf_clear(&f->key);
+}
+
+static void put(struct fixture *f, int shard, struct bytes value)
+{
+    change(f, shard, ROW_PUT, value);
 }
 
 static void put_string(struct fixture *f, int shard, uint32_t ksid, const char *name,
@@ -227,12 +237,134 @@ static void a_failed_read_never_looks_like_the_end(void **state)
 {
     struct fixture *f = *state;
     put_big_value(f, 2, "a", 1, "xy");
-    for (size_t steps = 0; steps <= 6; steps++) {
+    for (size_t steps = 0; steps <= 7; steps++) {
         rows_in_memory_fail_after(f->sources[2], steps);
         open_walk(f, 0);
         const char *text = describe(f, 0);
-        assert_int_equal(strchr(text, '!') != NULL, steps < 6);
+        assert_int_equal(strchr(text, '!') != NULL, steps < 7);
     }
+}
+
+/* ---- transactions over several shards ---- */
+
+static struct txn_id id_of(uint64_t number)
+{
+    return (struct txn_id){.shard = 1, .term = 3, .number = number};
+}
+
+static void close_walk(struct fixture *f)
+{
+    dataset_free(f->walk);
+    f->walk = NULL;
+}
+
+/* Puts the collected rows as a P row. */
+static void prepare(struct fixture *f, int shard, uint64_t number, bool is_whole)
+{
+    struct buf rows = {0};
+    struct txn_prepared part = {
+        .is_whole = is_whole, .deltas = buf_bytes(&f->deltas), .rows = buf_bytes(&f->part)};
+    txn_prepared_append_row(&rows, id_of(number), &part);
+    rows_in_memory_apply(f->sources[shard], buf_bytes(&rows));
+    buf_free(&rows);
+    buf_clear(&f->part);
+    buf_clear(&f->deltas);
+    f->is_in_part = false;
+}
+
+static void decide(struct fixture *f, uint64_t number)
+{
+    close_walk(f);
+    txn_row_key_append(&f->key, ROW_KIND_DECISION, id_of(number));
+    put(f, 1, BYTES_LITERAL(""));
+}
+
+static void a_prepared_part_counts_exactly_if_its_decision_exists(void **state)
+{
+    struct fixture *f = *state;
+    put_string(f, 0, 1, "b", 0);
+    put_string(f, 0, 1, "f", 0);
+    put_big_value(f, 2, "s", 1, "kmq");
+    f->is_in_part = true;
+    for (const char *const *name = (const char *const[]){"a", "c", "d", "z", NULL}; *name; name++)
+        put_string(f, 0, 1, *name, 0);
+    row_key_append_key(&f->key, 1, 'b', 7, BYTES_LITERAL("b"));
+    change(f, 0, ROW_DELETE, BYTES_LITERAL(""));
+    prepare(f, 0, 1, false);
+    f->is_in_part = true;
+    put_elements(f, 2, 1, "jmnz");
+    row_key_append_element(&f->key, 1, BYTES_LITERAL("q"));
+    change(f, 2, ROW_DELETE, BYTES_LITERAL(""));
+    put_big_value(f, 2, "t", 2, "x");
+    prepare(f, 2, 1, false);
+    f->is_in_part = true;
+    put_string(f, 2, 1, "undecided", 0);
+    prepare(f, 2, 2, false);
+    decide(f, 7);
+    open_walk(f, 0);
+    assert_string_equal(describe(f, 0), " 0:b 0:f 2:s.k.m.q");
+    decide(f, 1);
+    open_walk(f, 0);
+    assert_string_equal(describe(f, 0), " 0:a 0:c 0:d 0:f 0:z 2:s.j.k.m.n.z 2:t.x");
+}
+
+static void the_counts_have_the_deltas_of_all_committed_parts(void **state)
+{
+    struct fixture *f = *state;
+    struct dataset_counts counts;
+    put_counts(f, 0, 1, 10, 5);
+    for (uint64_t number = 1; number <= 3; number++) {
+        txn_delta_append(&f->deltas, (struct txn_delta){1, -1, -2, 7});
+        txn_delta_append(&f->deltas, (struct txn_delta){2, 4, 1, 30});
+        prepare(f, 0, number, false);
+    }
+    decide(f, 1);
+    decide(f, 3);
+    open_walk(f, 0);
+    assert_true(dataset_read_counts(f->walk, 0, &counts));
+    assert_true(counts.keys == 8 && counts.expiring == 1 && counts.size == 114);
+    assert_true(dataset_read_counts(f->walk, 1, &counts));
+    assert_true(counts.keys == 8 && counts.expiring == 2 && counts.size == 60);
+}
+
+static void a_part_of_a_whole_shard_changes_databases_and_records(void **state)
+{
+    struct fixture *f = *state;
+    struct records *records = records_new();
+    struct dataset_record record;
+    put_string(f, 0, 1, "flushed", 0);
+    f->is_in_part = true;
+    flush_first_database(f, 0);
+    put_string(f, 0, 17, "new", 0);
+    records_put(records, 1, RECORD_LIBRARY, BYTES_LITERAL("lib"), BYTES_LITERAL("code"));
+    records_append_changes(records, &f->part);
+    records_free(records);
+    prepare(f, 0, 1, true);
+    open_walk(f, 0);
+    assert_string_equal(describe(f, 0), " 0:flushed");
+    assert_int_equal(dataset_next_record(f->walk, &record), ROW_STEP_END);
+    decide(f, 1);
+    open_walk(f, 0);
+    assert_string_equal(describe(f, 0), " 0:new");
+    assert_int_equal(dataset_next_record(f->walk, &record), ROW_STEP_ROW);
+    assert_true(bytes_equal(record.data, BYTES_LITERAL("code")));
+}
+
+static void a_damaged_part_or_an_unreadable_decision_fails_the_walk(void **state)
+{
+    struct fixture *f = *state;
+    txn_row_key_append(&f->key, ROW_KIND_PREPARED, id_of(1));
+    put(f, 0, BYTES_LITERAL("short"));
+    decide(f, 1);
+    open_walk(f, 0);
+    assert_string_equal(describe(f, 0), "!");
+    assert_string_equal(dataset_error(f->walk), "shard 0: the P row of a transaction is damaged");
+    close_walk(f);
+    prepare(f, 0, 1, false);
+    rows_in_memory_fail_after(f->sources[1], 0);
+    open_walk(f, 0);
+    assert_string_equal(describe(f, 0), "!");
+    assert_memory_equal(dataset_error(f->walk), "shard 0: ", 9);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -247,6 +379,10 @@ int main(void)
         TEST(records_are_returned_by_kind_and_a_damaged_one_fails_the_walk),
         TEST(a_damaged_key_fails_the_walk_for_good),
         TEST(a_failed_read_never_looks_like_the_end),
+        TEST(a_prepared_part_counts_exactly_if_its_decision_exists),
+        TEST(the_counts_have_the_deltas_of_all_committed_parts),
+        TEST(a_part_of_a_whole_shard_changes_databases_and_records),
+        TEST(a_damaged_part_or_an_unreadable_decision_fails_the_walk),
     };
     return cmocka_run_group_tests_name("dataset", tests, NULL, NULL);
 }

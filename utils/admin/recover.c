@@ -30,6 +30,19 @@ static void print_shard(const struct recover_shard *shard, uint32_t id)
                  shard->stamp_us == 0 ? "none" : tool_format_time(shard->stamp_us, time));
 }
 
+static void print_gaps(const struct recover_plan *plan)
+{
+    char time[TOOL_TIME_SIZE];
+    size_t count;
+    const struct txn_gap *gaps = txn_survey_gaps(plan->transactions, &count);
+    for (const struct txn_gap *gap = gaps; count > 0; gap++, count--)
+        (void)printf("%s transaction %u-%" PRIu64 "-%" PRIu64 " at %s: shard %u lacks its part%s\n",
+                     gap->is_certain ? "incomplete" : "doubtful", gap->id.shard, gap->id.term,
+                     gap->id.number,
+                     gap->time_us == 0 ? "an unknown time" : tool_format_time(gap->time_us, time),
+                     gap->shard, gap->is_certain ? "" : ", and other shards may have theirs");
+}
+
 static void print_plan(const char *dir, const struct recover_plan *plan)
 {
     const struct members *members = &plan->shards[0].members;
@@ -43,6 +56,7 @@ static void print_plan(const char *dir, const struct recover_plan *plan)
     }
     for (uint32_t id = 0; id < plan->old.shards; id++)
         print_shard(&plan->shards[id], id);
+    print_gaps(plan);
     if (plan->log_damage.size > 0)
         (void)printf("damaged log: %.*s\nThe writes after the damage are lost.\n",
                      (int)plan->log_damage.size, (const char *)plan->log_damage.data);
@@ -65,6 +79,24 @@ static void put_shard(struct json *json, const struct recover_shard *shard, uint
     json_end(json, '}');
 }
 
+static void put_gaps(struct json *json, const struct recover_plan *plan)
+{
+    size_t count;
+    const struct txn_gap *gaps = txn_survey_gaps(plan->transactions, &count);
+    json_begin(json, "incomplete_transactions", '[');
+    for (const struct txn_gap *gap = gaps; count > 0; gap++, count--) {
+        json_begin(json, NULL, '{');
+        json_number(json, "first_shard", gap->id.shard);
+        json_number(json, "term", gap->id.term);
+        json_number(json, "number", gap->id.number);
+        json_number(json, "time_us", gap->time_us);
+        json_number(json, "missing_in_shard", gap->shard);
+        json_boolean(json, "is_certain", gap->is_certain);
+        json_end(json, '}');
+    }
+    json_end(json, ']');
+}
+
 static void print_json(const char *dir, const struct recover_plan *plan, bool is_recovered)
 {
     struct json json = {.to = stdout};
@@ -76,6 +108,7 @@ static void print_json(const char *dir, const struct recover_plan *plan, bool is
     for (uint32_t id = 0; id < plan->old.shards; id++)
         put_shard(&json, &plan->shards[id], id);
     json_end(&json, ']');
+    put_gaps(&json, plan);
     json_text(&json, "log_damage", buf_bytes(&plan->log_damage));
     json_boolean(&json, "is_recovered", is_recovered);
     if (is_recovered)

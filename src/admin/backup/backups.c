@@ -122,6 +122,12 @@ static bool is_wait_over(struct session *session, void *state)
     return client == NULL || backup_export_poll(client->export) != BACKUP_EXPORT_WAITING;
 }
 
+/* An older tool leaves out P and D rows, so its backups would have parts of transactions. */
+static bool may_have_transactions(const struct cluster_state *cluster)
+{
+    return cluster->shard_count > 1 && cluster->identity->version.required >= VERSION_0_4;
+}
+
 static void end_wait(struct session *session, void *state)
 {
     struct backups *backups = state;
@@ -135,6 +141,9 @@ static void end_wait(struct session *session, void *state)
             drop_client(client);
     } else if (backup_export_has_stream(client->export)) {
         backup_export_reply_part(client->export, &reply);
+    } else if (!client->keeps_transactions && may_have_transactions(backups->cluster)) {
+        reply_error(&reply, "ERR a cluster with several shards needs quoin-admin 0.4 or later");
+        drop_client(client);
     } else {
         reply_cut(&reply, backups->cluster, client->export, session->peer.has_tls);
     }
@@ -164,7 +173,13 @@ static bool check_permission(struct call *c)
 static void begin_command(struct call *c)
 {
     struct backups *backups = call_context(c);
-    if (!check_option(c, "norows") || !check_permission(c))
+    bool has_rows = c->argc == 2 || !call_is_word(c, 2, "norows");
+    bool keeps_transactions = call_is_word(c, c->argc - 1, "transactions");
+    if (c->argc != 2 + !has_rows + keeps_transactions) {
+        call_error_syntax(c);
+        return;
+    }
+    if (!check_permission(c))
         return;
     if (backups->cluster->config->memory_only) {
         call_error(c, "ERR a backup copies the data on disk, and with memory-only there are none");
@@ -174,9 +189,9 @@ static void begin_command(struct call *c)
     backups->sessions = c->session->sessions;
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
         if (backups->clients[i].export == NULL) {
-            backups->clients[i] =
-                (struct backup_client){backup_export_new(backups->cluster, c->argc == 2),
-                                       c->session->id, backups->cluster->now->boot_us};
+            backups->clients[i] = (struct backup_client){
+                backup_export_new(backups->cluster, has_rows), c->session->id,
+                backups->cluster->now->boot_us, keeps_transactions};
             session_wait(c->session, &export_wait, backups, WAIT_NO_DEADLINE);
             return;
         }
@@ -279,9 +294,10 @@ static void end_command(struct call *c)
 static void help_command(struct call *c)
 {
     static const char *const lines[] = {
-        "BEGIN [NOROWS]",
+        "BEGIN [NOROWS] [TRANSACTIONS]",
         "    Take a cut of all shards for this connection, and describe it. With NOROWS, the cut",
-        "    costs less, but allows only LOG.",
+        "    costs less, but allows only LOG. Several shards need TRANSACTIONS, which confirms",
+        "    that the client keeps the rows of transactions.",
         "LOG <index> [<index> ...]",
         "    Open the stream of the log entries of each shard, from its index up to the cut.",
         "BASE",
@@ -298,6 +314,10 @@ static void help_command(struct call *c)
 
 static const struct argument begin_arguments[] = {
     {.name = "norows", .type = ARG_PURE_TOKEN, .token = "NOROWS", .flags = ARG_OPTIONAL},
+    {.name = "transactions",
+     .type = ARG_PURE_TOKEN,
+     .token = "TRANSACTIONS",
+     .flags = ARG_OPTIONAL},
     ARGUMENTS_END,
 };
 

@@ -3,6 +3,7 @@
 #include "base/endian.h"
 #include "base/mutants.h"
 #include "codec/changes.h"
+#include "codec/txn_history.h"
 #include "exec/state/state.h"
 
 enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
@@ -42,10 +43,33 @@ static void begin_payload(struct exec_shard *es, size_t rows_size, struct buf *p
     buf_clear(&es->effects.rows);
 }
 
+/* Returns whether a planted bug lets these rows ignore the causal time. */
+static bool ignores_causal_time(struct bytes rows)
+{
+    bool ignores_decisions = NODE_MUTANT(decisions_ignore_causal_time);
+    bool ignores_finishes = NODE_MUTANT(finishes_ignore_causal_time);
+    bool ignores_deletions = NODE_MUTANT(deletions_ignore_causal_time);
+    struct txn_change change;
+    while ((ignores_decisions || ignores_finishes || ignores_deletions) &&
+           txn_change_next(&rows, &change)) {
+        if ((ignores_decisions && change.kind == TXN_DECISION_MADE) ||
+            (ignores_finishes && change.kind == TXN_PART_COMMITTED) ||
+            (ignores_deletions && change.kind == TXN_DECISION_DELETED))
+            return true;
+    }
+    return false;
+}
+
+/* An entry is strictly later than each entry whose message has caused it (L15). With the time of
+ * its decision, a finish could share an entry with a later write of the same key, and the change
+ * stream could not order the two. */
 static uint64_t propose_payload(struct exec_shard *es, struct buf *payload)
 {
     ASSERT(exec_leads(es));
-    put_le64(payload->data, shard_take_entry_time_us(es->shard, es->now_us, es->exec->causal_us));
+    struct bytes rows =
+        bytes_of(payload->data + ENTRY_STAMP_SIZE, payload->size - ENTRY_STAMP_SIZE);
+    uint64_t earliest_us = ignores_causal_time(rows) ? 0 : es->exec->causal_us + 1;
+    put_le64(payload->data, shard_take_entry_time_us(es->shard, es->now_us, earliest_us));
     return shard_propose(es->shard, payload);
 }
 

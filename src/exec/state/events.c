@@ -2,6 +2,7 @@
 
 #include "base/mutants.h"
 #include "codec/row_key.h"
+#include "codec/txn_rows.h"
 #include "exec/state/state.h"
 
 /* A keyspace event or a message that waits until its log entry is applied. In a buffer, the key or
@@ -219,19 +220,31 @@ void exec_report_all_keys_changed(const struct exec_shard *es)
                                     shard_applied_index(es->shard), NULL);
 }
 
-void exec_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows)
+static void report_row(const struct exec_shard *es, uint64_t index, struct bytes row_key)
 {
     const struct exec_callbacks *callbacks = &es->exec->callbacks;
-    struct row row;
     struct row_key key;
-    ASSERT(es->exec->tracks_changes && callbacks->changed != NULL);
-    while (rows_next(&rows, &row) == ROWS_OK) {
-        if (!row_key_decode(row.key, &key))
+    if (!row_key_decode(row_key, &key))
+        return;
+    if (key.kind == ROW_KIND_KEY && !hot_is_internal_id(key.ksid))
+        callbacks->changed(callbacks->context, es->id, index, &key.name);
+    else if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_MAP_NAME))
+        callbacks->changed(callbacks->context, es->id, index, NULL); /* a flush or SWAPDB */
+}
+
+/* The keys of a P row are reported, because a client may read another part of the transaction
+ * before this shard has applied the finish (L15). */
+void exec_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows)
+{
+    ASSERT(es->exec->tracks_changes && es->exec->callbacks.changed != NULL);
+    struct txn_prepared part;
+    for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
+        if (row.key.data[0] != ROW_KIND_PREPARED || !txn_prepared_decode(row.value, &part)) {
+            report_row(es, index, row.key);
             continue;
-        if (key.kind == ROW_KIND_KEY && !hot_is_internal_id(key.ksid))
-            callbacks->changed(callbacks->context, es->id, index, &key.name);
-        else if (key.kind == ROW_KIND_META && bytes_equal(key.name, HOT_MAP_NAME))
-            callbacks->changed(callbacks->context, es->id, index, NULL); /* a flush or SWAPDB */
+        }
+        while (rows_next(&part.rows, &row) == ROWS_OK)
+            report_row(es, index, row.key);
     }
 }
 

@@ -1,6 +1,7 @@
 #include "exec/state/freshness.h"
 
 #include "base/mutants.h"
+#include "base/version.h"
 #include "exec/state/state.h"
 
 enum {
@@ -71,6 +72,29 @@ static uint64_t needed_us(const struct exec_shard *es, const struct request *req
     return later_of(oldest_us, request->leader_reply_us);
 }
 
+void exec_note_snapshot_for_replicas(struct exec *exec)
+{
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        exec->shards[id].freshness.snapshot_us = exec->now.boot_us;
+}
+
+/* Like needed_us, for the transactions whose other parts the client may have read (L15). All their
+ * entries were committed before the request arrived. A snapshot, or the rows that a start has
+ * found, may have parts of any earlier transaction. */
+static uint64_t needed_for_transactions_us(const struct exec_shard *es,
+                                           const struct request *request)
+{
+    const struct freshness *freshness = &es->freshness;
+    uint64_t arrived_us = request->wait.replica_since_us;
+    if (es->exec->shard_count == 1 || es->exec->limits.cluster_version < VERSION_0_4 ||
+        NODE_MUTANT(replicas_ignore_transactions))
+        return 0;
+    if (freshness->needed_index > shard_applied_index(es->shard) ||
+        freshness->snapshot_us > arrived_us)
+        return arrived_us;
+    return later_of(freshness->snapshot_us, 1);
+}
+
 enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request)
 {
     ASSERT(!exec_leads(es));
@@ -79,7 +103,7 @@ enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct reques
     uint64_t now_us = es->exec->now.boot_us, fresh_us = fresh_as_of_us(es);
     if (request->wait.replica_since_us == 0)
         request->wait.replica_since_us = now_us;
-    uint64_t wanted_us = needed_us(es, request);
+    uint64_t wanted_us = later_of(needed_us(es, request), needed_for_transactions_us(es, request));
     ASSERT(wanted_us <= now_us && fresh_us <= now_us);
     bool is_enough = fresh_us >= wanted_us;
     /* The next round begins after half of the permitted age, so that steady reads never wait. */

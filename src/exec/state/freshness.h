@@ -16,6 +16,8 @@
  *   replica-staleness-max       the arrival of the request, minus this time
  *   own writes, monotonic reads the arrival of the last reply that a leader sent to the client, and
  *                               the time when this node lost the leadership of the shard
+ *   whole transactions (L15)    the arrival of the request, while an entry of a transaction is not
+ *                               applied (txn_positions.h); and the last snapshot of any shard
  *
  * All times are in microseconds since boot. executor.h declares the functions for node/. */
 #pragma once
@@ -23,6 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct exec;
 struct exec_shard;
 struct request;
 
@@ -39,6 +42,9 @@ struct freshness {
     uint64_t begun_us;   /* the last round */
     uint64_t wanted_us;  /* Reads need a round that begins at this time or later. */
     uint64_t pending_us; /* an early round that was not complete when the last one began */
+    /* This node has applied an entry of another shard whose transaction has an entry here. */
+    uint64_t needed_index;
+    uint64_t snapshot_us; /* when this node received the last snapshot of any shard */
     /* Committed entries are not applied yet, because a suspended run reads the replica. */
     bool has_deferred;
 };
@@ -55,6 +61,9 @@ enum freshness_verdict {
      * request. */
     FRESHNESS_LATE,
 };
+
+/* To be called when a snapshot has replaced the rows of a shard. */
+void exec_note_snapshot_for_replicas(struct exec *exec);
 
 /* Checks the replica for a request, and requests a ReadIndex round if one is needed now or soon. */
 enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request);

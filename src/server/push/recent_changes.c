@@ -24,6 +24,10 @@ void recent_changes_add_key(struct recent_changes *recent, uint64_t hash, uint64
         recent->slots = mem_zero(SLOTS * sizeof(*recent->slots));
     struct recent_change *slot = &recent->slots[hash % SLOTS];
     bool is_same = slot->hash == hash && slot->writer == writer;
+    if (index < slot->index) {
+        slot->other_index = index > slot->other_index ? index : slot->other_index;
+        return;
+    }
     *slot = (struct recent_change){hash, index, writer, is_same ? slot->other_index : slot->index};
 }
 

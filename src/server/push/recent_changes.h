@@ -18,7 +18,7 @@ struct recent_changes {
 void recent_changes_free(struct recent_changes *recent);
 
 /* Records that the log entry has changed a key, or any key. writer: the id of the only client that
- * has changed the key; 0: unknown. The indexes of keys must not decrease. */
+ * has changed the key; 0: unknown. The indexes may come in any order. */
 void recent_changes_add_key(struct recent_changes *recent, uint64_t hash, uint64_t index,
                             uint64_t writer);
 void recent_changes_add_all(struct recent_changes *recent, uint64_t index);

@@ -74,7 +74,8 @@ uint64_t cut_change_count(const struct cut *cut);
 uint32_t cut_shard_count(const struct cut *cut);
 
 /* Returns one source for each shard, valid until cut_free. Only the jobs of the cut may read them.
- * They do not have the M rows that each store writes itself (store/FORMAT.md). */
+ * They may have P rows (dataset/settle.h), but not the M rows that each store writes itself
+ * (store/FORMAT.md). */
 struct row_source *const *cut_sources(const struct cut *cut);
 
 /* Runs job->run on the export thread, and then job->done on the loop. Returns false, and does

@@ -87,6 +87,19 @@ static void keep_addresses(struct source *source, const struct client_reply *mem
     }
 }
 
+/* A node before version 0.4 has no transactions over several shards, and refuses their option. */
+static enum client_err request_cut(struct source *source, const char *option,
+                                   const struct client_reply **reply, struct buf *error)
+{
+    size_t error_size = error->size;
+    enum client_err err =
+        client_call_text(source->client, reply, error, "BACKUP BEGIN%s TRANSACTIONS", option);
+    if (err != CLIENT_REFUSED || !contains(error, "syntax error"))
+        return err;
+    error->size = error_size;
+    return client_call_text(source->client, reply, error, "BACKUP BEGIN%s", option);
+}
+
 enum source_err source_begin(struct source *source, bool with_rows, struct buf *error)
 {
     const struct client_reply *reply = NULL;
@@ -94,8 +107,7 @@ enum source_err source_begin(struct source *source, bool with_rows, struct buf *
     if (!source->is_connected)
         err = client_connect(source->client, current_address(source), error);
     if (err == CLIENT_OK)
-        err = client_call_text(source->client, &reply, error, "BACKUP BEGIN%s",
-                               with_rows ? "" : " NOROWS");
+        err = request_cut(source, with_rows ? "" : " NOROWS", &reply, error);
     source->is_connected = err == CLIENT_OK;
     if (err != CLIENT_OK)
         return classify(err, error);
