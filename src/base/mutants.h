@@ -84,19 +84,19 @@
     /* A cut does not wait until each shard has reached its time. */                               \
     X(cuts_ignore_watermarks)                                                                      \
     /* L15: The entry with a D row may be earlier than the P rows of its transaction. */           \
-    X(decisions_ignore_causal_time)                                                                \
+    X(txn_decisions_ignore_causal_time)                                                            \
     /* L15: The entry of a finish may be earlier than the decision. */                             \
-    X(finishes_ignore_causal_time)                                                                 \
+    X(txn_finishes_ignore_causal_time)                                                             \
     /* L15: The entry that deletes a D row may be earlier than a finish. */                        \
-    X(deletions_ignore_causal_time)                                                                \
+    X(txn_deletions_ignore_causal_time)                                                            \
     /* L15: A cut lacks the prepared parts of committed transactions. */                           \
-    X(cuts_lack_prepared_parts)                                                                    \
+    X(txn_cuts_lack_prepared_parts)                                                                \
     /* L15: A cut has the prepared parts of transactions without a D row. */                       \
-    X(cuts_have_undecided_parts)                                                                   \
+    X(txn_cuts_have_undecided_parts)                                                               \
     /* L15: The C row of a decision has only the changes of the first shard. */                    \
-    X(decisions_lack_changes_of_parts)                                                             \
+    X(txn_decisions_lack_changes_of_parts)                                                         \
     /* L15: A replica read does not wait for the other entries of an applied transaction. */       \
-    X(replicas_ignore_transactions)                                                                \
+    X(txn_replicas_do_not_wait)                                                                    \
     /* A restarted replica serves reads before it has caught up, so clients see old data. */       \
     X(replicas_answer_at_once)                                                                     \
     /* With replica-read linearizable, a replica answers without a new ReadIndex round. */         \

@@ -150,8 +150,8 @@ static const char *find_decision(void *context, struct txn_id id, bool *is_commi
     enum row_step step = row_source_find(first, buf_bytes(&key), &value);
     buf_free(&key);
     buf_free(&value);
-    *is_committed = (step == ROW_STEP_ROW && !NODE_MUTANT(cuts_lack_prepared_parts)) ||
-                    NODE_MUTANT(cuts_have_undecided_parts);
+    *is_committed = (step == ROW_STEP_ROW && !NODE_MUTANT(txn_cuts_lack_prepared_parts)) ||
+                    NODE_MUTANT(txn_cuts_have_undecided_parts);
     return step == ROW_STEP_FAILED ? row_source_error(first) : NULL;
 }
 

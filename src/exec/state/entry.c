@@ -46,9 +46,9 @@ static void begin_payload(struct exec_shard *es, size_t rows_size, struct buf *p
 /* Returns whether a planted bug lets these rows ignore the causal time. */
 static bool ignores_causal_time(struct bytes rows)
 {
-    bool ignores_decisions = NODE_MUTANT(decisions_ignore_causal_time);
-    bool ignores_finishes = NODE_MUTANT(finishes_ignore_causal_time);
-    bool ignores_deletions = NODE_MUTANT(deletions_ignore_causal_time);
+    bool ignores_decisions = NODE_MUTANT(txn_decisions_ignore_causal_time);
+    bool ignores_finishes = NODE_MUTANT(txn_finishes_ignore_causal_time);
+    bool ignores_deletions = NODE_MUTANT(txn_deletions_ignore_causal_time);
     struct txn_change change;
     while ((ignores_decisions || ignores_finishes || ignores_deletions) &&
            txn_change_next(&rows, &change)) {

@@ -87,7 +87,7 @@ static uint64_t needed_for_transactions_us(const struct exec_shard *es,
     const struct freshness *freshness = &es->freshness;
     uint64_t arrived_us = request->wait.replica_since_us;
     if (es->exec->shard_count == 1 || es->exec->limits.cluster_version < VERSION_0_4 ||
-        NODE_MUTANT(replicas_ignore_transactions))
+        NODE_MUTANT(txn_replicas_do_not_wait))
         return 0;
     if (freshness->needed_index > shard_applied_index(es->shard) ||
         freshness->snapshot_us > arrived_us)

@@ -52,6 +52,18 @@ static bool handle_control_command(struct command_stream *stream, struct cross_c
     return true;
 }
 
+/* In the change stream, each shard flushes a range of slots, and a consumer does not know the key
+ * groups. So no shard may write between the first and the last of these flushes. */
+static bool add_for_all_shards(struct command_stream *stream, const struct upstream_item *item,
+                               const struct cross_command *in)
+{
+    bool is_barrier = lanes_count(stream->lanes) > 1;
+    if (is_barrier && !(lanes_advance(stream->lanes, in->begin) && lanes_drain(stream->lanes)))
+        return false;
+    add_to_all(stream, item, in->end.offset);
+    return !is_barrier || (lanes_advance(stream->lanes, in->end) && lanes_drain(stream->lanes));
+}
+
 static bool add_command(struct command_stream *stream, const struct cross_command *in)
 {
     struct upstream_item item = {UPSTREAM_COMMAND, in->begin.database, in->argv, in->argc};
@@ -60,12 +72,11 @@ static bool add_command(struct command_stream *stream, const struct cross_comman
         return attempt_skip(stream->attempt, "%.*s uses database %u, which this server lacks",
                             ATTEMPT_SHOWN(in->argv[0]), item.database);
     if ((in->command->runs & RUN_ALL_SHARDS) != 0)
-        add_to_all(stream, &item, in->end.offset);
-    else if (count > 1 && !router_find_shard_of_command(lanes_router(stream->lanes), in->command,
-                                                        in->argv, in->argc, &shard))
+        return add_for_all_shards(stream, &item, in);
+    if (count > 1 && !router_find_shard_of_command(lanes_router(stream->lanes), in->command,
+                                                   in->argv, in->argc, &shard))
         return cross_shard_apply(stream->attempt, stream->lanes, in);
-    else
-        add_item(stream, shard == ROUTER_NONE ? 0 : shard, &item, in->end.offset);
+    add_item(stream, shard == ROUTER_NONE ? 0 : shard, &item, in->end.offset);
     return true;
 }
 

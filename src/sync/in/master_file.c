@@ -44,7 +44,9 @@ static bool delete_old_data(struct load *load)
     for (uint32_t shard = 0; shard < lanes_count(load->lanes); shard++)
         add_item(load, shard, UPSTREAM_COMMAND, 0, ARGUMENTS(WORD("FLUSHALL")));
     add_item(load, 0, UPSTREAM_COMMAND, 0, ARGUMENTS(WORD("FUNCTION"), WORD("FLUSH")));
-    return lanes_advance(load->lanes, (struct place){0});
+    /* The flushes are a barrier, as in command_stream.c. */
+    return lanes_advance(load->lanes, (struct place){0}) &&
+           (lanes_count(load->lanes) == 1 || lanes_drain(load->lanes));
 }
 
 static void add_piece(struct load *load, const struct rdb_item *item)

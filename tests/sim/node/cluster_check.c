@@ -129,6 +129,7 @@ static void check_entry(struct cluster *cluster, int node, uint32_t id, const st
             check_stamp(cluster, node, id, entry->index, fact->stamp_us);
             pipeliners_note_entry(cluster, id, entry);
             cutters_note_entry(cluster, id, entry);
+            historian_note_entry(&cluster->modes.historian, id, entry);
             auditor_note_entry(&cluster->auditor, cluster, id, entry);
             if (!cluster->history.has_evictions)
                 check_tokens(cluster, id, entry);

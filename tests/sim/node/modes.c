@@ -124,6 +124,9 @@ static void prepare_transactions(struct cluster *cluster)
     tellers_init(&modes->tellers, cluster, reach);
     if (reach != TELLER_EVERYTHING)
         couriers_init(&modes->couriers);
+    historian_init(&modes->historian, cluster->seed % 3 == 0);
+    if (reach != TELLER_EVERYTHING && cluster->seed % 3 == 1 && cluster->shards > 1)
+        twins_init(&modes->twins, cluster);
 }
 
 void modes_init(struct cluster *cluster, enum mode mode)
@@ -150,6 +153,7 @@ void modes_fini(struct cluster *cluster)
         modes_hang_up(cluster, i);
     for (uint32_t id = 0; id < cluster->shards; id++)
         counter_fini(&cluster->modes.counters[id]);
+    historian_fini(&cluster->modes.historian);
     tellers_fini(&cluster->modes.tellers);
     messengers_fini(&cluster->modes.messengers, cluster);
 }
@@ -168,6 +172,8 @@ void modes_step(struct cluster *cluster)
     tellers_step(&modes->tellers, cluster);
     couriers_step(&modes->couriers, cluster);
     bystander_step(&modes->bystander, cluster);
+    historian_step(&modes->historian, cluster);
+    twins_step(&modes->twins, cluster);
     aimer_step(&modes->aimer, cluster);
 }
 
@@ -187,6 +193,7 @@ void modes_hang_up(struct cluster *cluster, int node)
     messengers_hang_up(&modes->messengers, node);
     tellers_hang_up(&modes->tellers, node);
     couriers_hang_up(&modes->couriers, node);
+    twins_hang_up(&modes->twins, node);
     bystander_hang_up(&modes->bystander, node);
 }
 
@@ -210,4 +217,5 @@ void modes_read_back(struct cluster *cluster)
 void modes_check(struct cluster *cluster)
 {
     tellers_check(&cluster->modes.tellers, cluster);
+    historian_check(&cluster->modes.historian, cluster);
 }

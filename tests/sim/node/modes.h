@@ -7,10 +7,12 @@
 #include "cache.h"
 #include "counter.h"
 #include "courier.h"
+#include "historian.h"
 #include "messenger.h"
 #include "reader.h"
 #include "repeater.h"
 #include "teller.h"
+#include "twins.h"
 
 enum mode {
     MODE_NONE,
@@ -35,6 +37,8 @@ struct modes {
     struct couriers couriers;
     struct bystander bystander;
     struct aimer aimer;
+    struct historian historian;
+    struct twins twins;
     uint64_t checked; /* number of replies that were compared with earlier ones */
 };
 

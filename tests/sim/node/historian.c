@@ -1,0 +1,177 @@
+#include "historian.h"
+
+#include <stdlib.h>
+
+#include "cluster.h"
+#include "codec/changes.h"
+#include "codec/row_key.h"
+#include "codec/rows.h"
+#include "codec/txn_history.h"
+#include "dataset/settle.h"
+#include "exec/state/change_stream.h"
+#include "keyspace/hot.h"
+#include "node/internal.h"
+#include "rows_in_memory.h"
+
+struct past_entry {
+    uint64_t time_us;
+    uint32_t shard;
+    struct buf rows;
+};
+
+/* The shards at one time. */
+struct moment {
+    struct cluster *cluster;
+    struct row_source *sources[CLUSTER_SHARDS_MAX];
+    const struct past_entry *begin, *end; /* the entries that are folded */
+};
+
+void historian_init(struct historian *historian, bool has_stream)
+{
+    *historian = (struct historian){.is_drawn = true, .has_stream = has_stream};
+}
+
+static struct past_entry *get_entries(const struct historian *historian, size_t *count)
+{
+    *count = historian->entries.size / sizeof(struct past_entry);
+    return (struct past_entry *)(void *)historian->entries.data;
+}
+
+void historian_fini(struct historian *historian)
+{
+    size_t count;
+    struct past_entry *entries = get_entries(historian, &count);
+    for (size_t i = 0; i < count; i++)
+        buf_free(&entries[i].rows);
+    buf_free(&historian->entries);
+}
+
+void historian_step(const struct historian *historian, struct cluster *cluster)
+{
+    const struct change_stream_setting for_ever = {.version = 1, .until_us = INT64_MAX};
+    for (int i = 0; historian->has_stream && i < cluster->node_count; i++) {
+        if (cluster->nodes[i].is_running)
+            exec_set_change_stream(cluster->nodes[i].world.node->exec, for_ever);
+    }
+}
+
+void historian_note_entry(struct historian *historian, uint32_t shard, const struct entry *entry)
+{
+    if (!historian->is_drawn)
+        return;
+    struct past_entry copy = {.time_us = entry_stamp_us(entry), .shard = shard};
+    buf_append(&copy.rows, entry_rows(entry));
+    buf_append(&historian->entries, bytes_of(&copy, sizeof(copy)));
+}
+
+/* Searches the log instead of the rows, so that a deleted D row counts, too. */
+static const struct past_entry *find_decision(const struct moment *moment, struct txn_id id)
+{
+    for (const struct past_entry *entry = moment->end; entry > moment->begin;) {
+        struct bytes rest = buf_bytes(&(--entry)->rows);
+        for (struct txn_change change; txn_change_next(&rest, &change);) {
+            if (txn_id_equal(change.id, id) && change.kind == TXN_DECISION_MADE)
+                return entry;
+        }
+    }
+    return NULL;
+}
+
+static bool have_same_row(struct row_source *a, struct row_source *b, struct bytes key)
+{
+    struct buf in_a = {0}, in_b = {0};
+    bool is_same = row_source_find(a, key, &in_a) == row_source_find(b, key, &in_b) &&
+                   bytes_equal(buf_bytes(&in_a), buf_bytes(&in_b));
+    buf_free(&in_a);
+    buf_free(&in_b);
+    return is_same;
+}
+
+static bool lacks_change(const struct past_entry *decision, struct bytes name)
+{
+    struct bytes rest;
+    if (!changes_find(buf_bytes(&decision->rows), &rest))
+        return false;
+    for (struct change change; changes_next(&rest, &change) == CHANGES_OK;) {
+        for (int i = 0; i < change.key_count; i++) {
+            if (bytes_equal(change.keys[i], name))
+                return false;
+        }
+    }
+    return true;
+}
+
+static void check_part(const struct moment *moment, uint32_t shard, struct txn_id id,
+                       struct bytes rows)
+{
+    const struct past_entry *decision = find_decision(moment, id);
+    struct settled *settled = settled_new(moment->sources, moment->cluster->shards);
+    struct row_source *changed = rows_in_memory_new();
+    struct row_source *expected = decision != NULL ? changed : moment->sources[shard];
+    struct row_key key;
+    rows_in_memory_apply(changed, rows);
+    for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
+        if (!row_key_decode(row.key, &key) || key.kind != ROW_KIND_KEY)
+            continue;
+        const char *fault = NULL;
+        if (!have_same_row(settled_source(settled, shard), expected, row.key))
+            fault = "a cut has a part of it";
+        if (decision != NULL && row.op == ROW_PUT_NEW && !hot_is_internal_id(key.ksid) &&
+            lacks_change(decision, key.name))
+            fault = "its C row lacks a key";
+        if (fault != NULL)
+            cluster_violation(moment->cluster, "L15: transaction %u.%llu.%llu, shard %u: %s",
+                              id.shard, (unsigned long long)id.term, (unsigned long long)id.number,
+                              shard, fault);
+    }
+    rows_in_memory_free(changed);
+    settled_free(settled);
+}
+
+static void check_parts(const struct moment *moment, uint32_t shard)
+{
+    struct row_cursor *cursor = row_cursor_new(moment->sources[shard]);
+    struct bytes key, value;
+    row_cursor_seek(cursor, BYTES_LITERAL("P"), BYTES_LITERAL("Q"));
+    while (row_cursor_next(cursor, &key, &value) == ROW_STEP_ROW) {
+        struct txn_id id;
+        struct txn_prepared part;
+        bool is_valid =
+            txn_row_key_decode(key, ROW_KIND_PREPARED, &id) && txn_prepared_decode(value, &part);
+        ASSERT(is_valid);
+        check_part(moment, shard, id, part.rows);
+    }
+    row_cursor_free(cursor);
+}
+
+static int compare_times(const void *a, const void *b)
+{
+    const struct past_entry *left = a, *right = b;
+    return (left->time_us > right->time_us) - (left->time_us < right->time_us);
+}
+
+void historian_check(struct historian *historian, struct cluster *cluster)
+{
+    size_t count;
+    struct past_entry *entries = get_entries(historian, &count);
+    if (count == 0)
+        return;
+    qsort(entries, count, sizeof(*entries), compare_times);
+    struct moment moment = {.cluster = cluster, .begin = entries};
+    for (uint32_t id = 0; id < CLUSTER_SHARDS_MAX; id++)
+        moment.sources[id] = rows_in_memory_new();
+    bool has_change = false;
+    for (size_t i = 0; i < count; i++) {
+        struct bytes rows = buf_bytes(&entries[i].rows);
+        rows_in_memory_apply(moment.sources[entries[i].shard], rows);
+        has_change |= txn_change_next(&rows, &(struct txn_change){0});
+        if (i + 1 < count && entries[i + 1].time_us == entries[i].time_us)
+            continue;
+        moment.end = &entries[i + 1];
+        for (uint32_t id = 0; id < cluster->shards && has_change; id++)
+            check_parts(&moment, id);
+        has_change = false;
+    }
+    for (uint32_t id = 0; id < CLUSTER_SHARDS_MAX; id++)
+        rows_in_memory_free(moment.sources[id]);
+}
