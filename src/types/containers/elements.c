@@ -520,6 +520,13 @@ static uint64_t *find_slot_of_element(const struct elements *elements,
     return &(*segment)->slots[at];
 }
 
+void elements_prefetch_slot(const struct elements *elements, const struct element *element)
+{
+    uint64_t hash = hash_key(elements, element_key(element));
+    const struct segment *segment = find_segment(elements, hash);
+    __builtin_prefetch(&segment->slots[home_slot(segment, hash)]);
+}
+
 void elements_replace(struct elements *elements, struct element *old, struct element *element)
 {
     struct segment *segment;
@@ -532,9 +539,11 @@ void elements_replace(struct elements *elements, struct element *old, struct ele
 }
 
 /* Closes the gap that a removed element has left. Moves later elements forward, but none of them
- * before its home slot. */
+ * before its home slot. Their keys are fetched first, so that the cache misses overlap. */
 static void close_gap(const struct elements *elements, struct segment *segment, uint32_t gap)
 {
+    for (uint32_t at = gap + 1; at < segment->slot_count && segment->slots[at] != 0; at++)
+        __builtin_prefetch(slot_element(segment->slots[at]));
     for (uint32_t at = gap + 1; at < segment->slot_count && segment->slots[at] != 0; at++) {
         if (home_slot(segment, slot_hash(elements, segment->slots[at])) > gap)
             continue;
@@ -595,8 +604,10 @@ struct element *elements_sample(const struct elements *elements, uint64_t random
         uint64_t hash = next_random(&random) >> (64 - HASH_BITS);
         const struct segment *segment = find_segment(elements, hash);
         uint64_t weight = (uint64_t)segment->slot_count << segment->depth;
+        if (next_random(&random) % most >= weight)
+            continue; /* This comes first, because reading a slot is a cache miss. */
         uint64_t slot = segment->slots[next_random(&random) % segment->slot_count];
-        if (slot != 0 && next_random(&random) % most < weight)
+        if (slot != 0)
             return slot_element(slot);
     }
     return nth_element(elements, next_random(&random) % elements->count);

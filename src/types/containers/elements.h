@@ -104,6 +104,9 @@ void elements_replace(struct elements *elements, struct element *old, struct ele
 /* Removes the element from the table; the caller frees it. */
 void elements_remove(struct elements *elements, struct element *element);
 
+/* Tells the processor to fetch the place of an element that will probably be removed soon. */
+void elements_prefetch_slot(const struct elements *elements, const struct element *element);
+
 /* Returns a uniformly random element, or NULL if the table is empty. O(1) expected. */
 struct element *elements_sample(const struct elements *elements, uint64_t random);
 

@@ -531,6 +531,19 @@ static void remove_packed_ranks(struct edit *edit, uint64_t from, uint64_t count
     zset->value.count -= (uint32_t)count;
 }
 
+/* A queue is drained from its lowest member on. Each removal would wait for two cache misses, for the
+ * element and then for its slot. So both are fetched during the removals before it. */
+static void prefetch_lowest_members(const struct zset_table *table)
+{
+    if (ranked_count(table->ranked) < 3)
+        return;
+    struct ranked_cursor cursor = ranked_at(table->ranked, 0);
+    elements_prefetch_slot(table->elements, ranked_get(&cursor).element);
+    ranked_next(&cursor);
+    ranked_next(&cursor);
+    __builtin_prefetch(ranked_get(&cursor).element);
+}
+
 void zset_remove_ranks(struct edit *edit, uint64_t from, uint64_t count)
 {
     struct zset *zset = as_zset(edit->value);
@@ -550,6 +563,8 @@ void zset_remove_ranks(struct edit *edit, uint64_t from, uint64_t count)
         remove_element(zset->table, element);
         zset->value.count--;
     }
+    if (from == 0)
+        prefetch_lowest_members(zset->table);
 }
 
 static void describe_zset(const struct value *value, struct change_writer *changes)
