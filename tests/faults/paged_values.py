@@ -4,6 +4,7 @@ restart, on a replica and at a new leader (src/exec/paging).
 
 With QUOIN_SOAK, each value has 20 times the size of a maxmemory of 16 MiB."""
 
+import contextlib
 import os
 import sys
 
@@ -11,6 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from admin import admin, admin_json, url  # noqa: E402
 from nodes import Nodes  # noqa: E402
+from peak_memory import PeakMemory  # noqa: E402
 from quoin import E, Server, ask, main, same, test, wait_for  # noqa: E402
 
 MIB = 1 << 20
@@ -83,6 +85,14 @@ def check_memory(server):
     assert resident < RESIDENT_MAX, f"{resident // MIB} MiB are resident"
 
 
+@contextlib.contextmanager
+def memory_within_bound(server):
+    """The guide permits another byte for each row on disk."""
+    with PeakMemory(server) as peak:
+        yield
+    assert peak.size < RESIDENT_MAX + (len(KEYS) + 1) * COUNT, f"{peak.size // MIB} MiB were resident"
+
+
 def wait_for_sweep(server, rows):
     wait_for(lambda: count(server, "swept_rows") >= rows, PATIENCE, "the sweep")
 
@@ -97,20 +107,20 @@ def commands_load_few_pages_also_after_a_crash_and_a_restore():
         check_reads(server.restart(hard=True))
         same(count(server, "page_index_builds"), 0)
         dest = os.path.join(server.directory, "backup")
-        admin_json("backup", "-u", url(server), dest)
-        with server.client(timeout=PATIENCE) as client:
+        with memory_within_bound(server), server.client(timeout=PATIENCE) as client:
+            admin_json("backup", "-u", url(server), dest)
             ask(client, "SAVE", "OK")
         check_memory(server)
         with Server(start=False, **SMALL) as restored:
             admin_json("restore", dest, "--dir", restored.data)
             check_reads(restored.start())
             check_memory(restored)
-        with server.client(timeout=PATIENCE) as client:
+        with memory_within_bound(server), server.client(timeout=PATIENCE) as client:
             assert client("MEMORY", "USAGE", "hash") > 100 * COUNT
             before = count(server, "page_loads")
             same(client("DEL", *KEYS), len(KEYS))
             same(count(server, "page_loads"), before)
-        wait_for_sweep(server, (len(KEYS) + 1) * COUNT)  # The sorted set has two rows per member.
+            wait_for_sweep(server, (len(KEYS) + 1) * COUNT)  # A sorted set has two rows per member.
         check_memory(server)
         server.stop()
         admin("inspect", server.data, code=0)
@@ -140,8 +150,11 @@ def replicas_new_members_and_new_leaders_read_pages():
         check_reads(nodes[4], keys, readonly=True)
         nodes[nodes.leader()].kill()
         builds = [count(nodes[number], "page_index_builds") for number in nodes.running()]
+        loads = sum(count(nodes[number], "page_loads") for number in nodes.running())
         same(nodes.on_leader("LPOP", "list", seconds=PATIENCE), element(0))
         same(nodes.on_leader("ZRANK", "zset", element(0)), COUNT - 1)
+        loads = sum(count(nodes[number], "page_loads") for number in nodes.running()) - loads
+        assert loads <= 2 * PAGES_OF_A_COMMAND_MAX, loads
         same([count(nodes[number], "page_index_builds") for number in nodes.running()], builds)
 
 

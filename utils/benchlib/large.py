@@ -1,13 +1,20 @@
 """Commands on one value of twenty times maxmemory, beside the same commands on small values."""
 
+import contextlib
+import os
 import random
 import statistics
 import time
 
+from admin import admin, url
+from peak_memory import PeakMemory
+from quoin import wait_for
 from resp import Error
 
 from .base import (MIB, QUICK, ROUNDS, is_wanted, keep, ratio_text, sample, say, say_headings,
                    say_row, send_all, server)
+from .nodes import QuoinNodes
+from .warm import find_successor
 
 COUNT = 200_000 if QUICK else 10_000_000
 ELEMENT = 100  # bytes
@@ -16,6 +23,7 @@ SMALL = 100  # elements of a small value
 RESTARTS = 3 if QUICK else 7  # for each command
 SAMPLES = 200 if QUICK else 1000
 PUSHES = COUNT // 50
+REPLICATED = COUNT // 20  # elements of each value in the cluster, whose nodes share the machine
 
 FILL = """
 for i = tonumber(ARGV[2]), tonumber(ARGV[3]) - 1 do
@@ -100,6 +108,14 @@ def queue_rows(one, kind):
              ratio_text(rates[text, "small"], rates[text, "large"])) for text in QUEUES[kind]]
 
 
+def peak_during_export_and_delete(one):
+    with PeakMemory(one) as peak, one.client(timeout=600) as client:
+        admin("backup", "-u", url(one), os.path.join(one.directory, "backup"), code=0, timeout=600)
+        assert client("SAVE") == b"OK" and client("DEL", "large") == 1
+        time.sleep(2)  # The sweep has begun.
+    return peak.size
+
+
 def measure(kind, rates, memories):
     with server("quoin", maxmemory=MEMORY, warm_keys="no") as one:
         begin = time.monotonic()
@@ -111,8 +127,52 @@ def measure(kind, rates, memories):
         for text in COMMANDS[kind]:
             command_row(one, text)
         rates += queue_rows(one, kind) if kind in QUEUES else []
-        memories.append((kind, f"{COUNT / seconds:,.0f}",
-                         f"{max(resident, one.rss_bytes('RssAnon')) / MIB:.0f}"))
+        resident = max(resident, one.rss_bytes("RssAnon"))
+        memories.append((kind, f"{COUNT / seconds:,.0f}", f"{resident / MIB:.0f}",
+                         f"{peak_during_export_and_delete(one) / MIB:.0f}"))
+
+
+READS = {"list": "LINDEX {key} {n}", "hash": "HGET {key} {field}", "set": "SISMEMBER {key} {name}",
+         "sorted set": "ZRANK {key} {name}", "stream": "XRANGE {key} {id} + COUNT 1"}
+
+
+def time_first_reads(one, times):
+    """Adds the times of a small value and of the large one, for each type."""
+    with one.client(timeout=600) as client:
+        client("READONLY")
+        for kind, text in READS.items():
+            timed_us(client, text, f"{kind[:2]}:first", SMALL)
+            times[kind].append((timed_us(client, text, f"{kind[:2]}:small", SMALL),
+                                timed_us(client, text, f"{kind[:2]}:large", REPLICATED)))
+
+
+def cluster_rows():
+    say(f"\nThree nodes have one value of each type, with {REPLICATED:,} elements and twenty times "
+        "maxmemory. The table shows the first read of this value on a node, divided by that of a "
+        "small value. The node has been restarted, and is a replica or has just become the leader.\n")
+    say_headings("command", "on a replica", "at a new leader")
+    on_replica, on_leader = ({kind: [] for kind in READS} for _ in range(2))
+    with contextlib.closing(QuoinNodes(maxmemory=max(MIB, REPLICATED * ELEMENT // 20),
+                                       warm_keys="no", appendfsync="everysec")) as nodes:
+        for kind in READS:
+            for name, count in [("large", REPLICATED), ("first", SMALL), ("small", SMALL)]:
+                fill(nodes.leader(), kind, f"{kind[:2]}:{name}", count)
+        for _ in range(RESTARTS):
+            for one in nodes.servers:
+                wait_for(lambda: one is nodes.leader() or nodes.has_caught_up(one), 600, "a node")
+            for one in [one for one in nodes.servers if one is not nodes.leader()]:
+                one.stop()
+                nodes.revive(one)
+            victim = nodes.kill_leader()
+            leader = wait_for(lambda: find_successor(nodes, victim), 60, "a new leader")
+            time_first_reads(leader, on_leader)
+            time_first_reads(next(one for one in nodes.servers if one not in (victim, leader)),
+                             on_replica)
+            nodes.revive(victim)
+    keep("large, in a cluster", {"replica": on_replica, "new leader": on_leader})
+    for kind, text in READS.items():
+        say_row(text.split()[0],
+                *(ratio_text(*map(list, zip(*times[kind]))) for times in (on_replica, on_leader)))
 
 
 def large():
@@ -132,7 +192,10 @@ def large():
     for cells in rates:
         say_row(*cells)
     say("\nThe resident memory is the larger one after writing the value and at the end, without "
-        f"mapped files. The guide's bound is {MEMORY * 1.25 / MIB + 96:.0f} MB.\n")
-    say_headings("type", "elements written /s", "resident MB")
+        "mapped files. The peak is sampled during a backup, SAVE and DEL. "
+        f"The guide's bound is {MEMORY * 1.25 / MIB + 96:.0f} MB.\n")
+    say_headings("type", "elements written /s", "resident MB", "peak MB")
     for cells in memories:
         say_row(*cells)
+    if is_wanted("in a cluster"):
+        cluster_rows()
