@@ -11,6 +11,8 @@
 #include "base/steps.h"
 #include "store/store_state.h"
 
+enum { FEW_TABLES_SIZE = 4 << 20 }; /* The first read opens nearly all tables of such a store. */
+
 enum {
     WRITE_BUFFER_DEFAULT = 4 * 1024 * 1024,
     /* For each applied entry, this many flushed entries are freed. So all of them are freed before
@@ -205,6 +207,8 @@ enum store_err store_open(struct store **out, const struct store_options *option
     ASSERT(store->kv != NULL && store->generation[0] != 0);
     meta_copy(&store->applied, &store->flushed);
     store->sweep_pending = true; /* an earlier process may have left G rows */
+    store->has_closed_tables =
+        store->kv->ops->open_tables != NULL && store->kv->ops->size(store->kv) > FEW_TABLES_SIZE;
     generation_remove_others(&store->dir, store->generation);
     *out = store;
     return STORE_OK;

@@ -57,6 +57,7 @@ enum work_kind {
     WORK_NONE,
     WORK_OPEN,
     WORK_WRITE_MEMTABLE,
+    WORK_OPEN_TABLES,
     WORK_SWEEP,
     WORK_RECLAIM,
     WORK_RECLAIM_VALUES,
@@ -75,7 +76,7 @@ struct work {
     /* For WORK_RECLAIM: the first and the last key of the range. The sweep owns the keys. */
     struct bytes first;
     struct bytes last;
-    bool more; /* result of WORK_RECLAIM_VALUES: further slices are due */
+    bool more; /* result of WORK_RECLAIM_VALUES and WORK_OPEN_TABLES: further slices are due */
 };
 
 /* The next entry to be applied, if it is large: a helper thread adds its rows to those of the
@@ -132,6 +133,7 @@ struct store {
 
     /* Bytes in LevelDB's memory, which LevelDB would have to replay at its next opening. */
     size_t memtable_size;
+    bool has_closed_tables; /* LevelDB was opened with rows, and WORK_OPEN_TABLES is due */
     bool sweep_pending;
     bool sweep_again; /* new G rows became durable after the current pass had begun */
     struct sweep sweep;

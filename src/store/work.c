@@ -4,8 +4,8 @@
  * because opening LevelDB again ends most errors. Later attempts follow after growing pauses,
  * because each attempt is a heavy load for a failing disk.
  *
- * The other jobs write LevelDB's memory to a table, read slices of garbage, and free the disk space
- * of deleted ranges. At most one job runs at a time. */
+ * The other jobs write LevelDB's memory to a table, open its tables after a start, read slices of
+ * garbage, and free the disk space of deleted ranges. At most one job runs at a time. */
 #include <inttypes.h>
 
 #include "base/steps.h"
@@ -184,6 +184,14 @@ static void run_memtable_job(struct job *job)
     DURABLE_STEP_VOID(memory_pushed_out, work->kv->ops->write_memtable(work->kv));
 }
 
+/* Opening a table takes twice as long as loading a small value. A command on a paged value may need
+ * ten tables, and a replica that has not read yet would open all of them as a new leader. */
+static void run_open_tables_job(struct job *job)
+{
+    struct work *work = CONTAINER_OF(job, struct work, job);
+    work->more = kv_open_tables(work->kv);
+}
+
 static void run_reclaim_job(struct job *job)
 {
     const struct work *work = CONTAINER_OF(job, struct work, job);
@@ -288,6 +296,8 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
     }
     if (store->is_closing || !sweep_edits_are_flushed(store))
         return NULL;
+    if (store->has_closed_tables)
+        return prepare_job(store, WORK_OPEN_TABLES, run_open_tables_job);
     if (store->sweep_pending) {
         store->sweep.kv = store->kv;
         return prepare_job(store, WORK_SWEEP, run_sweep_job);
@@ -403,6 +413,8 @@ void store_maintenance_end(struct store *store, struct job *job)
         ASSERT(store->users > 0);
         store->users--;
     }
+    if (kind == WORK_OPEN_TABLES)
+        store->has_closed_tables = work->more;
     if (kind == WORK_SWEEP)
         finish_sweep_job(store);
     if (kind == WORK_RECLAIM)

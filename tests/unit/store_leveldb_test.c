@@ -360,6 +360,36 @@ static void store_pushes_leveldb_memory_out_after_a_flush_of_more_than_a_megabyt
     assert_true(store_disk_bytes(fixture->store) > 500 * 1000);
 }
 
+/* LevelDB maps each table that it has opened. */
+static int count_open_tables(const struct fixture *fixture)
+{
+    FILE *maps = fopen("/proc/self/maps", "r");
+    assert_non_null(maps);
+    int count = 0;
+    for (char line[4 * PATH_SIZE]; fgets(line, sizeof(line), maps) != NULL;)
+        count += strstr(line, fixture->dir) != NULL && strstr(line, ".ldb") != NULL;
+    assert_int_equal(fclose(maps), 0);
+    return count;
+}
+
+static void store_opens_its_tables_in_the_background_after_a_start(void **state)
+{
+    enum { TABLES = 12, ROWS = 4000 };
+    struct fixture *fixture = *state;
+    must_open(fixture);
+    for (uint32_t i = 0; i < TABLES; i++) {
+        apply_rows(fixture->store, i * ROWS, ROWS, 400);
+        assert_int_equal(flush(fixture->store), STORE_OK);
+        (void)do_all_work(fixture->store);
+    }
+    store_free(fixture->store);
+    must_open(fixture);
+    (void)do_all_work(fixture->store);
+    /* A compaction may be replacing tables, but 18 MB need at least this many. The start itself
+     * opens two. */
+    assert_true(count_open_tables(fixture) >= 7);
+}
+
 /* ---- errors of the operating system ---- */
 
 /* The kernel's disk, but syncing a directory fails while `err` is set. */
@@ -612,6 +642,7 @@ int main(void)
         TEST(store_refuses_bit_rot_in_the_log_that_leveldb_would_replay),
         TEST(store_with_a_torn_last_batch_opens_as_of_the_one_before),
         TEST(store_pushes_leveldb_memory_out_after_a_flush_of_more_than_a_megabyte),
+        TEST(store_opens_its_tables_in_the_background_after_a_start),
         TEST(store_flush_fails_when_leveldbs_directory_cannot_be_synced),
         TEST(store_repeats_a_flush_that_leveldb_could_not_write),
         TEST(store_whose_database_is_missing_has_lost_its_rows),

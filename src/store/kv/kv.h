@@ -118,6 +118,9 @@ struct kv_ops {
     /* Makes the database write the rows that it has in memory to a sorted file, so that the next
      * open replays little. */
     void (*write_memtable)(struct kv *kv);
+    /* Opens some more of the sorted files, so that their first reads are as fast as later ones.
+     * Returns false if none is left, or if enough are open. May be NULL; call kv_open_tables. */
+    bool (*open_tables)(struct kv *kv);
     /* Frees the disk space of deleted rows in the range from first to last. Does nothing if the
      * range has too many other rows to rewrite. */
     void (*reclaim)(struct kv *kv, struct bytes first, struct bytes last);
@@ -135,6 +138,11 @@ struct kv_env {
 struct kv {
     const struct kv_ops *ops;
 };
+
+static inline bool kv_open_tables(struct kv *kv)
+{
+    return kv->ops->open_tables != NULL && kv->ops->open_tables(kv);
+}
 
 static inline struct kv_iterator *kv_new_uncached_iterator(struct kv *kv,
                                                            const struct kv_snapshot *snapshot)

@@ -17,6 +17,7 @@
 #include "os/worker.h"
 #include "store/kv/kv_overlay.h"
 #include "store/kv/leveldb_log.h"
+#include "store/kv/leveldb_tables.h"
 
 enum {
     BLOOM_BITS_PER_KEY = 10,
@@ -24,6 +25,7 @@ enum {
      * deleted rows (SWEEP_PIECE_SIZE). LevelDB must copy all other rows in the range. */
     RECLAIM_SIZE_MAX = 256 << 20,
     OPEN_FILES_MIN = 74, /* LevelDB uses 10 files itself and needs room for 64 tables */
+    TABLES_AT_ONCE = 8,  /* op_open_tables then takes a few milliseconds */
     OVERLAYS_MAX = 8,    /* An overlay that is damaged itself gets an overlay, too. */
 };
 
@@ -32,6 +34,13 @@ struct leveldb_env {
     struct disk *disk;
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *bloom;
+};
+
+/* The state of op_open_tables. */
+struct table_opening {
+    char *list;       /* of the tables that existed at its first call; NULL: there was none */
+    const char *next; /* position in `list` */
+    uint32_t left;    /* number of tables that it may still open */
 };
 
 struct leveldb_kv {
@@ -43,6 +52,7 @@ struct leveldb_kv {
     leveldb_t *db;
     leveldb_options_t *options;
     leveldb_writeoptions_t *synced;
+    struct table_opening tables;
 };
 
 /* The pointers to kv_batch and kv_snapshot point to LevelDB's own objects. This file only casts
@@ -136,6 +146,7 @@ static void kv_free(struct leveldb_kv *kv)
 {
     leveldb_writeoptions_destroy(kv->synced);
     leveldb_options_destroy(kv->options);
+    leveldb_free(kv->tables.list);
     mem_free(kv->path);
     mem_free(kv);
 }
@@ -321,6 +332,24 @@ static uint64_t op_size(struct kv *kv)
     return disk_size_of_range(kv, bytes_of(NULL, 0), BYTES_LITERAL("\xff"));
 }
 
+/* The size of a range is found in the index of each table that contains its beginning. So LevelDB
+ * opens this table, but reads no rows, and ignores errors. */
+static bool op_open_tables(struct kv *kv)
+{
+    struct table_opening *tables = &kv_of(kv)->tables;
+    if (tables->list == NULL)
+        tables->next = tables->list = leveldb_property_value(kv_of(kv)->db, "leveldb.sstables");
+    struct buf key = {0};
+    int count = 0;
+    for (; count < TABLES_AT_ONCE && tables->left > 0 && leveldb_tables_next(&tables->next, &key);
+         count++, tables->left--) {
+        buf_append_u8(&key, 0); /* The first key itself lies before the table. */
+        (void)disk_size_of_range(kv, buf_bytes(&key), buf_bytes(&key));
+    }
+    buf_free(&key);
+    return count == TABLES_AT_ONCE;
+}
+
 /* Frees the disk space of deleted rows. By itself, LevelDB merges deletes with the deleted rows
  * only after enough other writes to the same range. On a full disk, where writes are refused, a
  * FLUSHALL would then never free space. A range with many other rows is not compacted here, because
@@ -362,6 +391,7 @@ static const struct kv_ops leveldb_kv_ops = {
     .next = op_next,
     .iterator_err = op_iterator_err,
     .write_memtable = op_write_memtable,
+    .open_tables = op_open_tables,
     .reclaim = op_reclaim,
     .reclaim_values = op_reclaim_values,
     .size = op_size,
@@ -420,6 +450,7 @@ static enum kv_err open_one_database(struct kv_env *env, const char *path,
     kv->disk = env_of(env)->disk;
     kv->path = mem_copy_string(path);
     kv->options = options_new(env_of(env), wanted);
+    kv->tables.left = (wanted->open_files_max > 0 ? wanted->open_files_max : OPEN_FILES_MIN) / 2;
     kv->synced = leveldb_writeoptions_create();
     leveldb_writeoptions_set_sync(kv->synced, 1);
     enum kv_err err = open_and_cut_torn_log(kv, error);

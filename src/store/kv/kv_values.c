@@ -595,6 +595,11 @@ static void op_write_memtable(struct kv *kv)
     kv_of(kv)->inner->ops->write_memtable(kv_of(kv)->inner);
 }
 
+static bool op_open_tables(struct kv *kv)
+{
+    return kv_open_tables(kv_of(kv)->inner);
+}
+
 static void op_reclaim(struct kv *kv, struct bytes first, struct bytes last)
 {
     kv_of(kv)->inner->ops->reclaim(kv_of(kv)->inner, first, last);
@@ -643,6 +648,7 @@ static const struct kv_ops values_kv_ops = {
     .next = op_next,
     .iterator_err = op_iterator_err,
     .write_memtable = op_write_memtable,
+    .open_tables = op_open_tables,
     .reclaim = op_reclaim,
     .reclaim_values = op_reclaim_values,
     .size = op_size,
