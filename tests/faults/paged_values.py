@@ -90,7 +90,7 @@ def memory_within_bound(server):
     """The guide permits another byte for each row on disk."""
     with PeakMemory(server) as peak:
         yield
-    assert peak.size < RESIDENT_MAX + (len(KEYS) + 1) * COUNT, f"{peak.size // MIB} MiB were resident"
+    assert peak.size < RESIDENT_MAX + (len(KEYS) + 1) * COUNT, f"{peak.size >> 20} MiB at the peak"
 
 
 def wait_for_sweep(server, rows):

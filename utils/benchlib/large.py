@@ -149,7 +149,7 @@ def time_first_reads(one, times):
 def cluster_rows():
     say(f"\nThree nodes have one value of each type, with {REPLICATED:,} elements and twenty times "
         "maxmemory. The table shows the first read of this value on a node, divided by that of a "
-        "small value. The node has been restarted, and is a replica or has just become the leader.\n")
+        "small value. The node has been restarted, and is a replica or the new leader.\n")
     say_headings("command", "on a replica", "at a new leader")
     on_replica, on_leader = ({kind: [] for kind in READS} for _ in range(2))
     with contextlib.closing(QuoinNodes(maxmemory=max(MIB, REPLICATED * ELEMENT // 20),

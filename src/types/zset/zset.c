@@ -531,8 +531,8 @@ static void remove_packed_ranks(struct edit *edit, uint64_t from, uint64_t count
     zset->value.count -= (uint32_t)count;
 }
 
-/* A queue is drained from its lowest member on. Each removal would wait for two cache misses, for the
- * element and then for its slot. So both are fetched during the removals before it. */
+/* A queue is drained from its lowest member on. Each removal would wait for two cache misses, for
+ * the element and then for its slot. So both are fetched during the removals before it. */
 static void prefetch_lowest_members(const struct zset_table *table)
 {
     if (ranked_count(table->ranked) < 3)
