@@ -4,7 +4,6 @@
 #include "codec/row_key.h"
 #include "codec/rows.h"
 #include "codec/txn_rows.h"
-#include "exec/state/state.h"
 #include "node/internal.h"
 
 struct audited_row {

@@ -123,7 +123,7 @@ static void prepare_transactions(struct cluster *cluster)
     cluster->caller_count = 1; /* The tellers take the place of the others. */
     tellers_init(&modes->tellers, cluster, reach);
     if (reach != TELLER_EVERYTHING)
-        couriers_init(&modes->couriers);
+        porters_init(&modes->porters);
     historian_init(&modes->historian, cluster->seed % 3 == 0);
     if (reach != TELLER_EVERYTHING && cluster->seed % 3 == 1 && cluster->shards > 1)
         twins_init(&modes->twins, cluster);
@@ -170,7 +170,7 @@ void modes_step(struct cluster *cluster)
     if (modes->mode == MODE_QUEUES)
         messengers_step(&modes->messengers, cluster);
     tellers_step(&modes->tellers, cluster);
-    couriers_step(&modes->couriers, cluster);
+    porters_step(&modes->porters, cluster);
     bystander_step(&modes->bystander, cluster);
     historian_step(&modes->historian, cluster);
     twins_step(&modes->twins, cluster);
@@ -192,7 +192,7 @@ void modes_hang_up(struct cluster *cluster, int node)
         repeater_hang_up(&modes->repeater);
     messengers_hang_up(&modes->messengers, node);
     tellers_hang_up(&modes->tellers, node);
-    couriers_hang_up(&modes->couriers, node);
+    porters_hang_up(&modes->porters, node);
     twins_hang_up(&modes->twins, node);
     bystander_hang_up(&modes->bystander, node);
 }
@@ -206,7 +206,7 @@ bool modes_are_idle(const struct cluster *cluster)
         is_waiting |= modes->readers[i].due_count > 0;
     for (int i = 0; i < MODES_CACHES; i++)
         is_waiting |= modes->caches[i].replies > 0;
-    return !is_waiting && tellers_are_idle(&modes->tellers) && couriers_are_idle(&modes->couriers);
+    return !is_waiting && tellers_are_idle(&modes->tellers) && porters_are_idle(&modes->porters);
 }
 
 void modes_read_back(struct cluster *cluster)

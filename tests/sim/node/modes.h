@@ -6,7 +6,7 @@
 #include "bystander.h"
 #include "cache.h"
 #include "counter.h"
-#include "courier.h"
+#include "porter.h"
 #include "historian.h"
 #include "messenger.h"
 #include "reader.h"
@@ -19,7 +19,7 @@ enum mode {
     MODE_REPLICAS, /* READONLY, WATCH and CLIENT TRACKING: readers and caches */
     MODE_EVICTION, /* ONCE while keys are evicted: a repeater */
     MODE_QUEUES,   /* SQS: messengers */
-    /* Requests over several shards: tellers, couriers and a bystander, with aimed faults. */
+    /* Requests over several shards: tellers, porters and a bystander, with aimed faults. */
     MODE_TRANSACTIONS,
 };
 
@@ -34,7 +34,7 @@ struct modes {
     struct repeater repeater;
     struct messengers messengers;
     struct tellers tellers;
-    struct couriers couriers;
+    struct porters porters;
     struct bystander bystander;
     struct aimer aimer;
     struct historian historian;

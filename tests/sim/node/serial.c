@@ -1,7 +1,5 @@
 #include "serial.h"
 
-#include "base/assert.h"
-
 enum { ITEM_SIZE = 5 }; /* four digits and a comma */
 
 #define WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"

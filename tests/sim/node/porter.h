@@ -4,27 +4,27 @@
  *
  *   - Each parcel is received once, and the run ends only after that.
  *
- * After an error or a lost connection, all couriers start again with new keys. */
+ * After an error or a lost connection, all porters start again with new keys. */
 #pragma once
 
 #include "talk.h"
 
-enum { COURIER_RECEIVERS = 2 };
+enum { PORTER_RECEIVERS = 2 };
 
-struct courier {
+struct porter {
     struct talk talk;
     int missing_replies;
 };
 
-struct couriers {
+struct porters {
     bool are_drawn;
-    struct courier sender, receivers[COURIER_RECEIVERS];
+    struct porter sender, receivers[PORTER_RECEIVERS];
     uint32_t round;     /* part of the names of the keys */
     uint32_t parcel;    /* the number of the last parcel */
     uint32_t under_way; /* bit i: the parcel with the number `parcel - i` is not received yet */
 };
 
-void couriers_init(struct couriers *couriers);
-void couriers_step(struct couriers *couriers, struct cluster *cluster);
-void couriers_hang_up(struct couriers *couriers, int node); /* call before the node stops */
-bool couriers_are_idle(const struct couriers *couriers);
+void porters_init(struct porters *porters);
+void porters_step(struct porters *porters, struct cluster *cluster);
+void porters_hang_up(struct porters *porters, int node); /* call before the node stops */
+bool porters_are_idle(const struct porters *porters);
