@@ -478,8 +478,7 @@ void cluster_transfer(struct cluster *cluster, uint32_t id)
     if (leader < 0 || (uint64_t)leader + 1 == to)
         return;
     struct world *world = &cluster->nodes[leader].world;
-    enum raft_err err =
-        shard_transfer_leadership(world->node->shards[id], world->now.boot_us, to);
+    enum raft_err err = shard_transfer_leadership(world->node->shards[id], world->now.boot_us, to);
     cluster_trace(cluster, "shard %u is to be led by node %llu%s", id, (unsigned long long)to,
                   err == RAFT_OK ? "" : ": refused");
 }
