@@ -70,8 +70,9 @@ FORWARD_TRACE_CALLS := home_new home_send home_receive home_forget_client home_s
                        home_end_request home_give_up_request home_apply_entry home_handle_snapshot serving_new serving_set_leadership serving_receive \
                        serving_next_task serving_finish_request transport_send exec_record_effect \
                        exec_record_effect_of_run
-FORWARD_TRACE := $(call programs,faults,tests/faults/forward_trace.c,steps,\
-                     $(call objects,$(SIM_SRC)) $(STEPS_OBJ) $(TESTLIB),$(call wrap,$(FORWARD_TRACE_CALLS)) $(TEST_LIBS))
+cluster_trace  = $(call programs,faults,tests/faults/$1.c,steps,$(call objects,tests/faults/trace/events.c,steps) \
+                     $(call objects,$(SIM_SRC)) $(STEPS_OBJ) $(TESTLIB),$(call wrap,$2) $(TEST_LIBS))
+FORWARD_TRACE := $(call cluster_trace,forward_trace,$(FORWARD_TRACE_CALLS))
 
 COUNTING_CALLS := node_open $(shell sed -n 's/^COUNTED[A-Z_]*.\([a-z_]*\),.*/\1/p' tests/counting/steps.c)
 COUNTING := $(call program,$(BUILD)/counting/quoin-server,$(call objects,$(SRC) src/node/main.c,counting) \
@@ -90,7 +91,7 @@ SIM         := $(SIM_RAFT) $(SIM_FORWARD) $(filter-out %/sim_raft %/sim_forward,
 
 # Each source of the tests, in the variant that it is written for.
 TEST_SRC := $(filter tests/%.c,$(C_FILES))
-IN_STEPS := $(STEPS_SRC) tests/faults/forward_trace.c tests/faults/steps/%
+IN_STEPS := $(STEPS_SRC) $(wildcard tests/faults/*_trace.c) tests/faults/steps/% tests/faults/trace/%
 TEST_OBJ := $(call objects,$(filter-out $(IN_STEPS) tests/unit/% tests/preload/%,$(TEST_SRC))) \
             $(call objects,$(filter $(IN_STEPS),$(TEST_SRC)),steps) \
             $(call objects,$(filter tests/unit/%,$(TEST_SRC)),unit)

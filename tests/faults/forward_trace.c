@@ -32,47 +32,19 @@
  *
  * The linker redirects calls between two source files to the functions __wrap_* in this file
  * (FORWARD_TRACE_CALLS in the Makefile). So the code of the server needs no hooks for this test. */
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "../sim/node/cluster.h"
-#include "base/mutants.h"
 #include "base/number.h"
-#include "base/steps.h"
 #include "exec/run/outcome.h"
 #include "exec/state/effects.h"
 #include "forward/effect.h"
 #include "forward/home_internal.h"
-#include "forward/mutants.h"
 #include "forward/serving.h"
+#include "trace/events.h"
 
 enum { RUNNING_MAX = 4096 };
-
-int node_mutant_planted, forward_mutant_planted;
-
-/* For %llu. */
-#define U(number) ((unsigned long long)(number))
-
-/* Prints JSON. To be readable, the formats contain ' instead of ". */
-PRINTF_LIKE(1, 2) static void tell(const char *format, ...)
-{
-    char text[256];
-    va_list args;
-    va_start(args, format);
-    int size = vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
-    ASSERT(size > 0 && (size_t)size < sizeof(text));
-    for (char *at = text; (at = strchr(at, '\'')) != NULL;)
-        *at = '"';
-    (void)fputs(text, stdout);
-}
-
-/* Declares the original function as __real_*, and begins the one that replaces it. */
-#define REPLACED(type, name, ...)                                                                  \
-    type __real_##name(__VA_ARGS__); /* NOLINT */                                                  \
-    type __wrap_##name(__VA_ARGS__); /* NOLINT */                                                  \
-    type __wrap_##name(__VA_ARGS__)  /* NOLINT */
 
 /* One node at a time runs, so the call that is under way belongs to one home. */
 static struct {
@@ -380,42 +352,11 @@ REPLACED(void, exec_record_effect_of_run, struct run *run)
 
 /* ---- the program ---- */
 
-/* The nodes are compiled with these hooks for other tests. */
-void durable_step_begins(enum durable_step step)
-{
-    (void)step;
-}
-
-void durable_step_ends(enum durable_step step)
-{
-    (void)step;
-}
-
-#define NAME(name) #name,
-static const char *const node_mutants[] = {"none", NODE_MUTANTS_LIST(NAME)};
-static const char *const forward_mutants[] = {"none", FORWARD_MUTANTS_LIST(NAME)};
-
-static int find_name(const char *const *names, size_t count, const char *name)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(names[i], name) == 0)
-            return (int)i;
-    }
-    return 0;
-}
-
-static bool plant(const char *name)
-{
-    node_mutant_planted = find_name(node_mutants, COUNT_OF(node_mutants), name);
-    forward_mutant_planted = find_name(forward_mutants, COUNT_OF(forward_mutants), name);
-    return node_mutant_planted + forward_mutant_planted > 0;
-}
-
 int main(int argc, char **argv)
 {
     uint64_t seed;
     if (argc < 2 || argc > 3 || !number_parse_u64(bytes_of_string(argv[1]), &seed) ||
-        (argc == 3 && !plant(argv[2]))) {
+        (argc == 3 && !trace_plant(argv[2]))) {
         fprintf(stderr, "usage: forward_trace SEED [MUTANT]\n");
         return 2;
     }
