@@ -10,6 +10,7 @@
 #include "node/address.h"
 #include "node/descriptors.h"
 #include "node/internal.h"
+#include "node/shard_opening.h"
 #include "peers/peers_metrics.h"
 #include "server/resp/tls_settings.h"
 #include "transfer/transfer_metrics.h"
@@ -21,6 +22,7 @@ enum {
     WRITE_BUFFER_MIN = 256 << 10,
     WRITE_BUFFER_MAX = 4 << 20,
     OPEN_FILES_MIN = 64,
+    OPENING_THREADS = 8, /* they mostly wait for the disk */
     /* Segment size of the write-ahead log after a start on a full disk. */
     SEGMENT_SIZE_FULL = 1 << 20,
 };
@@ -141,16 +143,13 @@ static bool may_have_other_members(const struct node *node, const struct wal_rec
            (bytes->size > 0 && members_decode(buf_bytes(bytes), &marked) && marked.count > 1);
 }
 
-/* Opens one shard. A shard with lost rows is opened as well: it votes and stores entries until a
- * snapshot arrives. */
-static bool open_shard(struct node *node, struct wal_recovery *recovery, uint32_t id,
-                       struct buf *error)
+/* The result borrows `members`, and `dir`, which gets the path. */
+static struct shard_options make_shard_options(struct node *node, struct wal_recovery *recovery,
+                                               uint32_t id, struct bytes members, struct buf *dir)
 {
-    struct buf dir = {0}, members = {0};
-    members_append(&members, &node->directory.identity.members);
-    buf_printf(&dir, "%s/shard-%04u", node->config->dir, id);
-    buf_append_u8(&dir, 0);
-    struct shard_options options = {
+    buf_printf(dir, "%s/shard-%04u", node->config->dir, id);
+    buf_append_u8(dir, 0);
+    return (struct shard_options){
         .id = id,
         .node_id = node_id(node),
         .store_id = node->directory.identity.store_id,
@@ -166,7 +165,7 @@ static bool open_shard(struct node *node, struct wal_recovery *recovery, uint32_
         .has_lost_promises = &node->directory.has_lost_promises,
         .store =
             {
-                .dir = (const char *)dir.data,
+                .dir = (const char *)dir->data,
                 .disk = node->directory.disk,
                 .env = node->directory.kv,
                 .identity = node->directory.identity.cluster_id,
@@ -179,12 +178,19 @@ static bool open_shard(struct node *node, struct wal_recovery *recovery, uint32_
                 /* The first generation is created together with the log. If it is missing later,
                    rows were lost (L4). */
                 .create = recovery->groups[id].hard.term == 0,
-                .members = buf_bytes(&members),
+                .members = members,
             },
     };
-    uint64_t before_us = node_read_duration_clock_us(node);
-    bool is_open = shard_open(&node->shards[id], &options, error);
-    startup_record_open(node->startup, id, node_read_duration_clock_us(node) - before_us);
+}
+
+/* A shard with lost rows is opened as well: it votes and stores entries until a snapshot
+ * arrives. */
+static bool open_next_shard(struct node *node, struct shard_openings *openings, uint32_t id,
+                            struct buf *error)
+{
+    uint64_t duration_us;
+    bool is_open = shard_openings_next(openings, &node->shards[id], &duration_us, error);
+    startup_record_open(node->startup, id, duration_us);
     ASSERT(is_open == (node->shards[id] != NULL)); /* node_close closes what is open. */
     if (is_open && error->size > 0) {
         log_write(node->log, LOG_LEVEL_WARNING, "Shard %u: recovery: %s%.*s", id,
@@ -194,8 +200,37 @@ static bool open_shard(struct node *node, struct wal_recovery *recovery, uint32_
                   (int)error->size, (const char *)error->data);
         buf_clear(error);
     }
-    buf_free(&dir);
+    return is_open;
+}
+
+/* Simulators need a fixed order. On a full disk, LevelDB has room for one opening at most. */
+static int count_opening_threads(const struct node *node)
+{
+    if (!node->options.has_threads || node->shard_count == 1 || node->config->memory_only ||
+        health_found_full_disk(node->health))
+        return 0;
+    return node->shard_count < OPENING_THREADS ? (int)node->shard_count : OPENING_THREADS;
+}
+
+static bool open_each_shard(struct node *node, struct wal_recovery *recovery, struct buf *error)
+{
+    uint32_t count = node->shard_count;
+    struct shard_options *options = mem_alloc(count * sizeof(*options));
+    struct buf *dirs = mem_zero(count * sizeof(*dirs)), members = {0};
+    members_append(&members, &node->directory.identity.members);
+    for (uint32_t id = 0; id < count; id++)
+        options[id] = make_shard_options(node, recovery, id, buf_bytes(&members), &dirs[id]);
+    struct shard_openings *openings =
+        shard_openings_begin(options, count, count_opening_threads(node), node->options.measure_us);
+    bool is_open = true;
+    for (uint32_t id = 0; id < count && is_open; id++)
+        is_open = open_next_shard(node, openings, id, error);
+    shard_openings_end(openings);
+    for (uint32_t id = 0; id < count; id++)
+        buf_free(&dirs[id]);
     buf_free(&members);
+    mem_free(dirs);
+    mem_free(options);
     return is_open;
 }
 
@@ -212,10 +247,8 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
         .node_id = node_id(node),
         .start_us = start_us,
     });
-    for (uint32_t id = 0; id < node->shard_count; id++) {
-        if (!open_shard(node, recovery, id, error))
-            return false;
-    }
+    if (!open_each_shard(node, recovery, error))
+        return false;
     if (node->shard_count > 1)
         node->agenda = agenda_new(node->shards, node->shard_count);
     return true;
@@ -635,7 +668,7 @@ static bool open_components(struct node *node, struct buf *error)
     node->published = mem_zero(node->shard_count * sizeof(*node->published));
     open_membership(node);
     open_upgrade(node);
-    /* The shards were opened on this thread. Only turns use the workers. */
+    /* Only turns use the workers. */
     open_workers(node);
     connect_health_to_components(node);
     open_transfer(node);

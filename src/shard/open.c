@@ -329,23 +329,9 @@ void shard_set_start_reason(struct shard *shard, struct bytes why)
     buf_append_u8(&shard->recovery.reason, 0);
 }
 
-/* Opens LevelDB and compares it with the log. If LevelDB cannot be opened, the rows are lost:
- * another member can replace them, but without other members or without the log the start fails. */
-static enum fit open_rows(struct shard *shard, const struct shard_options *options,
-                          struct buf *error)
-{
-    struct store_options store = options->store;
-    store.takes_lost = options->has_others && !options->wal_is_fresh;
-    enum store_err err = fsm_open(&shard->fsm, &store, error);
-    if (err == STORE_OK)
-        return compare_with_log(options, store_applied(shard->fsm.store), error);
-    return shard->fsm.store != NULL ? FIT_ROWS_LOST : FIT_REFUSED;
-}
-
-bool shard_open(struct shard **out, const struct shard_options *options, struct buf *error)
+struct shard *shard_open_rows(const struct shard_options *options, struct buf *error)
 {
     ASSERT(options->recovered != NULL && options->node_id != 0);
-    *out = NULL;
     struct shard *shard = mem_zero(sizeof(*shard));
     shard->id = options->id;
     shard->node_id = options->node_id;
@@ -354,16 +340,44 @@ bool shard_open(struct shard **out, const struct shard_options *options, struct 
     shard->tail_max = options->tail_max;
     shard->compaction.archived_index = UINT64_MAX;
     shard->apply_backlog_max = options->apply_backlog_max;
-    enum fit fit = open_rows(shard, options, error);
-    if (fit != FIT_REFUSED && start_shard(shard, options, fit, error)) {
-        *out = shard;
-        return true;
-    }
+    struct store_options store = options->store;
+    store.takes_lost = options->has_others && !options->wal_is_fresh;
+    shard->has_lost_rows = fsm_open(&shard->fsm, &store, error) != STORE_OK;
+    return shard;
+}
+
+/* If LevelDB cannot be opened, the rows are lost: another member can replace them, but without
+ * other members or without the log the start fails. */
+static enum fit find_fit(const struct shard *shard, const struct shard_options *options,
+                         struct buf *error)
+{
+    if (!shard->has_lost_rows)
+        return compare_with_log(options, store_applied(shard->fsm.store), error);
+    return shard->fsm.store != NULL ? FIT_ROWS_LOST : FIT_REFUSED;
+}
+
+bool shard_finish_open(struct shard **out, struct shard *shard, const struct shard_options *options,
+                       struct buf *error)
+{
+    enum fit fit = find_fit(shard, options, error);
+    bool is_open = fit != FIT_REFUSED && start_shard(shard, options, fit, error);
+    *out = is_open ? shard : NULL;
+    if (!is_open)
+        shard_abandon_open(shard);
+    return is_open;
+}
+
+void shard_abandon_open(struct shard *shard)
+{
     if (shard->fsm.store != NULL)
         fsm_close(&shard->fsm);
     buf_free(&shard->recovery.reason);
     mem_free(shard);
-    return false;
+}
+
+bool shard_open(struct shard **out, const struct shard_options *options, struct buf *error)
+{
+    return shard_finish_open(out, shard_open_rows(options, error), options, error);
 }
 
 void shard_close(struct shard *shard)

@@ -72,6 +72,14 @@ struct shard;
  * such as the reason why rows are lost. */
 MUST_USE bool shard_open(struct shard **out, const struct shard_options *options,
                          struct buf *error);
+/* The two steps of shard_open. shard_open_rows does the slow part, and may run on any thread, for
+ * several shards at once. Its result is never NULL. It must be passed, with the same options and
+ * error, either to shard_finish_open or to shard_abandon_open. */
+struct shard *shard_open_rows(const struct shard_options *options, struct buf *error);
+MUST_USE bool shard_finish_open(struct shard **out, struct shard *shard,
+                                const struct shard_options *options, struct buf *error);
+void shard_abandon_open(struct shard *shard);
+
 /* Appends to `error` what an operator must do to replace a member that has lost its log or its vote
  * (L4). */
 void shard_append_repair_command(uint64_t node_id, struct buf *error);
