@@ -19,6 +19,8 @@ enum config_replica_read {
     CONFIG_REPLICA_READ_LINEARIZABLE, /* It first gets the commit index from the leader. */
 };
 
+enum config_pipeline_order { CONFIG_PIPELINE_ORDER_ALL, CONFIG_PIPELINE_ORDER_SHARD };
+
 enum config_debug_command { CONFIG_DEBUG_NO = 0, CONFIG_DEBUG_YES, CONFIG_DEBUG_LOCAL };
 /* A set of enum service_manager (os/service.h). */
 enum config_supervised {
@@ -181,6 +183,7 @@ struct config {
     int64_t busy_max_ms;
     /* The longest time for which a forwarded request waits for a leader. */
     int64_t forward_timeout_ms;
+    int pipeline_order;   /* enum config_pipeline_order */
     bool tls_cluster;     /* encrypt links between nodes */
     bool tls_replication; /* like tls_cluster, because the nodes replicate over the same links */
 

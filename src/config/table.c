@@ -46,6 +46,12 @@ static const struct config_choice facility_choices[] = {
     {"local7", LOG_LOCAL7}, {NULL, 0},
 };
 
+static const struct config_choice pipeline_order_choices[] = {
+    {"all", CONFIG_PIPELINE_ORDER_ALL},
+    {"shard", CONFIG_PIPELINE_ORDER_SHARD},
+    {NULL, 0},
+};
+
 static const struct config_choice replica_read_choices[] = {
     {"stale", CONFIG_REPLICA_READ_STALE},
     {"linearizable", CONFIG_REPLICA_READ_LINEARIZABLE},
@@ -355,6 +361,8 @@ static const struct config_directive table[] = {
         "ms that one command may block a leader before the others elect a new one"),
     INT("forward-timeout", NODE, forward_timeout_ms, 100, 3600000, "5000",
         "ms that a request waits at most for a leader before the client gets an error"),
+    CHOICE("pipeline-order", NODE, pipeline_order, pipeline_order_choices, "all",
+           "which requests of a pipeline take effect in their order: all, or those of each shard"),
     BOOL("tls-cluster", FIXED, tls_cluster, "no", "encrypt links between nodes"),
     BOOL("tls-replication", FIXED, tls_replication, "no",
          "tls-cluster, and encrypt the connection to the master of REPLICAOF"),

@@ -305,6 +305,9 @@ void exec_get_upstream_position(const struct exec *exec, uint32_t shard,
 /* Returns the error for clients while an import has left any shard incomplete, or NULL. O(shards).
  */
 const char *exec_get_loading_error(const struct exec *exec);
+/* Returns whether a shard that this turn visits (shard/agenda.h) follows an upstream, or has been
+ * left incomplete by one. */
+bool exec_active_shard_has_upstream(const struct exec *exec);
 #define EXEC_LOADING "LOADING Redis is loading the dataset in memory"
 
 static inline bool exec_is_loading(const struct exec *exec)
@@ -380,3 +383,9 @@ MUST_USE struct exec_redirect exec_get_keys_in_slot(struct call *c);
 /* Implements CLUSTER SLOT-STATS, for the slots of the shards that this node leads. In the command
  * table, it must have the same flags as SCAN. */
 void exec_reply_slot_stats(struct call *c);
+
+/* Returns whether there are several shards, and a transaction may use more than one of them. */
+bool exec_may_span_shards(const struct exec *exec);
+
+/* Returns the shard of a key for which exec_prefetch_table was called. */
+uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_hashed_key *hashed);

@@ -109,10 +109,11 @@ static bool handle_next_request(struct home *home, struct home_client *client)
     const struct home_request *oldest =
         CONTAINER_OF(client->requests.next, struct home_request, by_client);
     if (!request->has_result && !is_sent(request)) {
-        /* The oldest request has no result yet, so all requests that are under way use its shard.
+        /* The oldest request has no result yet, so all requests that are under way use its shard,
+         * unless they are parallel.
          */
         bool is_other_shard = client->flying > 0 && oldest->shard != request->shard &&
-                              !FORWARD_MUTANT(shards_are_not_ordered);
+                              !request->is_parallel && !FORWARD_MUTANT(shards_are_not_ordered);
         bool is_culprit = request->suspicion.is_culprit && !FORWARD_MUTANT(culprits_are_repeated);
         if (is_other_shard ||
             !(may_send(request) || (is_culprit && FORWARD_MUTANT(culprits_end_at_once))))
@@ -444,32 +445,37 @@ static void handle_probe(struct home *home, struct home_shard *shard,
     struct home_client *client = home_find_client(home, message->client);
     if (client == NULL)
         return;
-    client->probe_epoch = message->epoch;
-    client->probe_number = message->number;
-    client->probe_shard = shard;
+    struct home_probe *probes = (void *)client->probes.data;
+    size_t at = 0, count = client->probes.size / sizeof(*probes);
+    while (at < count && probes[at].shard != shard)
+        at++;
+    struct home_probe *probe =
+        at < count ? &probes[at] : (void *)buf_extend(&client->probes, sizeof(*probe));
+    *probe = (struct home_probe){shard, message->epoch, message->number};
     home_answer_probe(home, client);
 }
 
 void home_answer_probe(struct home *home, struct home_client *client)
 {
-    if (client->probe_epoch == 0)
-        return;
-    uint64_t confirmed = home->last_number + 1;
-    if (!list_is_empty(&client->requests))
-        confirmed =
-            CONTAINER_OF(client->requests.next, struct home_request, by_client)->answer.number;
-    if (confirmed <= client->probe_number)
+    struct home_probe *probes = (void *)client->probes.data;
+    size_t kept = 0, count = client->probes.size / sizeof(*probes);
+    if (count == 0)
         return;
     struct forward_message message = {
-        .kind = FORWARD_CONFIRM,
-        .shard = client->probe_shard->id,
-        .epoch = client->probe_epoch,
-        .client = client->id,
-        .confirmed = confirmed,
-    };
-    if (client->probe_epoch == client->probe_shard->epoch)
-        transport_send(home->options.transport, client->probe_shard->leader, client->id, &message);
-    client->probe_epoch = 0;
+        .kind = FORWARD_CONFIRM, .client = client->id, .confirmed = home->last_number + 1};
+    if (!list_is_empty(&client->requests))
+        message.confirmed =
+            CONTAINER_OF(client->requests.next, struct home_request, by_client)->answer.number;
+    for (size_t i = 0; i < count; i++) {
+        const struct home_shard *shard = probes[i].shard;
+        message.shard = shard->id;
+        message.epoch = probes[i].epoch;
+        if (message.confirmed <= probes[i].number)
+            probes[kept++] = probes[i];
+        else if (message.epoch == shard->epoch)
+            transport_send(home->options.transport, shard->leader, client->id, &message);
+    }
+    client->probes.size = kept * sizeof(*probes);
 }
 
 bool home_receive(struct home *home, uint64_t node, const struct forward_message *message)

@@ -122,6 +122,7 @@ uint64_t home_send(struct home *home, uint32_t shard, uint64_t client_id,
     begin_timeout(added, request->waited_us);
     added->flags = request->flags;
     added->runs_script = request->runs_script;
+    added->is_parallel = request->is_parallel;
     added->wishes = request->wishes.flags;
     added->protocol = request->protocol;
     added->watch = request->watch;
@@ -301,7 +302,13 @@ void home_forget_client(struct home *home, uint64_t id)
     transport_send_to_all(home->options.transport, id, &message);
     list_remove(&client->pending_link);
     hash_index_remove(&home->clients, &client->by_id);
+    buf_free(&client->probes);
     mem_free(client);
+}
+
+uint64_t home_request_count(const struct home *home)
+{
+    return home->last_number;
 }
 
 size_t home_open_count(const struct home *home)

@@ -18,7 +18,8 @@
  * The requests of one client are a sequence. They are sent without waiting for earlier answers, and
  * are executed in the order of home_send, even if some of them are sent again. Requests for another
  * shard are held back until all earlier requests of the client are answered. So a client may use
- * several shards, and still sees its requests take effect in order.
+ * several shards, and still sees its requests take effect in order. A request with is_parallel
+ * is not held back, and keeps its order only within its shard.
  *
  * If this node itself becomes the leader of the shard, it enters at itself, and the requests are
  * executed here. If no leader is known, they wait. server/ needs no other path for these cases.
@@ -128,6 +129,7 @@ bool home_has_passed_barrier(const struct home *home);
 
 /* Returns the number of requests that have no result yet. */
 size_t home_open_count(const struct home *home);
+uint64_t home_request_count(const struct home *home); /* calls of home_send so far */
 
 /* ---- for exec/ ---- */
 

@@ -35,6 +35,12 @@ struct home_shard {
     } writer; /* for home_find_writer */
 };
 
+/* A PROBE is answered when all requests of its client up to `number` have results. */
+struct home_probe {
+    struct home_shard *shard;
+    uint64_t epoch, number;
+};
+
 struct home_client {
     struct hash_node by_id;
     uint64_t id;
@@ -47,10 +53,7 @@ struct home_client {
     size_t flying;     /* requests before `next` that have no result */
     bool must_restart; /* All requests must be considered again: an epoch has begun. */
     struct list pending_link; /* home->pending */
-    /* The last PROBE that was not answered. The answer is sent when all requests up to
-     * probe_number have results. probe_epoch 0: none. */
-    uint64_t probe_epoch, probe_number;
-    struct home_shard *probe_shard;
+    struct buf probes;        /* struct home_probe: the last unanswered one of each shard */
 };
 
 enum unblock { UNBLOCK_NONE, UNBLOCK_TIMEOUT, UNBLOCK_ERROR };
@@ -86,7 +89,8 @@ struct home_request {
      * answer (EFFECT_AWAITS_ANSWER), or until it has applied the entry (REPORT_WISH_COMMIT). */
     bool is_committed;
     bool runs_script;
-    bool is_flying; /* counted in client->flying */
+    bool is_parallel; /* as in struct forward_request */
+    bool is_flying;   /* counted in client->flying */
     bool has_result;
     uint8_t flags, protocol, wishes;
     uint8_t unblock; /* enum unblock */
@@ -131,5 +135,5 @@ void home_add_pending_client(struct home *home, struct home_client *client);
 void home_send_requests(struct home *home, struct home_client *client);
 /* Does this for all clients on home->pending. */
 void home_send_pending_requests(struct home *home);
-/* Answers the last PROBE of the client if all requests that it names have results. */
+/* Answers each PROBE for the client whose requests all have results. */
 void home_answer_probe(struct home *home, struct home_client *client);

@@ -60,6 +60,7 @@ struct forward_request {
     /* This node has executed the request already, but its log entry was lost. With
      * FORWARD_IS_SENT_ONCE, the answer is then HOME_UNKNOWN. */
     bool was_executed;
+    bool is_parallel;  /* The request need not wait for earlier requests for other shards. */
     bool runs_script;  /* see home_stop_repeating_scripts */
     bool is_culprit;   /* That execution has taken too long: the answer is HOME_NOT_REPEATED. */
     bool may_block;    /* The request may wait at its leaders for any time, like BLPOP or WAIT. */

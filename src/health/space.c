@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "health/internal.h"
+#include "shard/agenda.h"
 
 enum {
     CHECK_PERIOD_US = 100000,
@@ -102,6 +103,20 @@ static struct stores summarize_stores(const struct health *health)
     return stores;
 }
 
+/* A store becomes full in a job, and its shard is active in the turn in which the job ends. */
+static bool is_active_store_full(const struct health *health)
+{
+    struct shard *const *shards = health->subjects.shards;
+    const struct agenda *agenda = shard_agenda(shards[0]);
+    const char *text;
+    AGENDA_FOR_EACH(agenda, id, health->subjects.shard_count)
+    {
+        if (shard_store_error(shards[id], &text) == STORE_FULL)
+            return true;
+    }
+    return false;
+}
+
 static void update_refusal(struct health *health, bool log_is_full, const struct stores *stores)
 {
     struct space_state state = {
@@ -141,11 +156,11 @@ bool health_check_disk_space(struct health *health, uint64_t boot_us,
     ASSERT(boot_us >= health->checked_us);
     struct disk *disk = health->options.disk;
     bool log_is_full = wal_is_full(health->subjects.wal);
-    struct stores stores = summarize_stores(health);
     health->took_deletes |= took_deletes;
-    if (!log_is_full && !stores.are_full && health->checked_us != 0 &&
+    if (!log_is_full && !is_active_store_full(health) && health->checked_us != 0 &&
         boot_us - health->checked_us < CHECK_PERIOD_US)
         return false;
+    struct stores stores = summarize_stores(health);
     health->checked_us = boot_us;
     health->limits = *limits;
     uint64_t free_bytes;

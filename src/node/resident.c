@@ -61,10 +61,11 @@ static void check_unused_pages(struct resident *resident, uint64_t memory_max)
 {
     if (resident->is_purging)
         return;
-    /* The key filters grow with the data on disk, and not with maxmemory. */
-    uint64_t filters = exec_key_filter_state(resident->exec).memory;
-    uint64_t resident_max = memory_max + memory_max / RESIDENT_SHARE + RESIDENT_SPARE + filters;
-    if (memory_anonymous_bytes() < resident_max)
+    /* The key filters grow with the data on disk, and not with maxmemory. They are measured only if
+     * they matter, because that visits all shards. */
+    uint64_t size = memory_anonymous_bytes();
+    uint64_t size_max = memory_max + memory_max / RESIDENT_SHARE + RESIDENT_SPARE;
+    if (size < size_max || size < size_max + exec_key_filter_state(resident->exec).memory)
         return;
     resident->purge = (struct job){.run = return_unused_pages, .done = end_purge};
     resident->is_purging = worker_submit(resident->freer, &resident->purge);

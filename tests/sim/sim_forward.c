@@ -15,7 +15,7 @@
  *   - A request that was answered as executed has taken effect, and one that was answered as not
  *     executed never takes effect.
  *   - The replies to a client are those of an execution of its requests in their order, also in
- *     several shards.
+ *     several shards. A third of the clients sends in parallel, and has this order within a shard.
  *   - No transaction runs if a watched key has changed.
  *   - A blocked request returns the first value after the one that it waits for, whichever leader
  *     answers it.

@@ -132,13 +132,15 @@ static void collect_version(void *context, struct metric_output *out)
 /* ---- links ---- */
 
 struct forwarded_values {
-    uint64_t open;
+    uint64_t open, all;
 };
 
 #define AT(member) METRIC_AT(struct forwarded_values, member)
 static const struct metric forwarded_rows[] = {
     {"forwarded_requests_open", METRIC_GAUGE, UNIT_COUNT, AT(open),
      "Requests that this node has forwarded and that have no result yet."},
+    {"forwarded_requests", METRIC_COUNTER, UNIT_COUNT, AT(all),
+     "Requests that this node has forwarded. A transaction or a batch of reads counts once."},
     {0},
 };
 #undef AT
@@ -147,7 +149,8 @@ static void collect_forwarded(void *context, struct metric_output *out)
 {
     const struct cluster_state *cluster = context;
     if (cluster->home != NULL)
-        metrics_put(out, &(struct forwarded_values){home_open_count(cluster->home)});
+        metrics_put(out, &(struct forwarded_values){home_open_count(cluster->home),
+                                                    home_request_count(cluster->home)});
 }
 
 struct link_values {

@@ -29,6 +29,9 @@ struct filter_scan {
     uint32_t ksid;  /* id of the keyspace whose rows are being read */
     int rows_shift; /* a slice has FILTER_ROWS >> rows_shift rows */
     int gaps;       /* number of gaps since the last slice that could be read */
+    /* Only applied entries, snapshots and lost leaderships make a scan necessary. None was
+     * necessary after this many of them, plus 1. */
+    uint64_t complete_at;
 };
 
 /* Returns the next keyspace whose keys must be read, or NULL if there is none. */
@@ -74,7 +77,13 @@ static void set_read_range(struct filter_scan *scan, struct keyspace *keyspace)
 void exec_start_reading_keys_for_filter(struct exec_shard *es)
 {
     struct filter_scan *scan = get_filter_scan(es);
-    struct keyspace *keyspace = scan->rows.is_running ? NULL : find_keyspace_to_scan(es->hot);
+    uint64_t changes =
+        es->hot->released + background_of(es)->drops + es->exec->lost_leaderships + 1;
+    if (scan->rows.is_running || scan->complete_at == changes)
+        return;
+    struct keyspace *keyspace = find_keyspace_to_scan(es->hot);
+    if (keyspace == NULL && !es->hot->is_updating_filters && !hot_has_applied_changes(es->hot))
+        scan->complete_at = changes;
     if (keyspace == NULL || es->hot->is_updating_filters || !shard_can_read(es->shard))
         return;
     /* key_filter records the changes that are applied during the read. Both must start at the same

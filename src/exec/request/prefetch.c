@@ -14,6 +14,11 @@ static struct exec_shard *shard_of(const struct exec *exec, uint64_t order)
     return &exec->shards[router_shard_of_slot(exec->shard_count, (uint16_t)(order >> 48))];
 }
 
+uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_hashed_key *hashed)
+{
+    return shard_of(exec, hashed->order)->id;
+}
+
 /* Returns NULL while a helper thread uses the keyspace. */
 static struct keyspace *find_keyspace(const struct exec_shard *es, int database)
 {

@@ -41,6 +41,16 @@ const char *exec_get_loading_error(const struct exec *exec)
     return error;
 }
 
+bool exec_active_shard_has_upstream(const struct exec *exec)
+{
+    AGENDA_FOR_EACH(exec->activity.agenda, id, exec->shard_count)
+    {
+        if (records_upstream_mode(exec->shards[id].records) != UPSTREAM_OFF)
+            return true;
+    }
+    return false;
+}
+
 struct upstream_position exec_newest_position(const struct exec_shard *es)
 {
     struct upstream_position position = {0};

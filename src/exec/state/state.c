@@ -165,6 +165,12 @@ bool exec_has_queues(const struct exec *exec)
     return exec->limits.cluster_version >= VERSION_0_3;
 }
 
+bool exec_may_span_shards(const struct exec *exec)
+{
+    return exec->shard_count > 1 && exec->limits.cluster_version >= VERSION_0_4 &&
+           !exec->limits.is_cluster;
+}
+
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)
 {
     ASSERT(error == NULL || error[0] != 0);

@@ -33,6 +33,7 @@ void forwarding_set_home(struct requests *requests, struct home *home)
 {
     ASSERT(requests->forwarding.home == NULL && requests->sessions->count == 0);
     requests->forwarding.home = home;
+    requests->forwarding.has_many_shards = exec_shard_count(requests->sessions->exec) > 1;
     if (!requests->sessions->config->cluster_enabled) /* Clients of Redis Cluster are redirected. */
         exec_enable_forwarding(requests->sessions->exec);
 }
@@ -93,9 +94,7 @@ bool forwarding_accepts_local_command(const struct session *session)
 
 /* ---- holding requests ---- */
 
-/* Returns whether the command can be sent without waiting for its reply. Its reply must not change
- * the state of the connection. */
-static bool is_independent(const struct session *session, const struct command *command)
+bool forwarding_is_independent(const struct session *session, const struct command *command)
 {
     const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_RECORDS | RUN_EXTERNAL;
     return session->transaction == NULL && (command->runs & special) == 0 &&
@@ -112,7 +111,7 @@ static bool can_follow(const struct session *session, const struct command *comm
     struct request request = *session->request;
     uint32_t shard;
     request.command = command;
-    return command != NULL && is_independent(session, command) &&
+    return command != NULL && forwarding_is_independent(session, command) &&
            !refusal_is_needed(&refusal, session) &&
            exec_find_shard(session->sessions->exec, &request, &shard) &&
            forwarded->count < forwarded->window && home_accepts(forwarded->home, session->id);
@@ -131,7 +130,7 @@ bool forwarding_must_hold(const struct session *session, const struct command *c
     ASSERT(session_is_forwarded(session));
     if (forwarded->count > 0)
         return !can_follow(session, command);
-    if (requests_of(session)->forwarding.is_full)
+    if (requests_of(session)->forwarding.is_full || pipeline_of(session)->read_batch.number != 0)
         return true;
     return may_have_lost_replies(session) &&
            forwarded->lost_leaderships != exec_lost_leaderships(session->sessions->exec);
@@ -235,6 +234,11 @@ static bool runs_script(const struct request *request)
     return has_script;
 }
 
+static bool is_order_per_shard(const struct session *session)
+{
+    return session->sessions->config->pipeline_order == CONFIG_PIPELINE_ORDER_SHARD;
+}
+
 /* Sends the client's request. Returns its number. */
 static uint64_t send_request(struct session *session, uint32_t shard)
 {
@@ -255,6 +259,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
                            (forwarded->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
                            (session->login.is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                            (is_sent_only_once(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
+        .is_parallel = is_order_per_shard(session),
         .runs_script = runs_script(request),
         .protocol = session->protocol,
         .database = (uint32_t)session->database,
@@ -273,6 +278,25 @@ static uint64_t send_request(struct session *session, uint32_t shard)
     if (is_transaction)
         mem_free(commands);
     return number;
+}
+
+uint64_t forwarding_send_reads(struct session *session, uint32_t shard,
+                               const struct forward_command *commands, uint32_t count)
+{
+    struct forward_request out = {
+        .flags = (uint8_t)(FORWARD_IS_READ | FORWARD_IS_TRANSACTION |
+                           (session->request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
+                           (session->login.is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN)),
+        .protocol = session->protocol,
+        .database = (uint32_t)session->database,
+        .reply_size_max = OUTPUT_STALL_BYTES,
+        .waited_us = session->sessions->now.boot_us - session->arrived_us,
+        .user = buf_bytes(&session->login.user->name),
+        .wishes.slow_us = UINT32_MAX,
+        .commands = commands,
+        .command_count = (int)count,
+    };
+    return send_for_client(session, shard, &out);
 }
 
 /* Sends the request, and lets the client continue with the next one. */
@@ -327,6 +351,41 @@ static bool has_room(struct session *session)
         return true;
     requests_of(session)->forwarding.is_full = true;
     return false;
+}
+
+bool forwarding_may_send_first(struct session *session)
+{
+    return !may_have_lost_replies(session) && !order_awaits_messages(session) && has_room(session);
+}
+
+/* With `pipeline-order shard`, finds the shard of a request that is followed by one for another
+ * shard. Such a request takes the way through the home even if this node leads its shard. Otherwise
+ * the next request would wait for its commit. */
+static bool begins_parallel_requests(const struct session *session, uint32_t *shard)
+{
+    const struct exec *exec = session->sessions->exec;
+    const struct request *request = session->request;
+    struct following_request next;
+    return is_order_per_shard(session) && !pipeline_has_pending_replies(session) &&
+           session_peek_request(session, 1, &next) && next.parsed->hashed.key.data != NULL &&
+           request->queue == NULL && forwarding_is_independent(session, request->command) &&
+           !session_has_option(session, SESSION_FOLLOWS_REDIRECTS) && !exec_is_single_node(exec) &&
+           exec_find_shard(exec, request, shard) &&
+           exec_shard_of_hashed_key(exec, &next.parsed->hashed) != *shard;
+}
+
+bool forwarding_takes_pipelined_request(struct session *session)
+{
+    uint32_t shard;
+    if (read_batch_takes_request(session))
+        return true;
+    if (!begins_parallel_requests(session, &shard))
+        return false;
+    if (forwarding_may_send_first(session))
+        send_without_waiting(session, shard);
+    else
+        forwarding_hold(session);
+    return true;
 }
 
 void forwarding_send_next(struct session *session)
@@ -390,14 +449,14 @@ void forwarding_send_returned(struct session *session)
         fail_transaction(session);
         return;
     }
-    if (may_have_lost_replies(session) || order_awaits_messages(session) || !has_room(session)) {
+    if (!forwarding_may_send_first(session)) {
         forwarding_hold(session);
         return;
     }
     if (shard == SHARD_ALL)
         begin_gathering(session);
     else if (request->queue == NULL && session_is_forwarded(session) &&
-             is_independent(session, request->command))
+             forwarding_is_independent(session, request->command))
         send_without_waiting(session, shard);
     else
         send_and_wait(session, shard);
@@ -615,6 +674,10 @@ static void handle_answer(struct session *session, const struct home_answer *ans
 {
     if (!NODE_MUTANT(replicas_ignore_leader_replies))
         session->request->leader_reply_us = session->sessions->now.boot_us;
+    if (answer->number == pipeline_of(session)->read_batch.number) {
+        read_batch_handle_answer(session, answer);
+        return;
+    }
     if (answer->index != 0) {
         session_note_write(session, answer->shard);
         pipeline_of(session)->order.has_forwarded_write = true;
@@ -675,6 +738,7 @@ void forwarding_forget_client(struct session *session)
     if (forwarded->home != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
         home_forget_client(forwarded->home, session->id);
     retry_if_full(requests_of(session));
+    read_batch_drop(session);
     forwarded->count = 0;
     forwarded->awaited_number = 0;
     buf_free(&forwarded->gather.elements);

@@ -14,7 +14,12 @@
  * any request that is not sent in the first way is *held*: it is delayed (session/wait.h). A
  * request is also held if replies of earlier requests wait at the gate of a lost leadership. These
  * requests may have to be executed again, and must then come first. server/request/order.h has
- * further reasons to hold a request. */
+ * further reasons to hold a request.
+ *
+ * The home keeps the order of simple commands for different shards, which costs a round trip at
+ * each change of the shard. read_batch.c avoids this for reads. `pipeline-order shard` gives the
+ * order up.
+ */
 #pragma once
 
 #include "server/request/gather.h"
@@ -25,6 +30,9 @@
     "ABORTED A node crashed or was busy for too long with this request, so it is not repeated; "   \
     "nothing was changed"
 
+enum { READ_BATCH_MAX = 128 }; /* requests */
+
+struct forward_command;
 struct home;
 struct home_answer;
 struct requests;
@@ -37,6 +45,7 @@ struct forwarding {
      * has dropped the requests of a client that has disconnected. */
     bool is_full;
     bool is_stopping; /* see forwarding_stop */
+    bool has_many_shards;
     forwarding_answer_fn *handle_upstream_answer;
     void *upstream;
 };
@@ -151,3 +160,38 @@ void forwarding_handle_answers(struct requests *requests);
 
 /* To be called when the client disconnects. */
 void forwarding_forget_client(struct session *session);
+
+/* ---- pipelines over several shards ---- */
+
+/* To be called before a request is passed to exec. Returns true if the request is sent or held
+ * instead, or has got its reply from a read batch. REQUIRES: pipeline_crosses_shards. */
+bool forwarding_takes_pipelined_request(struct session *session);
+
+/* Consecutive reads of a client that one transaction executes. Only read_batch.c changes this
+ * struct. All zero is valid. */
+struct read_batch {
+    uint64_t number;    /* of the transaction at the home, until it is answered; 0: none */
+    uint32_t count;     /* requests of the batch that have not taken their replies */
+    uint32_t unbatched; /* so many requests are known to be executed one by one */
+    struct buf replies; /* the answer, whose next reply begins at `at` */
+    size_t at;
+    uint64_t busy_us; /* the share of each request */
+};
+
+/* The part of forwarding_takes_pipelined_request for reads. */
+bool read_batch_takes_request(struct session *session);
+void read_batch_handle_answer(struct session *session, const struct home_answer *answer);
+/* Drops the replies. To be called if a request does not take its reply. REQUIRES: the batch is
+ * answered, or the client has disconnected. */
+void read_batch_drop(struct session *session);
+
+/* Returns whether the command can be sent without waiting for its reply. Its reply must not change
+ * the state of the connection. */
+bool forwarding_is_independent(const struct session *session, const struct command *command);
+
+/* Returns false if a request that follows no forwarded one must be held before it is sent. */
+bool forwarding_may_send_first(struct session *session);
+
+/* Sends the commands, which only read, as one transaction. Returns its number. */
+uint64_t forwarding_send_reads(struct session *session, uint32_t shard,
+                               const struct forward_command *commands, uint32_t count);

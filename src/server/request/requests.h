@@ -76,6 +76,7 @@ struct pipeline {
     struct command_cache cache;
     struct order order;
     struct forwarded forwarded;
+    struct read_batch read_batch;
 };
 
 static inline struct pipeline *pipeline_of(const struct session *session)
@@ -105,6 +106,21 @@ static inline struct pubsub *pubsub_of(const struct session *session)
 static inline bool pipeline_has_forwarded_requests(const struct session *session)
 {
     return pipeline_of(session)->forwarded.count > 0;
+}
+
+/* Returns whether the requests of the session may have to be sent to the leaders of several shards.
+ */
+static inline bool pipeline_crosses_shards(const struct session *session)
+{
+    return session_is_forwarded(session) && requests_of(session)->forwarding.has_many_shards;
+}
+
+/* See peek_request of struct front_end_functions. */
+static inline bool session_peek_request(const struct session *session, uint32_t distance,
+                                        struct following_request *out)
+{
+    const struct front_end_functions *front_end = session->front_end->functions;
+    return front_end->peek_request != NULL && front_end->peek_request(session, distance, out);
 }
 
 /* Returns whether a request before the current one has no reply yet that may be sent. */

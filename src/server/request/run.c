@@ -132,6 +132,8 @@ static void pass_to_exec(struct session *session, const struct command *command)
     ASSERT((command->runs & RUN_LOCAL) == 0);
     struct request *request = session->request;
     request->command = command;
+    if (pipeline_crosses_shards(session) && forwarding_takes_pipelined_request(session))
+        return;
     if (pipeline_has_forwarded_requests(session)) {
         forwarding_send_next(session);
         return;
@@ -245,6 +247,7 @@ static void execute_request(struct session *session)
         if (refusal.reason == REFUSAL_STALE_USERS &&
             stale_users_delay_request(requests_of(session)->logins, session))
             return;
+        read_batch_drop(session);
         bool is_exec = command != NULL && (command->runs & RUN_QUEUE) != 0;
         if (is_exec)
             command_stats_show_request(session, command); /* EXEC has ended the transaction */

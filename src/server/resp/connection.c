@@ -465,6 +465,18 @@ static bool take_arguments(struct session *session, struct buf *out)
     return input_take_only_request(&connection_of(session)->input, out);
 }
 
+static bool peek_request(const struct session *session, uint32_t distance,
+                         struct following_request *out)
+{
+    const struct input *input = &connection_of(session)->input;
+    if (distance >= input->count - input->next)
+        return false;
+    const struct input_request *request = &input->requests[input->next + distance];
+    *out = (struct following_request){input->args + request->first_arg, (int)request->argc,
+                                      &request->parsed};
+    return request->parsed.is_looked_up;
+}
+
 static void format_address(const struct session *session, bool is_own,
                            char text[static NET_ADDRESS_TEXT_SIZE])
 {
@@ -501,6 +513,7 @@ static const struct front_end_functions functions = {
     .unwritten_size = unwritten_size,
     .can_stream = can_stream,
     .take_arguments = take_arguments,
+    .peek_request = peek_request,
     .format_address = format_address,
     .describe = describe,
 };

@@ -1,6 +1,7 @@
 #include "server/resp/input.h"
 
 #include "base/mem.h"
+#include "server/request/forwarding.h"
 
 enum {
     REQUESTS_MIN = 1,              /* most clients send one request at a time */
@@ -57,7 +58,9 @@ static void reserve_arguments(struct input *input, uint32_t count)
 static struct input_request *add_request(struct input *input)
 {
     if (input->count == input->capacity) {
-        input->capacity = input->capacity == 0 ? REQUESTS_MIN : INPUT_AHEAD_MAX;
+        input->capacity = input->capacity == 0                ? REQUESTS_MIN
+                          : input->capacity < INPUT_AHEAD_MAX ? INPUT_AHEAD_MAX
+                                                              : 2 * input->capacity;
         input->requests = mem_realloc(input->requests, input->capacity * sizeof(*input->requests));
     }
     return &input->requests[input->count++];
@@ -96,7 +99,8 @@ static void store_request(struct input *input, const uint8_t *base)
  * memory of the parser, and the next request would overwrite them. */
 static bool can_parse_more(const struct input *input)
 {
-    return input->count < INPUT_AHEAD_MAX && input->arg_count < INPUT_AHEAD_ARGS &&
+    uint32_t count_max = input->rules.batches_reads ? READ_BATCH_MAX : INPUT_AHEAD_MAX;
+    return input->count < count_max && input->arg_count < INPUT_AHEAD_ARGS &&
            !input->parser.is_inline;
 }
 

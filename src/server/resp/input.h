@@ -32,7 +32,8 @@ struct input_request {
 
 struct input_rules {
     struct resp_limits limits;
-    bool is_trusted; /* The client has logged in, or needs no password. */
+    bool is_trusted;    /* The client has logged in, or needs no password. */
+    bool batches_reads; /* READ_BATCH_MAX replaces INPUT_AHEAD_MAX. */
 };
 
 /* All zero is valid and empty. */

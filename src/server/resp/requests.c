@@ -27,6 +27,7 @@ static enum input_err parse_input(struct connection *connection)
         .limits = RESP_LIMITS_DEFAULT,
         .is_trusted = !session->peer.uses_sentinel_port &&
                       (session->login.is_authenticated || !login_is_required(session))};
+    rules.batches_reads = pipeline_crosses_shards(session);
     rules.limits.bulk_max = session->sessions->config->proto_max_bulk_len;
     return input_parse(&connection->input, &rules);
 }
@@ -79,7 +80,7 @@ static void fetch_objects_and_values(const struct connection *connection)
 static void load_following_keys(const struct connection *connection)
 {
     const struct input *input = &connection->input;
-    for (uint32_t i = input->next + 1; i < input->count; i++) {
+    for (uint32_t i = input->next + 1; i < input->count && i < input->next + INPUT_AHEAD_MAX; i++) {
         const struct input_request *request = &input->requests[i];
         lookup_load_ahead(connection->session, input->args + request->first_arg, (int)request->argc,
                           &request->parsed);

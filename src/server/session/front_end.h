@@ -9,6 +9,7 @@
 #include "net/address.h"
 
 struct config_output_limit;
+struct parsed_request;
 struct session;
 
 /* What CLIENT LIST and INFO show of a connection. Sizes are in bytes.
@@ -23,6 +24,13 @@ struct connection_figures {
     size_t argument_size; /* the array of parsed arguments */
     size_t output_memory; /* replies that have left the session, but are not written yet */
     size_t memory;        /* everything but output_memory */
+};
+
+/* A request that has arrived and is looked up. Plain data: the front end fills it in. */
+struct following_request {
+    const struct bytes *argv;
+    int argc;
+    const struct parsed_request *parsed;
 };
 
 struct front_end_functions {
@@ -43,6 +51,10 @@ struct front_end_functions {
     /* Moves the buffer with the arguments of the request to *out, which is empty, if the buffer has
      * nothing else. Otherwise returns false. NULL: always false. */
     bool (*take_arguments)(struct session *session, struct buf *out);
+    /* Finds the request that is `distance` places behind the current one; 0: the current one
+     * itself. Returns false if it is not parsed yet. NULL: always false. */
+    bool (*peek_request)(const struct session *session, uint32_t distance,
+                         struct following_request *out);
     /* Writes the address of the client, or that of this node, as "host:port". Leaves the text
      * unchanged if the address is unknown. */
     void (*format_address)(const struct session *session, bool is_own,

@@ -264,8 +264,12 @@ static bool check_directive(struct upstream *upstream, struct buf *error)
 
 /* ---- the node ---- */
 
+/* The error can only begin in an active shard. */
 static void update_loading_error(struct upstream *upstream)
 {
+    if (!upstream->awaits_directive && upstream->requests->loading_error == NULL &&
+        !exec_active_shard_has_upstream(upstream->cluster.exec))
+        return;
     requests_set_loading_error(
         upstream->requests,
         upstream->awaits_directive ? EXEC_LOADING : exec_get_loading_error(upstream->cluster.exec));

@@ -58,6 +58,7 @@ void relay_send_request(struct world *world, uint32_t n, struct client *client)
     struct request request = {.home = n,
                               .client = client->key,
                               .incarnation = node->incarnation,
+                              .is_parallel = client->key % 3 == 0,
                               .awaited_after = ABSENT};
     if (client->open == WINDOW || world->request_count == REQUESTS_MAX ||
         world->last_client + NODES * CLIENTS >= REQUESTS_MAX / 4 ||
@@ -72,6 +73,7 @@ void relay_send_request(struct world *world, uint32_t n, struct client *client)
         .commands = &command,
         .command_count = 1,
         .watch = client->watch,
+        .is_parallel = request.is_parallel,
     };
     if (request.op == OP_GET || request.op == OP_GET_BIG || request.op == OP_WATCH ||
         request.op == OP_AWAIT)

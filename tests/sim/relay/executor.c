@@ -20,11 +20,11 @@ static uint32_t find_request(const struct world *world, struct serving_identity 
 }
 
 /* A request must not be executed after a later one of the same client has taken effect in another
- * shard. */
+ * shard, unless the client has given this order up. */
 static void check_order(const struct world *world, uint32_t at)
 {
     const struct request *request = &world->requests[at];
-    for (uint32_t i = at + 1; i < world->request_count; i++) {
+    for (uint32_t i = at + 1; i < world->request_count && !request->is_parallel; i++) {
         const struct request *later = &world->requests[i];
         if (later->incarnation == request->incarnation && later->client == request->client &&
             later->shard != request->shard && later->effects > 0)

@@ -45,6 +45,7 @@ struct request {
     uint64_t number, incarnation; /* at the home */
     int64_t argument;             /* for EXEC: the value that WATCH has returned */
     bool is_culprit;              /* a notice has told the home not to repeat the request */
+    bool is_parallel;             /* as in struct forward_request */
     uint32_t starts;              /* how often a leader has begun to execute the request */
     uint32_t effects;             /* committed entries with the effect */
     uint32_t sent;                /* OP_SEND: how often it has changed the other server */
