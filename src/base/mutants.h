@@ -217,7 +217,33 @@
     /* WAIT is not sent to the leader of the shard that the client has written to. */              \
     X(waits_ignore_written_shards)                                                                 \
     /* The requests of a closed connection stay blocked at the leader, and take elements. */       \
-    X(closed_connections_stay_blocked)
+    X(closed_connections_stay_blocked)                                                             \
+    /* L13: Requests of one shard use keys that a transaction has locked. */                       \
+    X(txn_commands_ignore_locks)                                                                   \
+    /* L13: A part reports its finish before that entry is committed. */                           \
+    X(txn_decision_is_deleted_early)                                                               \
+    /* L13: A leader that does not have the part votes for the transaction. */                     \
+    X(txn_deposed_reader_votes)                                                                    \
+    /* A younger transaction waits for an older one, so both may wait for each other. */           \
+    X(txn_everybody_waits)                                                                         \
+    /* L13: A new leader does not lock the keys of the P rows. */                                  \
+    X(txn_locks_are_not_restored)                                                                  \
+    /* L13: A new leader continues a part whose earlier steps it has not executed. */              \
+    X(txn_new_leader_prepares)                                                                     \
+    /* L13: A step does not wait until the earlier changes of its keys are applied. */             \
+    X(txn_part_reads_uncommitted)                                                                  \
+    /* L13: A prepared part aborts by itself when its first shard has another leader. */           \
+    X(txn_prepared_part_gives_up)                                                                  \
+    /* L13: A part that has only read unlocks its keys after each step. */                         \
+    X(txn_reader_unlocks_early)                                                                    \
+    /* L13: The parts receive the outcome before the D row is committed. */                        \
+    X(txn_report_before_commit)                                                                    \
+    /* L13: A new leader reports an abort before it has applied the earlier entries. */            \
+    X(txn_report_before_ready)                                                                     \
+    /* L13: A query gets an abort although the coordinator still runs the attempt. */              \
+    X(txn_running_is_aborted)                                                                      \
+    /* L13: A part votes before its P row is committed. */                                         \
+    X(txn_vote_before_commit)
 
 /* The simulator has no reader of the archive, so the crash matrix must detect these bugs. */
 #define NODE_ARCHIVE_MUTANTS_LIST(X)                                                               \

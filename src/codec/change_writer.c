@@ -30,6 +30,12 @@ void change_writer_select(struct change_writer *writer, int database, struct byt
     writer->extendable = NULL;
 }
 
+void change_writer_append(struct change_writer *writer, struct bytes commands)
+{
+    ASSERT(writer->extendable == NULL);
+    buf_append(&writer->bytes, commands);
+}
+
 void change_writer_truncate(struct change_writer *writer, size_t size)
 {
     ASSERT(size <= writer->bytes.size);

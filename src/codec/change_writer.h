@@ -36,6 +36,9 @@ void change_writer_select(struct change_writer *writer, int database, struct byt
 void change_writer_truncate(struct change_writer *writer, size_t size);
 void change_writer_consume(struct change_writer *writer, size_t size);
 
+/* Appends the bytes of another writer. REQUIRES: no command was begun since the last select. */
+void change_writer_append(struct change_writer *writer, struct bytes commands);
+
 /* Begins a command that has only its name. The caller adds the keys that `kind` requires. */
 void change_begin_kind(struct change_writer *writer, enum change_kind kind, const char *name);
 

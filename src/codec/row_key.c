@@ -4,6 +4,7 @@
 #include "codec/row_key.h"
 
 #include "base/endian.h"
+#include "codec/txn_rows.h"
 
 /* The bytes that are left to decode. Each read_ function removes one field from the beginning of
  * `rest`. If the field is too short or invalid, `ok` becomes false, and all further fields are
@@ -220,6 +221,12 @@ static void read_fields(struct reader *reader, uint8_t kind, struct row_key *out
         return;
     case ROW_KIND_SWEEP:
         read_sweep(reader, out);
+        return;
+    case ROW_KIND_PREPARED:
+    case ROW_KIND_DECISION:
+        (void)read_bytes(reader, TXN_ROW_KEY_SIZE - 1); /* txn_row_key_decode returns the id. */
+        return;
+    case ROW_KIND_FINISH:
         return;
     case ROW_KIND_KEYSPACE:
         out->ksid = get_be32(read_bytes(reader, 4));

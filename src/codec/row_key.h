@@ -13,6 +13,7 @@ enum row_kind {
     ROW_KIND_CHANGES = 'C',  /* only in log entries (changes.h); row_key_decode refuses them */
     ROW_KIND_DECISION = 'D', /* txn_rows.h */
     ROW_KIND_ELEMENT = 'E',
+    ROW_KIND_FINISH = 'F', /* only in log entries (txn_rows.h) */
     ROW_KIND_SWEEP = 'G',
     ROW_KIND_KEY = 'K',
     ROW_KIND_META = 'M',

@@ -3,6 +3,7 @@
 #include "commands/call.h"
 
 #include "commands/call_run.h"
+#include "keyspace/hot_held.h"
 #include "keyspace/hot_pages.h"
 #include "keyspace/records.h"
 #include "types/all/types.h"
@@ -79,13 +80,14 @@ static bool follows_upstream(const struct call *c)
 }
 
 /* Deletes the key if it has expired, and returns its object or NULL. The deletion is a change of
- * this run, so the reply waits until it is committed. While CLIENT PAUSE or an upstream
- * forbids deletions, a read-only command treats the key as missing instead. */
+ * this run, so the reply waits until it is committed. While CLIENT PAUSE, an upstream or a shared
+ * lock forbids deletions, a read-only command treats the key as missing instead. */
 static struct object *delete_if_expired(struct call *c, struct object *object)
 {
     if (object == NULL || !object_is_present(object) || !is_expired(c, object))
         return object;
-    if ((c->env->keeps_expired && (c->command->flags & CMD_WRITE) == 0) || follows_upstream(c)) {
+    if ((c->env->keeps_expired && (c->command->flags & CMD_WRITE) == 0) || follows_upstream(c) ||
+        hot_keeps_expired(c->shard.hot)) {
         make_reply_wait_for(c, hot_object_change_index(c->shard.hot, c->shard.keyspace, object));
         return NULL;
     }
@@ -122,6 +124,11 @@ static struct object *delete_expired_elements(struct call *c, struct object *obj
 {
     while (object != NULL && has_expired_elements(c, object) && !follows_upstream(c) &&
            !c->is_aborted) {
+        if (hot_keeps_expired(c->shard.hot)) {
+            hot_note_needed_expiry(c->shard.hot);
+            c->is_aborted = true;
+            return NULL;
+        }
         struct bytes key = object_key(object);
         c->env->notify(c, 'h', "hexpired", key);
         uint64_t order = object->order;
@@ -182,6 +189,14 @@ static bool find_in_memory(struct call *c, struct bytes key, bool needs_value, u
 {
     enum hot_need need = needs_value ? HOT_VALUE : HOT_HEAD;
     enum hot_found found = hot_find(c->shard.hot, c->shard.keyspace, order, key, need, object);
+    /* A transaction has changed a key that this command has not declared, or the other way round.
+     * Such a key is as unavailable as one of another shard. */
+    if (*object != NULL && (*object)->is_ahead &&
+        !hot_may_use_ahead_object(c->shard.hot, *object)) {
+        c->is_aborted = c->wrong_shard = true;
+        *object = NULL;
+        return true;
+    }
     if (*object != NULL && !c->keeps_access && (c->command->runs & RUN_NO_TOUCH) == 0)
         hot_touch_object(c->shard.hot, *object, c->random ^ order << 16);
     return found != HOT_COLD || (*object != NULL && stays_on_disk(c, *object));

@@ -1,6 +1,7 @@
 /* Checks of limits: the sizes of keys, strings and log entries, and the work on the loop. See
  * call.h. */
 #include "commands/call_run.h"
+#include "keyspace/hot_held.h"
 #include "keyspace/records.h"
 #include "types/all/types.h"
 
@@ -68,6 +69,7 @@ bool call_may_store_result(const struct call *c, size_t size)
     bool is_read_only =
         c->expired_ms != 0 && records_upstream_mode(c->shard.hot->records) != UPSTREAM_OFF;
     return !c->is_replica && !c->env->refuses_writes && !is_read_only &&
+           !hot_keeps_expired(c->shard.hot) &&
            c->shard.hot->open_size + size <= c->shard.entry_size_max;
 }
 

@@ -22,11 +22,11 @@ struct call_setup {
     uint64_t now_us;
     uint64_t random;
     struct session *session;
-    bool in_transaction, is_replica, keeps_access;
+    bool in_transaction, in_script, is_replica, keeps_access;
 
     /* A command without keys needs none of the fields below. */
     struct call_env *env;
-    uint64_t entry_size_max;
+    uint64_t entry_size_max, gap_size;
     bool was_blocked, is_timed_out;
     struct buf *block_state; /* is read and replaced; NULL: the command must not block */
     struct bytes hashed_key;
@@ -51,6 +51,8 @@ static inline void call_init(struct call *c, const struct call_setup *setup)
     c->random = setup->random;
     c->session = setup->session;
     c->in_transaction = setup->in_transaction;
+    c->in_script = setup->in_script;
+    c->gap_size = setup->gap_size;
     c->is_replica = setup->is_replica;
     c->keeps_access = setup->keeps_access;
     c->env = setup->env;

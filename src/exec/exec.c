@@ -6,6 +6,7 @@
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
 #include "exec/paging/paging.h"
+#include "exec/part/parts.h"
 #include "exec/records/functions.h"
 #include "exec/records/owner.h"
 #include "exec/records/stored_scripts.h"
@@ -40,6 +41,8 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
 static bool permits_key(const struct call *c, struct bytes key, uint32_t key_flags)
 {
     const struct exec_callbacks *callbacks = &CONTAINER_OF(c->env, struct exec, env)->callbacks;
+    if (c->session == NULL && run_of(c) != NULL && run_of(c)->request->step != NULL)
+        return false; /* A part does not know the user. */
     return callbacks->permits_key == NULL ||
            callbacks->permits_key(c->session, c->command, key, key_flags);
 }
@@ -108,6 +111,21 @@ static bool restore_records(struct exec_shard *es, struct buf *error)
     return is_ok;
 }
 
+/* Reads the P rows or the D rows. There are only those of open transactions. */
+static bool restore_transactions(struct exec_shard *es, uint8_t kind, struct buf *error)
+{
+    const uint8_t end = kind + 1;
+    struct store_read read = {.from = bytes_of(&kind, 1),
+                              .to = bytes_of(&end, 1),
+                              .rows_max = SIZE_MAX,
+                              .bytes_max = SIZE_MAX};
+    bool is_ok = es->exec->shard_count == 1 || read_rows_blocking(es->shard, &read, error);
+    if (is_ok)
+        parts_apply_rows(es->exec->parts.txn_parts, es, buf_bytes(&read.rows));
+    store_read_fini(&read);
+    return is_ok;
+}
+
 /* Reads the state of the databases from LevelDB. The M row maps databases to keyspace ids. The key
  * of each N row, which has the counts of a keyspace, contains such an id. */
 static bool restore_metadata(struct exec_shard *es, struct buf *error)
@@ -137,10 +155,25 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
     }
     for (int i = 0; i < HOT_KEYSPACES; i++)
         buf_free(&keys[i]);
-    return is_ok && restore_records(es, error);
+    return is_ok && restore_records(es, error) &&
+           restore_transactions(es, ROW_KIND_PREPARED, error) &&
+           restore_transactions(es, ROW_KIND_DECISION, error);
 }
 
 /* ---- creating and freeing an exec ---- */
+
+static bool runs_no_attempt(void *ctx, struct txn_id id)
+{
+    (void)ctx;
+    (void)id;
+    return false;
+}
+
+static uint64_t find_leader(void *ctx, uint32_t shard)
+{
+    const struct exec_shard *es = &((struct exec *)ctx)->shards[shard];
+    return exec_leads(es) ? TXN_THIS_NODE : shard_leader(es->shard);
+}
 
 static void create_parts(struct exec *exec, const struct exec_options *options)
 {
@@ -158,6 +191,10 @@ static void create_parts(struct exec *exec, const struct exec_options *options)
     parts.stored_scripts =
         stored_scripts_new(parts.record_owner, exec_records(exec), parts.scripts);
     parts.functions = functions_new(parts.record_owner, exec_records(exec), parts.scripts);
+    parts.txn_parts =
+        parts_new(exec, parts.txn_wire,
+                  (struct parts_coordinators){
+                      .is_running = runs_no_attempt, .find_leader = find_leader, .ctx = exec});
     exec_set_parts(exec, parts);
 }
 
@@ -226,6 +263,7 @@ void exec_free(struct exec *exec)
     if (exec == NULL)
         return;
     cancel_own_requests(exec);
+    parts_free(exec->parts.txn_parts);
     exec_free_runs(exec);
     warm_free(exec->parts.warm);
     exec_free_background(exec);

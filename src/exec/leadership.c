@@ -5,6 +5,7 @@
  * requests are redirected as if they had never run. */
 #include "base/mutants.h"
 #include "exec/background/background.h"
+#include "exec/part/parts.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
@@ -45,6 +46,7 @@ static void readmit_waiting_requests(struct exec_shard *es)
 {
     ASSERT(!exec_has_objects_in_use(es));
     exec_wake_blocked_requests(es);
+    exec_wake_lock_users(es);
     exec_wake_queued_requests(es);
 }
 
@@ -55,6 +57,7 @@ static void handle_lost_leadership(struct exec_shard *es)
     exec_abandon_loads(es, NULL);
     exec_end_aborted_run(es);
     ASSERT(!exec_has_objects_in_use(es));
+    parts_handle_lost_leadership(es->exec->parts.txn_parts, es);
     if (!NODE_MUTANT(step_down_keeps_ahead))
         hot_drop_unapplied_changes(es->hot);
     exec_drop_effects(es);
@@ -124,6 +127,7 @@ void exec_handle_installed_snapshot(struct exec *exec, uint32_t shard, uint64_t 
     exec_forget_applied_terms(es);
     exec_note_snapshot_for_replicas(exec);
     hot_replace_by_snapshot(es->hot, index, rows);
+    parts_replace_rows(exec->parts.txn_parts, es, rows);
     exec_note_dropped_objects(es);
     if (!NODE_MUTANT(snapshots_invalidate_nothing))
         exec_report_all_keys_changed(es);

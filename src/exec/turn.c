@@ -6,6 +6,7 @@
 #include "exec/background/memory.h"
 #include "exec/commands/record_writes.h"
 #include "exec/paging/paging.h"
+#include "exec/part/parts.h"
 #include "exec/records/owner.h"
 #include "exec/request/admit.h"
 #include "exec/request/dispatch.h"
@@ -24,6 +25,7 @@
 #include "exec/state/state.h"
 #include "exec/state/txn_positions.h"
 #include "exec/warm/warm.h"
+#include "keyspace/signals/watch.h"
 #include "txn/wire.h"
 
 enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
@@ -70,6 +72,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     exec_count_turn(exec);
     exec_allow_reads_now(exec);
     exec_wake_timed_out_requests(exec);
+    exec_wake_late_lock_users(exec);
     exec_wake_requests_of_next_turn(exec);
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
@@ -85,6 +88,8 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
 void exec_start_background_work(struct exec *exec)
 {
     ASSERT(exec->env.context == NULL);
+    if (exec->shard_count > 1)
+        parts_continue(exec->parts.txn_parts);
     exec_execute_own_record_writes(exec);
     exec_continue_queue_jobs(exec);
     propose_change_stream(exec);
@@ -104,7 +109,9 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
     ASSERT(!es->hot->is_open);
     struct keyspace *before[HOT_KEYSPACES];
     memcpy(before, es->hot->databases, sizeof(before));
-    struct hot_mirror *mirror = exec_get_mirror(es, entry, rows);
+    struct hot_mirror *mirror = exec_leads(es) && shard_has_executed(es->shard, entry)
+                                    ? NULL
+                                    : exec_get_mirror(es, entry, rows);
     hot_mirror_entry(es->hot, entry->index, rows, mirror, entry->elements_to == 0);
     if (entry->key_count > 0)
         hot_mirror_key_rows(es->hot, exec_separate_key_rows(entry), entry->key_count, mirror);
@@ -114,6 +121,18 @@ static void apply_entry_of_other_leader(struct exec_shard *es, const struct entr
         exec_abandon_loads(es, before[i]);
         exec_note_dropped_objects(es);
     }
+}
+
+/* Applies an own entry that commits a part of the whole shard, whose changes are not in memory.
+ * The watches were notified when the part was prepared. */
+static void apply_whole_part(struct exec_shard *es, const struct entry *entry, struct bytes rows)
+{
+    exec_close_entry(es);
+    watch_hold_notifications(es->watches);
+    apply_entry_of_other_leader(es, entry, rows);
+    watch_drop_held_notifications(es->watches);
+    for (int i = 0; i < HOT_KEYSPACES; i++)
+        waiters_wake_database(es->waiters, i);
 }
 
 /* The time of an own entry is the start of the turn that has executed its writes. That may be the
@@ -143,10 +162,14 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
         exec_advance_causal_time(es->exec, entry_stamp_us(entry));
     if (has_rows && is_own)
         record_commit_duration(es->exec, entry);
-    if (!has_rows || is_own || NODE_MUTANT(followers_keep_objects))
+    if (es->locks.is_used && parts_finish_whole_shard(es, entry->index))
+        apply_whole_part(es, entry, rows);
+    else if (!has_rows || is_own || NODE_MUTANT(followers_keep_objects))
         hot_handle_own_applied_entry(es->hot, entry->index, rows);
     else
         apply_entry_of_other_leader(es, entry, rows);
+    if (es->exec->shard_count > 1)
+        parts_apply_rows(es->exec->parts.txn_parts, es, rows);
     if (es->exec->home != NULL)
         home_apply_entry(es->exec->home, es->id, entry->term, entry->index, rows);
     if (es->exec->tracks_changes && has_rows &&
@@ -198,8 +221,9 @@ void exec_apply_entries(struct exec *exec)
         bool has_applied = es->hot->released > before;
         if (has_applied && before < es->effects.announced_index)
             exec_announce_commit(exec, es->id);
-        if (es->freshness.has_deferred || (has_applied && !exec_leads(es)))
-            exec_wake_queued_requests(es); /* Replica reads wait until these entries are applied. */
+        /* Replica reads and steps wait until these entries are applied. */
+        if (es->freshness.has_deferred || (has_applied && (!exec_leads(es) || es->locks.is_used)))
+            exec_wake_queued_requests(es);
         freshness_set_deferred(&es->freshness, false);
     }
 }

@@ -68,11 +68,12 @@ void hot_free(struct hot *hot)
     records_free(hot->records);
     hot_pages_free(hot->pages);
     cold_uses_free(hot->cold_uses);
-    mem_free(hot->flushed);
+    mem_free(hot->flushes.at);
     buf_free(&hot->open_rows);
     buf_free(&hot->savepoint.objects);
     buf_free(&hot->savepoint.rows);
     buf_free(&hot->savepoint.key_rows);
+    mem_free(hot->held.slots);
     mem_free(hot->ring);
     mem_free(hot);
 }
@@ -152,7 +153,8 @@ uint64_t hot_object_change_index(const struct hot *hot, const struct keyspace *k
                                  const struct object *object)
 {
     uint64_t gate = hot->map_index > hot->released ? hot->map_index : 0;
-    if (object == NULL || !object->is_ahead || NODE_MUTANT(reads_ignore_ahead))
+    if (object == NULL || !object->is_ahead || object_is_held(object) ||
+        NODE_MUTANT(reads_ignore_ahead))
         return gate;
     const struct hot_slot *slot = &hot->ring[object->ahead & hot->ring_mask];
     ASSERT(slot->object == object && slot->keyspace == keyspace);

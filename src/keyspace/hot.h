@@ -109,6 +109,12 @@ struct hot_flushed {
     int64_t size_applied;
 };
 
+/* The keyspaces whose flush is not applied yet, ordered by index. */
+struct hot_flushes {
+    struct hot_flushed *at;
+    size_t count, capacity;
+};
+
 struct hot_slot {
     struct object *object; /* NULL: the object changed again later, or was dropped */
     struct keyspace *keyspace;
@@ -117,6 +123,23 @@ struct hot_slot {
                               T row */
     uint64_t logged_size;  /* result of hot_recorded_size before this entry */
     uint32_t access;       /* object.access, whose place has the position of this slot meanwhile */
+};
+
+struct held_changes;
+
+struct held_slot {
+    struct hot_slot slot;
+    const struct held_changes *owner; /* NULL: the slot is free */
+    uint32_t next_free;
+    enum edit_signals receivers; /* of all its changes together */
+    bool is_written;             /* A change other than its expiry concerns the watches. */
+};
+
+/* The objects that parts of transactions have changed (hot_held.h). */
+struct held_objects {
+    struct held_slot *slots;
+    uint32_t count, capacity, first_free;
+    struct held_changes *active; /* collects the present changes; NULL: the open entry does */
 };
 
 struct hot_counts {
@@ -170,9 +193,9 @@ struct hot {
     struct buf open_rows; /* element rows and G rows of the open entry */
     struct hot_changes *changes; /* its commands for the C row; NULL: the change stream is off */
     struct hot_savepoint savepoint;
+    struct held_objects held;
 
-    struct hot_flushed *flushed; /* keyspaces whose flush is not applied yet, ordered by index */
-    size_t flushed_count, flushed_capacity;
+    struct hot_flushes flushes;
 
     const struct slot_rules *slot_rules; /* of the cluster, for slot_of_key; may be NULL */
     uint16_t first_slot, last_slot;      /* the cluster slots of this shard; initially all slots */
@@ -326,6 +349,9 @@ static inline void hot_add_open_size(struct hot *hot, size_t size)
 
 /* Adds the deletion of a row that belongs to no object, such as an outdated T row. */
 void hot_delete_row(struct hot *hot, struct bytes row_key);
+
+/* Adds rows that belong to no object. REQUIRES: the entry has no savepoint. */
+void hot_add_rows(struct hot *hot, struct bytes rows);
 
 /* With is_only_copy: sets whether entries name the changed keys, because clients track them. */
 static inline void hot_name_changed_keys(struct hot *hot, bool is_on)
@@ -549,16 +575,28 @@ void hot_skip_filter_scan_slice(struct hot *hot, struct keyspace *keyspace, uint
 /* Sets the rules by which objects leave memory and keys are evicted. */
 void hot_set_policy(struct hot *hot, const struct hot_policy *policy);
 
+static inline struct held_slot *hot_held_slot_of(const struct hot *hot, const struct object *object)
+{
+    return &hot->held.slots[object->ahead & ~OBJECT_HELD];
+}
+
+/* REQUIRES: object->is_ahead. */
+static inline struct hot_slot *hot_slot_of(const struct hot *hot, const struct object *object)
+{
+    return object_is_held(object) ? &hot_held_slot_of(hot, object)->slot
+                                  : &hot->ring[object->ahead & hot->ring_mask];
+}
+
 /* Returns when and how often the object was used, for the functions of use.h. */
 static inline uint32_t hot_access(const struct hot *hot, const struct object *object)
 {
-    return object->is_ahead ? hot->ring[object->ahead & hot->ring_mask].access : object->access;
+    return object->is_ahead ? hot_slot_of(hot, object)->access : object->access;
 }
 
 static inline void hot_set_access(const struct hot *hot, struct object *object, uint32_t access)
 {
     if (object->is_ahead)
-        hot->ring[object->ahead & hot->ring_mask].access = access;
+        hot_slot_of(hot, object)->access = access;
     else
         object->access = access;
 }

@@ -7,6 +7,7 @@
  * change as a command (hot_describe.h). */
 #include "base/mutants.h"
 #include "keyspace/hot_describe.h"
+#include "keyspace/hot_held.h"
 #include "keyspace/hot_internal.h"
 #include "keyspace/records.h"
 #include "keyspace/signals/waiters.h"
@@ -33,7 +34,8 @@ void hot_open_entry(struct hot *hot, uint64_t index)
 bool hot_has_changes(const struct hot *hot)
 {
     ASSERT(hot->open_from <= hot->tail);
-    return hot->tail > hot->open_from || hot->map_changed || records_has_changes(hot->records);
+    return hot->tail > hot->open_from || hot->open_rows.size > 0 || hot->map_changed ||
+           records_has_changes(hot->records);
 }
 
 /* Doubles the ring. Positions stay valid, because only the mask changes. */
@@ -58,7 +60,7 @@ void hot_append_slot(struct hot *hot, struct hot_slot slot)
         hot->ring[slot.object->ahead & hot->ring_mask].object = NULL;
     hot->ring[hot->tail & hot->ring_mask] = slot;
     slot.object->is_ahead = 1;
-    slot.object->ahead = (uint32_t)hot->tail++;
+    slot.object->ahead = (uint32_t)hot->tail++ & ~OBJECT_HELD;
 }
 
 struct object *hot_prepare_change(struct hot *hot, struct keyspace *keyspace, struct object *object)
@@ -75,11 +77,32 @@ void hot_delete_row(struct hot *hot, struct bytes row_key)
     hot->open_size += ROWS_HEADER_SIZE + row_key.size;
 }
 
+void hot_add_rows(struct hot *hot, struct bytes rows)
+{
+    ASSERT(hot->is_open && !hot_has_savepoint(hot));
+    buf_append(&hot->open_rows, rows);
+    hot->open_size += rows.size;
+}
+
 /* Returns the bytes of a short string, which each K row of its key repeats. */
 static size_t inline_size(const struct object *object)
 {
     return object->encoding == ENCODING_SEPARATE ? object_tail_number(object)
                                                  : object_tail_size(object);
+}
+
+/* Returns the slot for the first change of an object in an entry, and counts its K row. */
+static struct hot_slot begin_slot(struct hot *hot, struct keyspace *keyspace, struct object *object,
+                                  int64_t due_ms)
+{
+    hot->open_size += 2 * object_key_size(object) + 64 + inline_size(object);
+    return (struct hot_slot){
+        .object = object,
+        .keyspace = keyspace,
+        .index = hot->open_index,
+        .logged_due_ms = object->is_logged ? due_ms : 0,
+        .logged_size = hot_recorded_size(object),
+    };
 }
 
 struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, struct object *object,
@@ -88,22 +111,20 @@ struct object *hot_record_change(struct hot *hot, struct keyspace *keyspace, str
     ASSERT(hot->is_open);
     ASSERT(object->state != OBJECT_LOADING && object->state != OBJECT_LOADING_BODY);
     ASSERT(hot->databases[keyspace->database] == keyspace); /* the keyspace was not flushed */
+    if (hot_diverts_changes(hot)) {
+        if (!object_is_held(object))
+            hot_hold_object(hot, begin_slot(hot, keyspace, object, due_ms));
+        hot_hold_signal(hot, object, signals);
+        return object;
+    }
+    ASSERT(!object_is_held(object));
     struct signal signal = {
         .database = keyspace->database, .receivers = signals, .is_expiring = hot->is_expiring};
     signals_send(&hot->signals, signal, object_key(object));
     /* An object has at most one ring slot for each entry, because the entry contains only the last
      * state of the key. */
-    if (hot_is_in_open_entry(hot, object))
-        return object;
-    const struct hot_slot slot = {
-        .object = object,
-        .keyspace = keyspace,
-        .index = hot->open_index,
-        .logged_due_ms = object->is_logged ? due_ms : 0,
-        .logged_size = hot_recorded_size(object),
-    };
-    hot_append_slot(hot, slot);
-    hot->open_size += 2 * object_key_size(object) + 64 + inline_size(object);
+    if (!hot_is_in_open_entry(hot, object))
+        hot_append_slot(hot, begin_slot(hot, keyspace, object, due_ms));
     return object;
 }
 
@@ -461,14 +482,15 @@ static uint32_t new_keyspace_id(struct hot *hot, uint32_t old)
  * applied, the database gets this keyspace back. */
 static void record_flushed_keyspace(struct hot *hot, const struct keyspace *keyspace)
 {
-    ASSERT(hot->flushed_count <= hot->flushed_capacity);
-    ASSERT(hot->flushed_count == 0 ||
-           hot->flushed[hot->flushed_count - 1].index <= hot->open_index);
-    if (hot->flushed_count == hot->flushed_capacity) {
-        hot->flushed_capacity = hot->flushed_capacity == 0 ? 16 : hot->flushed_capacity * 2;
-        hot->flushed = mem_realloc(hot->flushed, hot->flushed_capacity * sizeof(*hot->flushed));
+    ASSERT(hot->flushes.count <= hot->flushes.capacity);
+    ASSERT(hot->flushes.count == 0 ||
+           hot->flushes.at[hot->flushes.count - 1].index <= hot->open_index);
+    if (hot->flushes.count == hot->flushes.capacity) {
+        hot->flushes.capacity = hot->flushes.capacity == 0 ? 16 : hot->flushes.capacity * 2;
+        hot->flushes.at =
+            mem_realloc(hot->flushes.at, hot->flushes.capacity * sizeof(*hot->flushes.at));
     }
-    hot->flushed[hot->flushed_count++] = (struct hot_flushed){
+    hot->flushes.at[hot->flushes.count++] = (struct hot_flushed){
         .index = hot->open_index,
         .id = keyspace->id,
         .keys_applied = keyspace->keys_applied,

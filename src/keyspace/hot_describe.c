@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "codec/change_writer.h"
 #include "codec/row_key.h"
+#include "keyspace/hot_held.h"
 #include "rdb/value.h"
 #include "types/all/types.h"
 #include "types/string/hyperloglog.h"
@@ -19,18 +20,26 @@ struct hot_changes {
     bool is_incomplete; /* a change has no command, so the entry must not get a C row */
 };
 
+struct hot_changes *hot_changes_new(void)
+{
+    return mem_zero(sizeof(struct hot_changes));
+}
+
+void hot_changes_free(struct hot_changes *changes)
+{
+    if (changes == NULL)
+        return;
+    change_writer_fini(&changes->writer);
+    mem_free(changes);
+}
+
 void hot_set_change_stream(struct hot *hot, bool is_on)
 {
     if (is_on == hot_has_change_stream(hot))
         return;
-    if (is_on) {
-        ASSERT(!hot->is_open && !hot->is_only_copy);
-        hot->changes = mem_zero(sizeof(*hot->changes));
-        return;
-    }
-    change_writer_fini(&hot->changes->writer);
-    mem_free(hot->changes);
-    hot->changes = NULL;
+    ASSERT(!is_on || (!hot->is_open && !hot->is_only_copy));
+    hot_changes_free(hot->changes);
+    hot->changes = is_on ? hot_changes_new() : NULL;
 }
 
 struct change_writer *hot_begin_description(struct hot *hot, const struct keyspace *keyspace,
@@ -281,4 +290,21 @@ void hot_drop_descriptions(struct hot *hot)
 {
     if (hot_has_change_stream(hot))
         remove_descriptions(hot->changes, hot_descriptions_size(hot));
+}
+
+void hot_take_descriptions(struct hot *hot, struct buf *out)
+{
+    ASSERT(hot_is_holding(hot));
+    if (hot_has_change_stream(hot))
+        buf_append(out, buf_bytes(&hot->changes->writer.bytes));
+    hot_drop_descriptions(hot);
+}
+
+void hot_add_descriptions(struct hot *hot, struct bytes commands)
+{
+    if (!hot_has_change_stream(hot))
+        return;
+    change_writer_append(hot_begin_description(hot, hot->databases[0], bytes_of(NULL, 0)),
+                         commands);
+    count_in_entry(hot);
 }

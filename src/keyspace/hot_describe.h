@@ -8,6 +8,9 @@
 
 #include "keyspace/hot.h"
 
+struct hot_changes *hot_changes_new(void);
+void hot_changes_free(struct hot_changes *changes); /* NULL is legal */
+
 /* Queues and the tokens of ONCE are not part of the stream. */
 static inline bool hot_describes(const struct hot *hot, const struct keyspace *keyspace)
 {

@@ -27,13 +27,6 @@ uint64_t hot_begin_index(struct hot *hot)
     return index_id;
 }
 
-void hot_add_index_rows(struct hot *hot, struct bytes rows)
-{
-    ASSERT(hot->is_open && !hot_has_savepoint(hot));
-    buf_append(&hot->open_rows, rows);
-    hot->open_size += rows.size;
-}
-
 void hot_discard_unfinished_index(struct hot *hot)
 {
     hot_sweep_object(hot, hot->pages->unfinished_index_id);

@@ -59,10 +59,12 @@ void hot_value_free(struct hot *hot, struct keyspace *keyspace, struct object *o
 struct keyspace *hot_keyspace_new(uint32_t id, int database);
 
 /* Returns the position of an object in the ring, or 0 if it is not there. The ring has far fewer
- * than 2^32 slots. */
+ * than 2^31 slots. */
 static inline uint64_t hot_ring_position(const struct hot *hot, const struct object *object)
 {
-    return object->is_ahead ? hot->head + (uint32_t)(object->ahead - (uint32_t)hot->head) : 0;
+    if (!object->is_ahead || object_is_held(object))
+        return 0;
+    return hot->head + ((object->ahead - (uint32_t)hot->head) & ~OBJECT_HELD);
 }
 
 /* Removes the object of the slot from the ring. */
@@ -73,14 +75,26 @@ static inline void hot_leave_ring(const struct hot_slot *slot)
 }
 
 /* True if the open entry contains the newest change of the object. Replies that show this change
- * wait for the entry (L1). */
+ * wait for the entry (L1). Also true for a held object. */
 static inline bool hot_is_in_open_entry(const struct hot *hot, const struct object *object)
 {
-    return hot->is_open && hot_ring_position(hot, object) >= hot->open_from;
+    return hot->is_open &&
+           (hot_ring_position(hot, object) >= hot->open_from || object_is_held(object));
 }
 
 /* Gives slot.object a new slot with this content at the end of the ring, and clears its old one. */
 void hot_append_slot(struct hot *hot, struct hot_slot slot);
+
+/* While changes are diverted (hot_held.h), these functions replace hot_append_slot and
+ * signals_send. */
+void hot_hold_object(struct hot *hot, struct hot_slot slot);
+void hot_hold_signal(struct hot *hot, const struct object *object, enum edit_signals receivers);
+
+/* Appends the rows of the open entry without a C row, and then works like hot_undo_open_entry. */
+void hot_encode_and_undo_open_entry(struct hot *hot, struct buf *rows);
+
+/* To be called when the rows of a key have changed without its object, which may be NULL. */
+void hot_make_key_cold(struct hot *hot, struct keyspace *keyspace, struct object *object);
 
 void hot_save_earlier_change(struct hot *hot, struct object *object);
 

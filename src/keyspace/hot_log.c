@@ -189,7 +189,7 @@ void hot_record_size(const struct hot_slot *slot, uint64_t size)
 
 void hot_close_entry(struct hot *hot, struct buf *rows)
 {
-    ASSERT(hot->is_open && hot->open_index > hot->released);
+    ASSERT(hot->is_open && hot->open_index > hot->released && hot->held.active == NULL);
     ASSERT(hot->head <= hot->open_from && hot->open_from <= hot->tail);
     for (uint64_t at = hot->open_from; at < hot->tail; at++) {
         const struct hot_slot *slot = &hot->ring[at & hot->ring_mask];
@@ -236,15 +236,15 @@ void hot_close_entry(struct hot *hot, struct buf *rows)
 
 static struct hot_flushed *find_flushed_keyspace(const struct hot *hot, uint32_t id)
 {
-    for (size_t i = 0; i < hot->flushed_count; i++) {
-        if (hot->flushed[i].id == id)
-            return &hot->flushed[i];
+    for (size_t i = 0; i < hot->flushes.count; i++) {
+        if (hot->flushes.at[i].id == id)
+            return &hot->flushes.at[i];
     }
     return NULL;
 }
 
 /* Reads the counts of a keyspace from the value of its N row. If an entry that is not applied yet
- * has flushed the keyspace, stores the counts in hot->flushed: the keyspace is restored with them
+ * has flushed the keyspace, stores the counts in hot->flushes: the keyspace is restored with them
  * if that entry is never committed. If the row is damaged, the counts do not change, and some keys
  * of the keyspace may be missing in memory. */
 static void read_applied_key_counts(struct hot *hot, uint32_t ksid, struct bytes value)
@@ -360,18 +360,19 @@ void hot_release_applied_changes(struct hot *hot)
     shrink_ring(hot);
 }
 
-/* Removes flushed keyspaces from hot->flushed if their flush is applied (up to the log index
+/* Removes flushed keyspaces from hot->flushes if their flush is applied (up to the log index
  * `index`), because such a keyspace is never restored. */
 static void remove_applied_flushes(struct hot *hot, uint64_t index)
 {
     ASSERT(index == hot->released);
     size_t count = 0;
-    while (count < hot->flushed_count && hot->flushed[count].index <= index)
+    while (count < hot->flushes.count && hot->flushes.at[count].index <= index)
         count++;
     if (count == 0)
         return;
-    hot->flushed_count -= count;
-    memmove(hot->flushed, hot->flushed + count, hot->flushed_count * sizeof(*hot->flushed));
+    hot->flushes.count -= count;
+    memmove(hot->flushes.at, hot->flushes.at + count,
+            hot->flushes.count * sizeof(*hot->flushes.at));
 }
 
 void hot_handle_own_applied_entry(struct hot *hot, uint64_t index, struct bytes rows)
@@ -491,8 +492,23 @@ static void notify_watches(struct hot *hot, const struct row *row, int database,
         watch_notify_key(hot->signals.watches, database, key);
 }
 
-/* Updates or drops the object of a changed key. An object that is being loaded is only marked as
- * stale, because the load still uses it. */
+static bool is_being_loaded(const struct object *object)
+{
+    return object != NULL &&
+           (object->state == OBJECT_LOADING || object->state == OBJECT_LOADING_BODY);
+}
+
+/* An object that is being loaded is only marked as stale, because the load still uses it. */
+void hot_make_key_cold(struct hot *hot, struct keyspace *keyspace, struct object *object)
+{
+    keyspace->is_complete = false;
+    if (is_being_loaded(object))
+        object->is_stale = 1;
+    else if (object != NULL)
+        hot_object_drop(hot, keyspace, object);
+}
+
+/* Updates or drops the object of a changed key. */
 static void apply_key_row(struct hot *hot, struct mirrored_entry *entry, const struct row *row,
                           const struct row_key *key)
 {
@@ -503,16 +519,9 @@ static void apply_key_row(struct hot *hot, struct mirrored_entry *entry, const s
     notify_watches(hot, row, keyspace->database, key->name);
     uint64_t order = row_key_order(key);
     struct object *object = table_find(&keyspace->table, order, key->name);
-    bool is_loading =
-        object != NULL && (object->state == OBJECT_LOADING || object->state == OBJECT_LOADING_BODY);
-    if (entry->mirror != NULL && keyspace->database < HOT_DATABASES && !is_loading &&
-        hot_mirror_key_row(hot, entry, keyspace, object, row, key))
-        return;
-    keyspace->is_complete = false;
-    if (is_loading)
-        object->is_stale = 1;
-    else if (object != NULL)
-        hot_object_drop(hot, keyspace, object);
+    if (entry->mirror == NULL || keyspace->database >= HOT_DATABASES || is_being_loaded(object) ||
+        !hot_mirror_key_row(hot, entry, keyspace, object, row, key))
+        hot_make_key_cold(hot, keyspace, object);
 }
 
 void hot_mirror_entry(struct hot *hot, uint64_t index, struct bytes rows, struct hot_mirror *mirror,
@@ -520,7 +529,7 @@ void hot_mirror_entry(struct hot *hot, uint64_t index, struct bytes rows, struct
 {
     struct mirrored_entry entry = {.mirror = mirror,
                                    .rows = has_elements ? rows : bytes_of(NULL, 0)};
-    ASSERT(hot->flushed_count == 0);
+    ASSERT(hot->flushes.count == 0);
     ASSERT(hot->head == hot->tail && !hot->is_open && index > hot->released);
     hot->released = index;
     struct row row;
@@ -595,10 +604,10 @@ void hot_mirror_key_rows(struct hot *hot, struct bytes rows, size_t count,
 }
 
 /* Drops all objects in the ring. They are loaded again from the applied rows when a command needs
- * them. If there are very many, all other objects are dropped, too. */
+ * them. If there are very many, all other objects are dropped, too, unless some are held. */
 static void drop_objects_in_ring(struct hot *hot)
 {
-    if (hot->tail - hot->head > DROPPED_AT_ONCE) {
+    if (hot->tail - hot->head > DROPPED_AT_ONCE && hot->held.count == 0) {
         for (int i = 0; i < HOT_KEYSPACES; i++)
             drop_all_objects(hot, i);
         hot->head = hot->tail;
@@ -628,7 +637,7 @@ static void return_to_applied_state(struct hot *hot)
     hot_drop_descriptions(hot);
     records_drop_unapplied_changes(hot->records);
     assign_applied_keyspaces(hot);
-    hot->flushed_count = 0;
+    hot->flushes.count = 0;
     reset_to_applied_counts(hot);
 }
 
@@ -636,6 +645,7 @@ static void return_to_applied_state(struct hot *hot)
  * the applied state. If the entries are committed, they arrive through hot_mirror_entry. */
 void hot_drop_unapplied_changes(struct hot *hot)
 {
+    ASSERT(hot->held.count == 0 && hot->held.active == NULL);
     return_to_applied_state(hot);
     hot->is_replica = true;
     hot->open_index = 0;
@@ -645,6 +655,16 @@ void hot_undo_open_entry(struct hot *hot)
 {
     ASSERT(hot->is_open && !hot_has_earlier_changes(hot));
     ASSERT(hot->open_index == hot->released + 1);
+    return_to_applied_state(hot);
+}
+
+void hot_encode_and_undo_open_entry(struct hot *hot, struct buf *rows)
+{
+    ASSERT(hot->open_index == hot->released + 1);
+    struct hot_changes *changes = hot->changes;
+    hot->changes = NULL;
+    hot_close_entry(hot, rows);
+    hot->changes = changes;
     return_to_applied_state(hot);
 }
 
@@ -701,7 +721,7 @@ static void replace_by_empty_databases(struct hot *hot)
 void hot_replace_by_snapshot(struct hot *hot, uint64_t index, struct bytes rows)
 {
     ASSERT(hot->is_replica);
-    ASSERT(hot->head == hot->tail && !hot->is_open && hot->flushed_count == 0);
+    ASSERT(hot->head == hot->tail && !hot->is_open && hot->flushes.count == 0);
     struct row row;
     hot->released = index;
     if (NODE_MUTANT(installs_keep_objects))

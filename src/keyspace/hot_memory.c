@@ -170,7 +170,7 @@ bool hot_may_evict_object(const struct hot *hot, const struct object *object)
 {
     return hot->policy.is_evicting &&
            (object->state == OBJECT_LOADED || object->state == OBJECT_HEAD) && object->pins == 0 &&
-           (object->has_expire || !hot->policy.only_expiring);
+           !object_is_held(object) && (object->has_expire || !hot->policy.only_expiring);
 }
 
 /* Returns a number that is higher if the key should be evicted earlier. */
@@ -379,7 +379,7 @@ static uint64_t check_objects(const struct hot *hot, const struct keyspace *keys
             memory = memory - value_memory(edit->value) + edit->memory_before;
         ASSERT(hot_ring_position(hot, object) < hot->tail);
         if (object->is_ahead)
-            ASSERT(hot->ring[object->ahead & hot->ring_mask].object == object);
+            ASSERT(hot_slot_of(hot, object)->object == object);
     }
     return memory;
 }

@@ -54,7 +54,7 @@ static void replace_object(struct hot *hot, struct keyspace *keyspace, struct ob
 {
     table_replace(&keyspace->table, object, moved);
     if (object->is_ahead)
-        hot->ring[object->ahead & hot->ring_mask].object = moved;
+        hot_slot_of(hot, object)->object = moved;
     keyspace->memory += mem_size(moved);
     keyspace->memory -= mem_size(object);
     mem_free(object);

@@ -137,7 +137,6 @@ static inline bool hot_has_frozen_value(const struct hot *hot)
 
 /* Returns the id for a new index, and adds the M row with this id to the open entry. */
 uint64_t hot_begin_index(struct hot *hot);
-void hot_add_index_rows(struct hot *hot, struct bytes rows);
 
 /* Makes the object a paged value that owns `paged`, and deletes the M row. REQUIRES: all rows of
  * its elements and of the index are applied. */

@@ -60,7 +60,9 @@ struct object {
     /* While the object is in the ahead ring, its slot there has `access`. So use hot_access. */
     union {
         uint32_t access; /* time of the last use, and how often it was used; see keyspace/use.h */
-        uint32_t ahead;  /* with is_ahead: the lower half of its position in the ring; see hot.h */
+        /* With is_ahead: the lower 31 bits of its position in the ring (hot.h), or OBJECT_HELD and
+         * the position of its held slot (hot_held.h). */
+        uint32_t ahead;
     };
     uint32_t short_tail_size : 8;
     uint32_t short_key_size : 7;
@@ -71,7 +73,7 @@ struct object {
      * this number is 0. */
     uint32_t pins : 2;
     uint32_t type : 4;      /* enum object_type; TYPE_NONE when ABSENT or LOADING */
-    uint32_t is_ahead : 1;  /* the object is in the ahead ring */
+    uint32_t is_ahead : 1;  /* the object is in the ahead ring, or held */
     uint32_t is_logged : 1; /* the key has a K row as of the newest closed entry */
     uint32_t is_stale : 1;  /* a row was applied during the load, so the key must be loaded again */
     /* Expired elements were removed in memory only; see hot_hide_expired_elements. */
@@ -82,6 +84,14 @@ struct object {
 /* With a larger head, a cache of short values would hold fewer keys than Valkey (`make bench`). */
 _Static_assert(sizeof(struct object) == 16, "the head is 16 bytes");
 _Static_assert(TYPE_COUNT <= 16, "object.type has four bits");
+
+#define OBJECT_HELD (UINT32_C(1) << 31)
+
+/* Returns whether the object has changes of a transaction that is not committed here yet. */
+static inline bool object_is_held(const struct object *object)
+{
+    return object->is_ahead && (object->ahead & OBJECT_HELD) != 0;
+}
 
 /* What follows the head if short_key_size is OBJECT_LONG_SIZES. */
 struct object_sizes {

@@ -11,7 +11,8 @@
 #include "codec/row_key.h"
 
 enum {
-    FORMAT_VERSION = 8,
+    FORMAT_VERSION = 9,
+    FORMAT_VERSION_BEFORE_0_4 = 8,
     FORMAT_VERSION_BEFORE_0_3 = 7,
     FORMAT_VERSION_MIN = 5, /* Earlier formats did not record the size of the data. */
     APPLIED_SIZE = 24,
@@ -52,7 +53,9 @@ struct store_meta meta_to_store_meta(const struct meta *meta)
 
 uint32_t meta_format_version(uint16_t cluster_version)
 {
-    return cluster_version >= VERSION_0_3 ? FORMAT_VERSION : FORMAT_VERSION_BEFORE_0_3;
+    if (cluster_version >= VERSION_0_4)
+        return FORMAT_VERSION;
+    return cluster_version >= VERSION_0_3 ? FORMAT_VERSION_BEFORE_0_4 : FORMAT_VERSION_BEFORE_0_3;
 }
 
 bool meta_is_reserved_key(struct bytes key)

@@ -48,6 +48,8 @@ void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
     while ((err = rows_next(&rest, &row)) == ROWS_OK) {
         if (row.key.data[0] == ROW_KIND_REQUEST || row.key.data[0] == ROW_KIND_CHANGES)
             continue; /* only for the node that has forwarded a request, and the change stream */
+        if (row.key.data[0] == ROW_KIND_FINISH)
+            continue; /* only for the readers of the log */
         counts->rows++;
         counts->key_rows += row.key.data[0] == ROW_KIND_KEY;
         if (meta_is_reserved_key(row.key)) {

@@ -119,15 +119,16 @@ static size_t complete_rows_size(const struct buf *arrived)
     return whole;
 }
 
-/* Keeps a copy of the rows with the databases and their key counts. Hot memory needs them at the
- * switch, when LevelDB cannot be read. */
+/* Keeps a copy of the rows with the databases, their key counts and the open transactions. Hot
+ * memory needs them at the switch, when LevelDB cannot be read. */
 static void keep_meta_rows(struct receiving *receiving)
 {
     struct bytes rest = buf_bytes(&receiving->writing);
     struct row row;
     while (rows_next(&rest, &row) == ROWS_OK) {
         uint8_t kind = row.key.size > 0 ? row.key.data[0] : 0;
-        if (kind == ROW_KIND_META || kind == ROW_KIND_KEYSPACE)
+        if (kind == ROW_KIND_META || kind == ROW_KIND_KEYSPACE || kind == ROW_KIND_PREPARED ||
+            kind == ROW_KIND_DECISION)
             rows_append(&receiving->meta_rows, ROW_PUT, row.key, row.value);
     }
 }

@@ -416,6 +416,20 @@ bool locks_conflict(const struct locks *locks, const struct lock_owner *own, str
     return false;
 }
 
+bool locks_has_prepared_holder(const struct locks *locks, struct txn_lock lock)
+{
+    if (locks->whole_holder != NULL)
+        return locks->whole_holder->is_prepared;
+    const struct lock_entry *entry = find_entry(locks, lock);
+    if (entry == NULL)
+        return false;
+    for (const struct list *at = entry->holders.next; at != &entry->holders; at = at->next) {
+        if (claim_in_entry(at)->owner->is_prepared)
+            return true;
+    }
+    return false;
+}
+
 const struct lock_owner *locks_whole_holder(const struct locks *locks)
 {
     return locks->whole_holder;

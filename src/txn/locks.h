@@ -72,6 +72,8 @@ bool locks_are_idle(const struct locks *locks);
 /* Returns whether an owner other than `own` (may be NULL) holds a lock that conflicts with this
  * one. For background work, and for keys that a script has not declared. */
 bool locks_conflict(const struct locks *locks, const struct lock_owner *own, struct txn_lock lock);
+/* Returns whether a prepared owner holds the key in any mode, or the whole shard. */
+bool locks_has_prepared_holder(const struct locks *locks, struct txn_lock lock);
 /* Returns the owner that holds the whole shard, or NULL. */
 const struct lock_owner *locks_whole_holder(const struct locks *locks);
 /* Returns the number of key locks that are held. */

@@ -141,7 +141,7 @@ static void check_empty(struct churn *churn)
     hot_check_invariants(hot);
     assert_int_equal(hot_memory(hot), 0);
     assert_int_equal(hot_filter_statistics(hot).memory, churn->filter_memory);
-    assert_int_equal(hot->flushed_count, 0);
+    assert_int_equal(hot->flushes.count, 0);
     assert_true(hot->ring_mask < HOT_RING_KEPT);
     assert_int_equal(rows_of(churn), ROWS_OF_AN_EMPTY_SHARD);
 }

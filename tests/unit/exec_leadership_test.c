@@ -355,10 +355,10 @@ static void without_a_lease_a_read_waits_for_a_round_that_began_after_it_came(vo
     send(f, &f->a, "GET k");
     box_turns(&f->box, 5);
     assert_false(f->a.is_done);
-    uint64_t round = f->a.request.wait.read_round;
+    uint64_t round = f->a.request.wait.read_round.number;
     send(f, &f->b, "GET k"); /* The heartbeat round of the first read has already been sent. */
     box_turns(&f->box, 5);
-    assert_true(f->b.request.wait.read_round > round);
+    assert_true(f->b.request.wait.read_round.number > round);
     struct raft_message answer = {.kind = RAFT_HEARTBEAT_ANSWER,
                                   .from = PUPPET_NODE,
                                   .to = SHARD_NODE_ID,

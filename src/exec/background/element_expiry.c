@@ -162,7 +162,9 @@ void exec_continue_element_expiry(struct exec_shard *es)
     struct element_expiry *expiry = background_of(es)->elements;
     for (int runs = 0; expiry != NULL && runs < RUNS_MAX && may_start_run(es, expiry); runs++) {
         expiry->key = candidates_take(&expiry->keys);
-        if (find_due_object(es, &expiry->key) != NULL)
+        if (find_due_object(es, &expiry->key) != NULL &&
+            !exec_is_key_locked(es, hot_find_keyspace(es->hot, expiry->key.keyspace_id),
+                                buf_bytes(&expiry->key.name)))
             start_run(es, expiry);
         else
             buf_free(&expiry->key.name);

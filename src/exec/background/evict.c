@@ -253,7 +253,8 @@ static bool evict_from_memory(struct exec_shard *es, uint64_t bytes)
         if (count == 0)
             return false;
         for (uint32_t i = 0; i < count && freed < bytes && eviction->left > 0; i++) {
-            freed += evict_and_measure(es, &victims[i]);
+            if (!exec_is_key_locked(es, victims[i].keyspace, object_key(victims[i].object)))
+                freed += evict_and_measure(es, &victims[i]);
             eviction->left--;
         }
     }
@@ -309,7 +310,8 @@ static bool may_evict_now(const struct exec_shard *es)
 {
     const struct exec *exec = es->exec;
     return exec_may_change_shard(es) && exec->refusal.error == NULL && !exec->env.keeps_expired &&
-           !exec_follows_upstream(es) && shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
+           !exec_follows_upstream(es) && !exec_is_whole_shard_locked(es) &&
+           shard_backlog_bytes(es->shard) < exec->limits.backlog_max;
 }
 
 /* The limits apply to all shards together. So a shard that has no key to evict gets room from the

@@ -135,7 +135,8 @@ static size_t examine_slice(struct exec_shard *es, struct keyspace *keyspace, si
         struct object *object;
         memcpy(&object, objects.data + at, sizeof(struct object *));
         int64_t due_ms = object_is_present(object) ? hot_earliest_expiry_ms(object) : 0;
-        if (due_ms != 0 && due_ms <= (int64_t)(es->now_us / 1000)) {
+        if (due_ms != 0 && due_ms <= (int64_t)(es->now_us / 1000) &&
+            !exec_is_key_locked(es, keyspace, object_key(object))) {
             buf_clear(&name);
             buf_append(&name, object_key(object));
             delete_expired_object(es, keyspace, object, buf_bytes(&name));
@@ -210,6 +211,8 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
                            const struct row_key *due, struct bytes row_key)
 {
     ASSERT(due->kind == ROW_KIND_EXPIRY && due->ksid == keyspace->id);
+    if (exec_is_key_locked(es, keyspace, due->name))
+        return; /* A later pass reads the row again. */
     uint64_t order = hot_key_order(es->hot, due->slot, due->name);
     struct object *object;
     enum hot_found found = hot_find(es->hot, keyspace, order, due->name, HOT_HEAD, &object);
@@ -300,7 +303,7 @@ static void handle_expiry_slice(struct row_scan *rows, enum store_err err)
      * read again later. */
     uint64_t begin_us = exec_measure_us(exec);
     if (err == STORE_OK && exec_may_change_shard(es) && !exec->env.keeps_expired &&
-        !exec_follows_upstream(es))
+        !exec_follows_upstream(es) && !exec_is_whole_shard_locked(es))
         process_due_rows(scan);
     uint64_t took_us = exec_measure_us(exec) - begin_us;
     counters_of(exec)->expiry_us += took_us;

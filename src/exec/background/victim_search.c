@@ -382,7 +382,8 @@ static void handle_victim_slice(struct row_scan *rows, enum store_err err)
 static void evict_object(struct victim_search *search, struct keyspace *keyspace,
                          struct object *object)
 {
-    if (!hot_may_evict_object(search->rows.es->hot, object))
+    if (!hot_may_evict_object(search->rows.es->hot, object) ||
+        exec_is_key_locked(search->rows.es, keyspace, object_key(object)))
         return;
     exec_evict_object(search->rows.es, keyspace, object);
     search->has_evicted = true;

@@ -157,8 +157,8 @@ static void swapdb_command(struct call *c)
     if (!parse_database_arguments(c, &a, &b))
         return;
     /* Each shard gets the SWAPDB of an upstream in a batch of its own. */
-    if (run_of(c)->shard == NULL ||
-        (exec->shard_count > 1 && !command_is_upstream_batch(run_of(c)->request->command))) {
+    if (run_of(c)->shard == NULL || (exec->shard_count > 1 && run_of(c)->request->step == NULL &&
+                                     !command_is_upstream_batch(run_of(c)->request->command))) {
         call_error(
             c,
             "ERR SWAPDB is only possible with one shard, because it cannot be atomic on several");

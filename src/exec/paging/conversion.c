@@ -215,7 +215,7 @@ static bool log_index_rows(struct conversion *conversion)
     if (is_valid && rows.size > 0) {
         exec_close_entry(es); /* Both parts together could exceed entry-max. */
         exec_open_entry(es);
-        hot_add_index_rows(es->hot, buf_bytes(&rows));
+        hot_add_rows(es->hot, buf_bytes(&rows));
         propose_changes(conversion);
     }
     buf_free(&rows);
@@ -275,6 +275,14 @@ static bool continue_with_value(struct conversion *conversion, struct found_valu
                                                   : finish_index(conversion, at);
 }
 
+/* The K row that a part will write, or has written into its P row, names the present index. A lock
+ * alone does not end the conversion, because its part may wait for the index. */
+static bool is_changed_by_part(const struct conversion *conversion, struct found_value at)
+{
+    return (at.object != NULL && object_is_held(at.object)) ||
+           exec_is_key_prepared(conversion->rows.es, at.keyspace, buf_bytes(&conversion->key.name));
+}
+
 static bool do_step(struct conversion *conversion)
 {
     if (must_wait(conversion))
@@ -282,7 +290,7 @@ static bool do_step(struct conversion *conversion)
     if (conversion->stage == CONVERSION_IDLE)
         return take_candidate(conversion);
     struct found_value at = find_value(conversion);
-    if (at.found == HOT_MISSING)
+    if (at.found == HOT_MISSING || is_changed_by_part(conversion, at))
         become_idle(conversion);
     else if (conversion->stage != CONVERSION_FINDING &&
              conversion->rows.es->hot->pages->frozen_id == 0)

@@ -9,6 +9,7 @@
 #include "txn/wire.h"
 
 struct call;
+struct command;
 struct exec;
 struct exec_shard;
 
@@ -19,6 +20,8 @@ struct parts_coordinators {
     /* Returns the leader of a shard for txn_wire_send (maybe TXN_THIS_NODE); 0: none is known. */
     uint64_t (*find_leader)(void *ctx, uint32_t shard);
     void *ctx;
+    /* Returns the command for TXN_COMMAND_INTERNAL, or NULL. The function may be NULL. */
+    const struct command *(*find_internal_command)(struct bytes name);
 };
 
 /* Calls txn_wire_set_parts, and borrows the wire. The caller stores the result in
@@ -57,3 +60,29 @@ MUST_USE enum parts_commit_verdict parts_commit(struct parts *parts,
  * of the command that `c` is about to execute. The run must then be undone, and start again as a
  * transaction. Keys that the request has declared are never locked. */
 bool parts_lock_key_of_call(const struct exec_shard *es, const struct call *c);
+
+/* ---- for the phases of a turn ---- */
+
+/* Continues the parts that wait for their shard, repeats messages that may be lost, and deletes D
+ * rows. parts_use_free_shards does only the first, and is called when a run has left its shard. */
+void parts_continue(struct parts *parts);
+void parts_use_free_shards(struct parts *parts);
+
+/* To be called with the rows of each applied entry after hot memory has them, and with the P and D
+ * rows of LevelDB at a start. parts_replace_rows is for those of a snapshot. */
+void parts_apply_rows(struct parts *parts, struct exec_shard *es, struct bytes rows);
+void parts_replace_rows(struct parts *parts, struct exec_shard *es, struct bytes rows);
+
+/* Returns whether the entry at `index` commits a part that locks the whole shard. This node has
+ * proposed the entry, but must apply it like one of another leader. */
+bool parts_finish_whole_shard(const struct exec_shard *es, uint64_t index);
+
+/* To be called after the runs and loads of the shard are aborted, and before its changes are
+ * dropped. Only the parts with an applied P row remain. */
+void parts_handle_lost_leadership(struct parts *parts, struct exec_shard *es);
+
+/* What this node has now, as a leader or as a follower. Plain data. */
+struct parts_counts {
+    uint64_t parts, prepared, decisions, locks;
+};
+struct parts_counts parts_count(const struct parts *parts);

@@ -34,9 +34,10 @@ static struct admission admit_to_queue(struct exec_shard *es)
 static struct admission refuse_request(const struct request *request, const char *error)
 {
     ASSERT(error != NULL && error[0] != 0);
-    return (struct admission){.verdict = ADMIT_REFUSE,
-                              .error = error,
-                              .error_prefix = request->queue == NULL ? "" : EXEC_DISCARDED};
+    return (struct admission){
+        .verdict = ADMIT_REFUSE,
+        .error = error,
+        .error_prefix = request->queue == NULL || request->step != NULL ? "" : EXEC_DISCARDED};
 }
 
 /* Like refuse_request, for a write that the leader could execute now if it had room for it. */
@@ -46,6 +47,14 @@ static struct admission refuse_write(struct exec_shard *es, const struct request
     struct admission admission = refuse_request(request, error);
     admission.shard = es;
     return admission;
+}
+
+static struct admission wait_for_locks(enum lock_passage passage)
+{
+    if (passage == LOCKS_AWAITED)
+        return (struct admission){.verdict = ADMIT_LOCKS};
+    return (struct admission){
+        .verdict = ADMIT_REFUSE, .error = EXEC_LOCKED_TOO_LONG, .error_prefix = ""};
 }
 
 static struct admission redirect_request(struct request *request, struct exec_redirect to)
@@ -139,14 +148,28 @@ static struct exec_shard *find_unready_shard(struct exec_shard *es, struct reque
 /* Returns an upper bound for the log bytes of a deleting command. For each key, the entry contains
  * deletes of its rows and of a limited number of string chunks. A background sweep deletes all
  * other chunks. */
-static size_t log_size_of_deletes(const struct request *request)
+static size_t log_size_of_deletes(const struct bytes *argv, int argc)
 {
     enum { KEY_MAX = 2048 };
-    ASSERT(request->queue == NULL && (request->command->runs & RUN_MAKES_ROOM) != 0);
     size_t size = 0;
-    for (int i = 0; i < request->argc; i++)
-        size += 2 * request->argv[i].size + KEY_MAX;
+    for (int i = 0; i < argc; i++)
+        size += 2 * argv[i].size + KEY_MAX;
     return size;
+}
+
+/* The deletes of a step are logged twice: in the P row, and by the finish. */
+static bool is_write_of_step_refused(struct exec *exec, const struct request *request)
+{
+    size_t size = log_size_of_deletes(request->argv, request->argc);
+    for (int i = 0; i < request->queue_count; i++) {
+        const struct queued *queued = &request->queue[i];
+        if (!exec_command_writes(queued->command))
+            continue;
+        if ((queued->command->runs & RUN_MAKES_ROOM) == 0)
+            return true;
+        size += 2 * log_size_of_deletes(queued->argv, queued->argc);
+    }
+    return !exec_take_room_for_deletes(exec, size);
 }
 
 /* Returns whether the request gets the error for refused writes, for instance on a full disk.
@@ -156,12 +179,15 @@ static bool is_write_refused(struct exec *exec, const struct request *request)
 {
     if (!exec_has_write_command(request))
         return false;
+    if (request->step != NULL)
+        return is_write_of_step_refused(exec, request);
     if (exec_is_end_of_import(exec, request))
         return !exec_take_room_for_deletes(exec, request->argv[2].size);
     bool makes_room = request->queue == NULL &&
                       (request->token == NULL || command_uses_queues(request->command)) &&
                       (request->command->runs & RUN_MAKES_ROOM) != 0;
-    return !makes_room || !exec_take_room_for_deletes(exec, log_size_of_deletes(request));
+    return !makes_room ||
+           !exec_take_room_for_deletes(exec, log_size_of_deletes(request->argv, request->argc));
 }
 
 /* A blocked command whose timeout has passed examines no keys, and writes nothing. But a receive of
@@ -285,6 +311,8 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
 {
     ASSERT(!exec_leads(es) && request->accepts_stale && !request->wait.needs_leader);
     request_set_replica_read(request, true);
+    if (exec_reads_locked_key(es, request))
+        return redirect_to_leader(es, request);
     if (is_locked_by_slow_script(es))
         return refuse_request(request, es->holder->busy_error);
     bool is_late = false;
@@ -326,6 +354,11 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
     struct exec_shard *unready = find_unready_shard(es, request);
     if (unready != NULL)
         return unready == es ? admit_to_queue(es) : wait_unless_busy(unready, request);
+    if (es->locks.is_used && request->step == NULL && !only_reports_timeout(request)) {
+        enum lock_passage passage = exec_pass_locks(es, request);
+        if (passage != LOCKS_PASSED)
+            return wait_for_locks(passage);
+    }
     if (exec->refusal.error != NULL && is_write_refused(exec, request))
         return refuse_write(es, request, exec->refusal.error);
     if (lacks_replicas(exec, request, es->id, es->id))
@@ -357,7 +390,7 @@ static struct admission admit_replica_reads(struct exec *exec, struct request *r
     ASSERT(exec_leads_no_shard(exec));
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
-        if (!may_read_replica(es, request))
+        if (!may_read_replica(es, request) || exec_reads_locked_key(es, request))
             return redirect_replica_reads(es, request);
         if (is_locked_by_slow_script(es))
             return refuse_request(request, es->holder->busy_error);
@@ -410,6 +443,9 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
     struct exec_shard *unready = find_first_unready_shard(exec, request);
     if (unready != NULL)
         return wait_unless_busy(unready, request);
+    enum lock_passage passage = exec_pass_locks_of_all(exec, request);
+    if (passage != LOCKS_PASSED)
+        return wait_for_locks(passage);
     if (exec->refusal.error != NULL && is_write_refused(exec, request))
         return refuse_request(request, exec->refusal.error);
     if (lacks_replicas(exec, request, 0, exec->shard_count - 1))
@@ -434,7 +470,8 @@ static const char *find_lost_permission(const struct exec *exec, const struct re
 {
     const struct exec_callbacks *callbacks = &exec->callbacks;
     if (request->wait.stage == STAGE_NEW || only_reports_timeout(request) ||
-        callbacks->check_again == NULL || exec_is_own_request(exec, request))
+        callbacks->check_again == NULL || request->step != NULL ||
+        exec_is_own_request(exec, request))
         return NULL;
     return callbacks->check_again(callbacks->context, request->session);
 }

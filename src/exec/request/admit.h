@@ -11,6 +11,7 @@
 enum verdict {
     ADMIT_RUN,      /* The request runs now on `shard`. NULL: on all shards of its route. */
     ADMIT_QUEUE,    /* The request waits in the queue of `shard` until that queue is woken. */
+    ADMIT_LOCKS,    /* The request waits for the locks of a transaction (exec/state/locking.h). */
     ADMIT_REDIRECT, /* Another node must answer; request->result.redirect names the node. */
     /* The reply is the text in `error`. If `shard` is set, only the write is refused: the shard may
      * be read for the stored reply of ONCE. */

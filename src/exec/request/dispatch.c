@@ -8,6 +8,8 @@
 #include "exec/background/own_request.h"
 #include "exec/background/replica_reads.h"
 #include "exec/paging/paging.h"
+#include "exec/part/parts.h"
+#include "exec/part/step.h"
 #include "exec/request/admit.h"
 #include "exec/request/move_driver.h"
 #include "exec/request/queue_sampler.h"
@@ -204,6 +206,8 @@ static enum exec_result run_admitted_request(struct exec *exec, struct request *
     ASSERT(kind != ROUTE_CROSS_SLOT && (kind != ROUTE_ONE || es != NULL));
     if (kind != ROUTE_ONE)
         return begin_run(exec, request, kind, es);
+    if (request->step != NULL)
+        return step_start_run(es, request);
     return request->token != NULL ? run_request_with_token(request, admission)
                                   : run_on_one_shard(es, request);
 }
@@ -234,12 +238,17 @@ static enum exec_result start_request(struct exec *exec, struct request *request
         exec_activate(&exec->shards[route.shard]);
     if (route.kind == ROUTE_ONE && waiters_has_woken(exec->shards[route.shard].waiters))
         run_woken_requests(&exec->shards[route.shard]);
+    enum exec_result result;
+    if (request->step != NULL && !step_take_locks(request, &result))
+        return result;
     struct admission admission = exec_admit(exec, request, route);
     switch (admission.verdict) {
     case ADMIT_RUN:
         return run_admitted_request(exec, request, route.kind, &admission);
     case ADMIT_QUEUE:
         return exec_wait_in_queue(admission.shard, request);
+    case ADMIT_LOCKS:
+        return exec_wait_for_locks(request->wait.lock_user, request);
     case ADMIT_REFUSE:
         if (request->token != NULL && admission.shard != NULL &&
             !NODE_MUTANT(full_shards_refuse_repeats))
@@ -273,6 +282,7 @@ static enum exec_result resume_run(struct run *run)
     if (is_cancelled && result == EXEC_WAITING && request->wait.run == NULL)
         result = end_cancelled_request(exec, request);
     if (es != NULL && es->holder == NULL && exec_leads(es)) {
+        parts_use_free_shards(exec->parts.txn_parts);
         exec_page_out_postponed(es);
         exec_continue_conversion(es);
     }
@@ -291,6 +301,8 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
     ASSERT((result == EXEC_DONE) == (request->wait.stage == STAGE_NEW));
     if (result == EXEC_DONE)
         exec_leave_key_queues(exec, request);
+    if (result == EXEC_DONE && request->wait.lock_user != NULL)
+        exec_leave_lock_queues(request);
     /* The objects that the request has loaded may now be paged out, unless it waits for more loads.
      * A blocked request may wait for ever. */
     bool needs_no_loads = result == EXEC_DONE || request->wait.stage == STAGE_QUEUED ||
@@ -359,12 +371,21 @@ static struct request *continue_until_finished(struct exec *exec)
     return next_finished_request(exec);
 }
 
+/* Returns false if a client waits for the request. */
+static bool end_internal_request(struct exec *exec, struct request *request)
+{
+    if (request->step == NULL)
+        return exec_end_own_request(exec, request);
+    step_end(request);
+    return true;
+}
+
 struct request *exec_next_finished_request(struct exec *exec)
 {
     struct request *request;
-    do /* No client waits for the requests of background work. */
+    do
         request = continue_until_finished(exec);
-    while (request != NULL && exec_end_own_request(exec, request));
+    while (request != NULL && end_internal_request(exec, request));
     return request;
 }
 
@@ -390,6 +411,7 @@ bool exec_cancel_request(struct exec *exec, struct request *request)
         return false;
     }
     exec_leave_key_queues(exec, request);
+    exec_leave_lock_queues(request);
     exec_leave_loads(request);
     /* Removed last: if a shard was lent, leaving a load completes other loads, which may make the
      * request ready. */

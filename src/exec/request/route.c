@@ -136,6 +136,8 @@ static bool needs_no_shard(const struct request *request)
 struct route exec_route(const struct exec *exec, const struct request *request)
 {
     ASSERT(request->queue != NULL || (request->command->runs & RUN_LOCAL) == 0);
+    if (request->step != NULL)
+        return (struct route){.kind = ROUTE_ONE, .shard = request->step->shard};
     if (request->queue != NULL && needs_no_shard(request))
         return (struct route){.kind = ROUTE_NONE};
     if (request->queue == NULL && (request->command->runs & RUN_ALL_SHARDS) != 0)

@@ -48,8 +48,9 @@ static bool has_restarts_left(const struct request *request)
 bool exec_may_restart_run(const struct run *run)
 {
     const uint32_t never = RUN_ALL_SHARDS | RUN_EXTERNAL;
-    return run->shard != NULL && !run->call.in_transaction && run->lend == NULL &&
-           (run->request->command->runs & never) == 0 && !exec_run_has_changes(run);
+    return run->shard != NULL && run->request->step == NULL && !run->call.in_transaction &&
+           run->lend == NULL && (run->request->command->runs & never) == 0 &&
+           !exec_run_has_changes(run);
 }
 
 /* Returns whether the command has exceeded its memory. A command that deletes many elements frees

@@ -248,9 +248,10 @@ enum { ENTRY_BYTES_PER_WORK = 512 };
 void exec_close_entry_of_run(struct run *run)
 {
     struct exec_shard *es = run->shard;
-    /* An open entry of a run that does not hold its shard belongs to other requests. */
+    /* An open entry of a run that does not hold its shard belongs to other requests, and so does
+     * that of a step. */
     bool has_entry = es != NULL && run->is_exclusive && !run->is_replica && !run->is_aborted;
-    if (!has_entry)
+    if (!has_entry || run->request->step != NULL)
         return;
     bool is_large = es->hot->is_open && exec_run_has_changes(run) && !run->call.block.is_blocked &&
                     es->hot->open_size / ENTRY_BYTES_PER_WORK >= run->exec->env.long_work_min;

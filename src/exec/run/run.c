@@ -212,6 +212,10 @@ static bool may_need_undo(const struct run *run)
 static void separate_changes_of_run(struct run *run)
 {
     ASSERT(!run->has_ended);
+    if (run->request->step != NULL) { /* Its part holds the changes. */
+        run->changes_from = run->shard->hot->tail;
+        return;
+    }
     if (run->shard != NULL) {
         bool can_undo = may_need_undo(run);
         /* Without a savepoint the entry cannot be divided if the run is suspended. Earlier writes

@@ -10,6 +10,7 @@
 #include "exec/state/load.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
+#include "keyspace/hot_held.h"
 #include "keyspace/hot_pages.h"
 
 bool exec_run_has_changes(const struct run *run)
@@ -22,10 +23,13 @@ bool exec_run_has_changes(const struct run *run)
            hot_is_editing(hot);
 }
 
-/* Divides the open entry of a run that has changed data, if the entry still has its savepoint. */
+/* Divides the open entry of a run that has changed data, if the entry still has its savepoint. The
+ * changes of a step are not in the entry. */
 static void divide_entry(struct run *run)
 {
     const struct hot *hot = run->shard->hot;
+    if (hot_diverts_changes(hot))
+        exec_close_entry(run->shard);
     if (!hot_has_savepoint(hot))
         return;
     exec_propose_earlier_changes(run->shard);

@@ -28,17 +28,23 @@ static inline void exec_count_expired(struct exec *exec, struct call_counts coun
     exec->counters.expired_subkeys += counts.expired_subkeys;
 }
 
+/* Counts all but the hits and misses. */
+static inline void exec_count_changes(struct exec *exec, struct call_counts counts)
+{
+    exec_count_expired(exec, counts);
+    exec->counters.messages_sent += counts.messages[MESSAGE_SENT];
+    exec->counters.messages_received += counts.messages[MESSAGE_RECEIVED];
+    exec->counters.messages_deleted += counts.messages[MESSAGE_DELETED];
+    exec->counters.messages_moved += counts.messages[MESSAGE_MOVED];
+}
+
 /* Takes the counts of the call. To be called on the loop when the request has run or is suspended.
  * The home of a forwarded request counts its hits and misses, and this node counts all others. */
 static inline void exec_collect_counts(struct exec *exec, const struct request *request,
                                        struct call *c)
 {
     struct call_counts counts = call_take_counts(c);
-    exec_count_expired(exec, counts);
-    exec->counters.messages_sent += counts.messages[MESSAGE_SENT];
-    exec->counters.messages_received += counts.messages[MESSAGE_RECEIVED];
-    exec->counters.messages_deleted += counts.messages[MESSAGE_DELETED];
-    exec->counters.messages_moved += counts.messages[MESSAGE_MOVED];
+    exec_count_changes(exec, counts);
     if (request->origin != NULL) {
         report_add_lookups(request->origin->report, counts.hits, counts.misses);
     } else {

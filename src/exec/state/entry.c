@@ -5,6 +5,7 @@
 #include "codec/changes.h"
 #include "codec/txn_history.h"
 #include "exec/state/state.h"
+#include "keyspace/hot_held.h"
 
 enum { EFFECTS_KEPT_MAX = 64 << 10 }; /* a larger buffer is freed when the entry closes */
 
@@ -126,13 +127,23 @@ void exec_propose_empty_entry(struct exec_shard *es)
     (void)propose_payload(es, &payload);
 }
 
-void exec_close_entry(struct exec_shard *es)
+static void close_open_entry(struct exec_shard *es)
 {
-    if (!es->hot->is_open)
-        return;
     struct buf payload = {0};
     exec_encode_entry(es, es->hot, &payload);
     exec_propose_entry(es, &payload);
+}
+
+void exec_close_entry(struct exec_shard *es)
+{
+    if (hot_diverts_changes(es->hot)) {
+        struct held_changes *held = hot_end_holding(es->hot);
+        close_open_entry(es);
+        exec_open_entry(es);
+        hot_begin_holding(es->hot, held);
+    } else if (es->hot->is_open && !hot_is_holding(es->hot)) {
+        close_open_entry(es);
+    }
 }
 
 void exec_close_full_entry(struct exec_shard *es)

@@ -161,6 +161,19 @@ void exec_queue_held_events(struct exec_shard *es, struct request *request, uint
     buf_free(events);
 }
 
+void exec_encode_held_events(const struct request *request, struct buf *out)
+{
+    const struct buf *events = &request->result.unpublished;
+    for (size_t at = 0; at < events->size;) {
+        struct waiting_event waiting = read_event(events, at);
+        struct bytes key = bytes_of(events->data + at + sizeof(waiting), waiting.name_size);
+        ASSERT(waiting.event != NULL); /* Only a session publishes messages. */
+        txn_event_append(out, &(struct txn_event){(uint8_t)waiting.database,
+                                                  bytes_of_string(waiting.event), key});
+        at += size_of_event(&waiting);
+    }
+}
+
 void exec_drop_held_events(struct request *request)
 {
     buf_free(&request->result.unpublished);

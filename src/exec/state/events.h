@@ -35,6 +35,9 @@ uint64_t exec_gate_of_next_event(const struct exec_shard *es);
  * they wait for the entry at `index`. */
 void exec_queue_held_events(struct exec_shard *es, struct request *request, uint64_t index);
 
+/* Appends the events that the request has collected, for txn_event_next. */
+void exec_encode_held_events(const struct request *request, struct buf *out);
+
 void exec_drop_held_events(struct request *request);
 
 /* Publishes the events of an applied entry if this node proposed the entry. This may happen after

@@ -175,8 +175,12 @@ void exec_set_lead_term(struct exec_shard *es, uint64_t term)
 bool exec_may_change_shard(const struct exec_shard *es)
 {
     ASSERT(exec_is_lent(es) || !exec_leads(es) || !es->hot->is_replica);
-    return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && exec_leads(es) &&
-           !es->exec->clock_unknown && shard_may_execute(es->shard) &&
+    return (es->holder == NULL || NODE_MUTANT(holder_is_ignored)) && exec_may_propose(es);
+}
+
+bool exec_may_propose(const struct exec_shard *es)
+{
+    return exec_leads(es) && !es->exec->clock_unknown && shard_may_execute(es->shard) &&
            !shard_is_transferring(es->shard);
 }
 
@@ -197,25 +201,30 @@ static bool has_lease(struct exec_shard *es)
 /* Returns whether a quorum has confirmed the leadership of this node since the request arrived.
  * Starts a heartbeat round for the request if it has none. After a failed transfer of leadership,
  * only such rounds can confirm reads, because the leader has no lease until its term ends. */
-static bool has_quorum_confirmed_leadership(const struct exec_shard *es, struct request_wait *wait)
+static bool has_quorum_confirmed_leadership(const struct exec_shard *es, struct read_round *round)
 {
     ASSERT(exec_leads(es));
-    bool has_round = wait->read_round != 0 && wait->read_term == es->leadership.term;
+    bool has_round = round->number != 0 && round->term == es->leadership.term;
     if (has_round)
-        return shard_confirmed_read_round(es->shard) >= wait->read_round;
+        return shard_confirmed_read_round(es->shard) >= round->number;
     struct raft_read read = shard_confirm_read(es->shard, es->exec->now.boot_us, false);
-    wait->read_term = es->leadership.term;
-    wait->read_round = read.verdict == RAFT_READ_WAIT ? read.round : 0;
+    round->term = es->leadership.term;
+    round->number = read.verdict == RAFT_READ_WAIT ? read.round : 0;
     return read.verdict == RAFT_READ_NOW;
 }
 
 /* If the node is the only voter, its lease is always valid once the first entry of its term is
  * applied. */
-bool exec_confirm_read(struct exec_shard *es, struct request *request)
+bool exec_confirm_leadership(struct exec_shard *es, struct read_round *round)
 {
     ASSERT(shard_may_execute(es->shard));
     bool uses_lease = !es->exec->limits.reads_need_quorum;
-    return (uses_lease && has_lease(es)) || has_quorum_confirmed_leadership(es, &request->wait);
+    return (uses_lease && has_lease(es)) || has_quorum_confirmed_leadership(es, round);
+}
+
+bool exec_confirm_read(struct exec_shard *es, struct request *request)
+{
+    return exec_confirm_leadership(es, &request->wait.read_round);
 }
 
 bool exec_confirm_read_of_next_shard(struct exec_shard *es, struct request *request)
@@ -225,7 +234,7 @@ bool exec_confirm_read_of_next_shard(struct exec_shard *es, struct request *requ
     if (!exec_confirm_read(es, request))
         return false;
     request->wait.confirmed_shards = es->id + 1;
-    request->wait.read_round = 0;
+    request->wait.read_round.number = 0;
     return true;
 }
 

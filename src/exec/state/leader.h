@@ -6,6 +6,7 @@
 #include "exec/exec.h"
 
 struct exec_shard;
+struct read_round;
 
 enum { EXEC_ADDRESS_SIZE = 288 };
 
@@ -31,11 +32,15 @@ void exec_set_lead_term(struct exec_shard *es, uint64_t term);
 /* Returns whether commands and background jobs may change the shard now. This node must lead the
  * shard and serve requests, and no run may have locked the shard. */
 bool exec_may_change_shard(const struct exec_shard *es);
+/* The same for the run that has locked the shard. */
+bool exec_may_propose(const struct exec_shard *es);
 
 /* L9: returns whether a lease, or a heartbeat round that began after the request arrived, has
  * confirmed that this node leads the shard. Replies that wait for no log entry need this. Starts a
  * round if the request has none. request->wait keeps its number, so no second round is started. */
 bool exec_confirm_read(struct exec_shard *es, struct request *request);
+/* The same without a request. The round begins after the first call. */
+bool exec_confirm_leadership(struct exec_shard *es, struct read_round *round);
 
 /* The same for a request that reads several shards, in the order of their ids. A shard that an
  * earlier attempt has confirmed needs no second round. */

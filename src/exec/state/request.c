@@ -44,7 +44,8 @@ static bool uses_shards(const struct command *command)
 /* A request with a token always writes its reply. */
 bool exec_has_write_command(const struct request *request)
 {
-    return request->token != NULL || has_matching_command(request, is_write_command);
+    return request->token != NULL || has_matching_command(request, is_write_command) ||
+           (request->step != NULL && request->step->writes);
 }
 
 static bool has_write_flag(const struct command *command)
@@ -64,7 +65,13 @@ static bool adds_data(const struct command *command)
 
 bool exec_request_adds_data(const struct request *request)
 {
-    return has_matching_command(request, adds_data);
+    return has_matching_command(request, adds_data) &&
+           (request->step == NULL || request->step->adds_data);
+}
+
+bool exec_request_lists_keys(const struct request *request)
+{
+    return has_matching_command(request, spans_shards);
 }
 
 bool exec_request_may_write(const struct request *request)
@@ -82,7 +89,7 @@ bool exec_request_changes_records(const struct request *request)
     return has_matching_command(request, changes_records);
 }
 
-/* FUNCTION LOAD runs the code of the library. */
+/* FUNCTION LOAD runs the code of the library. Any later step of a whole part may be one. */
 static bool runs_lua(const struct command *command)
 {
     return is_script(command) ||
@@ -91,14 +98,15 @@ static bool runs_lua(const struct command *command)
 
 bool exec_request_runs_scripts(const struct request *request)
 {
-    return has_matching_command(request, runs_lua);
+    return request->step != NULL ? request->step->is_whole
+                                 : has_matching_command(request, runs_lua);
 }
 
 /* Returns false if there is only one shard, because KEYS and similar commands then read nothing
  * outside of the transaction's shard. */
 bool exec_request_spans_shards(const struct exec *exec, const struct request *request)
 {
-    return request->queue != NULL && exec->shard_count > 1 &&
+    return request->queue != NULL && request->step == NULL && exec->shard_count > 1 &&
            has_matching_command(request, spans_shards);
 }
 

@@ -11,6 +11,7 @@
 #include "keyspace/signals/waiters.h"
 
 struct exec;
+struct lock_user;
 struct session;
 struct report_writer;
 struct run;
@@ -77,6 +78,11 @@ enum request_stage {
     STAGE_BLOCKED,
 };
 
+/* The heartbeat round for which a read waits if the leader has no lease. All zero: none yet. */
+struct read_round {
+    uint64_t number, term;
+};
+
 /* The state that exec keeps for a request. The caller provides the memory and does not read it. */
 struct request_wait {
     struct list link;  /* on one of exec's lists of requests */
@@ -87,9 +93,9 @@ struct request_wait {
     enum request_stage stage;
     /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */
     uint32_t confirmed_shards;
-    /* If the leader has no lease, the request waits for the heartbeat round with this number and
-     * term. */
-    uint64_t read_round, read_term;
+    struct read_round read_round;
+    struct lock_user
+        *lock_user; /* its place among those that wait for locks (locking.h), or NULL */
     /* When a replica first checked the request, in microseconds since boot; 0: never. */
     uint64_t replica_since_us;
     uint32_t load_rounds; /* how often the request has waited until cold keys were loaded */
@@ -148,6 +154,13 @@ struct exec_hashed_key {
     uint64_t order;
 };
 
+/* Describes a request that is a step of a transaction (exec/part/step.h). Plain data. */
+struct request_step {
+    uint32_t shard;
+    bool is_whole;          /* Its part locks the whole shard. */
+    bool writes, adds_data; /* A command of the transaction does this, in any shard. */
+};
+
 /* What a request has done. Valid when the request is complete. */
 struct request_result {
     /* Log entries for which the reply waits; valid until the next exec_run or
@@ -197,6 +210,7 @@ struct request {
      * shards is not limited to those that this node leads. */
     bool can_be_forwarded;
     const struct exec_origin *origin; /* NULL: the client is connected to this node */
+    const struct request_step *step;  /* NULL: the request is not a step */
     /* How long the client has waited for this request at other leaders, in microseconds. The
      * timeout of a blocking command begins that much earlier. */
     uint64_t waited_us;
@@ -250,6 +264,8 @@ static inline void request_set_gate(struct request *request, struct exec_gate ga
 /* Returns the shard to which a command for all shards is limited, or SHARD_ALL. */
 static inline uint32_t request_only_shard(const struct request *request)
 {
+    if (request->step != NULL)
+        return request->step->shard;
     return request->origin == NULL ? SHARD_ALL : request->origin->only_shard;
 }
 
@@ -279,6 +295,9 @@ bool exec_request_may_write(const struct request *request);
 
 /* Returns whether a command of the request may need more memory. Scripts do not count. */
 bool exec_request_adds_data(const struct request *request);
+
+/* Returns whether a command of the request uses all keys, like KEYS. */
+bool exec_request_lists_keys(const struct request *request);
 
 /* Returns whether a command of the request runs a script. Its fiber then needs a larger stack. */
 bool exec_request_runs_scripts(const struct request *request);

@@ -29,6 +29,7 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
                                      .last_slot = (uint16_t)(end_slot - 1),
                                      .applied_index = shard_applied_index(es->shard),
                                      .is_memory_only = options->is_memory_only});
+    exec_init_locks(es);
     list_init(&es->queue);
     list_init(&es->loads.all);
 }
@@ -55,6 +56,7 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->env.has_many_shards = options->shard_count > 1;
     request_queues_init(&exec->queues);
     list_init(&exec->blocked.all);
+    list_init(&exec->locking.waiting);
     list_init(&exec->loader.deferred);
     for (uint32_t id = 0; id < exec->shard_count; id++)
         init_shard(exec, options, id);
@@ -77,6 +79,7 @@ static void free_shard(struct exec_shard *es)
     hash_index_fini(&es->loads.by_ticket);
     hash_index_fini(&es->blocking.tokens);
     hot_free(es->hot);
+    exec_free_locks(es);
     exec_free_events(es);
     exec_drop_effects(es);
 }
@@ -87,6 +90,7 @@ void exec_state_free(struct exec *exec)
         free_shard(&exec->shards[id]);
     ASSERT(list_is_empty(&exec->loader.deferred));
     buf_free(&exec->loader.key_row);
+    buf_free(&exec->locking.scratch);
     mem_free(exec->blocked.deadlines);
     mem_free(exec->shards);
     mem_free(exec->gates);

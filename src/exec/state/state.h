@@ -16,6 +16,7 @@
 #include "exec/state/large_entry.h"
 #include "exec/state/leader.h"
 #include "exec/state/load.h"
+#include "exec/state/locking.h"
 #include "exec/state/queue.h"
 #include "placement/router.h"
 #include "shard/agenda.h"
@@ -49,6 +50,7 @@ struct exec_shard {
     struct term_history history;
     struct shard_loads loads;
     struct shard_blocking blocking;
+    struct shard_locks locks;
     struct effects effects;
     struct event_queue events;
     struct large_entry large;
@@ -121,6 +123,7 @@ struct exec {
 
     struct request_queues queues;
     struct blocked_requests blocked;
+    struct locking locking;
     struct loader loader;
     struct exec_gate *gates; /* gates of the request that was completed last (gate.h) */
 

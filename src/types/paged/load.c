@@ -137,8 +137,9 @@ static bool has_children_in_memory(struct page *page)
 
 static bool try_to_drop(struct paged *paged, struct page *page, uint64_t applied_index)
 {
-    if (page_is_pinned(paged, page) ||
-        (page->log_index > applied_index && !NODE_MUTANT(changed_pages_are_dropped)) ||
+    bool is_ahead = page->log_index > applied_index ||
+                    (page->log_index != 0 && paged->kept_until > applied_index);
+    if (page_is_pinned(paged, page) || (is_ahead && !NODE_MUTANT(changed_pages_are_dropped)) ||
         has_children_in_memory(page))
         return false;
     if (paged->chunks != NULL)
@@ -154,6 +155,11 @@ static bool try_to_drop(struct paged *paged, struct page *page, uint64_t applied
     descriptor->page = NULL;
     page_free(paged, page);
     return true;
+}
+
+void paged_keep_written_pages(struct paged *paged, uint64_t log_index)
+{
+    paged->kept_until = log_index;
 }
 
 size_t paged_drop_pages(struct paged *paged, uint64_t applied_index, size_t size)

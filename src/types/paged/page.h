@@ -99,6 +99,7 @@ struct paged {
     uint64_t version;    /* changes when a pointer to a page, or a position, may become invalid */
     struct list recency; /* all pages in memory, the least recently used first */
     size_t page_count, memory;
+    uint64_t kept_until; /* see paged_keep_written_pages */
     struct buf retired;  /* struct retired_page */
     struct buf expected; /* expect.c */
     uint64_t expected_in_command;

@@ -142,6 +142,10 @@ MUST_USE enum page_install paged_install(struct paged *paged, const struct page_
  * hundred pages in a row that must stay; the next call continues behind them. */
 size_t paged_drop_pages(struct paged *paged, uint64_t applied_index, size_t size);
 
+/* For changes whose rows reach the log later than paged_write_changes was told: no page that was
+ * ever written is dropped before `log_index` is applied. Replaces the index of an earlier call. */
+void paged_keep_written_pages(struct paged *paged, uint64_t log_index);
+
 /* Returns pager.clock at the last use of the page that paged_drop_pages examines first, or
  * UINT64_MAX if no page is in memory. O(1). */
 uint64_t paged_oldest_use(const struct paged *paged);

@@ -1,0 +1,682 @@
+#include "exec/part/step.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "commands/call_run.h"
+#include "exec/paging/paging.h"
+#include "exec/part/part.h"
+#include "exec/run/run.h"
+#include "exec/run/suspend.h"
+#include "exec/state/counters.h"
+#include "exec/state/entry.h"
+#include "exec/state/gate.h"
+#include "keyspace/hot_pages.h"
+#include "keyspace/signals/watch.h"
+
+enum {
+    PART_SIZE_MAX = 128 << 20,
+    LOCKS_MAX = 1000000, /* on a node; further transactions wait before their first lock */
+    /* The results of one step; the rest of a message is left for the events of its last command. */
+    RESULTS_SIZE_MAX = TXN_MESSAGE_MAX - (64 << 20),
+};
+
+/* The content of a STEP message. */
+struct step_input {
+    uint16_t flags; /* enum txn_flag */
+    struct buf payload;
+    struct buf locks; /* those of the message, and those of the commands */
+    int count;
+    struct txn_command *encoded;
+    struct queued *commands;
+    struct bytes *arguments;
+    bool has_locks;
+    uint64_t last_change_index; /* of the shard at the first admission, plus 1 */
+};
+
+struct step {
+    struct request request;
+    struct request_step traits;
+    struct exec_shard *es;
+    struct list link;  /* parts->steps */
+    struct part *part; /* NULL: the step is abandoned, or has done its work */
+    struct step_input input;
+    bool is_open, is_idle;
+    struct buf reply, events, changes; /* of the present command */
+    struct reply_bound bound;
+    struct buf results;
+};
+
+static const struct command STEP_COMMAND = {
+    .name = "transaction-step", .arity = 1, .runs = RUN_SUSPENDS | RUN_INTERNAL};
+static const struct bytes STEP_NAME = {(const uint8_t *)"transaction-step", 16};
+
+static struct step *step_of(struct request *request)
+{
+    return CONTAINER_OF(request, struct step, request);
+}
+
+uint64_t step_size_max(const struct exec *exec)
+{
+    return exec->limits.entry_size_max < PART_SIZE_MAX ? exec->limits.entry_size_max
+                                                       : PART_SIZE_MAX;
+}
+
+bool step_is_open(const struct step *step)
+{
+    return step != NULL && step->is_open;
+}
+
+bool step_has_run(const struct step *step)
+{
+    return step != NULL && step->request.wait.run != NULL;
+}
+
+bool step_is_idle(const struct step *step)
+{
+    return step != NULL && step->is_idle;
+}
+
+/* ---- reading the message ---- */
+
+static void free_input(struct step_input *input)
+{
+    buf_free(&input->payload);
+    buf_free(&input->locks);
+    mem_free(input->encoded);
+    mem_free(input->commands);
+    mem_free(input->arguments);
+    *input = (struct step_input){0};
+}
+
+static const struct command *find_command(const struct parts *parts, uint8_t flags,
+                                          const struct bytes *argv, int argc)
+{
+    const struct command *container;
+    if ((flags & TXN_COMMAND_INTERNAL) == 0)
+        return command_table_resolve(command_table_before_renames(parts->exec->table), argv, argc,
+                                     &container);
+    return parts->coordinators.find_internal_command == NULL
+               ? NULL
+               : parts->coordinators.find_internal_command(argv[0]);
+}
+
+/* Other commands need a session, or a run of their own. */
+static bool may_execute(const struct part *part, const struct queued *queued)
+{
+    const uint32_t never = RUN_LOCAL | RUN_QUEUE | RUN_SCRIPT | RUN_WRAPS;
+    const uint32_t whole = RUN_ALL_SHARDS | RUN_CHANGES_RECORDS;
+    const struct command *command = queued->command;
+    return command != NULL && command->function != NULL && (command->runs & never) == 0 &&
+           !command_is_upstream_batch(command) &&
+           (part->held.is_whole || (command->runs & whole) == 0) &&
+           command_arity_fits(command, queued->argc) &&
+           !call_has_long_key(command, queued->argv, queued->argc);
+}
+
+static bool allocate_commands(struct step_input *input)
+{
+    struct bytes rest = buf_bytes(&input->payload);
+    struct txn_command command;
+    size_t argc = 0;
+    for (; txn_command_next(&rest, &command); input->count++)
+        argc += (size_t)command.argc;
+    input->encoded = mem_alloc((size_t)(input->count + 1) * sizeof(*input->encoded));
+    input->commands = mem_alloc((size_t)(input->count + 1) * sizeof(*input->commands));
+    input->arguments = mem_alloc((argc + 1) * sizeof(*input->arguments));
+    return rest.size == 0;
+}
+
+static bool read_input(const struct part *part, const struct txn_message *message,
+                       struct step_input *input)
+{
+    struct txn_lock lock;
+    input->flags = message->flags;
+    buf_append(&input->payload, message->payload);
+    for (struct bytes rest = message->locks; txn_lock_next(&rest, &lock);) {
+        if (lock.keyspace >= HOT_KEYSPACES || lock.key.size > OBJECT_KEY_MAX)
+            return false;
+        txn_lock_append(&input->locks,
+                        exec_lock_of_key(lock.keyspace, lock.key, lock.is_exclusive));
+    }
+    if (!allocate_commands(input))
+        return false;
+    struct bytes rest = buf_bytes(&input->payload), *argv = input->arguments;
+    for (int i = 0; txn_command_next(&rest, &input->encoded[i]); i++) {
+        const struct txn_command *encoded = &input->encoded[i];
+        struct queued *queued = &input->commands[i];
+        txn_command_read_arguments(encoded, argv);
+        *queued = (struct queued){find_command(part->parts, encoded->flags, argv, encoded->argc),
+                                  argv, encoded->argc};
+        if (encoded->database >= HOT_DATABASES || !may_execute(part, queued))
+            return false;
+        exec_append_locks(&input->locks, queued, exec_command_writes(queued->command));
+        argv += encoded->argc;
+    }
+    return true;
+}
+
+static struct step *step_new(struct part *part)
+{
+    struct step *step = mem_zero(sizeof(*step));
+    step->part = part;
+    step->es = shard_of_part(part);
+    step->traits =
+        (struct request_step){.shard = shard_of_part(part)->id, .is_whole = part->held.is_whole};
+    step->request = (struct request){.command = &STEP_COMMAND,
+                                     .argv = &STEP_NAME,
+                                     .argc = 1,
+                                     .reply = {.out = &step->reply, .protocol = 2},
+                                     .step = &step->traits};
+    request_begin(&step->request);
+    list_push_back(&part->parts->steps, &step->link);
+    return step;
+}
+
+bool step_begin(struct part *part, const struct txn_message *message)
+{
+    struct step_input input = {0};
+    ASSERT(part->step == NULL || part->step->is_idle);
+    if (!read_input(part, message, &input)) {
+        free_input(&input);
+        return false;
+    }
+    struct step *step = part->step = part->step != NULL ? part->step : step_new(part);
+    free_input(&step->input);
+    step->input = input;
+    step->request.queue = input.commands;
+    step->request.queue_count = input.count;
+    step->traits.writes = (input.flags & TXN_WRITES) != 0;
+    step->traits.adds_data = (input.flags & TXN_ADDS_DATA) != 0;
+    step->is_open = true;
+    step->is_idle = false;
+    exec_make_request_ready(part->parts->exec, &step->request);
+    return true;
+}
+
+/* ---- ending ---- */
+
+static void step_free(struct step *step)
+{
+    ASSERT(step->part == NULL && step->request.wait.run == NULL);
+    list_remove(&step->link);
+    free_input(&step->input);
+    buf_free(&step->reply);
+    buf_free(&step->events);
+    buf_free(&step->changes);
+    buf_free(&step->results);
+    buf_free(&step->request.block_state);
+    exec_drop_held_events(&step->request);
+    mem_free(step);
+}
+
+static void leave_part(struct step *step)
+{
+    if (step->part != NULL)
+        step->part->step = NULL;
+    step->part = NULL;
+    step->is_open = false;
+}
+
+void step_abandon(struct step *step)
+{
+    if (step == NULL)
+        return;
+    if (step->is_idle && step_has_run(step))
+        exec_make_request_ready(step->part->parts->exec, &step->request);
+    step->is_idle = false;
+    leave_part(step);
+}
+
+void step_fail(struct step *step, enum txn_status status, struct bytes payload)
+{
+    if (!step_is_open(step))
+        return;
+    step->is_open = false;
+    part_send(step->part, (struct txn_message){.kind = TXN_RESULT,
+                                               .status = status,
+                                               .term = step->part->term,
+                                               .payload = payload});
+}
+
+static void refuse_step(struct step *step, const char *error)
+{
+    part_abort(step->part, TXN_REFUSED, bytes_of_string(error));
+}
+
+void step_end(struct request *request)
+{
+    struct step *step = step_of(request);
+    struct part *part = step->part;
+    const struct buf *reply = &step->reply;
+    bool is_refused = request->result.redirect.reason == EXEC_REDIRECT_NONE && reply->size > 3 &&
+                      reply->data[0] == '-';
+    step_fail(step, is_refused ? TXN_REFUSED : TXN_LOST,
+              is_refused ? bytes_of(reply->data + 1, reply->size - 3) : bytes_of(NULL, 0));
+    leave_part(step);
+    step_free(step);
+    if (part != NULL)
+        part_abort(part, TXN_LOST, bytes_of(NULL, 0));
+}
+
+void step_end_run(struct step *step)
+{
+    struct run *run = step->request.wait.run;
+    struct exec *exec = run->exec;
+    struct run *outer = exec->env.context;
+    ASSERT(step->is_idle);
+    step->is_idle = false;
+    leave_part(step);
+    exec_set_current_run(exec, NULL);
+    enum exec_result result = exec_resume_run(run);
+    ASSERT(result == EXEC_DONE);
+    exec_set_current_run(exec, outer);
+    step_free(step);
+}
+
+void steps_free(struct parts *parts)
+{
+    while (!list_is_empty(&parts->steps)) {
+        struct step *step = CONTAINER_OF(parts->steps.next, struct step, link);
+        exec_leave_loads(&step->request);
+        list_remove(&step->request.wait.link);
+        step_free(step);
+    }
+}
+
+/* ---- locks ---- */
+
+static void end_by_conflict(struct part *part, struct txn_lock conflict)
+{
+    struct buf payload = {0};
+    if (conflict.key.data != NULL)
+        txn_lock_append(&payload, conflict);
+    part_abort(part, TXN_CONFLICT, buf_bytes(&payload));
+    buf_free(&payload);
+}
+
+static bool would_exceed_lock_limit(const struct step *step)
+{
+    const struct part *part = step->part;
+    return part->parts->exec->locking.lock_count >= LOCKS_MAX &&
+           list_is_empty(&part->locks.owner.held) && step->input.locks.size > 0;
+}
+
+/* At the limit of locks, only a transaction without locks may wait: others could wait for ever. */
+static enum lock_verdict acquire_locks(struct step *step, struct txn_lock *conflict)
+{
+    struct part *part = step->part;
+    struct lock_request request = {
+        .scope = part->held.is_whole ? LOCK_WHOLE_SHARD : LOCK_KEYS,
+        .keys = part->held.is_whole ? bytes_of(NULL, 0) : buf_bytes(&step->input.locks),
+        .may_wait = (step->input.flags & TXN_MAY_WAIT) != 0 || NODE_MUTANT(txn_everybody_waits)};
+    if (!would_exceed_lock_limit(step))
+        return exec_acquire_locks(&part->locks, &request, conflict);
+    struct bytes first = buf_bytes(&step->input.locks);
+    bool has_lock = txn_lock_next(&first, conflict);
+    ASSERT(has_lock);
+    exec_release_locks(&part->locks);
+    return request.may_wait ? LOCK_WAITS : LOCK_DIES;
+}
+
+bool step_take_locks(struct request *request, enum exec_result *result)
+{
+    struct step *step = step_of(request);
+    struct exec_shard *es = step->es;
+    if (step->is_open && (step->input.has_locks || !exec_leads(es)))
+        return true;
+    if (step->is_open && !shard_may_execute(es->shard)) { /* Further P rows may be applied. */
+        *result = exec_wait_for_locks(&step->part->locks, request);
+        if (exec_is_lock_wait_late(&step->part->locks))
+            refuse_step(step,
+                        "CLUSTERDOWN The new leader of a shard cannot commit its first entry");
+        return false;
+    }
+    struct txn_lock conflict;
+    enum lock_verdict verdict = step->is_open ? acquire_locks(step, &conflict) : LOCK_DIES;
+    step->input.has_locks = verdict == LOCK_GRANTED;
+    if (verdict == LOCK_GRANTED)
+        return true;
+    if (verdict == LOCK_WAITS && !exec_is_lock_wait_late(&step->part->locks)) {
+        *result = exec_wait_for_locks(&step->part->locks, request);
+        return false;
+    }
+    if (verdict == LOCK_WAITS)
+        refuse_step(step, EXEC_LOCKED_TOO_LONG);
+    else if (step->is_open)
+        end_by_conflict(step->part, conflict);
+    *result = exec_complete_request(es->exec, request, 0);
+    return false;
+}
+
+/* ---- executing commands ---- */
+
+static uint8_t protocol_of(uint8_t flags)
+{
+    if ((flags & TXN_COMMAND_STORED) != 0)
+        return REPLY_STORED;
+    return (flags & TXN_COMMAND_RESP3) != 0 ? 3 : 2;
+}
+
+static void prepare_call(struct run *run, const struct queued *queued, struct txn_command encoded)
+{
+    struct step *step = step_of(run->request);
+    struct exec *exec = run->exec;
+    bool may_block = (encoded.flags & TXN_COMMAND_MAY_BLOCK) != 0;
+    buf_clear(&step->reply);
+    buf_clear(&step->request.block_state);
+    exec_drop_held_events(&step->request);
+    step->bound = (struct reply_bound){.size_max = RESULTS_SIZE_MAX};
+    const struct call_setup setup = {
+        .argv = queued->argv,
+        .argc = queued->argc,
+        .command = queued->command,
+        .table = command_table_before_renames(exec->table),
+        .reply = {&step->reply, protocol_of(encoded.flags), &step->bound},
+        .database = encoded.database,
+        .now_us = step->part->time_us,
+        .random = prng_next(&exec->prng),
+        .in_transaction = !may_block,
+        .in_script = (encoded.flags & TXN_COMMAND_IN_SCRIPT) != 0,
+        .keeps_access =
+            (step->input.flags & TXN_NO_TOUCH) != 0 || (encoded.flags & TXN_COMMAND_QUIET) != 0,
+        .env = &exec->env,
+        .entry_size_max = step_size_max(exec),
+        .gap_size = step->part->gap_size,
+        .block_state = may_block ? &step->request.block_state : NULL,
+    };
+    call_init(&run->call, &setup);
+    call_use_shard(&run->call, run->shard->hot);
+}
+
+/* Returns false if the part has ended instead. It cannot wait, because it holds the shard. */
+static bool lock_exclusively(struct part *part, const struct queued *queued)
+{
+    struct buf locks = {0};
+    struct txn_lock conflict;
+    exec_append_locks(&locks, queued, true);
+    const struct lock_request request = {.keys = buf_bytes(&locks)};
+    bool is_granted = part->held.is_whole ||
+                      exec_acquire_locks(&part->locks, &request, &conflict) == LOCK_GRANTED;
+    if (!is_granted)
+        end_by_conflict(part, conflict);
+    buf_free(&locks);
+    return is_granted;
+}
+
+/* A read that finds expired elements cannot hide them, so it runs again as a write. */
+static void run_command(struct run *run, int at)
+{
+    struct step *step = step_of(run->request);
+    const struct queued *queued = &step->input.commands[at];
+    bool only_reads =
+        !exec_command_writes(queued->command) && !command_uses_queues(queued->command);
+    prepare_call(run, queued, step->input.encoded[at]);
+    hot_keep_expired(run->shard->hot, only_reads);
+    call_run(&run->call);
+    if (run->is_aborted || !step->is_open || !step->part->held.needs_expiry ||
+        !lock_exclusively(step->part, queued))
+        return;
+    prepare_call(run, queued, step->input.encoded[at]);
+    hot_keep_expired(run->shard->hot, false);
+    call_run(&run->call);
+}
+
+static uint8_t result_flags_of(const struct call *c)
+{
+    bool has_failed = c->reply.out->size > 0 && c->reply.out->data[0] == '-';
+    return (uint8_t)((has_failed ? TXN_RESULT_FAILED : 0) |
+                     (c->fails_run ? TXN_RESULT_FAILS_RUN : 0) |
+                     (c->block.is_blocked ? TXN_RESULT_BLOCKED : 0));
+}
+
+static void append_result(struct run *run, uint8_t flags)
+{
+    struct step *step = step_of(run->request);
+    struct call *c = &run->call;
+    bool is_quiet = (flags & TXN_COMMAND_QUIET) != 0;
+    const struct call_counts counts = call_take_counts(c);
+    exec_count_changes(run->exec, counts);
+    buf_clear(&step->events);
+    buf_clear(&step->changes);
+    if (!is_quiet)
+        exec_encode_held_events(&step->request, &step->events);
+    exec_drop_held_events(&step->request);
+    hot_take_descriptions(run->shard->hot, &step->changes);
+    if (step->bound.is_exceeded ||
+        step->results.size + step->reply.size + step->events.size + step->changes.size >
+            RESULTS_SIZE_MAX) {
+        refuse_step(step,
+                    "ERR the reply of one shard to a request over several shards is too large");
+        return;
+    }
+    txn_result_append(&step->results, &(struct txn_result){.flags = result_flags_of(c),
+                                                           .hits = is_quiet ? 0 : counts.hits,
+                                                           .misses = is_quiet ? 0 : counts.misses,
+                                                           .changed_keys = c->changes,
+                                                           .reply = buf_bytes(&step->reply),
+                                                           .events = buf_bytes(&step->events),
+                                                           .changes = buf_bytes(&step->changes)});
+    step->part->gap_size = c->gap_size;
+    step->part->has_failed = c->fails_run;
+}
+
+static bool is_described(const struct step *step)
+{
+    return (step->input.flags & TXN_DESCRIBED) != 0 && !step->es->exec->is_memory_only;
+}
+
+static void send_results(struct step *step)
+{
+    struct part *part = step->part;
+    const struct hot *hot = shard_of_part(part)->hot;
+    part->has_changes = part->held.is_whole ? hot_has_changes(hot) : held_has_objects(&part->held);
+    part->active_us = part->parts->exec->now.boot_us;
+    step->is_open = false;
+    part_send(part,
+              (struct txn_message){.kind = TXN_RESULT,
+                                   .flags = (uint16_t)((part->has_changes ? TXN_HAS_CHANGES : 0) |
+                                                       (is_described(step) ? TXN_DESCRIBED : 0)),
+                                   .term = part->term,
+                                   .payload = buf_bytes(&step->results)});
+    buf_free(&step->results);
+    if (NODE_MUTANT(txn_reader_unlocks_early) && !part->has_changes && !part->held.is_whole)
+        exec_release_locks(&part->locks);
+}
+
+/* Lets other shards continue after each slice of a long step. */
+static bool may_run_command(struct run *run, int at)
+{
+    struct step *step = step_of(run->request);
+    if (at > 0 && (uint64_t)at % run->exec->env.long_work_min == 0 && !run->is_aborted) {
+        exec_wake_now(run->exec);
+        (void)!exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
+    }
+    return !run->is_aborted && step->is_open && !step->part->has_failed;
+}
+
+/* After an abort of the run, the part may be freed, and hot memory must not be used. */
+static void execute_commands(struct run *run)
+{
+    struct step *step = step_of(run->request);
+    hot_describe_held_changes(run->shard->hot, is_described(step));
+    for (int at = 0; at < step->input.count && may_run_command(run, at); at++) {
+        run_command(run, at);
+        if (!run->is_aborted && step->is_open)
+            append_result(run, step->input.encoded[at].flags);
+    }
+    if (!run->is_aborted && step->is_open)
+        send_results(step);
+}
+
+/* The run must end without a reply, a gate, a block or events: the coordinator has them. */
+static void clear_call(struct run *run)
+{
+    struct step *step = step_of(run->request);
+    buf_clear(&step->reply);
+    exec_drop_held_events(&step->request);
+    call_init(&run->call, &(struct call_setup){.argv = &STEP_NAME,
+                                               .argc = 1,
+                                               .command = &STEP_COMMAND,
+                                               .reply = step->request.reply,
+                                               .env = &run->exec->env});
+}
+
+static void execute_step(struct run *run)
+{
+    struct step *step = step_of(run->request);
+    hot_begin_holding(run->shard->hot, &step->part->held);
+    execute_commands(run);
+    clear_call(run);
+    if (run->is_aborted)
+        return;
+    (void)hot_end_holding(run->shard->hot);
+    leave_part(step);
+}
+
+/* ---- whole parts ---- */
+
+/* The changes of a whole part are undone by a return to the applied state. A stall is reported by
+ * parts_continue, which closes the step. Returns false if the run was aborted. */
+static bool wait_until_all_is_applied(struct run *run)
+{
+    struct exec_shard *es = run->shard;
+    exec_close_entry(es);
+    while (step_of(run->request)->is_open &&
+           (shard_applied_index(es->shard) < shard_last_index(es->shard) ||
+            hot_has_applied_changes(es->hot) || es->large.entry != NULL)) {
+        if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_ABORTED)
+            return false;
+    }
+    exec_open_entry(es);
+    return true;
+}
+
+/* The later steps of a whole part pass no admission, because their run holds the shard. */
+static void refuse_if_writes_are_refused(struct step *step)
+{
+    const struct exec *exec = step->es->exec;
+    for (int i = 0; i < step->input.count && step->is_open && exec->refusal.error != NULL; i++) {
+        const struct command *command = step->input.commands[i].command;
+        if (exec_command_writes(command) && (command->runs & RUN_MAKES_ROOM) == 0)
+            refuse_step(step, exec->refusal.error);
+    }
+}
+
+static void execute_steps_of_whole_part(struct run *run)
+{
+    struct step *step = step_of(run->request);
+    clear_call(run);
+    if (!wait_until_all_is_applied(run))
+        return;
+    if (!step->is_open) {
+        leave_part(step);
+        return;
+    }
+    hot_begin_holding(run->shard->hot, &step->part->held);
+    watch_hold_notifications(run->shard->watches);
+    while (step->part != NULL && !run->is_aborted) {
+        refuse_if_writes_are_refused(step);
+        execute_commands(run);
+        clear_call(run);
+        step->is_idle = !run->is_aborted;
+        if (step->is_idle)
+            (void)!exec_suspend(run, RUN_KEEPS_NOTHING);
+    }
+}
+
+/* ---- starting ---- */
+
+static uint64_t find_change_index(const struct hot *hot, struct txn_lock lock)
+{
+    uint64_t newest = 0;
+    int first = lock.keyspace, last = lock.keyspace == 0 ? HOT_DATABASES - 1 : lock.keyspace;
+    for (int i = first; i <= last; i++) {
+        const struct keyspace *keyspace = hot->databases[i];
+        if (keyspace->table.count == 0)
+            continue;
+        uint16_t slot =
+            i == HOT_TOKENS ? hot->first_slot : keyspace_slot_of_key(hot, keyspace, lock.key);
+        const struct object *object =
+            table_find(&keyspace->table, hot_key_order(hot, slot, lock.key), lock.key);
+        uint64_t index = hot_object_change_index(hot, keyspace, object);
+        newest = index > newest ? index : newest;
+    }
+    return newest;
+}
+
+/* The part must not show or keep a change that another leader may replace: its transaction commits
+ * in another log. The lock of the queues names no key, so it waits for all earlier changes. */
+static bool has_unapplied_keys(struct step *step, const struct hot *hot)
+{
+    struct txn_lock lock;
+    if (step->input.last_change_index == 0)
+        step->input.last_change_index = hot_last_change_index(hot) + 1;
+    if (hot_last_change_index(hot) == 0 || NODE_MUTANT(txn_part_reads_uncommitted))
+        return false;
+    for (struct bytes rest = buf_bytes(&step->input.locks); txn_lock_next(&rest, &lock);) {
+        uint64_t index = lock.keyspace == HOT_QUEUES ? step->input.last_change_index - 1
+                                                     : find_change_index(hot, lock);
+        if (index > hot->released)
+            return true;
+    }
+    return hot->map_index > hot->released;
+}
+
+/* A held value is loaded by its command, because this load could wait for a conversion. */
+static void load_keys(struct exec_shard *es, struct step *step, int at)
+{
+    const struct queued *queued = &step->input.commands[at];
+    struct keyspace *keyspace = es->hot->databases[step->input.encoded[at].database];
+    if (keyspace->is_complete || command_uses_queues(queued->command))
+        return;
+    bool needs_value = call_needs_values(queued->command, queued->argv, queued->argc) &&
+                       (queued->command->runs & RUN_PARTS) == 0;
+    struct command_key_list list;
+    command_key_list_init(&list, queued->command, queued->argv, queued->argc);
+    for (int i = 0; i < list.count; i++) {
+        struct bytes key = queued->argv[list.keys[i].position];
+        uint64_t order = hot_order_of_key(es->hot, key);
+        struct object *object;
+        if (hot_find(es->hot, keyspace, order, key, needs_value ? HOT_VALUE : HOT_HEAD, &object) !=
+                HOT_COLD ||
+            (object != NULL &&
+             (object_is_held(object) || hot_is_string_too_long(es->hot, keyspace, object))))
+            continue;
+        struct load *load = exec_load_key(es, keyspace, order, key, object, needs_value);
+        if (load != NULL)
+            exec_join_load(load, &step->request);
+    }
+    command_key_list_fini(&list);
+}
+
+static enum exec_result start_run(struct exec_shard *es, struct step *step)
+{
+    struct part *part = step->part;
+    if (part->time_us < es->now_us && !part->has_time)
+        part->time_us = es->now_us;
+    part->has_time = true;
+    exec_open_entry(es);
+    if (hot_has_change_stream(es->hot))
+        step->input.flags |= TXN_DESCRIBED;
+    if (step->input.count == 0 && !part->held.is_whole) {
+        send_results(step);
+        leave_part(step);
+        return exec_complete_request(es->exec, &step->request, 0);
+    }
+    return exec_resume_run(
+        exec_create_run(es->exec, &step->request, es, false,
+                        part->held.is_whole ? execute_steps_of_whole_part : execute_step));
+}
+
+enum exec_result step_start_run(struct exec_shard *es, struct request *request)
+{
+    struct step *step = step_of(request);
+    ASSERT(step->is_open && step->input.has_locks);
+    if (has_unapplied_keys(step, es->hot))
+        return exec_wait_in_queue(es, request);
+    if (hot_has_frozen_value(es->hot) && exec_would_disturb_conversion(es, request))
+        exec_join_load(exec_await_conversion(es), request);
+    for (int at = 0; at < step->input.count && request->wait.load_rounds < LOAD_ROUNDS_MAX; at++)
+        load_keys(es, step, at);
+    return request->wait.loads_left > 0 ? exec_wait_for_joined_loads(request) : start_run(es, step);
+}

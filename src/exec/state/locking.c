@@ -1,0 +1,326 @@
+#include "exec/state/locking.h"
+
+#include "base/mem.h"
+#include "base/mutants.h"
+#include "exec/state/state.h"
+#include "keyspace/signals/watch.h"
+
+enum {
+    WAIT_US = 5000000, /* the default of exec_limits.outcome_wait_us */
+    CHECK_PERIOD_US = 100000,
+    SCRATCH_KEPT_MAX = 64 << 10,
+};
+
+void exec_init_locks(struct exec_shard *es)
+{
+    es->locks = (struct shard_locks){.table = locks_new(es->exec->hash_seed)};
+    list_init(&es->locks.prepared);
+}
+
+void exec_free_locks(struct exec_shard *es)
+{
+    locks_free(es->locks.table);
+}
+
+/* ---- the locks of keys and commands ---- */
+
+struct txn_lock exec_lock_of_key(int keyspace, struct bytes key, bool is_exclusive)
+{
+    return (struct txn_lock){.keyspace = keyspace < HOT_DATABASES ? 0 : (uint8_t)keyspace,
+                             .is_exclusive = is_exclusive,
+                             .key = keyspace == HOT_QUEUES ? BYTES_LITERAL("") : key};
+}
+
+void exec_append_locks(struct buf *out, const struct queued *command, bool is_exclusive)
+{
+    if (command_uses_queues(command->command)) {
+        txn_lock_append(out, exec_lock_of_key(HOT_QUEUES, BYTES_LITERAL(""), true));
+        return;
+    }
+    struct command_key_list list;
+    command_key_list_init(&list, command->command, command->argv, command->argc);
+    for (int i = 0; i < list.count; i++) {
+        if ((list.keys[i].flags & KEY_NOT_KEY) == 0)
+            txn_lock_append(
+                out, exec_lock_of_key(0, command->argv[list.keys[i].position], is_exclusive));
+    }
+    command_key_list_fini(&list);
+}
+
+static void append_watched_key(void *context, int database, struct bytes key)
+{
+    txn_lock_append(context, exec_lock_of_key(database, key, false));
+}
+
+/* The result is valid until the next call. */
+static struct bytes list_locks(struct exec *exec, const struct request *request, bool may_write)
+{
+    struct buf *out = &exec->locking.scratch;
+    if (out->capacity > SCRATCH_KEPT_MAX)
+        buf_free(out);
+    buf_clear(out);
+    if (request->queue == NULL)
+        exec_append_locks(out, &(struct queued){request->command, request->argv, request->argc},
+                          may_write);
+    for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
+        exec_append_locks(out, &request->queue[i], may_write);
+    if (request->watches != NULL)
+        watch_visit_keys(&request->watches->watches, append_watched_key, out);
+    if (request->token != NULL)
+        txn_lock_append(out, exec_lock_of_key(HOT_TOKENS, *request->token, true));
+    return buf_bytes(out);
+}
+
+/* ---- users ---- */
+
+void lock_user_init(struct lock_user *user, struct exec_shard *es, struct txn_age age)
+{
+    *user = (struct lock_user){.es = es};
+    lock_owner_init(&user->owner, age);
+    list_init(&user->prepared_link);
+}
+
+static void wake_user(struct lock_user *user)
+{
+    if (user->waiting != NULL)
+        exec_make_request_ready(user->es->exec, user->waiting);
+    user->waiting = NULL;
+}
+
+/* To be called after each change of the table, which had `count_before` locks. */
+static void wake_ready_users(struct exec_shard *es, uint64_t count_before)
+{
+    struct lock_owner *owner;
+    es->exec->locking.lock_count += locks_count(es->locks.table) - count_before;
+    es->locks.is_used = !locks_are_idle(es->locks.table);
+    while ((owner = locks_next_ready(es->locks.table)) != NULL)
+        wake_user(CONTAINER_OF(owner, struct lock_user, owner));
+}
+
+static struct lock_user *user_of_waiting(const struct list *link)
+{
+    return CONTAINER_OF(link, struct request, wait.link)->wait.lock_user;
+}
+
+enum lock_verdict exec_acquire_locks(struct lock_user *user, const struct lock_request *request,
+                                     struct txn_lock *conflict)
+{
+    struct locks *table = user->es->locks.table;
+    uint64_t count = locks_count(table);
+    enum lock_verdict verdict = locks_acquire(table, &user->owner, request, conflict);
+    if (verdict != LOCK_WAITS)
+        user->since_us = 0;
+    wake_ready_users(user->es, count);
+    return verdict;
+}
+
+void exec_set_locks_prepared(struct lock_user *user)
+{
+    struct locking *locking = &user->es->exec->locking;
+    locks_set_prepared(&user->owner);
+    user->ticket = ++locking->newest_ticket;
+    list_push_back(&user->es->locks.prepared, &user->prepared_link);
+    locking->prepared_count++;
+}
+
+void exec_release_locks(struct lock_user *user)
+{
+    struct exec_shard *es = user->es;
+    uint64_t count = locks_count(es->locks.table);
+    if (!list_is_empty(&user->prepared_link)) {
+        list_remove(&user->prepared_link);
+        es->exec->locking.prepared_count--;
+        exec_wake_queued_requests(es); /* Requests that list keys wait there. */
+    }
+    locks_release(es->locks.table, &user->owner);
+    wake_user(user);
+    wake_ready_users(es, count);
+}
+
+enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *request)
+{
+    struct exec *exec = user->es->exec;
+    if (user->since_us == 0)
+        user->since_us = exec->now.boot_us + 1;
+    if (list_is_empty(&user->owner.awaited))
+        return exec_wait_in_queue(user->es, request);
+    ASSERT(request->wait.run == NULL && list_is_empty(&request->wait.link));
+    user->waiting = request;
+    request->wait.lock_user = user;
+    request->wait.stage = STAGE_QUEUED;
+    list_push_back(&exec->locking.waiting, &request->wait.link);
+    return EXEC_WAITING;
+}
+
+bool exec_is_lock_wait_late(const struct lock_user *user)
+{
+    const struct exec *exec = user->es->exec;
+    uint64_t wait_us = exec->limits.outcome_wait_us;
+    return user->since_us != 0 &&
+           exec->now.boot_us >= user->since_us + (wait_us != 0 ? wait_us : WAIT_US);
+}
+
+void exec_wake_late_lock_users(struct exec *exec)
+{
+    if (list_is_empty(&exec->locking.waiting) || exec->now.boot_us < exec->locking.check_us)
+        return;
+    exec->locking.check_us = exec->now.boot_us + CHECK_PERIOD_US;
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &exec->locking.waiting)
+    {
+        struct lock_user *user = user_of_waiting(at);
+        if (exec_is_lock_wait_late(user) || user->waiting->wait.block.is_timed_out)
+            wake_user(user);
+    }
+}
+
+void exec_wake_lock_users(struct exec_shard *es)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &es->exec->locking.waiting)
+    {
+        if (user_of_waiting(at)->es == es)
+            wake_user(user_of_waiting(at));
+    }
+}
+
+/* ---- requests that take no locks ---- */
+
+void exec_leave_lock_queues(struct request *request)
+{
+    struct lock_user *user = request->wait.lock_user;
+    request->wait.lock_user = NULL;
+    if (user == NULL || request->step != NULL) /* The user of a step is its part. */
+        return;
+    user->waiting = NULL;
+    exec_release_locks(user);
+    mem_free(user);
+}
+
+/* A woken blocked request counts as the oldest, so that no later request takes its data. */
+static struct lock_user *get_user(struct exec_shard *es, struct request *request)
+{
+    struct exec *exec = es->exec;
+    struct lock_user *user = request->wait.lock_user;
+    if (user != NULL && user->es != es) {
+        exec_release_locks(user);
+        user->es = es;
+    }
+    if (user != NULL)
+        return user;
+    user = request->wait.lock_user = mem_alloc(sizeof(*user));
+    uint64_t time_us = request->wait.block.is_waiting ? 0 : exec->now.wall_us;
+    lock_user_init(user, es, (struct txn_age){time_us, ++exec->locking.waits});
+    user->ticket = exec->locking.newest_ticket;
+    return user;
+}
+
+static bool passes(struct exec_shard *es, struct request *request, const struct lock_request *locks)
+{
+    bool has_passed = locks_pass(es->locks.table, &get_user(es, request)->owner, locks);
+    wake_ready_users(es, locks_count(es->locks.table));
+    return has_passed;
+}
+
+/* A blocked request has a timeout of its own. */
+static enum lock_passage conclude(struct request *request, bool has_passed)
+{
+    if (has_passed) {
+        exec_leave_lock_queues(request);
+        return LOCKS_PASSED;
+    }
+    bool is_late = exec_is_lock_wait_late(request->wait.lock_user);
+    return is_late && !request->wait.block.is_waiting ? LOCKS_LATE : LOCKS_AWAITED;
+}
+
+/* A read deletes the expired keys and elements that it finds. */
+static bool would_expire_data(const struct exec_shard *es, int database, struct bytes locks)
+{
+    const struct keyspace *keyspace = es->hot->databases[database];
+    struct txn_lock lock;
+    while (txn_lock_next(&locks, &lock)) {
+        if (!exec_is_key_locked(es, keyspace, lock.key))
+            continue;
+        const struct object *object =
+            table_find(&keyspace->table, hot_order_of_key(es->hot, lock.key), lock.key);
+        int64_t due_ms = object == NULL ? 0 : hot_earliest_expiry_ms(object);
+        if (due_ms != 0 && due_ms <= (int64_t)(es->now_us / 1000))
+            return true;
+    }
+    return false;
+}
+
+enum lock_passage exec_pass_locks(struct exec_shard *es, struct request *request)
+{
+    if (NODE_MUTANT(txn_commands_ignore_locks))
+        return LOCKS_PASSED;
+    bool may_write = exec_request_may_write(request);
+    struct lock_request locks = {.keys = list_locks(es->exec, request, may_write)};
+    if (!may_write && would_expire_data(es, request->database, locks.keys))
+        locks.keys = list_locks(es->exec, request, true);
+    if (command_is_upstream_batch(request->command))
+        locks = (struct lock_request){.scope = LOCK_WHOLE_SHARD};
+    return conclude(request, passes(es, request, &locks));
+}
+
+static bool passes_prepared_parts(struct exec_shard *es, struct request *request)
+{
+    const struct list *prepared = &es->locks.prepared;
+    if (list_is_empty(prepared))
+        return true;
+    const struct lock_user *oldest = CONTAINER_OF(prepared->next, struct lock_user, prepared_link);
+    return oldest->ticket > get_user(es, request)->ticket;
+}
+
+/* The commands of administrators use the objects of any keys. */
+enum lock_passage exec_pass_locks_of_all(struct exec *exec, struct request *request)
+{
+    bool writes = exec_request_may_write(request);
+    bool uses_objects = writes || (request->command->flags & CMD_ADMIN) != 0;
+    const struct lock_request locks = {.scope = writes ? LOCK_WHOLE_SHARD : LOCK_READ_SHARD};
+    bool has_passed = true;
+    for (uint32_t id = 0; id < exec->shard_count && has_passed; id++) {
+        struct exec_shard *es = &exec->shards[id];
+        if (es->locks.is_used && exec_leads(es) && request_includes_shard(request, id))
+            has_passed =
+                uses_objects ? passes(es, request, &locks) : passes_prepared_parts(es, request);
+    }
+    return conclude(request, has_passed);
+}
+
+bool exec_reads_locked_key(struct exec_shard *es, const struct request *request)
+{
+    if (list_is_empty(&es->locks.prepared))
+        return false;
+    struct bytes locks = list_locks(es->exec, request, false);
+    if (locks.size == 0 || exec_request_lists_keys(request))
+        return true;
+    struct txn_lock lock;
+    while (txn_lock_next(&locks, &lock)) {
+        if (locks_conflict(es->locks.table, NULL, lock))
+            return true;
+    }
+    return false;
+}
+
+/* ---- background work ---- */
+
+bool exec_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
+                        struct bytes key)
+{
+    return es->locks.is_used &&
+           locks_conflict(es->locks.table, NULL, exec_lock_of_key(keyspace->database, key, true));
+}
+
+bool exec_is_key_prepared(const struct exec_shard *es, const struct keyspace *keyspace,
+                          struct bytes key)
+{
+    return !list_is_empty(&es->locks.prepared) &&
+           locks_has_prepared_holder(es->locks.table,
+                                     exec_lock_of_key(keyspace->database, key, true));
+}
+
+bool exec_is_whole_shard_locked(const struct exec_shard *es)
+{
+    return es->locks.is_used && locks_whole_holder(es->locks.table) != NULL;
+}

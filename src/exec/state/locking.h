@@ -1,0 +1,109 @@
+/* The locks of each shard (txn/locks.h), and the requests that wait for them.
+ *
+ * The parts of transactions hold locks. A request of one shard takes none, because it runs at once
+ * or holds its shard: it only waits until no part locks its keys. On a follower, the locks are
+ * those of the applied P rows.
+ *
+ * A key is locked in all databases together, because SELECT, MOVE and COPY name further databases
+ * while they run. The queues of a shard have one lock, because their commands derive their keys. */
+#pragma once
+
+#include "exec/exec.h"
+#include "txn/locks.h"
+
+struct exec_shard;
+
+#define EXEC_LOCKED_TOO_LONG                                                                       \
+    "CLUSTERDOWN A transaction over several shards still locks a key of this request"
+
+/* A part, or a request that waits for locks. Only locking.c writes the fields. */
+struct lock_user {
+    struct lock_owner owner;
+    struct exec_shard *es;
+    struct request *waiting; /* is on locking.waiting; NULL: no request is */
+    uint64_t since_us;       /* beginning of the present wait, since boot; 0: there is none */
+    /* For a prepared part: its number in the order of preparing. For a request that lists keys: the
+     * newest such number at its arrival. */
+    uint64_t ticket;
+    struct list prepared_link;
+};
+
+struct shard_locks {
+    struct locks *table;
+    bool is_used;         /* Somebody holds or awaits a lock. */
+    struct list prepared; /* struct lock_user, by ticket */
+};
+
+struct locking {
+    struct list waiting; /* requests, by wait.link */
+    uint64_t prepared_count, newest_ticket;
+    uint64_t lock_count; /* key locks that are held in all shards */
+    uint64_t waits;      /* how many requests have begun to wait */
+    uint64_t check_us;   /* when exec_wake_late_lock_users looks at the list again */
+    struct buf scratch;
+};
+
+void exec_init_locks(struct exec_shard *es);
+void exec_free_locks(struct exec_shard *es);
+
+/* Returns the lock that protects the key. `keyspace` is a position in hot->databases. */
+struct txn_lock exec_lock_of_key(int keyspace, struct bytes key, bool is_exclusive);
+
+/* Appends the locks of the declared keys of the command. */
+void exec_append_locks(struct buf *out, const struct queued *command, bool is_exclusive);
+
+/* ---- parts ---- */
+
+void lock_user_init(struct lock_user *user, struct exec_shard *es, struct txn_age age);
+
+/* These functions are those of txn/locks.h, and also wake the requests that may continue. */
+MUST_USE enum lock_verdict exec_acquire_locks(struct lock_user *user,
+                                              const struct lock_request *request,
+                                              struct txn_lock *conflict);
+void exec_set_locks_prepared(struct lock_user *user);
+void exec_release_locks(struct lock_user *user);
+
+/* After LOCK_WAITS or LOCKS_AWAITED: the request is admitted again when the verdict may have
+ * changed, when the wait has become late, and after exec_release_locks. */
+enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *request);
+
+/* Returns whether the user has waited for longer than forward-timeout. */
+bool exec_is_lock_wait_late(const struct lock_user *user);
+
+/* ---- other requests ---- */
+
+enum lock_passage {
+    LOCKS_PASSED,
+    LOCKS_AWAITED, /* The caller calls exec_wait_for_locks with request->wait.lock_user. */
+    LOCKS_LATE,    /* The request must be refused with EXEC_LOCKED_TOO_LONG. */
+};
+
+/* For a request of a shard that this node leads and may change. */
+enum lock_passage exec_pass_locks(struct exec_shard *es, struct request *request);
+
+/* The same for a request that uses all shards which this node leads. Listing or counting keys waits
+ * only for the parts that were prepared when the request arrived: other held changes are invisible,
+ * and no client has seen their transaction. */
+enum lock_passage exec_pass_locks_of_all(struct exec *exec, struct request *request);
+
+/* Ends the wait of such a request. Legal if it has none. */
+void exec_leave_lock_queues(struct request *request);
+
+/* For a replica read: returns whether a part locks a key that the request reads. */
+bool exec_reads_locked_key(struct exec_shard *es, const struct request *request);
+
+/* To be called in each turn, and with the shard whose leadership is lost. */
+void exec_wake_late_lock_users(struct exec *exec);
+void exec_wake_lock_users(struct exec_shard *es);
+
+/* ---- background work ---- */
+
+/* Returns whether a part locks the key, so that it must not expire or be evicted. */
+bool exec_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
+                        struct bytes key);
+
+/* Returns whether a P row may have the K row of the key, or may replace all databases. */
+bool exec_is_key_prepared(const struct exec_shard *es, const struct keyspace *keyspace,
+                          struct bytes key);
+
+bool exec_is_whole_shard_locked(const struct exec_shard *es);
