@@ -387,5 +387,11 @@ void exec_reply_slot_stats(struct call *c);
 /* Returns whether there are several shards, and a transaction may use more than one of them. */
 bool exec_may_span_shards(const struct exec *exec);
 
+/* The tables of several shards together do not fit into the processor's cache. So with several
+ * shards, exec_prefetch_table only fetches what this function needs to fetch the place of the key.
+ */
+void exec_prefetch_place(const struct exec *exec, int database,
+                         const struct exec_hashed_key *hashed);
+
 /* Returns the shard of a key for which exec_prefetch_table was called. */
 uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_hashed_key *hashed);

@@ -435,6 +435,27 @@ void exec_prefetch_table(const struct exec *exec, int database, struct bytes key
     hashed->key = key;
 }
 
+void exec_prefetch_place(const struct exec *exec, int database,
+                         const struct exec_hashed_key *hashed)
+{
+    (void)exec;
+    (void)database;
+    (void)hashed;
+}
+
+uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_hashed_key *hashed)
+{
+    (void)exec;
+    (void)hashed;
+    return 0;
+}
+
+bool exec_may_span_shards(const struct exec *exec)
+{
+    (void)exec;
+    return false;
+}
+
 const struct object *exec_prefetch_object(struct exec *exec, int database,
                                           const struct exec_hashed_key *hashed)
 {

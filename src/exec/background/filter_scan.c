@@ -32,6 +32,7 @@ struct filter_scan {
     /* Only applied entries, snapshots and lost leaderships make a scan necessary. None was
      * necessary after this many of them, plus 1. */
     uint64_t complete_at;
+    uint64_t due_us; /* Many shards together have too many filters to examine them in each turn. */
 };
 
 /* Returns the next keyspace whose keys must be read, or NULL if there is none. */
@@ -79,9 +80,12 @@ void exec_start_reading_keys_for_filter(struct exec_shard *es)
     struct filter_scan *scan = get_filter_scan(es);
     uint64_t changes =
         es->hot->released + background_of(es)->drops + es->exec->lost_leaderships + 1;
-    if (scan->rows.is_running || scan->complete_at == changes)
+    if (scan->rows.is_running || scan->complete_at == changes ||
+        es->exec->now.boot_us < scan->due_us)
         return;
     struct keyspace *keyspace = find_keyspace_to_scan(es->hot);
+    if (keyspace == NULL && es->exec->shard_count > 1)
+        scan->due_us = agenda_next_review_us(es->exec->now.boot_us);
     if (keyspace == NULL && !es->hot->is_updating_filters && !hot_has_applied_changes(es->hot))
         scan->complete_at = changes;
     if (keyspace == NULL || es->hot->is_updating_filters || !shard_can_read(es->shard))

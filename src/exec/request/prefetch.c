@@ -32,6 +32,16 @@ void exec_prefetch_table(const struct exec *exec, int database, struct bytes key
     hashed->order = key_order(exec->hash_seed, slot_of_key(exec->slot_rules, key), key);
     hashed->key = key;
     const struct keyspace *keyspace = find_keyspace(shard_of(exec, hashed->order), database);
+    if (keyspace != NULL && exec->shard_count == 1)
+        table_prefetch(&keyspace->table, hashed->order);
+    else if (keyspace != NULL && keyspace->table.roots != NULL)
+        __builtin_prefetch(&keyspace->table.roots[hashed->order % TABLE_PARTS]);
+}
+
+void exec_prefetch_place(const struct exec *exec, int database,
+                         const struct exec_hashed_key *hashed)
+{
+    const struct keyspace *keyspace = find_keyspace(shard_of(exec, hashed->order), database);
     if (keyspace != NULL)
         table_prefetch(&keyspace->table, hashed->order);
 }

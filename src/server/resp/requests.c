@@ -53,6 +53,19 @@ struct fetched {
     size_t count;
 };
 
+static void fetch_places(const struct connection *connection)
+{
+    const struct input *input = &connection->input;
+    const struct session *session = connection->session;
+    if (exec_shard_count(session->sessions->exec) == 1)
+        return;
+    for (uint32_t i = input->next; i < input->count; i++) {
+        const struct parsed_request *parsed = &input->requests[i].parsed;
+        if (parsed->is_looked_up && parsed->hashed.key.data != NULL)
+            exec_prefetch_place(session->sessions->exec, session->database, &parsed->hashed);
+    }
+}
+
 static void fetch_objects(const struct connection *connection, struct fetched *fetched)
 {
     const struct input *input = &connection->input;
@@ -71,6 +84,7 @@ static void fetch_objects_and_values(const struct connection *connection)
 {
     struct fetched fetched;
     fetched.count = 0;
+    fetch_places(connection);
     fetch_objects(connection, &fetched);
     exec_prefetch_values(fetched.objects, fetched.count);
 }
@@ -103,6 +117,8 @@ static size_t parse_ahead(struct list *sessions)
     }
     struct fetched fetched;
     fetched.count = 0;
+    for (struct list *at = sessions->next; at != end && request_count > 1; at = at->next)
+        fetch_places(connection_of(CONTAINER_OF(at, struct session, run_link)));
     for (struct list *at = sessions->next; at != end && request_count > 1; at = at->next)
         fetch_objects(connection_of(CONTAINER_OF(at, struct session, run_link)), &fetched);
     if (fetched.count > 1)
