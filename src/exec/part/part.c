@@ -7,6 +7,7 @@
 #include "codec/row_key.h"
 #include "exec/part/step.h"
 #include "exec/state/entry.h"
+#include "exec/state/remote_waiters.h"
 #include "keyspace/signals/watch.h"
 
 static uint64_t hash_of_part(struct txn_id id, uint32_t shard)
@@ -42,6 +43,7 @@ struct part *part_find(const struct parts *parts, struct txn_id id, uint32_t sha
 void part_free(struct part *part)
 {
     exec_release_locks(&part->locks);
+    remote_waiters_note_unlock(shard_of_part(part), part->locks.owner.age);
     step_abandon(part->step);
     held_fini(&part->held);
     hash_index_remove(&part->parts->by_id, &part->by_id);
@@ -248,6 +250,7 @@ void part_prepare(struct part *part)
     bool may_log = exec->limits.cluster_version >= VERSION_0_4 && !exec->is_memory_only;
     bool is_ready = part->state == PART_ACTIVE && !part->has_failed && !step_is_open(part->step);
     part->owes_vote = true;
+    remote_waiters_note_last_step(shard_of_part(part), part->locks.owner.age);
     if (!is_ready)
         part_abort(part, TXN_LOST, bytes_of(NULL, 0));
     else if (part->has_changes && !may_log)
@@ -261,6 +264,7 @@ bool part_commit(struct part *part, size_t added_size)
     ASSERT(part->state == PART_ACTIVE && !step_is_open(part->step));
     if (!take_shard(part, true))
         return false;
+    remote_waiters_note_last_step(shard_of_part(part), part->locks.owner.age);
     notify_watches(part);
     release_changes(part, added_size);
     part_free(part);

@@ -8,6 +8,7 @@
 #include "exec/part/decisions.h"
 #include "exec/part/part.h"
 #include "exec/part/step.h"
+#include "exec/state/remote_waiters.h"
 
 enum {
     CHECK_PERIOD_US = 100000,
@@ -99,11 +100,13 @@ static bool has_applied_position(const struct exec_shard *es, struct bytes posit
 
 static bool handle_outcome(struct parts *parts, uint64_t node, const struct txn_message *message)
 {
-    const struct exec_shard *es = &parts->exec->shards[message->shard];
+    struct exec_shard *es = &parts->exec->shards[message->shard];
     struct part *part = part_find(parts, message->id, message->shard);
     bool commits = (message->flags & TXN_COMMIT) != 0;
     if (message->payload.size % TXN_POSITION_SIZE != 0)
         return false;
+    if (!commits)
+        remote_waiters_end(es, message->id);
     if ((message->flags & TXN_ENDS_WAIT) != 0 || !exec_leads(es))
         return true;
     if (part == NULL && commits && has_applied_position(es, message->payload))
@@ -148,6 +151,8 @@ static void handle_link_down(void *ctx, uint64_t node)
 {
     struct parts *parts = ctx;
     struct list *at, *after;
+    for (uint32_t id = 0; id < parts->exec->shard_count; id++)
+        remote_waiters_drop(&parts->exec->shards[id], node);
     LIST_FOR_EACH(at, after, &parts->all)
     {
         struct part *part = part_of_link(at);
@@ -177,8 +182,10 @@ void parts_free(struct parts *parts)
 {
     if (parts == NULL)
         return;
-    for (uint32_t id = 0; id < parts->exec->shard_count; id++)
+    for (uint32_t id = 0; id < parts->exec->shard_count; id++) {
         exec_abandon_loads(&parts->exec->shards[id], NULL);
+        remote_waiters_drop(&parts->exec->shards[id], 0);
+    }
     while (!list_is_empty(&parts->all)) {
         struct part *part = part_of_link(parts->all.next);
         part_drop_memory(part);
@@ -336,6 +343,7 @@ bool parts_finish_whole_shard(const struct exec_shard *es, uint64_t index)
 void parts_handle_lost_leadership(struct parts *parts, struct exec_shard *es)
 {
     struct list *at, *after;
+    remote_waiters_drop(es, 0);
     LIST_FOR_EACH(at, after, &parts->all)
     {
         if (shard_of_part(part_of_link(at)) == es)

@@ -9,6 +9,7 @@
 #include "exec/run/suspend.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
+#include "exec/state/remote_waiters.h"
 #include "exec/state/gate.h"
 #include "keyspace/hot_pages.h"
 #include "keyspace/signals/watch.h"
@@ -309,6 +310,7 @@ static enum lock_verdict acquire_locks(struct step *step, struct txn_lock *confl
         .scope = part->held.is_whole ? LOCK_WHOLE_SHARD : LOCK_KEYS,
         .keys = part->held.is_whole ? bytes_of(NULL, 0) : buf_bytes(&step->input.locks),
         .may_wait = (step->input.flags & TXN_MAY_WAIT) != 0 || NODE_MUTANT(txn_everybody_waits)};
+    remote_waiters_note_step(shard_of_part(part), part->locks.owner.age);
     if (!would_exceed_lock_limit(step))
         return exec_acquire_locks(&part->locks, &request, conflict);
     struct bytes first = buf_bytes(&step->input.locks);
@@ -429,6 +431,12 @@ static uint8_t result_flags_of(const struct call *c)
                      (c->block.is_blocked ? TXN_RESULT_BLOCKED : 0));
 }
 
+static void leave_waiter(const struct part *part, const struct call *c)
+{
+    const struct remote_origin origin = {part->node, part->id, part->locks.owner.age};
+    remote_waiters_add(shard_of_part(part), origin, c);
+}
+
 static void append_result(struct run *run, uint8_t flags)
 {
     struct step *step = step_of(run->request);
@@ -456,6 +464,8 @@ static void append_result(struct run *run, uint8_t flags)
                                                            .reply = buf_bytes(&step->reply),
                                                            .events = buf_bytes(&step->events),
                                                            .changes = buf_bytes(&step->changes)});
+    if (c->block.is_blocked)
+        leave_waiter(step->part, c);
     step->part->gap_size = c->gap_size;
     step->part->has_failed = c->fails_run;
 }

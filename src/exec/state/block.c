@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/mutants.h"
 #include "exec/state/queue.h"
+#include "exec/state/remote_waiters.h"
 #include "exec/state/state.h"
 #include "keyspace/slot.h"
 
@@ -119,6 +120,7 @@ static void set_deadline(struct exec *exec, struct request *request, int64_t ret
  * nil, because call_should_examine_keys returns false. */
 void exec_wake_timed_out_requests(struct exec *exec)
 {
+    remote_waiters_drop_late(exec);
     while (exec_next_deadline_us(exec) <= exec->now.boot_us) {
         struct request *request = exec->blocked.deadlines[0];
         struct request_block *block = &request->wait.block;
@@ -177,24 +179,22 @@ bool exec_is_token_blocked(const struct exec_shard *es, const struct request *re
 
 /* ---- waiting for keys ---- */
 
-/* Puts the request into the queues of the keys for which its command waits. A command does not wait
- * for keys that it only creates, such as the destination of BLMOVE. */
-static void join_queues_of_keys(struct exec_shard *es, struct request *request,
-                                const struct call *c)
+/* A command does not wait for keys that it only creates, such as the destination of BLMOVE. */
+void exec_join_key_queues(struct exec_shard *es, struct waiter *waiter, const struct call *c)
 {
     ASSERT(c->block.awaited_type != TYPE_NONE);
     struct command_key_list list;
-    command_key_list_init(&list, request->command, request->argv, request->argc);
+    command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
         struct awaited awaited = {.database = c->shard.keyspace->database,
-                                  .key = request->argv[list.keys[i].position],
+                                  .key = c->argv[list.keys[i].position],
                                   .type = c->block.awaited_type,
                                   .is_shared =
                                       c->block.awaited_type != TYPE_STREAM || c->block.awaits_group,
                                   .group = c->block.awaited_group,
                                   .is_claim = c->block.awaits_claims};
         if ((list.keys[i].flags & KEY_INSERT) == 0)
-            waiters_add(es->waiters, &request->wait.block.waiter, &awaited);
+            waiters_add(es->waiters, waiter, &awaited);
     }
     command_key_list_fini(&list);
 }
@@ -239,7 +239,7 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
         block->shard = es->id;
         block->timeout_us = block->deadline_us = UINT64_MAX;
         waiter_init(&block->waiter);
-        join_queues_of_keys(es, request, c);
+        exec_join_key_queues(es, &block->waiter, c);
         uint64_t wait_ms = (uint64_t)c->block.timeout_ms, now_us = es->exec->now.boot_us;
         uint64_t waited_us = NODE_MUTANT(timeouts_begin_again) ? 0 : request->waited_us;
         if (wait_ms > 0 && wait_ms < (UINT64_MAX - now_us) / 1000) {
@@ -286,15 +286,17 @@ void exec_leave_key_queues(struct exec *exec, struct request *request)
 
 /* ---- waking requests whose key has changed ---- */
 
-/* Returns whether a request that waits for the key might find data now. Also returns true for a
- * cold key, whose type is not known before it is loaded, and for XREADGROUP and queues, whose
- * requests get a reply even if the group or the queue was deleted. */
-static bool may_have_data(struct exec_shard *es, const struct awaited *awaited)
+/* Also returns true for a cold key, whose type is not known before it is loaded, for a locked key,
+ * whose change may be undone, and for XREADGROUP and queues, whose requests get a reply even if the
+ * group or the queue was deleted. */
+bool exec_may_have_data(struct exec_shard *es, const struct awaited *awaited)
 {
     ASSERT(awaited->database >= 0 && awaited->database < HOT_KEYSPACES);
     struct object *object;
     bool is_group = awaited->type == TYPE_STREAM && awaited->is_shared;
     if (is_group || awaited->database == HOT_QUEUES)
+        return true;
+    if (exec_is_key_locked_for_change(es, awaited->database, awaited->key))
         return true;
     uint64_t order = hot_order_of_key(es->hot, awaited->key);
     enum hot_found found = hot_find(es->hot, es->hot->databases[awaited->database], order,
@@ -331,9 +333,13 @@ struct request *exec_next_woken_request(struct exec_shard *es)
     struct waiter *waiter;
     struct awaited awaited;
     while ((waiter = waiters_take_woken(es->waiters, &awaited)) != NULL) {
+        if (waiter->is_remote) {
+            remote_waiter_wake(waiter, &awaited);
+            continue;
+        }
         struct request *request = CONTAINER_OF(waiter, struct request, wait.block.waiter);
         ASSERT(request->wait.block.is_waiting && request->wait.block.shard == es->id);
-        if (request->wait.stage != STAGE_BLOCKED || !may_have_data(es, &awaited))
+        if (request->wait.stage != STAGE_BLOCKED || !exec_may_have_data(es, &awaited))
             continue; /* The request is running already, or would find no data. */
         ASSERT(!list_is_empty(&request->wait.link)); /* on exec->blocked.all */
         list_remove(&request->wait.link);

@@ -17,6 +17,7 @@ struct blocked_requests {
     uint64_t count;
     struct request **deadlines; /* binary heap of the requests with a timeout */
     size_t deadline_count, deadline_capacity;
+    struct list woken_remotes; /* the woken waiters of remote_waiters.h, the oldest first */
 };
 
 /* The part of one shard. The queues of its keys are in hot memory. */
@@ -24,13 +25,21 @@ struct shard_blocking {
     /* The blocked requests with a token (ONCE). Repeated requests wait in the queue of the shard
      * until the first one is complete. */
     struct hash_index tokens;
-    bool serves_woken; /* between exec_begin_serving_woken and exec_end_serving_woken */
+    struct hash_index remote_by_age, remote_by_id; /* the waiters of remote_waiters.h */
+    struct buf postponed; /* their keys that were locked when they were woken */
+    bool serves_woken;    /* between exec_begin_serving_woken and exec_end_serving_woken */
 };
 
 /* Blocks a request whose command has called call_block. If the request was blocked before, it keeps
  * its old positions in the queues and its old deadline. */
 enum exec_result exec_block_request(struct exec_shard *es, struct request *request,
                                     const struct call *c);
+
+/* Puts the waiter into the queues of the keys for which the blocked command waits. */
+void exec_join_key_queues(struct exec_shard *es, struct waiter *waiter, const struct call *c);
+
+/* Returns whether a request that waits for the key might find data now. */
+bool exec_may_have_data(struct exec_shard *es, const struct awaited *awaited);
 
 /* To be called before a request runs again that has waited for a key. If the leadership was lost
  * and won again in the meantime, the state that its command has stored may be wrong, and is

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "exec/state/remote_waiters.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 
@@ -127,6 +128,7 @@ void exec_release_locks(struct lock_user *user)
 {
     struct exec_shard *es = user->es;
     uint64_t count = locks_count(es->locks.table);
+    bool was_whole = exec_is_whole_shard_locked(es);
     if (!list_is_empty(&user->prepared_link)) {
         list_remove(&user->prepared_link);
         es->exec->locking.prepared_count--;
@@ -135,6 +137,8 @@ void exec_release_locks(struct lock_user *user)
     locks_release(es->locks.table, &user->owner);
     wake_user(user);
     wake_ready_users(es, count);
+    if (locks_count(es->locks.table) < count || was_whole)
+        remote_waiters_repeat_postponed(es);
 }
 
 enum exec_result exec_wait_for_locks(struct lock_user *user, struct request *request)
@@ -310,6 +314,12 @@ bool exec_is_key_locked(const struct exec_shard *es, const struct keyspace *keys
 {
     return es->locks.is_used &&
            locks_conflict(es->locks.table, NULL, exec_lock_of_key(keyspace->database, key, true));
+}
+
+bool exec_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key)
+{
+    return es->locks.is_used &&
+           locks_conflict(es->locks.table, NULL, exec_lock_of_key(keyspace, key, false));
 }
 
 bool exec_is_key_prepared(const struct exec_shard *es, const struct keyspace *keyspace,

@@ -102,6 +102,9 @@ void exec_wake_lock_users(struct exec_shard *es);
 bool exec_is_key_locked(const struct exec_shard *es, const struct keyspace *keyspace,
                         struct bytes key);
 
+/* The same, but only for an exclusive lock. `keyspace` is a position in hot->databases. */
+bool exec_is_key_locked_for_change(const struct exec_shard *es, int keyspace, struct bytes key);
+
 /* Returns whether a P row may have the K row of the key, or may replace all databases. */
 bool exec_is_key_prepared(const struct exec_shard *es, const struct keyspace *keyspace,
                           struct bytes key);

@@ -56,6 +56,7 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->env.has_many_shards = options->shard_count > 1;
     request_queues_init(&exec->queues);
     list_init(&exec->blocked.all);
+    list_init(&exec->blocked.woken_remotes);
     list_init(&exec->locking.waiting);
     list_init(&exec->loader.deferred);
     for (uint32_t id = 0; id < exec->shard_count; id++)
@@ -78,6 +79,9 @@ static void free_shard(struct exec_shard *es)
     hash_index_fini(&es->loads.by_object);
     hash_index_fini(&es->loads.by_ticket);
     hash_index_fini(&es->blocking.tokens);
+    hash_index_fini(&es->blocking.remote_by_age);
+    hash_index_fini(&es->blocking.remote_by_id);
+    buf_free(&es->blocking.postponed);
     hot_free(es->hot);
     exec_free_locks(es);
     exec_free_events(es);

@@ -54,6 +54,13 @@ void waiters_free(struct waiters *waiters)
 void waiter_init(struct waiter *waiter)
 {
     list_init(&waiter->places);
+    waiter->is_remote = false;
+}
+
+void waiter_init_remote(struct waiter *waiter)
+{
+    list_init(&waiter->places);
+    waiter->is_remote = true;
 }
 
 /* ---- queues ---- */

@@ -17,6 +17,7 @@ struct waiters;
 /* Embedded in the struct that waits. Call waiter_init before use. */
 struct waiter {
     struct list places; /* one place for each key */
+    bool is_remote;     /* The request is blocked in another shard, or on another node. */
 };
 
 /* What a waiter waits for. This struct does not own the bytes of `key` and `group`. */
@@ -34,6 +35,7 @@ struct waiters *waiters_new(uint64_t hash_seed);
 void waiters_free(struct waiters *waiters); /* REQUIRES: no client waits. NULL is legal */
 
 void waiter_init(struct waiter *waiter);
+void waiter_init_remote(struct waiter *waiter);
 
 /* Makes the waiter wait for one more key. Adding a key again changes nothing. O(1). REQUIRES: no
  * other waiter was added since the first key of this waiter was added. */
