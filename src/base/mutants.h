@@ -129,6 +129,10 @@
     X(effects_are_not_recorded)                                                                    \
     /* L8: A home that enters learns the commit index instead of the last index of the log. */     \
     X(homes_learn_the_commit_index)                                                                \
+    /* A flush does not write the receipts. */                                                     \
+    X(flushes_lack_receipts)                                                                       \
+    /* A member does not read the receipts of a snapshot that it has received. */                  \
+    X(installs_lack_receipts)                                                                      \
     /* L1: The result of a forwarded request is sent before its log entry is committed. */         \
     X(forwarded_results_ignore_gates)                                                              \
     /* L8: The reply to a request with a token is not stored, so a repeated request runs again. */ \

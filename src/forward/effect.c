@@ -40,25 +40,38 @@ void effect_append_row(struct buf *rows, const struct effect *effect)
     (void)put_bytes(value, effect->reply);
 }
 
+static bool decode_value(struct bytes bytes, struct effect *out)
+{
+    struct fields value = fields_of(bytes);
+    out->flags = read_u8(&value);
+    out->database = read_u32(&value);
+    out->report = report_decode(&value);
+    out->reply = value.rest;
+    return !value.is_short;
+}
+
 bool effect_next_row(struct bytes *rows, struct effect *out)
 {
     struct bytes rest = *rows;
     struct row row;
     struct row_key key;
-    /* Most entries have no S row, so this check comes first. */
-    if (rest.size <= ROWS_HEADER_SIZE || rest.data[ROWS_HEADER_SIZE] != ROW_KIND_REQUEST ||
-        rows_next(&rest, &row) != ROWS_OK || !row_key_decode(row.key, &key) ||
-        row.value.size < VALUE_HEAD)
-        return false;
-    ASSERT(key.kind == ROW_KIND_REQUEST);
-    struct fields value = fields_of(row.value);
+    do {
+        /* Most entries have no S row, so this check comes first. */
+        if (rest.size <= ROWS_HEADER_SIZE || rest.data[ROWS_HEADER_SIZE] != ROW_KIND_REQUEST ||
+            rows_next(&rest, &row) != ROWS_OK || !row_key_decode(row.key, &key))
+            return false;
+    } while (key.number == 0); /* a deletion of receipts */
     *out = (struct effect){.home = key.home, .incarnation = key.incarnation, .number = key.number};
-    out->flags = read_u8(&value);
-    out->database = read_u32(&value);
-    out->report = report_decode(&value);
-    out->reply = value.rest;
-    if (value.is_short)
+    if (!decode_value(row.value, out))
         return false;
     *rows = rest;
     return true;
+}
+
+bool effect_read_receipt(const struct receipt *receipt, struct effect *out)
+{
+    *out = (struct effect){.incarnation = receipt->incarnation,
+                           .number = receipt->number,
+                           .flags = receipt->value.data[0]};
+    return (out->flags & EFFECT_LACKS_REPLY) != 0 || decode_value(receipt->value, out);
 }

@@ -1,6 +1,7 @@
-/* The epochs of the shards: entering at a leader, sending requests, and finding their effects in
- * the log. home.h has a drawing. */
-#include "forward/effect.h"
+/* The epochs of the shards: entering at a leader, sending requests, and finding out which of them
+ * have taken effect. home.h has a drawing. */
+#include "base/version.h"
+#include "codec/fields.h"
 #include "forward/home_internal.h"
 #include "forward/mutants.h"
 #include "forward/read_sample.h"
@@ -16,12 +17,6 @@ enum {
 };
 
 /* ---- sending requests ---- */
-
-/* Returns whether the request was sent in the present epoch, and has to be answered in it. */
-static bool is_sent(const struct home_request *request)
-{
-    return request->epoch != 0 && request->epoch == request->shard->epoch;
-}
 
 /* A request that an earlier leader may have executed must not be sent again before the home knows
  * that it has had no effect. A new request only needs a leader. */
@@ -108,7 +103,7 @@ static bool handle_next_request(struct home *home, struct home_client *client)
     struct home_request *request = CONTAINER_OF(client->next, struct home_request, by_client);
     const struct home_request *oldest =
         CONTAINER_OF(client->requests.next, struct home_request, by_client);
-    if (!request->has_result && !is_sent(request)) {
+    if (!request->has_result && !home_is_sent(request)) {
         /* The oldest request has no result yet, so all requests that are under way use its shard,
          * unless they are parallel.
          */
@@ -193,10 +188,48 @@ static void end_logged_requests(struct home *home, struct home_shard *shard)
     home_send_pending_requests(home);
 }
 
+/* Sends the numbers of the open requests, so that the leader can delete all other receipts. The
+ * number of the tombstone in the list queries the receipts. */
+static void send_open_requests(struct home *home, struct home_shard *shard)
+{
+    struct buf numbers = {0};
+    struct list *at, *after;
+    if (shard->awaits_receipts)
+        put_u64(&numbers, RECEIPT_TOMBSTONE);
+    LIST_FOR_EACH(at, after, &shard->requests)
+    {
+        if (shard->awaits_receipts || !FORWARD_MUTANT(open_requests_are_confirmed))
+            put_u64(&numbers, CONTAINER_OF(at, struct home_request, by_shard)->answer.number);
+    }
+    struct forward_message message = {
+        .kind = FORWARD_OPEN,
+        .shard = shard->id,
+        .epoch = shard->epoch,
+        .number = home->last_number + 1,
+        .payload = buf_bytes(&numbers),
+    };
+    transport_send(home->options.transport, shard->leader, 0, &message);
+    buf_free(&numbers);
+}
+
+/* Returns whether only the receipts can show what has become of the request. */
+static bool needs_receipt(const struct home_request *request)
+{
+    return home_has_receipt(request) && request->may_be_logged && !home_is_sent(request);
+}
+
+static void query_receipts(struct home *home, struct home_shard *shard)
+{
+    for (struct list *at = shard->requests.next; at != &shard->requests; at = at->next)
+        shard->awaits_receipts |= needs_receipt(CONTAINER_OF(at, struct home_request, by_shard));
+    if (shard->awaits_receipts)
+        send_open_requests(home, shard);
+}
+
 /* Ends the epoch of the shard, and enters at the leader if there is one and a link to it. */
 static void begin_epoch(struct home *home, struct home_shard *shard)
 {
-    shard->is_entered = shard->has_caught_up = false;
+    shard->is_entered = shard->has_caught_up = shard->awaits_receipts = false;
     shard->epoch = 0;
     end_logged_requests(home, shard);
     if (shard->leader == 0 || !transport_has_link(home->options.transport, shard->leader))
@@ -210,6 +243,9 @@ static void begin_epoch(struct home *home, struct home_shard *shard)
         .incarnation = home->options.incarnation,
     };
     transport_send(home->options.transport, shard->leader, 0, &message);
+    query_receipts(home, shard);
+    /* The last confirmation may be lost, or its leader has not used it any more. */
+    shard->must_confirm = home->cluster_version >= VERSION_0_4;
 }
 
 void home_set_leader(struct home *home, uint32_t shard_id, uint64_t node, uint64_t term)
@@ -218,8 +254,11 @@ void home_set_leader(struct home *home, uint32_t shard_id, uint64_t node, uint64
     struct home_shard *shard = &home->shards[shard_id];
     if (shard->leader == node && (shard->term == term || node == 0))
         return;
+    if (node != 0 && term < shard->term && !FORWARD_MUTANT(older_terms_are_trusted))
+        return;
     shard->leader = node;
-    shard->term = term;
+    if (node != 0)
+        shard->term = term;
     begin_epoch(home, shard);
 }
 
@@ -230,6 +269,15 @@ void home_handle_link(struct home *home, uint64_t node, bool is_up)
         if (home->shards[id].leader == node)
             begin_epoch(home, &home->shards[id]);
     }
+}
+
+static bool may_have_changed_data(const struct home_request *request)
+{
+    if ((request->flags & FORWARD_IS_READ) != 0)
+        return false;
+    if (!request->has_result && !request->is_committed)
+        return request->is_unknowable;
+    return request->answer.index != 0 || request->answer.result == HOME_UNKNOWN;
 }
 
 /* Returns the result of a request of an older epoch, if nobody can know the true result.
@@ -244,15 +292,16 @@ static enum home_result unknowable_result(const struct home_request *request)
     const struct list *requests = &request->client->requests;
     for (const struct list *at = request->by_client.next; at != requests; at = at->next) {
         const struct home_request *later = CONTAINER_OF(at, struct home_request, by_client);
-        if (!later->has_result && later->is_unknowable && (later->flags & FORWARD_IS_READ) == 0)
+        if (later->shard == request->shard && may_have_changed_data(later))
             return HOME_NOT_EXECUTED;
     }
     return HOME_ANSWERED;
 }
 
-/* The home has applied all entries that the leader had when the epoch began. So each request of an
- * older epoch that has no result yet was not executed, and never will be. If entries were replaced
- * by a snapshot, this is not known. */
+/* The home has the effects of all entries that the leader had when the epoch began. So each request
+ * of an older epoch that has no result yet, and is not unknowable, has had no effect and never
+ * will.
+ */
 static void resolve_older_requests(struct home *home, struct home_shard *shard)
 {
     struct list *at, *after;
@@ -264,12 +313,12 @@ static void resolve_older_requests(struct home *home, struct home_shard *shard)
         /* A BLPOP may outlast any number of leaders, so their elections must not add up. */
         if (request->suspicion.may_block)
             request->leaderless_us = shard->leaderless_us;
-        if (is_sent(request) || !request->may_be_logged)
+        if (home_is_sent(request) || !request->may_be_logged)
             continue;
         if (!FORWARD_MUTANT(migrations_are_repeated))
             request->is_unknowable |= (request->flags & FORWARD_IS_SENT_ONCE) != 0;
-        bool is_unknowable = request->is_unknowable && !FORWARD_MUTANT(snapshots_hide_nothing);
-        enum home_result result = is_unknowable ? unknowable_result(request) : HOME_ANSWERED;
+        enum home_result result =
+            request->is_unknowable ? unknowable_result(request) : HOME_ANSWERED;
         if (result != HOME_ANSWERED)
             home_give_up_request(home, request, result);
         else
@@ -280,57 +329,46 @@ static void resolve_older_requests(struct home *home, struct home_shard *shard)
 
 static void check_progress(struct home *home, struct home_shard *shard)
 {
-    if (shard->is_entered && !shard->has_caught_up && shard->applied >= shard->last_index)
+    if (shard->is_entered && !shard->has_caught_up && !shard->awaits_receipts &&
+        log_search_is_complete(shard))
         resolve_older_requests(home, shard);
 }
 
 /* ---- the log ---- */
 
-/* The log contains the effect of a request. If the reply was too large for the entry, only the
- * leader has it. */
-static void handle_effect(struct home *home, const struct effect *effect, uint64_t term,
-                          uint64_t index)
+static void note_writer(struct home_request *request, const struct effect *effect, uint64_t index)
 {
-    struct home_request *request = home_find_request(home, effect->number);
+    if ((request->wishes & REPORT_WISH_OWN_ENTRY) == 0 ||
+        (effect->flags & (EFFECT_IS_NONE | EFFECT_SHARES_ENTRY)) != 0)
+        return;
+    request->shard->writer.index = index;
+    request->shard->writer.client = request->client->id;
+    request->shard->writer.runs_script = request->runs_script;
+}
+
+/* Returns the open request of this process that has had the effect, or NULL. */
+static struct home_request *find_request_of_effect(const struct home *home,
+                                                   const struct effect *effect)
+{
     bool is_ours =
         effect->home == home->options.node && (effect->incarnation == home->options.incarnation ||
                                                FORWARD_MUTANT(effects_of_earlier_processes_count));
-    if (request == NULL || !is_ours)
-        return;
-    bool is_none = (effect->flags & EFFECT_IS_NONE) != 0;
-    bool is_shared = (effect->flags & EFFECT_SHARES_ENTRY) != 0;
-    if ((request->wishes & REPORT_WISH_OWN_ENTRY) != 0 && !is_none && !is_shared) {
-        request->shard->writer.index = index;
-        request->shard->writer.client = request->client->id;
-        request->shard->writer.runs_script = request->runs_script;
-    }
-    if (request->is_committed)
-        return; /* The answer has arrived first. */
-    if ((effect->flags & EFFECT_LACKS_REPLY) != 0) {
-        request->is_unknowable = !FORWARD_MUTANT(effects_without_replies_are_ignored);
-        return;
-    }
-    struct home_answer answer = {
-        .result = HOME_ANSWERED,
-        .reply = effect->reply,
-        .report = effect->report,
-        .has_failed = (effect->flags & EFFECT_HAS_FAILED) != 0,
-        .database = effect->database,
-        .term = is_none ? 0 : term,
-        .index = is_none ? 0 : index,
-        .watch = request->epoch,
-    };
-    if ((effect->flags & EFFECT_AWAITS_ANSWER) == 0 || !is_sent(request)) {
-        home_end_request(home, request, &answer);
-        return;
-    }
-    home_store_result(home, request, &answer);
-    request->is_committed = true;
+    return is_ours ? home_find_request(home, effect->number) : NULL;
 }
 
 static bool must_wait_for_entry(const struct home_shard *shard, uint64_t index)
 {
     return index > shard->applied && shard->late_index <= shard->applied;
+}
+
+/* Ends the request with this result, as soon as this node has applied its entry. */
+static void end_when_applied(struct home *home, struct home_request *request,
+                             const struct home_answer *answer)
+{
+    home_store_result(home, request, answer);
+    request->is_committed = true;
+    request->answered_us = home->now_us;
+    list_push_back(&request->shard->unapplied, &request->by_apply);
 }
 
 /* Ends the answered requests whose entries are applied, or that have waited for too long. */
@@ -355,9 +393,12 @@ void home_apply_entry(struct home *home, uint32_t shard_id, uint64_t term, uint6
     shard->applied = index;
     shard->applied_us = home->now_us;
     struct effect effect;
-    while (effect_next_row(&rows, &effect)) {
-        if (home->requests.count > 0 && !FORWARD_MUTANT(effects_are_not_found))
-            handle_effect(home, &effect, term, index);
+    while (shard->log_readers > 0 && effect_next_row(&rows, &effect)) {
+        struct home_request *request = find_request_of_effect(home, &effect);
+        if (request == NULL)
+            continue;
+        note_writer(request, &effect, index);
+        log_search_handle_effect(home, request, &effect, term, index);
     }
     end_applied_requests(home, shard);
     check_progress(home, shard);
@@ -370,12 +411,7 @@ void home_handle_snapshot(struct home *home, uint32_t shard_id, uint64_t index)
     struct home_shard *shard = &home->shards[shard_id];
     ASSERT(index >= shard->applied);
     shard->applied = index;
-    struct list *at, *after;
-    LIST_FOR_EACH(at, after, &shard->requests)
-    {
-        struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
-        request->is_unknowable |= request->may_be_logged;
-    }
+    log_search_handle_snapshot(shard);
     check_progress(home, shard);
 }
 
@@ -392,6 +428,56 @@ static void handle_welcome(struct home *home, struct home_shard *shard,
     check_progress(home, shard);
     if (!shard->has_caught_up)
         restart_clients(home, shard); /* new requests need not wait */
+}
+
+/* Without the answer, nothing else shows that the records of the request are in use on this node.
+ * So EFFECT_AWAITS_ANSWER waits for the entry, too. */
+static void handle_receipt(struct home *home, struct home_request *request,
+                           const struct receipt *receipt)
+{
+    struct effect effect;
+    struct home_answer answer;
+    if (!effect_read_receipt(receipt, &effect))
+        effect.flags = EFFECT_LACKS_REPLY;
+    if (!home_read_effect(request, &effect, receipt->term, receipt->index, &answer))
+        return;
+    bool needs_entry =
+        (request->wishes & REPORT_WISH_COMMIT) != 0 || (effect.flags & EFFECT_AWAITS_ANSWER) != 0;
+    if (!needs_entry || !must_wait_for_entry(request->shard, answer.index)) {
+        home_end_request(home, request, &answer);
+        return;
+    }
+    request->epoch = request->shard->epoch; /* It must not be sent again. */
+    end_when_applied(home, request, &answer);
+}
+
+/* The shard has deleted the receipts of this node, because the node was removed for a while. */
+static void handle_tombstone(struct home_shard *shard)
+{
+    for (struct list *at = shard->requests.next; at != &shard->requests; at = at->next) {
+        struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
+        request->is_unknowable |= needs_receipt(request) && !FORWARD_MUTANT(tombstones_are_ignored);
+    }
+}
+
+/* Returns false if the receipts are invalid. */
+static bool handle_receipts(struct home *home, struct home_shard *shard, struct bytes receipts)
+{
+    struct receipt receipt;
+    if (!shard->awaits_receipts)
+        return true;
+    while (receipt_next(&receipts, &receipt)) {
+        struct home_request *request = home_find_request(home, receipt.number);
+        if (receipt.number == RECEIPT_TOMBSTONE)
+            handle_tombstone(shard);
+        else if (request != NULL && request->shard == shard && needs_receipt(request) &&
+                 !FORWARD_MUTANT(receipts_are_ignored))
+            handle_receipt(home, request, &receipt);
+    }
+    shard->awaits_receipts = receipts.size > 0;
+    check_progress(home, shard);
+    home_send_pending_requests(home);
+    return receipts.size == 0;
 }
 
 /* A result without a log entry, such as that of a read, is valid only in the epoch in which the
@@ -413,12 +499,9 @@ static void handle_answer(struct home *home, const struct forward_message *messa
         .watch = message->epoch,
     };
     if ((request->wishes & REPORT_WISH_COMMIT) != 0 &&
-        must_wait_for_entry(request->shard, answer.index) && is_sent(request) &&
+        must_wait_for_entry(request->shard, answer.index) && home_is_sent(request) &&
         list_is_empty(&request->by_apply)) {
-        home_store_result(home, request, &answer);
-        request->is_committed = true;
-        request->answered_us = home->now_us;
-        list_push_back(&request->shard->unapplied, &request->by_apply);
+        end_when_applied(home, request, &answer);
         return;
     }
     home_end_request(home, request, &answer);
@@ -481,7 +564,8 @@ void home_answer_probe(struct home *home, struct home_client *client)
 bool home_receive(struct home *home, uint64_t node, const struct forward_message *message)
 {
     bool is_for_home = message->kind == FORWARD_WELCOME || message->kind == FORWARD_ANSWER ||
-                       message->kind == FORWARD_PROBE || message->kind == FORWARD_BLOCKED;
+                       message->kind == FORWARD_PROBE || message->kind == FORWARD_BLOCKED ||
+                       message->kind == FORWARD_RECEIPTS;
     if (!is_for_home || message->shard >= home->options.shard_count)
         return false;
     struct home_shard *shard = &home->shards[message->shard];
@@ -493,6 +577,8 @@ bool home_receive(struct home *home, uint64_t node, const struct forward_message
         return true; /* a late message */
     else if (message->kind == FORWARD_WELCOME)
         handle_welcome(home, shard, message);
+    else if (message->kind == FORWARD_RECEIPTS)
+        return handle_receipts(home, shard, message->payload);
     else
         handle_probe(home, shard, message);
     return true;
@@ -508,7 +594,7 @@ bool home_unblock(struct home *home, uint64_t client_id, bool with_error)
     enum unblock unblock = with_error ? UNBLOCK_ERROR : UNBLOCK_TIMEOUT;
     bool is_new = request->unblock != unblock;
     request->unblock = (uint8_t)unblock;
-    if (is_new && is_sent(request))
+    if (is_new && home_is_sent(request))
         send_unblock(home, request);
     return request->suspicion.may_block;
 }
@@ -535,7 +621,7 @@ static void end_overdue_requests(struct home *home, struct home_shard *shard)
             end_overdue_requests(home, shard);
             return;
         }
-        bool is_served = shard->is_entered && is_sent(request);
+        bool is_served = shard->is_entered && home_is_sent(request);
         bool is_read = (request->flags & FORWARD_IS_READ) != 0 ||
                        FORWARD_MUTANT(late_writes_count_as_not_executed);
         /* CLUSTERDOWN would invite the client to send a culprit again. */
@@ -561,7 +647,7 @@ static void restart_timeouts_of_blocked_requests(struct home_shard *shard)
     LIST_FOR_EACH(at, after, &shard->requests)
     {
         struct home_request *request = CONTAINER_OF(at, struct home_request, by_shard);
-        if (request->suspicion.may_block && is_sent(request))
+        if (request->suspicion.may_block && home_is_sent(request))
             request->leaderless_us = shard->leaderless_us;
     }
 }
@@ -598,6 +684,18 @@ static void send_read_samples(struct home *home)
     }
 }
 
+static void send_confirmations(struct home *home)
+{
+    home->confirmed_us = home->now_us;
+    for (uint32_t id = 0; id < home->options.shard_count; id++) {
+        struct home_shard *shard = &home->shards[id];
+        if (!shard->must_confirm || !shard->has_caught_up || shard->trouble.is_link_silent)
+            continue;
+        shard->must_confirm = false;
+        send_open_requests(home, shard);
+    }
+}
+
 void home_tick(struct home *home, uint64_t now_us)
 {
     ASSERT(now_us >= home->now_us);
@@ -607,6 +705,8 @@ void home_tick(struct home *home, uint64_t now_us)
         passed_us = TICK_MAX_US;
     if (now_us - home->sampled_us >= READ_SAMPLE_EVERY_US)
         send_read_samples(home);
+    if (now_us - home->confirmed_us >= HOME_CONFIRM_EVERY_US)
+        send_confirmations(home);
     for (uint32_t id = 0; id < home->options.shard_count; id++) {
         struct home_shard *shard = &home->shards[id];
         if (!list_is_empty(&shard->unapplied)) {

@@ -6,14 +6,17 @@
  *
  *   home                                   leader
  *    |------------- ENTER epoch ------------>|   ends all requests of this home's older epochs
- *    |<------- WELCOME index ----------------|   the last index of its log, the open entry included
- *    |  applies its own log up to this index  |
+ *    |------------- OPEN numbers ----------->|   only if the home has sent requests in older epochs
+ *    |<------------ WELCOME -----------------|   new requests may be sent
+ *    |<------------ RECEIPTS ----------------|   when the log that it had at WELCOME is applied
  *    |------------- REQUEST ---------------->|   executes it, unless the epoch has changed again
  *    |<------------ ANSWER ------------------|   after the log entry with the effect is committed
+ *    |------------- OPEN numbers ----------->|   a later entry deletes the receipts of all others
  *
- * The log entry with the effect of a request also contains its number and its reply (effect.h). So
- * after it has applied all entries up to the index of WELCOME, the home knows which requests of the
- * older epochs have taken effect. All others cannot take effect any more, and are sent again.
+ * The log entry with the effect of a request also contains its number and its reply (effect.h). The
+ * shard keeps them as a receipt (codec/receipts.h). So RECEIPTS shows which requests of the older
+ * epochs have taken effect. All others cannot take effect any more, and are sent again. The home
+ * needs no replica of the shard for this. log_search.c serves clusters below version 0.4.
  *
  * The requests of one client are a sequence. They are sent without waiting for earlier answers, and
  * are executed in the order of home_send, even if some of them are sent again. Requests for another
@@ -45,6 +48,8 @@ enum {
      * Then no result of the shard waits until this entry is applied.
      */
     HOME_APPLY_WAIT_US = 1000 * 1000,
+    /* While requests end, the home reports the open ones at this interval (FORWARD_OPEN). */
+    HOME_CONFIRM_EVERY_US = 100 * 1000,
 };
 
 struct home;
@@ -133,13 +138,11 @@ uint64_t home_request_count(const struct home *home); /* calls of home_send so f
 
 /* ---- for exec/ ---- */
 
-/* To be called for each applied entry, in order. `rows` are the rows of the entry; none for entries
- * of other kinds. */
+/* To be called for each applied entry, in order, because CLIENT TRACKING relies on them. `rows` are
+ * the rows of the entry; none for entries of other kinds. */
 void home_apply_entry(struct home *home, uint32_t shard, uint64_t term, uint64_t index,
                       struct bytes rows);
-/* To be called when a snapshot has replaced the rows of the shard. The home has not seen the
- * entries up to this index, so it cannot find out what became of the writes that it had sent
- * before. */
+/* To be called when a snapshot has replaced the entries of the shard up to this index. */
 void home_handle_snapshot(struct home *home, uint32_t shard, uint64_t index);
 /* Adds a key that was read from this node's replica to the sample for the leader (read_sample.h).
  * home_samples_reads returns false while the sample is full. */
@@ -160,10 +163,13 @@ struct home *home_new(const struct home_options *options);
 void home_free(struct home *home); /* NULL is legal */
 
 void home_set_timeout(struct home *home, uint64_t timeout_us);
+/* The version decides whether new requests get receipts. It must not decrease. */
+void home_set_cluster_version(struct home *home, uint16_t version);
 /* Sets the time for all other functions, and ends requests that have waited for too long. To be
  * called once in each turn. */
 void home_tick(struct home *home, uint64_t now_us);
-/* Sets the leader of a shard as this node knows it, which may be this node. node 0: unknown. */
+/* Sets the leader of a shard as this node knows it, which may be this node. node 0: unknown.
+ * No effect if a newer term is known: a deposed leader lacks the receipts of its successors. */
 void home_set_leader(struct home *home, uint32_t shard, uint64_t node, uint64_t term);
 /* Why the requests for a shard may make no progress although its leader is known. The time counts
  * as time without a leader. */

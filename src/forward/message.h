@@ -15,17 +15,19 @@ enum forward_kind {
     FORWARD_UNBLOCK = 4, /* shard, epoch, client, number, flags */
     FORWARD_CONFIRM = 5, /* shard, epoch, client, confirmed */
     FORWARD_READS = 11,  /* shard, payload: a sample (read_sample.h) */
+    FORWARD_OPEN = 14, /* shard, epoch, number, payload: struct open_requests (codec/receipts.h) */
     /* From the leader. */
-    FORWARD_WELCOME = 6,  /* shard, epoch, index */
-    FORWARD_ANSWER = 7,   /* shard, epoch, number, flags, database, term, index, report, payload */
-    FORWARD_PROBE = 8,    /* shard, epoch, client, number */
-    FORWARD_BLOCKED = 10, /* shard, epoch, number, payload */
+    FORWARD_WELCOME = 6,   /* shard, epoch, index */
+    FORWARD_ANSWER = 7,    /* shard, epoch, number, flags, database, term, index, report, payload */
+    FORWARD_PROBE = 8,     /* shard, epoch, client, number */
+    FORWARD_BLOCKED = 10,  /* shard, epoch, number, payload */
+    FORWARD_RECEIPTS = 15, /* shard, epoch, payload */
     /* A part of a large message; see transport.h. */
     FORWARD_PART = 9, /* number, flags, payload */
     /* From both sides: the causal time of the sender; see transport.h. */
     FORWARD_TIME = 12, /* number */
     FORWARD_TXN = 13,  /* payload; only in the batches of txn/wire.h */
-    FORWARD_KINDS = 14,
+    FORWARD_KINDS = 16,
 };
 
 struct forward_message {

@@ -4,11 +4,25 @@
 #pragma once
 
 #define FORWARD_MUTANTS_LIST(X)                                                                    \
-    /* The home sends requests again before it has applied the log up to the index of WELCOME. */  \
+    /* The home sends requests again before it knows whether they have taken effect. */            \
     X(requests_are_repeated_at_once)                                                               \
-    /* The home does not look for its requests in the log. */                                      \
+    /* The home does not use the receipts that it has received. */                                 \
+    X(receipts_are_ignored)                                                                        \
+    /* The leader sends the receipts before it has applied its log. */                             \
+    X(receipts_are_sent_at_once)                                                                   \
+    /* The home lets the leader delete the receipts of open requests. */                           \
+    X(open_requests_are_confirmed)                                                                 \
+    /* A deletion also applies to receipts that the leader has not seen yet. */                    \
+    X(unapplied_receipts_are_deleted)                                                              \
+    /* The home enters at the leader of an older term. */                                          \
+    X(older_terms_are_trusted)                                                                     \
+    /* A node that was removed for a while sends its open writes again. */                         \
+    X(tombstones_are_ignored)                                                                      \
+    /* Receipts are only deleted by entries that have other content. */                            \
+    X(idle_shards_keep_receipts)                                                                   \
+    /* Below version 0.4, the home does not look for its requests in the log. */                   \
     X(effects_are_not_found)                                                                       \
-    /* The home sends open writes again although a snapshot has replaced the log. */               \
+    /* Below version 0.4, the home sends writes again although a snapshot hides the log. */        \
     X(snapshots_hide_nothing)                                                                      \
     /* The home accepts the answer of an epoch, although it has sent the request again since. */   \
     X(older_answers_count)                                                                         \

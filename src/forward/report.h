@@ -32,7 +32,9 @@ enum report_wish {
     REPORT_WISH_COMMIT = 1 << 2,
     /* NOLOOP: the log entry with the effect has no changes of other requests. */
     REPORT_WISH_OWN_ENTRY = 1 << 3,
-    REPORT_WISHES = (1 << 4) - 1,
+    /* From cluster version 0.4 on: the shard keeps the result as a receipt (home.h). */
+    REPORT_WISH_RECEIPT = 1 << 4,
+    REPORT_WISHES = (1 << 5) - 1,
 };
 
 struct report_wishes {

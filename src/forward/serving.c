@@ -12,15 +12,28 @@ struct visit {
     struct list link; /* shard->visits */
     uint64_t node, incarnation, epoch, term;
     uint32_t shard;
-    bool is_welcome;     /* WELCOME was sent, and requests are accepted */
-    struct list clients; /* the clients of this epoch */
-    size_t dropped;      /* clients of older epochs that the executor has not released yet */
+    bool is_welcome;        /* WELCOME was sent, and requests are accepted */
+    struct list clients;    /* the clients of this epoch */
+    size_t dropped;         /* clients of older epochs that the executor has not released yet */
+    uint64_t welcome_index; /* No later entry has an effect of an older epoch. */
+    /* The last FORWARD_OPEN of this epoch. Before the first one, all requests count as open. */
+    uint64_t open_bound;
+    struct buf open_numbers;
+    bool wants_receipts;
+};
+
+/* When the receipts of a shard are deleted next. */
+struct deletion_pace {
+    uint64_t checked_us;
+    uint64_t index;                     /* of the last entry with a deletion */
+    uint64_t applied_index, applied_us; /* This index has been the applied one since this time. */
 };
 
 struct serving_shard {
     uint64_t term; /* this node leads in this term, and may execute requests; 0: it does not */
     struct list visits;
     struct buf reads; /* the received samples */
+    struct deletion_pace pace;
 };
 
 struct pending {
@@ -41,6 +54,7 @@ struct serving_client {
     void *data;
     struct list pending; /* requests that are not started */
     uint64_t running;    /* number of the running request; 0: none */
+    bool wishes_receipt; /* the running request */
     uint64_t finished;   /* number of the last request that was executed */
     uint64_t unblock;    /* number of the request that UNBLOCK names; 0: none */
     bool unblock_with_error;
@@ -186,6 +200,7 @@ static void free_visit_if_unused(struct visit *visit)
 {
     if (visit->epoch == 0 && visit->dropped == 0 && list_is_empty(&visit->clients)) {
         list_remove(&visit->link);
+        buf_free(&visit->open_numbers);
         mem_free(visit);
     }
 }
@@ -238,6 +253,9 @@ static void handle_enter(struct serving *serving, uint64_t node,
     visit->epoch = message->epoch;
     visit->term = message->term;
     visit->incarnation = message->incarnation;
+    visit->open_bound = 0;
+    buf_clear(&visit->open_numbers);
+    visit->wants_receipts = false;
 }
 
 void serving_set_leadership(struct serving *serving, uint32_t shard_id, uint64_t term)
@@ -248,6 +266,7 @@ void serving_set_leadership(struct serving *serving, uint32_t shard_id, uint64_t
     if (term == shard->term)
         return;
     shard->term = term;
+    shard->pace = (struct deletion_pace){0};
     LIST_FOR_EACH(at, after, &shard->visits)
     {
         drop_clients_of_visit(serving, CONTAINER_OF(at, struct visit, link));
@@ -270,6 +289,7 @@ bool serving_welcome_homes(struct serving *serving, uint32_t shard_id, uint64_t 
             (visit->dropped > 0 && !FORWARD_MUTANT(older_requests_run_on)))
             continue;
         visit->is_welcome = has_welcomed = true;
+        visit->welcome_index = last_index;
         struct forward_message message = {
             .kind = FORWARD_WELCOME, .shard = shard_id, .epoch = visit->epoch, .index = last_index};
         transport_send(serving->transport, visit->node, 0, &message);
@@ -317,6 +337,91 @@ void serving_free(struct serving *serving)
     buf_free(&serving->started);
     mem_free(serving->shards);
     mem_free(serving);
+}
+
+/* ---- receipts ---- */
+
+static struct open_requests open_requests_of(const struct visit *visit)
+{
+    return (struct open_requests){.home = visit->node,
+                                  .incarnation = visit->incarnation,
+                                  .bound = visit->open_bound,
+                                  .numbers = buf_bytes(&visit->open_numbers)};
+}
+
+/* The message may arrive before the home is accepted. Returns false if it is invalid. */
+static bool handle_open(struct visit *visit, const struct forward_message *message)
+{
+    if (message->number == 0 || message->payload.size % sizeof(uint64_t) != 0)
+        return false;
+    if (visit == NULL || visit->epoch != message->epoch)
+        return true;
+    visit->open_bound = message->number;
+    buf_free(&visit->open_numbers);
+    buf_append(&visit->open_numbers, message->payload);
+    struct open_requests open = open_requests_of(visit);
+    visit->wants_receipts = open_requests_contain(&open, RECEIPT_TOMBSTONE);
+    return true;
+}
+
+void serving_send_receipts(struct serving *serving, uint32_t shard, const struct receipts *receipts,
+                           uint64_t applied_index)
+{
+    struct list *visits = &serving->shards[shard].visits;
+    for (struct list *at = visits->next; at != visits; at = at->next) {
+        struct visit *visit = CONTAINER_OF(at, struct visit, link);
+        if (!visit->wants_receipts || !visit->is_welcome ||
+            (applied_index < visit->welcome_index && !FORWARD_MUTANT(receipts_are_sent_at_once)))
+            continue;
+        visit->wants_receipts = false;
+        struct buf payload = {0};
+        struct open_requests open = open_requests_of(visit);
+        receipts_append_open(receipts, &open, &payload);
+        struct forward_message message = {.kind = FORWARD_RECEIPTS,
+                                          .shard = shard,
+                                          .epoch = visit->epoch,
+                                          .payload = buf_bytes(&payload)};
+        transport_send(serving->transport, visit->node, 0, &message);
+        buf_free(&payload);
+    }
+}
+
+static bool is_deletion_due(struct deletion_pace *pace, const struct serving_log *log,
+                            uint64_t now_us)
+{
+    if (log->applied_index != pace->applied_index) {
+        pace->applied_index = log->applied_index;
+        pace->applied_us = now_us;
+    }
+    if (log->applied_index < pace->index || now_us - pace->checked_us < SERVING_DELETE_EVERY_US)
+        return false;
+    return log->has_open_entry || receipts_size(log->receipts) >= SERVING_DELETE_SIZE ||
+           (now_us - pace->applied_us >= SERVING_DELETE_IDLE_US &&
+            !FORWARD_MUTANT(idle_shards_keep_receipts));
+}
+
+/* A home that is down keeps its receipts: it may be cut off, and its process may still run. */
+void serving_delete_receipts(struct serving *serving, uint32_t shard, const struct serving_log *log,
+                             uint64_t now_us, struct buf *rows)
+{
+    struct deletion_pace *pace = &serving->shards[shard].pace;
+    if (!is_deletion_due(pace, log, now_us))
+        return;
+    pace->checked_us = now_us;
+    size_t size_before = rows->size;
+    uint64_t index =
+        FORWARD_MUTANT(unapplied_receipts_are_deleted) ? UINT64_MAX : log->applied_index;
+    for (uint64_t home = 0; (home = receipts_next_home(log->receipts, home)) != 0;) {
+        const struct visit *visit = find_visit(serving, shard, home);
+        struct open_requests open = {.home = home};
+        if (visit != NULL && visit->is_welcome)
+            open = open_requests_of(visit);
+        else if (visit != NULL || members_find(log->nodes, home) != NULL)
+            continue;
+        receipts_append_deletion(log->receipts, &open, index, rows);
+    }
+    if (rows->size > size_before)
+        pace->index = log->next_index;
 }
 
 /* ---- reads of replicas ---- */
@@ -414,7 +519,8 @@ bool serving_receive(struct serving *serving, uint64_t node, const struct forwar
     if (message->kind == FORWARD_READS)
         return handle_reads(serving, message);
     bool is_for_leader = message->kind == FORWARD_ENTER || message->kind == FORWARD_REQUEST ||
-                         message->kind == FORWARD_UNBLOCK || message->kind == FORWARD_CONFIRM;
+                         message->kind == FORWARD_UNBLOCK || message->kind == FORWARD_CONFIRM ||
+                         message->kind == FORWARD_OPEN;
     if (!is_for_leader || message->shard >= serving->shard_count || message->epoch == 0)
         return false;
     if (message->kind == FORWARD_ENTER) {
@@ -424,6 +530,8 @@ bool serving_receive(struct serving *serving, uint64_t node, const struct forwar
         return is_valid;
     }
     struct visit *visit = find_visit(serving, message->shard, node);
+    if (message->kind == FORWARD_OPEN)
+        return handle_open(visit, message);
     bool is_present = visit != NULL && visit->is_welcome &&
                       (visit->epoch == message->epoch || FORWARD_MUTANT(older_epochs_continue));
     if (!is_present)
@@ -485,6 +593,7 @@ static void start_request(struct serving *serving, struct serving_client *client
     bool is_valid = forward_request_decode(request, &task->request);
     ASSERT(is_valid); /* checked when it was received */
     client->running = task->number = pending->number;
+    client->wishes_receipt = (task->request.wishes.flags & REPORT_WISH_RECEIPT) != 0;
     free_pending(pending);
     task->client = client;
     task->is_unblock = task->with_error = false;
@@ -569,6 +678,8 @@ static void keep_result(struct serving_client *client, const struct serving_resu
         .database = result->database,
         .reply = result->reply,
     };
+    if (client->wishes_receipt)
+        effect.flags |= EFFECT_IS_KEPT;
     effect_set_report(&effect, result->report, SIZE_MAX);
     size_t size = result->reply.size + effect.report.commands.size;
     size_t size_max = list_is_empty(&client->pending) ? SERVING_IDLE_MAX : SERVING_UNCONFIRMED_MAX;

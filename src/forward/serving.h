@@ -12,6 +12,8 @@
  * A state machine without sockets and clocks. Only the loop thread calls it. */
 #pragma once
 
+#include "codec/members.h"
+#include "codec/receipts.h"
 #include "forward/message.h"
 #include "forward/request.h"
 #include "forward/transport.h"
@@ -24,6 +26,12 @@ enum {
     /* No requests of a home are started while this many bytes of answers wait for its link, or
      * while this many bytes of results for all homes wait for serving_answer. */
     SERVING_ANSWERS_MAX = 64 << 20,
+    /* Receipts are deleted at this interval, by entries that are proposed anyway. An entry of its
+     * own would cost a sync on each member. So there is one only after the log has been idle for
+     * SERVING_DELETE_IDLE_US, or if the receipts have SERVING_DELETE_SIZE bytes. */
+    SERVING_DELETE_EVERY_US = 100 * 1000,
+    SERVING_DELETE_IDLE_US = 10 * 1000 * 1000,
+    SERVING_DELETE_SIZE = 1 << 20,
 };
 
 /* Replaces a reply of more than FORWARD_MESSAGE_MAX bytes. */
@@ -49,6 +57,27 @@ void serving_set_leadership(struct serving *serving, uint32_t shard, uint64_t te
  * `last_index` is the last index of the log, the open entry included. To be called in each turn
  * after requests were executed. */
 bool serving_welcome_homes(struct serving *serving, uint32_t shard, uint64_t last_index);
+
+/* The state of a shard that this node leads. */
+struct serving_log {
+    const struct receipts *receipts;
+    uint64_t applied_index;
+    /* The nodes that may be homes. If the list wrongly lacks a node that has no link, the open
+     * writes of this node get HOME_UNKNOWN. */
+    const struct members *nodes;
+    bool has_open_entry; /* An entry with other content is about to be proposed. */
+    uint64_t next_index; /* of that entry, or of a new one */
+};
+
+/* Sends the receipts that accepted homes have queried, once the index of their WELCOME is applied.
+ * To be called in each turn. */
+void serving_send_receipts(struct serving *serving, uint32_t shard, const struct receipts *receipts,
+                           uint64_t applied_index);
+/* If a deletion is due, appends the S rows that delete the receipts which nobody needs any more.
+ * The entry log->next_index must get them. To be called in each turn in which this is possible. */
+void serving_delete_receipts(struct serving *serving, uint32_t shard, const struct serving_log *log,
+                             uint64_t now_us, struct buf *rows);
+
 /* To be called when an answer has left the queue of a link: clients that have waited for this, or
  * for serving_answer, may continue. */
 void serving_retry_stalled_clients(struct serving *serving);

@@ -1,5 +1,6 @@
 /* Opens the components of forward/, and reports leaders and problems to them in each turn. */
 #include "base/mutants.h"
+#include "exec/state/effects.h"
 #include "forward/home.h"
 #include "forward/links.h"
 #include "forward/serving.h"
@@ -86,6 +87,7 @@ void node_update_forwarding(struct node *node)
     if (node->home == NULL)
         return;
     exchange_causal_time(node);
+    home_set_cluster_version(node->home, node->limits.cluster_version);
     home_tick(node->home, node->now.boot_us);
     for (uint32_t id = 0; id < node->shard_count; id++) {
         struct shard *shard = node->shards[id];
@@ -101,8 +103,31 @@ void node_update_forwarding(struct node *node)
     }
 }
 
-/* A home that enters waits until it has applied the log up to its present end. It learns the commit
- * index from the next heartbeat, which is therefore sent as soon as the end is committed. */
+void node_delete_receipts(struct node *node)
+{
+    if (node->home == NULL)
+        return;
+    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
+    {
+        const struct shard *shard = node->shards[id];
+        struct serving_log log = {.receipts = shard_receipts(shard)};
+        if (receipts_size(log.receipts) == 0 ||
+            !exec_may_delete_receipts(node->exec, id, &log.has_open_entry))
+            continue;
+        log.applied_index = shard_applied_index(shard);
+        log.next_index = shard_next_index(shard);
+        log.nodes = shard_members(shard);
+        struct buf rows = {0};
+        serving_delete_receipts(node->forwarding.serving, id, &log, node->now.boot_us, &rows);
+        if (rows.size > 0)
+            exec_delete_receipts(node->exec, id, buf_bytes(&rows));
+        buf_free(&rows);
+    }
+}
+
+/* A home that enters may have results that wait until it has applied the log up to its present end.
+ * It learns the commit index from the next heartbeat, which is therefore sent as soon as the end is
+ * committed. */
 static void announce_awaited_index(struct node *node, uint32_t id)
 {
     struct shard_published *published = &node->published[id];
@@ -123,6 +148,8 @@ void node_welcome_homes(struct node *node)
             index = shard_commit_index(node->shards[id]);
         if (serving_welcome_homes(node->forwarding.serving, id, index))
             node->published[id].awaited_index = index;
+        serving_send_receipts(node->forwarding.serving, id, shard_receipts(node->shards[id]),
+                              shard_applied_index(node->shards[id]));
         announce_awaited_index(node, id);
     }
 }

@@ -185,6 +185,8 @@ void node_open_forwarding(struct node *node);
 void node_close_forwarding(struct node *node); /* after exec and the server were freed */
 /* Reports the time and the leaders. To be called in each turn before commands are executed. */
 void node_update_forwarding(struct node *node);
+/* Deletes the receipts that no home needs. To be called before the entries are proposed. */
+void node_delete_receipts(struct node *node);
 /* Accepts nodes that have begun to forward requests to this one. To be called after the entries of
  * the turn were proposed. */
 void node_welcome_homes(struct node *node);

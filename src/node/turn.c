@@ -318,6 +318,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     exec_start_background_work(node->exec);
     if (node->read_index != NULL)
         read_index_exchange(node->read_index);
+    node_delete_receipts(node);
     exec_propose_entries(node->exec);
     watermarks_update(node->watermarks);
     node_welcome_homes(node);

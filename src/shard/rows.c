@@ -59,6 +59,11 @@ bool shard_store_is_lost(const struct shard *shard)
     return store_is_lost(shard->fsm.store);
 }
 
+const struct receipts *shard_receipts(const struct shard *shard)
+{
+    return store_receipts(shard->fsm.store);
+}
+
 /* ---- what waits for LevelDB ---- */
 
 bool shard_is_flushed(const struct shard *shard)

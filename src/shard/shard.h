@@ -320,6 +320,8 @@ bool shard_is_readable(const struct shard *shard);
 /* Lets a leader send its commit index to the followers now, once for each commit index. */
 void shard_announce_new_commit(struct shard *shard, uint64_t boot_us);
 
+const struct receipts *shard_receipts(const struct shard *shard); /* see store_receipts */
+
 /* ---- rows on their way to LevelDB ---- */
 
 bool shard_is_flushed(const struct shard *shard); /* LevelDB has the rows of every applied entry */

@@ -12,9 +12,7 @@
 
 enum { LARGE_VALUE_MIN = 512 }; /* kv_values.h stores such values in value files */
 
-/* Adds the deletes and G rows of the sweep. They come first in the batch: if an entry of the same
- * flush writes one of the deleted rows again, the row of the entry must remain. */
-static void add_sweep_edits(const struct kv_ops *ops, struct kv_batch *batch, struct bytes rest)
+static void add_encoded_rows(const struct kv_ops *ops, struct kv_batch *batch, struct bytes rest)
 {
     struct row row;
     enum rows_err err;
@@ -78,7 +76,10 @@ static void run_flush_job(struct job *job)
     ASSERT(frozen->buffer != NULL && frozen->meta.index == flush->applied_index);
     const struct kv_ops *ops = flush->kv->ops;
     struct kv_batch *batch = ops->batch_new(flush->kv);
-    add_sweep_edits(ops, batch, buf_bytes(&frozen->edits));
+    /* The edits of the sweep come first: if an entry of the same flush writes one of the deleted
+     * rows again, the row of the entry must remain. */
+    add_encoded_rows(ops, batch, buf_bytes(&frozen->edits));
+    add_encoded_rows(ops, batch, buf_bytes(&frozen->receipt_rows));
     flush->row_count = add_rows(ops, batch, frozen->buffer->rows);
     /* Each flush writes the format version, because the new rows may need it. */
     meta_put_identity(flush->kv, batch, flush->identity);
@@ -131,6 +132,8 @@ static void freeze_active_buffer(struct store *store)
     frozen->buffer = store->active;
     store->active = row_buffer_new();
     meta_copy(&frozen->meta, &store->applied);
+    if (!NODE_MUTANT(flushes_lack_receipts))
+        receipts_take_changes(store->receipts, &frozen->receipt_rows);
     if (has_sweep_edits(store))
         move_sweep_edits(store);
 }
@@ -173,7 +176,7 @@ static void release_flushed_rows(struct store *store, size_t row_count)
     ASSERT(!store->flush_under_way && store->frozen.buffer != NULL);
     struct store_frozen *frozen = &store->frozen;
     ASSERT(store->flushed.index == frozen->meta.index); /* LevelDB has the rows */
-    size_t size = frozen->buffer->payload_size + frozen->edits.size;
+    size_t size = frozen->buffer->payload_size + frozen->edits.size + frozen->receipt_rows.size;
     store->counters.flushes++;
     store->counters.flushed_rows += row_count;
     store->counters.flushed_bytes += size;
@@ -187,6 +190,7 @@ static void release_flushed_rows(struct store *store, size_t row_count)
     frozen->edit_count = 0;
     frozen->edits_name_garbage = false;
     buf_clear(&frozen->edits);
+    buf_free(&frozen->receipt_rows);
 }
 
 /* The flushed index advances only here, after the batch is durable, because the snapshot mark in

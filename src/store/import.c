@@ -41,7 +41,8 @@ struct store_import_target {
     uint64_t rows_taken;
     uint64_t bytes_taken;
     struct meta meta;
-    bool may_be_current; /* publishing has begun, so CURRENT may name the new generation */
+    struct receipts *receipts; /* of the new generation; after the adoption, of the old one */
+    bool may_be_current;       /* publishing has begun, so CURRENT may name the new generation */
 };
 
 /* ---- on the store worker ---- */
@@ -155,6 +156,9 @@ static void publish_generation(struct store_import *import)
     meta_put_position(target->kv, target->batch, &target->meta);
     if (!NODE_MUTANT(install_before_rows))
         DURABLE_STEP_VOID(install_completed, write_batch(import));
+    if (import->err == STORE_OK && !NODE_MUTANT(installs_lack_receipts))
+        import->err = store_read_receipts(target->kv, (const char *)target->path.data,
+                                          target->receipts, &import->error);
     if (import->err != STORE_OK)
         return;
     DURABLE_STEP_VOID(install_pushed_out, target->kv->ops->write_memtable(target->kv));
@@ -263,6 +267,7 @@ void store_import_begin(struct store *store, struct store_import *import)
     ASSERT(store->hold == STORE_HOLD_NONE);
     struct store_import_target *target = mem_zero(sizeof(*target));
     target->store = store;
+    target->receipts = receipts_new();
     target->dir = store->dir;
     target->kv_options = store->kv_options;
     target->kv_options.create = true;
@@ -331,6 +336,7 @@ static void free_import_target(struct store_import *import)
     buf_free(&target->path);
     buf_free(&target->last_key);
     meta_free(&target->meta);
+    receipts_free(target->receipts);
     mem_free(target);
     import->target = NULL;
     import->state = STORE_IMPORT_IDLE;
@@ -404,6 +410,9 @@ static void switch_generation(struct store *store, struct store_import_target *t
     target->old_kv = store->kv;
     store->kv = target->kv;
     target->kv = NULL;
+    struct receipts *old_receipts = store->receipts;
+    store->receipts = target->receipts;
+    target->receipts = old_receipts;
 }
 
 bool store_import_adopt(struct store *store, struct store_import *import)

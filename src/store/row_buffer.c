@@ -47,7 +47,7 @@ void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
     enum rows_err err;
     while ((err = rows_next(&rest, &row)) == ROWS_OK) {
         if (row.key.data[0] == ROW_KIND_REQUEST || row.key.data[0] == ROW_KIND_CHANGES)
-            continue; /* only for the node that has forwarded a request, and the change stream */
+            continue; /* for the receipts and for the change stream */
         if (row.key.data[0] == ROW_KIND_FINISH)
             continue; /* only for the readers of the log */
         counts->rows++;

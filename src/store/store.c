@@ -59,6 +59,7 @@ static struct store *store_new(const struct store_options *options)
     store->identity =
         (struct meta_identity){.identity = options->identity, .shard = options->shard};
     store->active = row_buffer_new();
+    store->receipts = receipts_new();
     list_init(&store->retired);
     list_init(&store->exports);
     store->sweep.due_ms = options->due_ms;
@@ -156,6 +157,19 @@ enum store_err store_open_generation(const struct store *store, struct kv **out,
     return STORE_OK;
 }
 
+static enum store_err open_rows(struct store *store, struct buf *error)
+{
+    enum store_err err = store_open_generation(store, &store->kv, &store->flushed, error);
+    if (err != STORE_OK)
+        return err;
+    err = store_read_receipts(store->kv, (const char *)store->path.data, store->receipts, error);
+    if (err != STORE_OK) {
+        store->kv->ops->close(store->kv);
+        store->kv = NULL;
+    }
+    return err;
+}
+
 /* True if the rows can be replaced by those of another member. The other errors mean a wrong
  * directory, a second process or a failing disk. */
 static bool rows_are_replaceable(enum store_err err)
@@ -194,7 +208,7 @@ enum store_err store_open(struct store **out, const struct store_options *option
     }
     if (err == STORE_OK) {
         set_generation_path(store);
-        err = store_open_generation(store, &store->kv, &store->flushed, error);
+        err = open_rows(store, error);
     }
     if (err != STORE_OK) {
         mark_rows_lost(store, err, error);
@@ -235,6 +249,8 @@ void store_free(struct store *store)
     meta_free(&store->flushed);
     meta_free(&store->work.found);
     buf_free(&store->frozen.edits);
+    buf_free(&store->frozen.receipt_rows);
+    receipts_free(store->receipts);
     buf_free(&store->work.error);
     buf_free(&store->error);
     buf_free(&store->damage);
@@ -294,6 +310,7 @@ static void apply_rows(struct store *store, struct entry *entry)
     size_t keys = active->key_row_count - keys_before;
     store->counters.changes += keys > 0 ? keys : (size_t)(active->row_count > rows_before);
     store->applied.stamp_us = entry_stamp_us(entry);
+    receipts_apply(store->receipts, entry->term, entry->index, entry_rows(entry));
 }
 
 static void apply_members(struct store *store, const struct entry *entry)
@@ -405,6 +422,7 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     frozen->edit_count = 0;
     frozen->edits_name_garbage = false;
     buf_clear(&frozen->edits);
+    buf_free(&frozen->receipt_rows);
     sweep_discard(&store->sweep);
     store->sweep_pending = true;
     store->sweep_again = false;

@@ -30,6 +30,7 @@
 #include "os/worker.h"
 #include "store/kv/kv.h"
 
+struct receipts;
 struct store;
 
 enum store_err {
@@ -110,6 +111,9 @@ struct store_meta store_flushed(const struct store *store); /* position of the r
  * cannot fail (L6), so the caller must limit store_buffered_bytes. Rows with the names of the
  * store's own M rows (FORMAT.md) are ignored and counted. */
 void store_apply(struct store *store, struct entry *entry);
+
+/* Returns the receipts of the applied entries (codec/receipts.h), until an import is adopted. */
+const struct receipts *store_receipts(const struct store *store);
 
 /* Adding the rows of a large entry takes up to a second. Before such an entry is applied, the
  * caller submits the job that store_prepare_large_entry returns, and passes it to

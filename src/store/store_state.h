@@ -14,6 +14,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "codec/receipts.h"
 #include "store/export.h"
 #include "store/generation.h"
 #include "store/import.h"
@@ -50,7 +51,8 @@ struct store_frozen {
     struct buf edits;          /* deletes and G rows of the sweep, which no log entry contains */
     size_t edit_count;
     bool edits_name_garbage;
-    struct meta meta; /* the log position of LevelDB after the flush */
+    struct buf receipt_rows; /* see receipts_take_changes */
+    struct meta meta;        /* the log position of LevelDB after the flush */
 };
 
 enum work_kind {
@@ -123,7 +125,8 @@ struct store {
     struct buf damage;       /* the first damage that a read or LevelDB found; with a 0 byte */
 
     struct row_buffer *active;
-    size_t small_rows_max; /* entries with more rows are prepared */
+    struct receipts *receipts; /* of all applied entries */
+    size_t small_rows_max;     /* entries with more rows are prepared */
     struct store_preparation preparation;
     struct store_frozen frozen;
     bool flush_under_way; /* the job of a flush has not ended yet */
@@ -186,6 +189,10 @@ void store_free_retired_buffers(struct store *store, size_t entry_max);
 /* Opens the generation and reads its M rows. Blocks. */
 MUST_USE enum store_err store_open_generation(const struct store *store, struct kv **out,
                                               struct meta *meta, struct buf *error);
+
+/* Reads the receipts of a generation into `receipts`, which must be empty. Blocks. */
+MUST_USE enum store_err store_read_receipts(struct kv *kv, const char *path,
+                                            struct receipts *receipts, struct buf *error);
 
 /* Schedules a sweep, because G rows have become durable. */
 void store_schedule_sweep(struct store *store);

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/mutants.h"
+#include "codec/row_key.h"
 #include "store/store_state.h"
 
 enum { NEWEST, FROZEN, BUFFERED_LAYERS };
@@ -122,7 +123,8 @@ static bool peek_stored_key(struct view_cursor *own, struct bytes *key)
         move_iterator(own);
         if (!ops->head(own->iterator, key, &head) || !is_in_range(own, *key))
             end_stored_rows(own);
-        else if (key->size == 0 || !meta_is_reserved_key(*key))
+        else if (key->size == 0 ||
+                 (!meta_is_reserved_key(*key) && key->data[0] != ROW_KIND_REQUEST))
             return true;
         else
             own->must_advance = true;

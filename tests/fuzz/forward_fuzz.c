@@ -1,7 +1,10 @@
 /* Handles any bytes as messages about forwarded requests. The bytes are used as a batch from
  * another node, as the payloads of valid messages, and as the rows of a log entry. A message that
  * is decoded must be encoded to the same bytes. */
+#include "base/version.h"
 #include "codec/fields.h"
+#include "codec/row_key.h"
+#include "codec/rows.h"
 #include "forward/effect.h"
 #include "forward/home.h"
 #include "forward/serving.h"
@@ -14,6 +17,7 @@ struct pair {
     struct transport *transport;
     struct home *home;
     struct serving *serving;
+    struct receipts *receipts;
 };
 
 static void open_link(struct pair *pair, uint64_t node)
@@ -23,7 +27,8 @@ static void open_link(struct pair *pair, uint64_t node)
     home_handle_link(pair->home, node, true);
 }
 
-/* A home with an open request, which has entered at the other node, and a leader of both shards. */
+/* A leader of both shards, and a home that has entered at the other node. Only its request for the
+ * second shard has a receipt. */
 static void open_pair(struct pair *pair)
 {
     pair->transport = transport_new();
@@ -37,17 +42,20 @@ static void open_pair(struct pair *pair)
     struct forward_request request = {.protocol = 2, .commands = &command, .command_count = 1};
     pair->home = home_new(&options);
     pair->serving = serving_new(pair->transport, SHARDS);
+    pair->receipts = receipts_new();
     open_link(pair, OTHER);
     for (uint32_t id = 0; id < SHARDS; id++) {
         home_set_leader(pair->home, id, OTHER, 1);
         serving_set_leadership(pair->serving, id, 1);
-        (void)home_send(pair->home, id, 1, &request);
+        home_set_cluster_version(pair->home, id == 0 ? VERSION_0_3 : VERSION_0_4);
+        (void)home_send(pair->home, id, 1 + id, &request);
     }
 }
 
 static void close_pair(struct pair *pair)
 {
     serving_free(pair->serving);
+    receipts_free(pair->receipts);
     home_free(pair->home);
     transport_free(pair->transport);
 }
@@ -73,8 +81,10 @@ static void give_batch(struct pair *pair, struct bytes batch)
         if (!home_receive(pair->home, OTHER, &message) &&
             !serving_receive(pair->serving, OTHER, &message))
             break;
-        for (uint32_t id = 0; id < SHARDS; id++)
+        for (uint32_t id = 0; id < SHARDS; id++) {
             (void)serving_welcome_homes(pair->serving, id, 1);
+            serving_send_receipts(pair->serving, id, pair->receipts, 1);
+        }
         execute_requests(pair->serving);
     }
     while (home_next_answer(pair->home, &answer))
@@ -96,7 +106,8 @@ static void draw_batch(struct bytes in, struct buf *batch)
         message.client = message.number = message.confirmed = 1 + read_u8(&fields) % 4;
         bool has_payload = message.kind == FORWARD_REQUEST || message.kind == FORWARD_ANSWER ||
                            message.kind == FORWARD_READS || message.kind == FORWARD_PART ||
-                           message.kind == FORWARD_BLOCKED;
+                           message.kind == FORWARD_BLOCKED || message.kind == FORWARD_OPEN ||
+                           message.kind == FORWARD_RECEIPTS;
         size_t size = read_u8(&fields);
         struct buf request = {0};
         if (message.kind == FORWARD_REQUEST) {
@@ -213,6 +224,57 @@ static void try_writer(struct bytes in)
     report_writer_free(&writer);
 }
 
+/* The input chooses the keys and the values of S rows. What a flush then writes must load again. */
+static void try_receipts(struct receipts *receipts, struct bytes in)
+{
+    struct buf rows = {0}, key = {0};
+    for (struct fields fields = fields_of(in); fields.rest.size > 0; buf_clear(&key)) {
+        uint8_t choice = read_u8(&fields);
+        row_key_append_request(&key, choice & 3, choice >> 2 & 1, choice >> 3 & 3);
+        rows_append(&rows, ROW_PUT, buf_bytes(&key), read_bytes(&fields, read_u8(&fields) % 40));
+    }
+    receipts_apply(receipts, 1, 1, in);
+    receipts_apply(receipts, 1, 2, buf_bytes(&rows));
+    buf_clear(&rows);
+    receipts_take_changes(receipts, &rows);
+    struct receipts *loaded = receipts_new();
+    struct row row;
+    struct row_key name;
+    for (struct bytes rest = buf_bytes(&rows); rows_next(&rest, &row) == ROWS_OK;) {
+        bool is_valid = row_key_decode(row.key, &name) &&
+                        (name.home == 0 || receipts_load_home(loaded, name.home, row.value));
+        ASSERT(is_valid);
+    }
+    ASSERT(receipts_size(loaded) == receipts_size(receipts));
+    bool is_loaded = receipts_load_home(loaded, UINT64_MAX, in);
+    ASSERT(is_loaded || receipts_size(loaded) == receipts_size(receipts));
+    receipts_free(loaded);
+    buf_free(&rows);
+    buf_free(&key);
+}
+
+/* The home sends its request for the second shard, enters again, and gets a receipt of the input.
+ */
+static void give_receipts(struct pair *pair, struct bytes in)
+{
+    struct forward_message message = {.kind = FORWARD_WELCOME, .shard = 1, .epoch = 2};
+    struct buf receipt = {0};
+    bool is_valid = home_receive(pair->home, OTHER, &message);
+    home_set_leader(pair->home, 1, OTHER, 2);
+    message.epoch = 3;
+    is_valid &= home_receive(pair->home, OTHER, &message);
+    const uint64_t head[] = {1, in.data[0] % 3, 1, in.data[0] / 3}; /* up to the index */
+    for (size_t i = 0; i < COUNT_OF(head); i++)
+        put_u64(&receipt, head[i]);
+    put_u32(&receipt, (uint32_t)in.size);
+    buf_append(&receipt, in);
+    message.kind = FORWARD_RECEIPTS;
+    message.payload = buf_bytes(&receipt);
+    is_valid &= home_receive(pair->home, OTHER, &message);
+    ASSERT(is_valid);
+    buf_free(&receipt);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes in = bytes_of(data, size);
@@ -231,6 +293,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         try_block_state(in, &request);
     }
     open_pair(&pair);
+    try_receipts(pair.receipts, in);
+    if (size % 2 == 0)
+        give_receipts(&pair, in);
     give_batch(&pair, in);
     draw_batch(in, &batch);
     give_batch(&pair, buf_bytes(&batch));

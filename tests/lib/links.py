@@ -132,6 +132,14 @@ class Links:
             if other != node:
                 self.cut(node, other)
 
+    def reset(self, node):
+        """Closes all connections of the node. The bytes that were held back on them are lost."""
+        with self.lock:
+            for connection in list(self.connections):
+                if node in (connection.dialler, connection.node):
+                    self.drop(connection)
+        self.wake()
+
     def slow(self, sender, receiver, delay_s, bytes_per_s=None):
         self.change(sender, receiver, delay_s=delay_s, bytes_per_s=bytes_per_s)
 

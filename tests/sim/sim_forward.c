@@ -9,7 +9,9 @@
  * Homes, leaders and the transport between them are those of the server. Raft is abstract, as in
  * tla/Forwarding: a shard has a committed log, and each leader has a tail of entries that are not
  * committed. Leaders change without notice, links break, messages are late, nodes crash, and homes
- * receive snapshots. The clients send pipelines to any node. The checks are:
+ * receive snapshots and outdated news of leaders. Nodes are removed and return. The cluster version
+ * rises to 0.4 at some time, at once or never. The clients send pipelines to any node. The checks
+ * are:
  *
  *   - No request takes effect twice, and none that changes other servers runs twice.
  *   - A request that was answered as executed has taken effect, and one that was answered as not
@@ -19,7 +21,8 @@
  *   - No transaction runs if a watched key has changed.
  *   - A blocked request returns the first value after the one that it waits for, whichever leader
  *     answers it.
- *   - Without faults, all requests are answered in bounded time. */
+ *   - A snapshot makes no result unknown if the request has a receipt.
+ *   - Without faults, all requests are answered and all receipts are deleted in bounded time. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,6 +32,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "base/version.h"
 #include "forward/mutants.h"
 #include "relay/relay.h"
 
@@ -69,6 +73,7 @@ static void close_node(struct world *world, uint32_t n)
     home_free(node->home);
     transport_free(node->transport);
     memset(node->seen, 0, sizeof(node->seen));
+    memset(node->home_term, 0, sizeof(node->home_term));
 }
 
 static void crash(struct world *world, uint32_t n)
@@ -141,6 +146,8 @@ static void receive_packets(struct world *world, uint32_t n, uint32_t from)
     struct list *packets = &world->packets[from][n];
     while (!list_is_empty(packets) && !relay_chance(world, world->lag)) {
         struct packet *packet = CONTAINER_OF(packets->next, struct packet, link);
+        if (packet->serial != node->seen[from] && packet->serial == world->serial[n][from])
+            return; /* A link loses nothing while it lasts. */
         list_remove(&packet->link);
         if (packet->serial == node->seen[from]) {
             handle_batch(world, n, from + 1, buf_bytes(&packet->bytes));
@@ -151,16 +158,24 @@ static void receive_packets(struct world *world, uint32_t n, uint32_t from)
     }
 }
 
+static const struct entry *apply_entry(struct node *node, uint32_t id, const struct shard *shard)
+{
+    const struct entry *entry = shard->log[node->applied[id]++];
+    receipts_apply(node->receipts[id], entry->term, node->applied[id], buf_bytes(&entry->rows));
+    return entry;
+}
+
 static void apply_log(struct world *world, uint32_t n, uint32_t id)
 {
     struct node *node = &world->nodes[n];
     const struct shard *shard = &world->shards[id];
     if (node->applied[id] < shard->count && relay_chance(world, world->install)) {
-        node->applied[id] = shard->count;
+        while (node->applied[id] < shard->count)
+            (void)apply_entry(node, id, shard);
         home_handle_snapshot(node->home, id, shard->count);
     }
     while (node->applied[id] < shard->count && !relay_chance(world, world->lag)) {
-        const struct entry *entry = shard->log[node->applied[id]++];
+        const struct entry *entry = apply_entry(node, id, shard);
         home_apply_entry(node->home, id, entry->term, node->applied[id], buf_bytes(&entry->rows));
     }
 }
@@ -169,9 +184,14 @@ static void learn_leader(struct world *world, uint32_t n, uint32_t id)
 {
     struct node *node = &world->nodes[n];
     const struct shard *shard = &world->shards[id];
-    if (node->known_term[id] == shard->term || relay_chance(world, world->lag))
+    if (relay_chance(world, world->elect)) {
+        uint32_t term = 1 + relay_below(world, shard->term);
+        if (term < node->home_term[id])
+            home_set_leader(node->home, id, shard->leads[term].node + 1, term);
+    }
+    if (node->home_term[id] == shard->term || relay_chance(world, world->lag))
         return;
-    node->known_term[id] = shard->term;
+    node->known_term[id] = node->home_term[id] = shard->term;
     home_set_leader(node->home, id, shard->leads[shard->term].node + 1, shard->term);
 }
 
@@ -180,6 +200,8 @@ static void learn_leader(struct world *world, uint32_t n, uint32_t id)
 static void step_node(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
+    node->is_upgraded |= relay_chance(world, world->upgrade);
+    home_set_cluster_version(node->home, node->is_upgraded ? VERSION_0_4 : VERSION_0_3);
     home_tick(node->home, world->now_us);
     for (uint32_t other = 0; other < NODES; other++) {
         if (other != n)
@@ -213,6 +235,8 @@ static void inject_faults(struct world *world)
     }
     if (a != b && (*link == 0 ? relay_below(world, 10) == 0 : relay_chance(world, world->cut)))
         world->serial[b][a] = *link = *link == 0 ? ++world->last_serial : 0;
+    if (world->removes_nodes && relay_below(world, 50) == 0)
+        world->removed = relay_below(world, NODES + 1);
     if (relay_chance(world, world->crash))
         crash(world, a);
 }
@@ -222,6 +246,17 @@ static bool has_open_requests(const struct world *world)
     for (uint32_t n = 0; n < NODES; n++) {
         for (uint32_t i = 0; i < CLIENTS; i++) {
             if (world->nodes[n].clients[i].open > 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool has_receipts(const struct world *world)
+{
+    for (uint32_t n = 0; n < NODES; n++) {
+        for (uint32_t id = 0; id < SHARDS; id++) {
+            if (receipts_size(world->nodes[n].receipts[id]) > 0)
                 return true;
         }
     }
@@ -240,6 +275,8 @@ static void free_world(struct world *world)
 {
     for (uint32_t n = 0; n < NODES; n++) {
         close_node(world, n);
+        for (uint32_t id = 0; id < SHARDS; id++)
+            receipts_free(world->nodes[n].receipts[id]);
         for (uint32_t from = 0; from < NODES; from++) {
             while (!list_is_empty(&world->packets[from][n])) {
                 struct packet *packet =
@@ -268,29 +305,41 @@ static uint32_t draw_rate(struct world *world, uint32_t max)
     return relay_below(world, 4) == 0 ? 0 : relay_below(world, max);
 }
 
-static void run_seed(uint64_t seed, bool is_traced)
+static void draw_faults(struct world *world)
 {
-    struct world *world = mem_zero(sizeof(*world));
-    world->prng = prng_init(seed);
-    world->is_traced = is_traced;
-    world->now_us = 1;
+    static const uint32_t upgrades[] = {0, 500, 1000000, 1000000};
+    static const uint64_t timeouts_us[] = {30000, 2000000, NO_TIMEOUT_US};
     world->elect = draw_rate(world, 20000);
     world->cut = draw_rate(world, 40000);
     world->crash = draw_rate(world, 3000);
     world->install = draw_rate(world, 30000);
     world->hold = draw_rate(world, 600000);
     world->lag = draw_rate(world, 800000);
-    world->timeout_us = relay_below(world, 3) == 0 ? 30000 : 2000000;
+    world->timeout_us = timeouts_us[relay_below(world, COUNT_OF(timeouts_us))];
+    world->upgrade = upgrades[relay_below(world, COUNT_OF(upgrades))];
+    world->removes_nodes = relay_below(world, 4) == 0;
+}
+
+static void run_seed(uint64_t seed, bool is_traced)
+{
+    struct world *world = mem_zero(sizeof(*world));
+    world->prng = prng_init(seed);
+    world->is_traced = is_traced;
+    world->now_us = 1;
+    draw_faults(world);
     for (uint32_t n = 0; n < NODES; n++) {
         for (uint32_t from = 0; from < NODES; from++)
             list_init(&world->packets[from][n]);
+        for (uint32_t id = 0; id < SHARDS; id++)
+            world->nodes[n].receipts[id] = receipts_new();
     }
     for (uint32_t id = 0; id < SHARDS; id++)
         relay_elect(world, &world->shards[id]);
     for (uint32_t n = 0; n < NODES; n++)
         open_node(world, n);
     uint32_t quiet_steps = 0;
-    for (uint32_t step = 0; step < STEPS || has_open_requests(world); step++) {
+    for (uint32_t step = 0; step < STEPS || has_open_requests(world) || has_receipts(world);
+         step++) {
         world->is_quiet = step >= STEPS;
         world->now_us += 1 + relay_below(world, 4000);
         inject_faults(world);
@@ -298,7 +347,7 @@ static void run_seed(uint64_t seed, bool is_traced)
             step_node(world, n);
         quiet_steps += world->is_quiet;
         if (quiet_steps > QUIET_STEPS) {
-            fprintf(stderr, "requests are not answered without faults\n");
+            fprintf(stderr, "requests or receipts remain without faults\n");
             abort();
         }
     }

@@ -9,6 +9,7 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "forward/effect.h"
 #include "forward/home.h"
 #include "forward/notice.h"
@@ -409,6 +410,111 @@ static void writes_before_a_received_snapshot_have_an_unknown_result(void **stat
     expect_answer(f, number, HOME_UNKNOWN);
 }
 
+/* ---- receipts ---- */
+
+/* Sends the home the receipts of its process that an entry with these rows leaves. */
+static void give_receipts(struct fixture *f, uint64_t epoch, uint64_t index, const struct buf *rows)
+{
+    struct receipts *receipts = receipts_new();
+    struct buf payload = {0};
+    receipts_apply(receipts, 1, index, buf_bytes(rows));
+    receipts_append_open(receipts, &(struct open_requests){.home = SELF, .incarnation = 5},
+                         &payload);
+    struct forward_message message = {
+        .kind = FORWARD_RECEIPTS, .epoch = epoch, .payload = buf_bytes(&payload)};
+    assert_true(home_receive(f->home, LEADER, &message));
+    buf_free(&payload);
+    receipts_free(receipts);
+}
+
+static void append_receipt(struct buf *rows, uint64_t number, uint8_t flags)
+{
+    struct effect effect = {.home = SELF,
+                            .incarnation = 5,
+                            .number = number,
+                            .flags = flags | EFFECT_IS_KEPT,
+                            .reply = BYTES_LITERAL("+OK\r\n")};
+    effect_append_row(rows, &effect);
+}
+
+/* Returns the number of the next request that the home sends; 0: none. */
+static uint64_t next_request(struct fixture *f)
+{
+    struct forward_message message;
+    while (next_message(f, &message)) {
+        if (message.kind == FORWARD_REQUEST)
+            return message.number;
+    }
+    return 0;
+}
+
+static void receipts_decide_about_open_writes_without_the_log(void **state)
+{
+    struct fixture *f = *state;
+    struct buf rows = {0};
+    home_set_cluster_version(f->home, VERSION_0_4);
+    (void)enter(f, 1, 0);
+    uint64_t done = send_sized(f, 0, 1), lost = send_sized(f, 0, 1);
+    home_handle_snapshot(f->home, 0, 5);
+    uint64_t epoch = enter(f, 2, 9);
+    assert_int_equal(next_request(f), 0);
+    append_receipt(&rows, done, 0);
+    give_receipts(f, epoch, 7, &rows);
+    expect_answer(f, done, HOME_ANSWERED);
+    expect_no_answer(f);
+    assert_int_equal(home_answered_index(f->home, 0), 7);
+    assert_int_equal(next_request(f), lost);
+    buf_free(&rows);
+}
+
+static void a_request_from_before_the_upgrade_is_still_searched_in_the_log(void **state)
+{
+    struct fixture *f = *state;
+    struct buf rows = {0};
+    (void)enter(f, 1, 0);
+    uint64_t old = send_sized(f, 0, 1);
+    home_set_cluster_version(f->home, VERSION_0_4);
+    uint64_t lost = send_sized(f, 0, 1);
+    give_receipts(f, enter(f, 2, 1), 1, &rows);
+    assert_int_equal(next_request(f), 0);
+    append_effect(&rows, old, 5);
+    home_apply_entry(f->home, 0, 1, 1, buf_bytes(&rows));
+    expect_answer(f, old, HOME_ANSWERED);
+    assert_int_equal(next_request(f), lost);
+    buf_free(&rows);
+}
+
+static void a_read_whose_receipt_lacks_the_reply_is_not_repeated_after_a_write(void **state)
+{
+    struct fixture *f = *state;
+    struct buf rows = {0};
+    home_set_cluster_version(f->home, VERSION_0_4);
+    (void)enter(f, 1, 0);
+    uint64_t read = send_sized(f, FORWARD_IS_READ, 1), write = send_sized(f, 0, 1);
+    append_receipt(&rows, read, EFFECT_IS_NONE | EFFECT_LACKS_REPLY);
+    append_receipt(&rows, write, 0);
+    give_receipts(f, enter(f, 2, 1), 1, &rows);
+    expect_answer(f, read, HOME_NOT_EXECUTED);
+    expect_answer(f, write, HOME_ANSWERED);
+    buf_free(&rows);
+}
+
+static void a_receipt_of_a_change_of_records_waits_for_its_entry(void **state)
+{
+    struct fixture *f = *state;
+    struct buf rows = {0};
+    home_set_cluster_version(f->home, VERSION_0_4);
+    (void)enter(f, 1, 0);
+    uint64_t number = send_sized(f, 0, 1);
+    append_receipt(&rows, number, EFFECT_AWAITS_ANSWER);
+    give_receipts(f, enter(f, 2, 1), 1, &rows);
+    expect_no_answer(f);
+    assert_int_equal(next_request(f), 0);
+    home_apply_entry(f->home, 0, 1, 1, buf_bytes(&rows));
+    expect_answer(f, number, HOME_ANSWERED);
+    buf_free(&rows);
+}
+
 /* ---- limits ---- */
 
 static void a_client_has_a_limited_number_of_open_requests(void **state)
@@ -789,6 +895,10 @@ int main(void)
         TEST(a_request_that_changes_other_servers_is_not_sent_again),
         TEST(after_script_kill_only_scripts_are_not_sent_again),
         TEST(writes_before_a_received_snapshot_have_an_unknown_result),
+        TEST(receipts_decide_about_open_writes_without_the_log),
+        TEST(a_request_from_before_the_upgrade_is_still_searched_in_the_log),
+        TEST(a_read_whose_receipt_lacks_the_reply_is_not_repeated_after_a_write),
+        TEST(a_receipt_of_a_change_of_records_waits_for_its_entry),
         TEST(a_client_has_a_limited_number_of_open_requests),
         TEST(a_client_has_a_limited_size_of_open_requests),
         TEST(an_exec_whose_watches_are_lost_selects_no_other_database),

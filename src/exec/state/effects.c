@@ -77,16 +77,18 @@ void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t in
         .reply =
             bytes_of(out->data + request->wait.reply_from, out->size - request->wait.reply_from),
     };
+    if (is_wished(request, REPORT_WISH_RECEIPT))
+        effect.flags |= EFFECT_IS_KEPT;
     if ((facts.has_published || exec_publishes_events(es->exec)) &&
         !NODE_MUTANT(logged_replies_overtake_messages))
         effect.flags |= EFFECT_AWAITS_ANSWER;
     if (is_wished(request, REPORT_WISH_OWN_ENTRY) && !owns_entry(es, request))
         effect.flags |= EFFECT_SHARES_ENTRY;
-    /* The home must not reply from its log before the other nodes use the new records. */
+    /* The home should not reply before the other nodes use the new records. */
     if (exec_request_changes_records(request) && (request->command->runs & RUN_INTERNAL) == 0)
         effect.flags |= EFFECT_AWAITS_ANSWER;
     /* Without its reply, the effect still tells the home not to send the request again. The home
-     * returns the reply as soon as it has applied the entry, so the reply must not show entries of
+     * may return the reply as soon as the entry is committed, so the reply must not show entries of
      * other shards (L1). */
     bool is_truncated = request->reply.bound != NULL && request->reply.bound->is_exceeded;
     if (is_truncated || es->hot->open_size + effect.reply.size > es->exec->limits.entry_size_max ||
@@ -123,4 +125,21 @@ void exec_forget_effect(struct request *request)
 void exec_drop_effects(struct exec_shard *es)
 {
     buf_free(&es->effects.rows);
+}
+
+bool exec_may_delete_receipts(const struct exec *exec, uint32_t shard, bool *has_entry)
+{
+    const struct exec_shard *es = &exec->shards[shard];
+    if (exec_is_lent(es) || !exec_may_change_shard(es))
+        return false;
+    *has_entry = es->hot->is_open && exec_entry_has_content(es, es->hot);
+    return *has_entry || (exec->refusal.error == NULL && !shard_backlog_is_full(es->shard));
+}
+
+void exec_delete_receipts(struct exec *exec, uint32_t shard, struct bytes rows)
+{
+    struct exec_shard *es = &exec->shards[shard];
+    exec_open_entry(es);
+    buf_append(&es->effects.rows, rows);
+    hot_add_open_size(es->hot, rows.size);
 }

@@ -3,6 +3,7 @@
 
 #include "exec/state/request.h"
 
+struct exec;
 struct exec_shard;
 
 /* The last request before which the open entry was closed (REPORT_WISH_OWN_ENTRY). */
@@ -45,3 +46,9 @@ void exec_forget_effect(struct request *request);
 
 /* To be called when the open entry is dropped. */
 void exec_drop_effects(struct exec_shard *es);
+
+/* Returns whether exec_delete_receipts may be called now. *has_entry: the shard has an open entry
+ * that is proposed anyway. */
+MUST_USE bool exec_may_delete_receipts(const struct exec *exec, uint32_t shard, bool *has_entry);
+/* Adds S rows that delete receipts to the open entry, or to a new one. */
+void exec_delete_receipts(struct exec *exec, uint32_t shard, struct bytes rows);

@@ -59,6 +59,7 @@ void relay_send_request(struct world *world, uint32_t n, struct client *client)
                               .client = client->key,
                               .incarnation = node->incarnation,
                               .is_parallel = client->key % 3 == 0,
+                              .has_receipt = node->is_upgraded,
                               .awaited_after = ABSENT};
     if (client->open == WINDOW || world->request_count == REQUESTS_MAX ||
         world->last_client + NODES * CLIENTS >= REQUESTS_MAX / 4 ||
@@ -168,6 +169,13 @@ void relay_note_block(struct world *world, uint32_t n, const struct forward_mess
     }
 }
 
+/* Returns whether the home has a reason not to know the result. A snapshot is none. */
+static bool may_be_unknown(const struct world *world, const struct request *request)
+{
+    return !request->has_receipt || request->op == OP_INCR_BIG || request->op == OP_SEND ||
+           world->timeout_us != NO_TIMEOUT_US || world->removes_nodes;
+}
+
 void relay_take_answers(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
@@ -193,6 +201,8 @@ void relay_take_answers(struct world *world, uint32_t n)
             request->must_have_none = answer.result != HOME_UNKNOWN;
         if (answer.result == HOME_NOT_REPEATED && !request->is_culprit)
             relay_fail(world, "not repeated, although it is no culprit", at);
+        if (answer.result == HOME_UNKNOWN && !may_be_unknown(world, request))
+            relay_fail(world, "the result is unknown in spite of receipts", at);
         if (request->must_have_none && request->effects > 0)
             relay_fail(world, "executed, but answered as not executed", at);
         if (answer.result == HOME_UNKNOWN ||

@@ -170,6 +170,7 @@ static void run_proxy(struct world *world, uint32_t n, struct proxy *proxy)
             effect.flags = EFFECT_LACKS_REPLY;
             effect.reply = (struct bytes){0};
         }
+        effect.flags |= request->has_receipt ? EFFECT_IS_KEPT : 0;
         *entry =
             (struct entry){.term = term, .key = key, .value = value, .request = proxy->running - 1};
         buf_append(&entry->rows, buf_bytes(&proxy->earlier));
@@ -252,6 +253,46 @@ static void start_task(struct world *world, uint32_t n, const struct serving_tas
     buf_append(&proxy->earlier, task->earlier);
 }
 
+/* Each request has an entry of its own here, so each deletion has one, too. The clock of the
+ * deletions runs faster, so that they meet more requests and faults. */
+static void delete_receipts(struct world *world, uint32_t n, uint32_t id, uint32_t term)
+{
+    enum { CLOCK_FACTOR = 20 };
+    struct node *node = &world->nodes[n];
+    struct lead *lead = &world->shards[id].leads[term];
+    struct members members = {0};
+    for (uint64_t other = 1; other <= NODES; other++) {
+        if (other != world->removed)
+            members.at[members.count++].node = other;
+    }
+    struct serving_log log = {.receipts = node->receipts[id],
+                              .applied_index = node->applied[id],
+                              .nodes = &members,
+                              .has_open_entry = relay_chance(world, 500000),
+                              .next_index = lead->base + lead->tail_count + 1};
+    struct buf rows = {0};
+    if (lead->tail_count < COUNT_OF(lead->tail))
+        serving_delete_receipts(node->serving, id, &log, world->now_us * CLOCK_FACTOR, &rows);
+    if (rows.size == 0)
+        return;
+    struct entry *entry = mem_zero(sizeof(*entry));
+    *entry = (struct entry){.term = term, .rows = rows, .is_deletion = true};
+    lead->tail[lead->tail_count++] = entry;
+}
+
+static void serve_homes(struct world *world, uint32_t n, uint32_t id)
+{
+    struct node *node = &world->nodes[n];
+    uint32_t term = relay_lead_term(world, n, id);
+    if (term == 0)
+        return;
+    delete_receipts(world, n, id, term);
+    const struct lead *lead = &world->shards[id].leads[term];
+    uint32_t tail = FORWARD_MUTANT(welcome_names_the_commit_index) ? 0 : lead->tail_count;
+    (void)serving_welcome_homes(node->serving, id, lead->base + tail);
+    serving_send_receipts(node->serving, id, node->receipts[id], node->applied[id]);
+}
+
 void relay_run_executor(struct world *world, uint32_t n)
 {
     struct node *node = &world->nodes[n];
@@ -285,11 +326,6 @@ void relay_run_executor(struct world *world, uint32_t n)
         if (!proxy->is_dropped)
             send_results(world, n, proxy);
     }
-    for (uint32_t id = 0; id < SHARDS; id++) {
-        uint32_t term = relay_lead_term(world, n, id);
-        const struct lead *lead = &world->shards[id].leads[term];
-        uint32_t tail = FORWARD_MUTANT(welcome_names_the_commit_index) ? 0 : lead->tail_count;
-        if (term != 0)
-            (void)serving_welcome_homes(node->serving, id, lead->base + tail);
-    }
+    for (uint32_t id = 0; id < SHARDS; id++)
+        serve_homes(world, n, id);
 }

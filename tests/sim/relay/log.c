@@ -35,6 +35,8 @@ void relay_free_entry(struct entry *entry)
 
 void relay_set_value(struct values *values, const struct entry *entry)
 {
+    if (entry->is_deletion)
+        return;
     if (entry->key == UINT32_MAX)
         values->shared = entry->value;
     else
@@ -45,6 +47,8 @@ static void commit_entry(struct world *world, struct shard *shard, struct entry 
 {
     ASSERT(shard->count < ENTRIES_MAX);
     shard->log[shard->count++] = entry;
+    if (entry->is_deletion)
+        return;
     if (world->is_traced)
         printf("%llu commit %u term %llu index %u\n", (unsigned long long)world->now_us,
                entry->request, (unsigned long long)entry->term, shard->count);
@@ -86,7 +90,8 @@ static struct entry *copy_entry(const struct entry *entry)
 /* A new leader inherits the first entries of some earlier tail. */
 void relay_elect(struct world *world, struct shard *shard)
 {
-    if (shard->term + 1 == TERMS_MAX)
+    /* The last term is kept for the phase without faults, which needs a leader. */
+    if (shard->term + (world->is_quiet ? 1 : 2) >= TERMS_MAX)
         return;
     uint32_t from = shard->noop + relay_below(world, shard->term - shard->noop + 1);
     struct lead *old = &shard->leads[from], *lead = &shard->leads[++shard->term];

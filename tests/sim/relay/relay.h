@@ -13,11 +13,12 @@ enum {
     CLIENTS = 3, /* per node */
     WINDOW = 6,  /* maximum number of unanswered requests of a client */
     TERMS_MAX = 64,
-    ENTRIES_MAX = 8192,
+    ENTRIES_MAX = 16384,
     REQUESTS_MAX = 8192,
     STEPS = 4000,
     QUIET_STEPS = 20000,
-    BIG_REPLY = 70000, /* larger than TRANSPORT_PART and SERVING_UNCONFIRMED_MAX */
+    BIG_REPLY = 70000,                  /* larger than TRANSPORT_PART and SERVING_UNCONFIRMED_MAX */
+    NO_TIMEOUT_US = 1000 * 1000 * 1000, /* longer than a run */
     ABSENT = -1,
 };
 
@@ -49,6 +50,7 @@ struct request {
     uint32_t starts;              /* how often a leader has begun to execute the request */
     uint32_t effects;             /* committed entries with the effect */
     uint32_t sent;                /* OP_SEND: how often it has changed the other server */
+    bool has_receipt;             /* The home has used cluster version 0.4 for the request. */
     bool is_answered, must_have_effect, must_have_none;
     /* OP_AWAIT: the value after which the request waits, as the home has first received it; ABSENT:
      * the home does not have it. */
@@ -67,6 +69,7 @@ struct entry {
     uint32_t key; /* client; UINT32_MAX: the shared counter */
     int64_t value;
     uint32_t request;
+    bool is_deletion; /* The entry only deletes receipts, and has no key and no request. */
 };
 
 struct lead {
@@ -131,7 +134,10 @@ struct node {
     struct serving *serving;
     uint64_t incarnation;
     uint32_t applied[SHARDS];
-    uint32_t known_term[SHARDS]; /* the newest term that the node knows */
+    struct receipts *receipts[SHARDS]; /* of the applied entries */
+    bool is_upgraded;                  /* The node uses cluster version 0.4. */
+    uint32_t known_term[SHARDS];       /* the newest term that the node knows */
+    uint32_t home_term[SHARDS];        /* the newest term that the home of this process knows */
     struct list proxies;
     struct client clients[CLIENTS];
     uint64_t seen[NODES]; /* serial number of the link, as this node sees it; 0: none */
@@ -155,7 +161,10 @@ struct world {
     struct request requests[REQUESTS_MAX];
     uint32_t request_count;
     /* Rates of the faults, per million steps. */
-    uint32_t elect, cut, crash, install, hold, lag;
+    uint32_t elect, cut, crash, install, hold, lag, upgrade;
+    /* The node that the leaders regard as removed, although it may return; 0: none. */
+    uint64_t removed;
+    bool removes_nodes;
     uint64_t timeout_us; /* the directive forward-timeout */
 };
 
