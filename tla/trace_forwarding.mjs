@@ -17,7 +17,7 @@ const PARTS = 12; // of a run
 // [planted bug, a seed in which it has an effect]. If the simulator draws other faults from this
 // seed one day, the next seeds are tried.
 const BUGS = [['effects_are_not_recorded', 1], ['forwarded_results_ignore_gates', 1],
-  ['effects_are_not_found', 1], ['requests_are_repeated_at_once', 2], ['snapshots_hide_nothing', 41],
+  ['receipts_are_ignored', 1], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 1],
   ['earlier_results_are_lost', 11], ['homes_learn_the_commit_index', 23], ['older_epochs_continue', 15]];
 const TRIES = 40;
 
@@ -31,7 +31,7 @@ export function runsOf(first, count) {
 // ---- what is known of a run
 
 const EPOCH_EVENTS = ['enter', 'leave', 'welcome', 'welcomed'];
-const EFFECT_LACKS_REPLY = 2, EFFECT_IS_NONE = 4;
+const EFFECT_LACKS_REPLY = 2, TOMBSTONE = 0;
 
 // The first node that applies an entry shows that it is committed. Adds the number of the process
 // to events that have only the number of its node.
@@ -69,8 +69,6 @@ class Part {
     this.received = new Map(); // the epoch in which each leader has received each write last
     this.isExecuted = new Set();
     this.lacksReply = new Set();
-    this.applied = this.last = 0; // log indices of the home
-    this.isEntered = this.isResolved = false;
   }
 
   take(action, event, fields = {}) {
@@ -103,9 +101,6 @@ class Part {
       if (((e.e === 'welcome' && this.isAtHome(e)) || (['effect', 'none'].includes(e.e) && this.isOwn(e)))
         && e.t < newest) used.add(e.t);
     for (const t of [...used].filter((term) => term > 0).sort((a, b) => a - b)) this.serve(t, this.writes[0]);
-    for (const event of this.events.slice(0, at))
-      if (event.r === this.run && event.s === this.shard && ['apply', 'snapshot'].includes(event.e))
-        this.applied = event.i;
     for (const event of since) this.event(event);
   }
 
@@ -113,13 +108,6 @@ class Part {
     if (this.terms.length > 0) this.take('Elect', event, { t: this.terms.length });
     this.terms.push(t);
     this.take('CommitNoop', event);
-  }
-
-  // The home has applied the log up to the index of WELCOME.
-  resolve(event) {
-    if (!this.isEntered || this.isResolved || this.applied < this.last) return;
-    this.isResolved = true;
-    this.take('Resolve', event);
   }
 
   // Number of entries of these writes up to this index in the log of the leader of term t.
@@ -131,25 +119,13 @@ class Part {
     if (event.isFirst && event.t > (this.terms.at(-1) ?? 0)) this.serve(event.t, event);
     const entries = this.entries.filter(({ t, i }) => t === event.t && i === event.i);
     if (event.isFirst) for (const { n } of entries) this.take('Commit', event, { n });
-    if (event.r !== this.run) return;
-    this.applied = event.i;
-    const found = this.effectsIn(event.rows);
-    for (const [at] of entries.entries()) this.take('Apply', event, found[at]);
-    this.resolve(event);
   }
 
-  // The writes whose effects an entry has, each with the earlier results.
-  effectsIn(rows) {
-    const found = [];
-    let earlier = [];
-    for (const [, run, number, flags] of rows) {
-      if (!this.isOwn({ r: run, n: number })) continue;
-      const n = this.numbers.get(number);
-      if (flags & EFFECT_LACKS_REPLY) this.lacksReply.add(n);
-      if (flags & EFFECT_IS_NONE) earlier.push(n);
-      else found.push({ n, with: earlier.splice(0) });
-    }
-    return found;
+  takeReceipts(event) {
+    const own = event.with.filter(([number]) => this.numbers.has(number));
+    for (const [number, flags] of own)
+      if (flags & EFFECT_LACKS_REPLY) this.lacksReply.add(this.numbers.get(number));
+    this.take('TakeReceipts', event, { with: own.map(([number]) => this.numbers.get(number)) });
   }
 
   execute(event) {
@@ -178,7 +154,6 @@ class Part {
       if (this.epochs.at(-1) === 0) this.epochs.pop(); // the step was taken when the home left
       else if (this.epochs.length > 0) this.take('NewEpoch', event);
       this.epochs.push(event.ep ?? 0);
-      this.isEntered = this.isResolved = false;
     } else if (event.ep !== this.epochs.at(-1)) {
       return; // the home has already begun the next epoch
     } else if (event.e === 'welcome') {
@@ -186,9 +161,6 @@ class Part {
         { t: this.termOf(event.t), i: this.countEntries(event.t, event.i) });
     } else {
       this.take('TakeWelcome', event, { ep: this.epochOf(event.ep) });
-      this.isEntered = true;
-      this.last = event.i;
-      this.resolve(event);
     }
   }
 
@@ -196,12 +168,8 @@ class Part {
     if (event.e === 'apply' && event.s === this.shard) this.apply(event);
     else if (EPOCH_EVENTS.includes(event.e) && this.isAtHome(event))
       this.epochEvent(event);
-    else if (event.e === 'snapshot' && this.isAtHome(event)) {
-      this.applied = event.i;
-      const i = this.entries.filter((e) => e.i <= event.i && this.isCommitted(e)).length;
-      this.take('Install', event, { i });
-      this.resolve(event);
-    } else if (this.isOwn(event)) this.ownEvent(event);
+    else if (event.e === 'receipts' && this.isAtHome(event)) this.takeReceipts(event);
+    else if (this.isOwn(event)) this.ownEvent(event);
   }
 
   ownEvent(event) {
@@ -212,10 +180,12 @@ class Part {
     else if (event.e === 'end') this.end(event);
   }
 
-  // Until the client or its home ends, or nothing more happens to these writes.
+  // Until the client or its home ends, the receipts of the home are lost, or
+  // nothing more happens to these writes.
   translate() {
     const from = this.writes[0].at;
     const ends = this.events.findIndex((e, at) => at > from && ((e.e === 'open' && e.h === this.home)
+      || (e.e === 'receipts' && this.isAtHome(e) && e.with.some(([n]) => n === TOMBSTONE))
       || (e.e === 'forget' && e.r === this.run && e.c === this.client)));
     const to = this.events.findLastIndex((e, at) => (ends < 0 || at < ends) && (this.isOwn(e)
       || (e.e === 'apply' && e.rows.some(([, r, n]) => this.isOwn({ r, n })))));
@@ -225,7 +195,7 @@ class Part {
 }
 
 // Parts in which much has happened say more, above all if writes were sent again.
-const INTERESTING = ['NewEpoch', 'Install', 'Resolve', 'End', 'Elect', 'ExecuteWithoutEffect'];
+const INTERESTING = ['NewEpoch', 'TakeReceipts', 'End', 'Elect', 'ExecuteWithoutEffect'];
 const REPEAT_WORTH = 10;
 
 function worthOf({ steps }) {
@@ -261,16 +231,14 @@ const ACTIONS = {
   NewEpoch: 'NewEpoch',
   Welcome: 'Welcome(e.t) /\\ (LastIndex(e.t) = e.i)',
   TakeWelcome: '\\E w \\in welcomes : (w.e = e.ep) /\\ TakeWelcome(w)',
-  Resolve: 'IF MustResolve THEN Resolve ELSE UNCHANGED vars',
-  Install: 'Install(e.i)',
+  TakeReceipts: `IF Older = {} THEN UNCHANGED vars
+           ELSE TakeReceipts /\\ ((Older \\cap Kept) = (Older \\cap e.with))`,
   Send: '(entered.e = e.ep) /\\ Send(e.n)',
   ExecuteWithEffect: `\\E m \\in flight : (m.n = e.n) /\\ (m.e = e.ep) /\\ Read(m, e.t)
            /\\ (Len(tail'[e.t]) > Len(tail[e.t]))
            /\\ ((tail'[e.t][Len(tail'[e.t])].with \\cap open) = (e.with \\cap open))`,
   ExecuteWithoutEffect: `\\E m \\in flight : (m.n = e.n) /\\ (m.e = e.ep) /\\ Read(m, e.t)
            /\\ (e.n \\in kept'[e.t])`,
-  Apply: `(applied < Len(log)) /\\ (log[applied + 1].n = e.n) /\\ Apply
-           /\\ ((log[applied + 1].with \\cap open) = (e.with \\cap open))`,
   TakeAnswer: `\\E a \\in answers : (a.n = e.n) /\\ (a.e = e.ep) /\\ TakeAnswer(a)`,
   TakeDone: '\\E i \\in 1..Len(log) : (log[i].n = e.n) /\\ TakeDone(i)',
   End: 'IF result[e.n] = "none yet" THEN GiveUp(e.n) ELSE UNCHANGED vars',

@@ -24,11 +24,12 @@
  *   {"e":"none","l","h","r","s","n","t"}  the leader has executed a request without changes
  *   {"e":"apply","h","s","i","t","rows":[[h,r,n,flags],...]}
  *                                         a node applies an entry with these S rows (effect.h)
- *   {"e":"snapshot","h","s","i"}          a snapshot has replaced the rows of a node
+ *   {"e":"receipts","h","s","with":[[n,flags],...]}
+ *                                         the home receives the receipts that it has queried
  *   {"e":"end","h","n","by","ep","result"}
  *                                         The home has the result of a request: "done", "no effect"
  *                                         or "unknown". It comes from an "answer" in this epoch,
- *                                         from the "log", or from the "home" itself
+ *                                         or the "home" has determined it
  *
  * The linker redirects calls between two source files to the functions __wrap_* in this file
  * (FORWARD_TRACE_CALLS in the Makefile). So the code of the server needs no hooks for this test. */
@@ -125,15 +126,24 @@ REPLACED(void, transport_send, struct transport *transport, uint64_t node, uint6
     __real_transport_send(transport, node, client, message);
 }
 
+static void tell_receipts(const struct home *home, const struct forward_message *message)
+{
+    struct receipt receipt;
+    const char *comma = "";
+    tell("{'e':'receipts','h':%llu,'s':%u,'with':[", U(home->options.node), message->shard);
+    for (struct bytes rest = message->payload; receipt_next(&rest, &receipt); comma = ",")
+        tell("%s[%llu,%u]", comma, U(receipt.number), receipt.value.data[0]);
+    tell("]}\n");
+}
+
 REPLACED(bool, home_receive, struct home *home, uint64_t node,
          const struct forward_message *message)
 {
-    bool may_enter = message->kind == FORWARD_WELCOME &&
-                     message->shard < home->options.shard_count &&
-                     home->shards[message->shard].leader == node &&
-                     home->shards[message->shard].epoch == message->epoch &&
-                     !home->shards[message->shard].is_entered;
-    if (may_enter)
+    const struct home_shard *shard = &home->shards[message->shard];
+    bool is_present = shard->leader == node && shard->epoch == message->epoch;
+    if (message->kind == FORWARD_RECEIPTS && is_present && shard->awaits_receipts)
+        tell_receipts(home, message);
+    if (message->kind == FORWARD_WELCOME && is_present && !shard->is_entered)
         tell("{'e':'welcomed','h':%llu,'s':%u,'ep':%llu,'i':%llu}\n", U(home->options.node),
              message->shard, U(message->epoch), U(message->index));
     trace.cause = message->kind == FORWARD_ANSWER ? "answer" : "home";
@@ -215,7 +225,7 @@ static void tell_end(const struct home *home, const struct home_request *request
 REPLACED(void, home_end_request, struct home *home, struct home_request *request,
          const struct home_answer *answer)
 {
-    if (!request->is_committed) /* see tell_logged_results */
+    if (!request->is_committed) /* see home_store_result */
         tell_end(home, request, answer->index == 0 ? "no effect" : "done");
     __real_home_end_request(home, request, answer);
 }
@@ -227,17 +237,12 @@ REPLACED(void, home_give_up_request, struct home *home, struct home_request *req
     __real_home_give_up_request(home, request, result);
 }
 
-/* The reply of a request with messages waits for the leader's answer, although the log has decided
- * its result. The model has no messages, so there the request ends now. */
-static void tell_logged_results(const struct home *home, struct bytes rows)
+/* The result waits until the home has applied its entry. In the model, the request ends now. */
+REPLACED(void, home_store_result, struct home *home, struct home_request *request,
+         const struct home_answer *answer)
 {
-    struct effect effect;
-    while (effect_next_row(&rows, &effect)) {
-        const struct home_request *request = home_find_request(home, effect.number);
-        if (effect.incarnation == home->options.incarnation && request != NULL &&
-            request->is_committed)
-            tell_end(home, request, request->answer.index == 0 ? "no effect" : "done");
-    }
+    tell_end(home, request, answer->index == 0 ? "no effect" : "done");
+    __real_home_store_result(home, request, answer);
 }
 
 REPLACED(void, home_apply_entry, struct home *home, uint32_t shard, uint64_t term, uint64_t index,
@@ -252,16 +257,7 @@ REPLACED(void, home_apply_entry, struct home *home, uint32_t shard, uint64_t ter
         tell("%s[%llu,'%llu',%llu,%u]", comma, U(effect.home), U(effect.incarnation),
              U(effect.number), effect.flags);
     tell("]}\n");
-    trace.cause = "log";
     __real_home_apply_entry(home, shard, term, index, rows);
-    tell_logged_results(home, rows);
-    trace.cause = "home";
-}
-
-REPLACED(void, home_handle_snapshot, struct home *home, uint32_t shard, uint64_t index)
-{
-    tell("{'e':'snapshot','h':%llu,'s':%u,'i':%llu}\n", U(home->options.node), shard, U(index));
-    __real_home_handle_snapshot(home, shard, index);
 }
 
 /* ---- the leader ---- */

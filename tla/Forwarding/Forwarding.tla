@@ -5,14 +5,15 @@
 (*                                                                         *)
 (* A node, called the home, forwards the writes of one client to the       *)
 (* leader of a shard.  Leaders change, links break, and messages are late. *)
-(* The home is a member of the shard and applies the same log.  The entry  *)
-(* with the effect of a write also contains the number of the write.       *)
+(* The entry with the effect of a write also contains the number of the    *)
+(* write, which the shard keeps as a receipt.  Here no receipt is ever     *)
+(* deleted: see the model Receipts.                                        *)
 (*                                                                         *)
 (* When the leader or the link changes, the home begins a new epoch: it    *)
 (* enters at the leader, which ignores requests of older epochs from then  *)
-(* on, and answers with the last index of its log.  The home applies the   *)
-(* log up to this index.  Each open write that it has not found there      *)
-(* cannot take effect any more, so the home sends it again.                *)
+(* on, and notes the last index of its log.  When it has applied this      *)
+(* index, it sends the receipts.  An open write without a receipt cannot   *)
+(* take effect any more, so the home sends it again.                       *)
 (*                                                                         *)
 (* A write may also have no effect, such as a SETNX that finds the key.    *)
 (* Then the result exists only in the answer.  The next entry of the same  *)
@@ -37,11 +38,10 @@ ASSUME Gap \in {
     "none",
     "answers follow the commit",
     "only the last request is answered",
-    "snapshots hide results",
-    "a home learns the last index",
+    "receipts wait for the last index",
     "older epochs are not read",
     "requests are for one term",
-    "repeats wait for the log",
+    "repeats wait for the receipts",
     "entries contain earlier results"}
 
 Without(rule) == Gap = rule
@@ -56,18 +56,15 @@ VARIABLES
     kept,      \* kept[t]: writes without an effect whose results are in no entry yet
     epoch,     \* the newest epoch of the home
     entered,   \* [t, e, i]: term, epoch and last index in the newest answer to entering
-    applied,   \* number of entries that the home has applied
     open,      \* writes that the home has not answered
     logged,    \* open writes that may be in the log, as far as the home knows
-    hidden,    \* logged writes whose entries a snapshot may have replaced
     asked,     \* asked[n]: [t, e] where write n was sent last
     flight,    \* requests under way [n, t, e, open]
     welcomes,  \* answers to entering under way [t, e, i]
     answers,   \* answers under way [n, t, e, r]
     result     \* result[n]: "none yet", "done", "no effect" or "unknown"
 
-vars == <<log, tail, base, term, served, accepted, kept, epoch, entered, applied, open, logged, hidden,
-          asked, flight, welcomes, answers, result>>
+vars == <<log, tail, base, term, served, accepted, kept, epoch, entered, open, logged, asked, flight, welcomes, answers, result>>
 raft == <<log, tail, base, term, served>>
 leader == <<accepted, kept>>
 
@@ -84,10 +81,8 @@ Init ==
     /\ kept = [t \in Terms |-> {}]
     /\ epoch = 1
     /\ entered = [t |-> 0, e |-> 0, i |-> 0]
-    /\ applied = 0
     /\ open = {}
     /\ logged = {}
-    /\ hidden = {}
     /\ asked = [n \in Write |-> Never]
     /\ flight = {}
     /\ welcomes = {}
@@ -96,9 +91,6 @@ Init ==
 
 \* ------------------------------------------------------------------ the home
 Here == [t |-> entered.t, e |-> entered.e]
-
-\* The home has applied everything that the leader had in its log when the epoch began.
-HasCaughtUp == (entered.e = epoch) /\ (applied >= entered.i)
 
 IsNew(n) == (result[n] = "none yet") /\ (n \notin open)
 
@@ -110,7 +102,7 @@ MaySend(n) ==
     \/ IsNew(n)
     \/ /\ n \in open
        /\ ~IsSent(n)
-       /\ (n \notin logged) \/ (Without("repeats wait for the log") /\ (n \notin hidden))
+       /\ (n \notin logged) \/ Without("repeats wait for the receipts")
 
 \* All earlier writes are answered, or were sent in this epoch, too.
 IsNext(n) == \A k \in Write : (k < n) => (~IsNew(k) /\ ((k \notin open) \/ IsSent(k)))
@@ -123,67 +115,57 @@ Send(n) ==
     /\ logged' = logged \cup {n}
     /\ asked' = [asked EXCEPT ![n] = Here]
     /\ flight' = flight \cup {[n |-> n, t |-> entered.t, e |-> entered.e, open |-> open]}
-    /\ UNCHANGED <<raft, leader, epoch, entered, applied, hidden, welcomes, answers, result>>
+    /\ UNCHANGED <<raft, leader, epoch, entered, welcomes, answers, result>>
 
 \* The link has broken, or another leader is known.
 NewEpoch ==
     /\ epoch < MaxEpoch
     /\ epoch' = epoch + 1
-    /\ UNCHANGED <<raft, leader, entered, applied, open, logged, hidden, asked, flight, welcomes, answers, result>>
+    /\ UNCHANGED <<raft, leader, entered, open, logged, asked, flight, welcomes, answers, result>>
 
 TakeWelcome(w) ==
     /\ welcomes' = welcomes \ {w}
     /\ IF (w.e = epoch) /\ (w.t >= entered.t) THEN entered' = w ELSE UNCHANGED entered
-    /\ UNCHANGED <<raft, leader, epoch, applied, open, logged, hidden, asked, flight, answers, result>>
+    /\ UNCHANGED <<raft, leader, epoch, open, logged, asked, flight, answers, result>>
 
 \* The home ends the writes of set `ended'. The result of write n is r[n].
 End(ended, r) ==
     /\ open' = open \ ended
     /\ logged' = logged \ ended
-    /\ hidden' = hidden \ ended
     /\ result' = [n \in Write |-> IF n \in ended THEN r[n] ELSE result[n]]
 
-Apply ==
-    /\ applied < Len(log)
-    /\ applied' = applied + 1
-    /\ End(open \cap ({log[applied + 1].n} \cup log[applied + 1].with),
-           [n \in Write |-> IF n = log[applied + 1].n THEN "done" ELSE "no effect"])
+\* The writes of older epochs that may be in the log.
+Older == {n \in logged : ~IsSent(n)}
+
+\* The receipts of the leader at which the home has entered: of writes with and without an effect.
+Done == {log[i].n : i \in 1..base[entered.t]}
+Kept == Done \cup {n \in Write : \E i \in 1..base[entered.t] : n \in log[i].with}
+
+\* The leader has applied its log up to the index of its answer, and sends the receipts. No later
+\* entry has an older write, so it does not matter how long they are under way. The older writes
+\* without a receipt were not executed and never will be, so they may be sent again.
+TakeReceipts ==
+    /\ (entered.e = epoch) /\ (Older # {})
+    /\ base[entered.t] >= entered.i
+    /\ open' = open \ (Older \cap Kept)
+    /\ logged' = logged \ Older
+    /\ result' = [n \in Write |-> IF n \notin (Older \cap Kept) THEN result[n]
+                                  ELSE IF n \in Done THEN "done" ELSE "no effect"]
     /\ UNCHANGED <<raft, leader, epoch, entered, asked, flight, welcomes, answers>>
-
-\* A snapshot replaces the rows of the home, so it does not see the entries up to the k-th one.
-Install(k) ==
-    /\ k >= applied
-    /\ k <= Len(log)
-    /\ applied' = k
-    /\ hidden' = IF Without("snapshots hide results") THEN hidden ELSE logged
-    /\ UNCHANGED <<raft, leader, epoch, entered, open, logged, asked, flight, welcomes, answers, result>>
-
-\* The home has looked for the writes of older epochs in the log, and has not found them. They were
-\* not executed and never will be, so they may be sent again. If a snapshot may have replaced their
-\* entries, their results are unknown.
-MustResolve == HasCaughtUp /\ \E n \in logged : ~IsSent(n)
-
-Resolve ==
-    /\ MustResolve
-    /\ open' = {n \in open : IsSent(n) \/ (n \notin hidden)}
-    /\ logged' = {n \in logged : IsSent(n)}
-    /\ hidden' = {n \in hidden : IsSent(n)}
-    /\ result' = [n \in Write |-> IF (n \in hidden) /\ ~IsSent(n) THEN "unknown" ELSE result[n]]
-    /\ UNCHANGED <<raft, leader, epoch, entered, applied, asked, flight, welcomes, answers>>
 
 \* The home answers a write itself: no leader was found in time, or the write is a transaction
 \* whose watches were lost.
 GiveUp(n) ==
     /\ IsNew(n) \/ ((n \in open) /\ ~IsSent(n))
     /\ End({n}, [k \in Write |-> IF k \in logged THEN "unknown" ELSE "no effect"])
-    /\ UNCHANGED <<raft, leader, epoch, entered, applied, asked, flight, welcomes, answers>>
+    /\ UNCHANGED <<raft, leader, epoch, entered, asked, flight, welcomes, answers>>
 
 IsExpected(a) == Without("only the last request is answered") \/ (asked[a.n] = [t |-> a.t, e |-> a.e])
 
 TakeAnswer(a) ==
     /\ answers' = answers \ {a}
     /\ End({n \in open : (n = a.n) /\ IsExpected(a)}, [n \in Write |-> a.r])
-    /\ UNCHANGED <<raft, leader, epoch, entered, applied, asked, flight, welcomes>>
+    /\ UNCHANGED <<raft, leader, epoch, entered, asked, flight, welcomes>>
 
 \* The leader answers a write with an effect as soon as its entry is committed. Such an answer is
 \* true forever, so it does not matter how long it is under way, and in which epoch it was sent.
@@ -191,13 +173,13 @@ TakeDone(i) ==
     /\ i <= Len(log)
     /\ log[i].n \in open
     /\ End({log[i].n}, [n \in Write |-> "done"])
-    /\ UNCHANGED <<raft, leader, epoch, entered, applied, asked, flight, welcomes, answers>>
+    /\ UNCHANGED <<raft, leader, epoch, entered, asked, flight, welcomes, answers>>
 
 \* ---------------------------------------------------------------- the leaders
 \* L9: a leader serves once its own no-op is committed, until it notices that it is deposed.
 Serves(t) == t \in served
 
-LastIndex(t) == IF Without("a home learns the last index") THEN base[t] ELSE base[t] + Len(tail[t])
+LastIndex(t) == IF Without("receipts wait for the last index") THEN base[t] ELSE base[t] + Len(tail[t])
 
 Welcome(t) ==
     /\ Serves(t)
@@ -205,7 +187,7 @@ Welcome(t) ==
     /\ accepted' = [accepted EXCEPT ![t] = epoch]
     /\ kept' = [kept EXCEPT ![t] = {}]
     /\ welcomes' = welcomes \cup {[t |-> t, e |-> epoch, i |-> LastIndex(t)]}
-    /\ UNCHANGED <<raft, epoch, entered, applied, open, logged, hidden, asked, flight, answers, result>>
+    /\ UNCHANGED <<raft, epoch, entered, open, logged, asked, flight, answers, result>>
 
 Answer(m, r) == [n |-> m.n, t |-> m.t, e |-> m.e, r |-> r]
 
@@ -236,8 +218,7 @@ Read(m, t) ==
     /\ flight' = flight \ {m}
     /\ IF IsRefused(m, t) THEN UNCHANGED <<tail, kept, answers>>
        ELSE ExecuteWithEffect(m, t) \/ ExecuteWithoutEffect(m, t)
-    /\ UNCHANGED <<log, base, term, served, accepted, epoch, entered, applied, open, logged, hidden, asked,
-                   welcomes, result>>
+    /\ UNCHANGED <<log, base, term, served, accepted, epoch, entered, open, logged, asked, welcomes, result>>
 
 \* The oldest entry of the newest leader's tail is on a quorum.
 Commit ==
@@ -246,8 +227,7 @@ Commit ==
     /\ log' = Append(log, tail[term][1])
     /\ tail' = [tail EXCEPT ![term] = SubSeq(@, 2, Len(@))]
     /\ base' = [base EXCEPT ![term] = @ + 1]
-    /\ UNCHANGED <<term, served, leader, epoch, entered, applied, open, logged, hidden, asked, flight, welcomes,
-                   answers, result>>
+    /\ UNCHANGED <<term, served, leader, epoch, entered, open, logged, asked, flight, welcomes, answers, result>>
 
 \* The no-op of a new term commits what the leader inherited, before it serves anything.
 CommitNoop ==
@@ -256,8 +236,7 @@ CommitNoop ==
     /\ log' = log \o tail[term]
     /\ tail' = [tail EXCEPT ![term] = <<>>]
     /\ base' = [base EXCEPT ![term] = Len(log) + Len(tail[term])]
-    /\ UNCHANGED <<term, leader, epoch, entered, applied, open, logged, hidden, asked, flight, welcomes, answers,
-                   result>>
+    /\ UNCHANGED <<term, leader, epoch, entered, open, logged, asked, flight, welcomes, answers, result>>
 
 \* The new leader inherits the first k entries of t's tail. A later no-op buries older tails.
 Elect(t, k) ==
@@ -268,31 +247,26 @@ Elect(t, k) ==
     /\ term' = term + 1
     /\ tail' = [tail EXCEPT ![term + 1] = SubSeq(tail[t], 1, k)]
     /\ base' = [base EXCEPT ![term + 1] = Len(log)]
-    /\ UNCHANGED <<log, served, leader, epoch, entered, applied, open, logged, hidden, asked, flight, welcomes,
-                   answers, result>>
+    /\ UNCHANGED <<log, served, leader, epoch, entered, open, logged, asked, flight, welcomes, answers, result>>
 
 \* The terms of leaders that are not deposed. What a deposed leader executes is lost and not answered.
 Present == {t \in Terms : \A s \in served : t >= s}
 
-\* The home resolves older writes in the same step in which it catches up, so nothing happens in
-\* between. To limit the number of states, Next leaves out what makes no difference for the home: a
-\* deposed leader that executes writes, and snapshots that are older than the newest entry.
+\* To limit the number of states, Next leaves out what makes no difference for the home: a deposed
+\* leader that executes writes.
 Next ==
-    \/ Resolve
-    \/ /\ ~MustResolve
-       /\ \/ \E n \in Write : Send(n)
-          \/ NewEpoch
-          \/ \E w \in welcomes : TakeWelcome(w)
-          \/ Apply
-          \/ \E k \in ({Len(log)} \ {applied}) : Install(k)
-          \/ \E n \in (IF Rare THEN Write ELSE {}) : GiveUp(n)
-          \/ \E a \in answers : TakeAnswer(a)
-          \/ \E i \in 1..Len(log) : TakeDone(i)
-          \/ \E t \in (IF Rare THEN Terms ELSE Present) : Welcome(t)
-          \/ \E m \in flight, t \in Present : Read(m, t)
-          \/ Commit
-          \/ CommitNoop
-          \/ \E t \in Terms, k \in 0..2 : Elect(t, k)
+    \/ \E n \in Write : Send(n)
+    \/ NewEpoch
+    \/ \E w \in welcomes : TakeWelcome(w)
+    \/ TakeReceipts
+    \/ \E n \in (IF Rare THEN Write ELSE {}) : GiveUp(n)
+    \/ \E a \in answers : TakeAnswer(a)
+    \/ \E i \in 1..Len(log) : TakeDone(i)
+    \/ \E t \in (IF Rare THEN Terms ELSE Present) : Welcome(t)
+    \/ \E m \in flight, t \in Present : Read(m, t)
+    \/ Commit
+    \/ CommitNoop
+    \/ \E t \in Terms, k \in 0..2 : Elect(t, k)
 
 Spec == Init /\ [][Next]_vars
 
@@ -300,10 +274,8 @@ Spec == Init /\ [][Next]_vars
 TypeOK ==
     /\ term \in Terms
     /\ served \subseteq 1..term
-    /\ applied <= Len(log)
     /\ open \subseteq Write
     /\ logged \subseteq open
-    /\ hidden \subseteq logged
 
 Times(n) == Cardinality({i \in 1..Len(log) : log[i].n = n})
 
