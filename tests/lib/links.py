@@ -132,11 +132,12 @@ class Links:
             if other != node:
                 self.cut(node, other)
 
-    def reset(self, node):
-        """Closes all connections of the node. The bytes that were held back on them are lost."""
+    def reset(self, node, channel=None):
+        """Closes the connections of the node, or those of one channel. Held bytes are lost."""
         with self.lock:
             for connection in list(self.connections):
-                if node in (connection.dialler, connection.node):
+                if node in (connection.dialler, connection.node) \
+                        and channel in (None, connection.channel):
                     self.drop(connection)
         self.wake()
 

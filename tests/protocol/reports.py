@@ -419,7 +419,7 @@ def a_message_to_the_own_connection_follows_the_reply(_):
 
 
 @test(only="quoin")
-def a_result_from_the_log_has_its_report(_):
+def a_result_from_a_receipt_has_its_report(_):
     with Cluster(3, cluster_enabled="no") as cluster:
         leader = cluster.wait_for_leader()
         home = next(number for number in cluster.nodes if number != leader)
@@ -427,7 +427,12 @@ def a_result_from_the_log_has_its_report(_):
             same([client("GET", "k"), client("CONFIG", "RESETSTAT")], [None, b"OK"])
             cluster.links.cut_channel(leader, home, FORWARD)
             script = "redis.call('GET', 'none') redis.call('SET', 'k', 1)"
-            same(exchange(client, ("EVAL", script, 0)), [None, [b"invalidate", [b"k"]]])
+            client.send("EVAL", script, 0)
+            with cluster.client(leader) as other:
+                wait_for(lambda: other("EXISTS", "k") == 1)
+            cluster.links.reset(home, FORWARD)
+            cluster.links.heal()
+            same([client.read(), *exchange(client)], [None, [b"invalidate", [b"k"]]])
             commands, _, _, stats = counters(client)
             same([commands[f"cmdstat_{name}"][:8] for name in ("get", "set")], ["calls=1,"] * 2)
             same(stats["keyspace_misses"], "1")

@@ -66,7 +66,7 @@ static uint64_t forward_request(struct fixture *f)
     struct bytes word = BYTES_LITERAL("any");
     struct forward_command command = {.argv = &word, .argc = 1};
     struct forward_request request = {.protocol = 2, .commands = &command, .command_count = 1};
-    return home_send(f->home, 0, 1, &request);
+    return home_send(f->home, f->only_shard == SHARD_ALL ? 0 : f->only_shard, 1, &request);
 }
 
 static void set_origin(struct fixture *f, uint64_t number)
