@@ -49,9 +49,8 @@ static struct store *store_new(const struct store_options *options)
 {
     struct store *store = mem_zero(sizeof(*store));
     store_set_small_rows_max(store, 0);
-    store->dir_path = mem_copy_string(options->dir);
     store->dir = (struct generation_dir){
-        .path = store->dir_path, .disk = options->disk, .env = options->env};
+        .path = mem_copy_string(options->dir), .disk = options->disk, .env = options->env};
     store->kv_options = (struct kv_options){.write_buffer_size = options->write_buffer_size > 0
                                                                      ? options->write_buffer_size
                                                                      : WRITE_BUFFER_DEFAULT,
@@ -256,7 +255,7 @@ void store_free(struct store *store)
     buf_free(&store->damage);
     buf_free(&store->path);
     sweep_free(&store->sweep);
-    mem_free(store->dir_path);
+    mem_free((char *)store->dir.path);
     mem_free(store);
 }
 

@@ -94,8 +94,7 @@ struct store_preparation {
 
 struct store {
     /* These fields are constant, except that an adopted import replaces generation and path. */
-    char *dir_path;
-    struct generation_dir dir;
+    struct generation_dir dir; /* the store owns dir.path */
     char generation[GENERATION_NAME_SIZE];
     struct buf path; /* "DIR/generation" with a 0 byte */
     struct kv_options kv_options;

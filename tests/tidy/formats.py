@@ -82,7 +82,9 @@ def formats_change_only_with_the_version(tree):
         for name in sorted(found.keys() | recorded.keys()):
             value, path = found.get(name, ("missing", VERSION_HEADER))
             old = recorded.get(name, "missing")
-            is_old_kind = version >= oldest and name in recorded and ":" not in name
+            is_count = name.endswith("_KINDS")  # It rises with each kind that a version adds.
+            is_old_kind = (version >= oldest and name in recorded and ":" not in name
+                           and not is_count)
             if (version == newest or is_old_kind) and value != old:
                 complaints.append((path, 1, f"{name} is {value}, but {old} in release {release}: "
                                             "see src/UPGRADES.md"))
