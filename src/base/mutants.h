@@ -222,6 +222,8 @@
     X(waits_ignore_written_shards)                                                                 \
     /* The requests of a closed connection stay blocked at the leader, and take elements. */       \
     X(closed_connections_stay_blocked)                                                             \
+    /* L13: The coordinator decides before the parts with changes have voted. */                   \
+    X(txn_decision_before_votes)                                                                   \
     /* L13: Requests of one shard use keys that a transaction has locked. */                       \
     X(txn_commands_ignore_locks)                                                                   \
     /* L13: A part reports its finish before that entry is committed. */                           \

@@ -80,6 +80,12 @@ void call_count_changes(struct call *c, uint64_t count)
     c->changes += count;
 }
 
+void call_add_lookups(struct call *c, uint32_t hits, uint32_t misses)
+{
+    c->counts.hits += hits;
+    c->counts.misses += misses;
+}
+
 void call_ignore_expiry(struct call *c)
 {
     c->expired_ms = 0;
@@ -152,13 +158,23 @@ void call_leave_script_command(struct call *c, const struct call_outer *outer)
     call_clear_lookups(c);
 }
 
-bool call_run_inner(struct call *c, uint64_t random)
+void call_begin_inner(struct call *c, uint64_t random)
 {
     call_use_database(c, c->database); /* FLUSHDB or SWAPDB may have replaced the keyspace. */
     c->has_reserved = c->has_failed = c->is_error_counted = false;
     c->random = random;
-    call_run(c);
+}
+
+bool call_end_inner(struct call *c)
+{
     bool may_continue = !c->fails_run;
     c->fails_run = false;
     return may_continue;
+}
+
+bool call_run_inner(struct call *c, uint64_t random)
+{
+    call_begin_inner(c, random);
+    call_run(c);
+    return call_end_inner(c);
 }

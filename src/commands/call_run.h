@@ -146,6 +146,9 @@ void call_set_gate(struct call *c, uint64_t index);
 /* Counts keys that were changed without the functions of call.h, for example by FLUSHDB. */
 void call_count_changes(struct call *c, uint64_t count);
 
+/* Counts lookups that other calls have made. */
+void call_add_lookups(struct call *c, uint32_t hits, uint32_t misses);
+
 /* Reserves `size` bytes of the log entry, which the changes of the command may not use. */
 void call_reserve_entry_size(struct call *c, uint64_t size);
 
@@ -190,6 +193,10 @@ struct call_outer {
 struct call_outer call_enter_script_command(struct call *c, const struct command *command,
                                             const struct bytes *argv, int argc, struct reply reply);
 void call_leave_script_command(struct call *c, const struct call_outer *outer);
+
+/* The two ends of call_run_inner, for a command that other calls execute. */
+void call_begin_inner(struct call *c, uint64_t random);
+MUST_USE bool call_end_inner(struct call *c);
 
 /* Like call_run, for the next command of a transaction or script. Returns false if the transaction
  * or script must not continue without this command (fails_run). */

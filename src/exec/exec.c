@@ -5,6 +5,7 @@
 #include "codec/row_key.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
+#include "exec/coordinator/coordinators.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
 #include "exec/records/functions.h"
@@ -12,6 +13,7 @@
 #include "exec/records/stored_scripts.h"
 #include "exec/records/writer.h"
 #include "exec/request/move_driver.h"
+#include "exec/request/over_shards.h"
 #include "exec/request/queue_sampler.h"
 #include "exec/run/faults.h"
 #include "exec/run/lend.h"
@@ -34,6 +36,11 @@ static void record_keyspace_event(struct call *c, char event_class, const char *
     struct exec *exec = CONTAINER_OF(c->env, struct exec, env);
     if (exec->limits.events[0] == 0 || command_uses_queues(c->command))
         return;
+    if (run_of(c) != NULL && exec_txn_of_run(run_of(c)) != NULL) {
+        txn_add_event(exec_txn_of_run(run_of(c)), event_class,
+                      (struct txn_event){(uint8_t)c->database, bytes_of_string(event), key});
+        return;
+    }
     uint32_t shard = exec_shard_of_key(exec, key);
     exec_record_event(&exec->shards[shard], c->database, event_class, event, key);
 }
@@ -162,19 +169,6 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
 
 /* ---- creating and freeing an exec ---- */
 
-static bool runs_no_attempt(void *ctx, struct txn_id id)
-{
-    (void)ctx;
-    (void)id;
-    return false;
-}
-
-static uint64_t find_leader(void *ctx, uint32_t shard)
-{
-    const struct exec_shard *es = &((struct exec *)ctx)->shards[shard];
-    return exec_leads(es) ? TXN_THIS_NODE : shard_leader(es->shard);
-}
-
 static void create_parts(struct exec *exec, const struct exec_options *options)
 {
     struct exec_parts parts = {
@@ -191,10 +185,10 @@ static void create_parts(struct exec *exec, const struct exec_options *options)
     parts.stored_scripts =
         stored_scripts_new(parts.record_owner, exec_records(exec), parts.scripts);
     parts.functions = functions_new(parts.record_owner, exec_records(exec), parts.scripts);
-    parts.txn_parts =
-        parts_new(exec, parts.txn_wire,
-                  (struct parts_coordinators){
-                      .is_running = runs_no_attempt, .find_leader = find_leader, .ctx = exec});
+    parts.coordinators = coordinators_new(exec, parts.txn_wire);
+    struct parts_coordinators coordinators = coordinators_for_parts(parts.coordinators);
+    coordinators.find_internal_command = exec_find_step_command;
+    parts.txn_parts = parts_new(exec, parts.txn_wire, coordinators);
     exec_set_parts(exec, parts);
 }
 
@@ -274,6 +268,7 @@ void exec_free(struct exec *exec)
     stored_scripts_free(exec->parts.stored_scripts);
     record_owner_free(exec->parts.record_owner);
     script_engine_free(exec->parts.scripts);
+    coordinators_free(exec->parts.coordinators);
     txn_wire_free(exec->parts.txn_wire);
     exec_state_free(exec);
 }

@@ -86,6 +86,12 @@ struct exec_callbacks {
     /* Called after exec_track_changes when an applied entry has changed the key. `key` is NULL if
      * any key may have changed, by this entry or by an earlier one. */
     void (*changed)(void *context, uint32_t shard, uint64_t index, const struct bytes *key);
+    /* Called before a transaction over several shards sends a command that only reads. Its keys may
+     * change again before the request is complete. May be NULL. */
+    void (*read)(void *context, struct session *session, const struct queued *command);
+    /* Called when a transaction over several shards that this node coordinates must start again,
+     * because an older one has locked this key. May be NULL. */
+    void (*conflict)(void *context, struct bytes key);
     void *context;
 };
 
@@ -116,6 +122,10 @@ enum exec_result exec_run(struct exec *exec, struct request *request);
 bool exec_has_queues(const struct exec *exec);
 #define EXEC_NO_QUEUES                                                                             \
     "ERR SQS needs cluster_version 0.3. Complete the upgrade first; see INFO raft"
+
+/* Returns whether there are several shards, and a request may use the keys of any of them (L13).
+ * Otherwise such a request gets CROSSSLOT: with `cluster-enabled yes`, or below version 0.4. */
+bool exec_has_transactions(const struct exec *exec);
 
 /* Finds the command that a transaction or script is executing now. Returns false if there is none.
  * For the report of a crash: any thread that executes the request may call this function. */
@@ -323,6 +333,17 @@ bool exec_is_single_node(const struct exec *exec);
 void exec_watch_key(struct exec *exec, struct watch_set *set, int database, struct bytes key);
 void exec_unwatch_all(struct exec *exec, struct watch_set *set);
 
+/* Returns the name of the set, which gets a new one if it has none. The sets that other leaders
+ * keep for the same client need this name, too. */
+uint64_t exec_name_watches(struct exec *exec, struct watch_set *set);
+
+/* Replaces the content of `out` by the keys of the set and of `others` (keyspace/signals/watch.h;
+ * may be NULL). As request.block_state of an EXEC, this list stands for request.watches, and can be
+ * sent to any node. REQUIRES: exec_has_transactions. */
+void exec_list_watched_keys(struct watch_set *set, struct list *others, struct buf *out);
+
+uint32_t exec_find_shard_of_key(const struct exec *exec, struct bytes key);
+
 /* Returns the engine that stores and runs Lua scripts. */
 struct script_engine *exec_script_engine(struct exec *exec);
 
@@ -383,9 +404,6 @@ MUST_USE struct exec_redirect exec_get_keys_in_slot(struct call *c);
 /* Implements CLUSTER SLOT-STATS, for the slots of the shards that this node leads. In the command
  * table, it must have the same flags as SCAN. */
 void exec_reply_slot_stats(struct call *c);
-
-/* Returns whether there are several shards, and a transaction may use more than one of them. */
-bool exec_may_span_shards(const struct exec *exec);
 
 /* The tables of several shards together do not fit into the processor's cache. So with several
  * shards, exec_prefetch_table only fetches what this function needs to fetch the place of the key.

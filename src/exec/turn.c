@@ -5,6 +5,7 @@
 #include "exec/background/evict.h"
 #include "exec/background/memory.h"
 #include "exec/commands/record_writes.h"
+#include "exec/coordinator/coordinators.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
 #include "exec/records/owner.h"
@@ -74,6 +75,8 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     exec_wake_timed_out_requests(exec);
     exec_wake_late_lock_users(exec);
     exec_wake_requests_of_next_turn(exec);
+    if (exec->shard_count > 1)
+        coordinators_begin_turn(exec->parts.coordinators);
     EXEC_FOR_EACH_ACTIVE(exec, es)
     {
         if (!list_is_empty(&es->queue) && exec_should_wake_queue(es))
@@ -289,7 +292,8 @@ bool exec_has_work(const struct exec *exec)
 
 bool exec_resumes_run_next_turn(const struct exec *exec)
 {
-    return !list_is_empty(&exec->queues.next_turn);
+    return !list_is_empty(&exec->queues.next_turn) ||
+           coordinators_have_delays(exec->parts.coordinators);
 }
 
 bool exec_wants_flush(const struct exec *exec)
@@ -311,5 +315,6 @@ bool exec_is_idle(const struct exec *exec)
         if (es->holder != NULL || !list_is_empty(&es->loads.all) || es->hot->is_open || !is_applied)
             return false;
     }
-    return list_is_empty(&exec->queues.ready) && list_is_empty(&exec->queues.finished);
+    return list_is_empty(&exec->queues.ready) && list_is_empty(&exec->queues.finished) &&
+           !coordinators_are_voting(exec->parts.coordinators);
 }

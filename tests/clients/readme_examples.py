@@ -141,13 +141,9 @@ def the_data_port_is_no_sentinel_and_reports_version_7_2(r, server):
 
 
 @test
-def several_shards_refuse_the_default_pipeline_of_redis_py(_):
+def several_shards_execute_the_default_pipeline_of_redis_py(_):
     with Server(shards=8) as server, redis.Redis(port=server.port) as db:
-        try:
-            db.pipeline().set("a", 1).set("b", 2).execute()
-            raise AssertionError("the transaction was executed")
-        except redis.RedisError as error:
-            assert "same slot" in str(error), error
+        assert db.pipeline().set("a", 1).set("b", 2).mget("a", "b").execute()[2] == [b"1", b"2"]
 
 
 @test

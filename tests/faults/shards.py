@@ -58,8 +58,8 @@ def everything_is_there_after_a_restart_with_any_number_of_shards():
 
 
 @test
-def commands_on_keys_of_several_slots_are_refused_with_several_shards():
-    with Server(shards=4) as server, server.client() as client:
+def commands_on_keys_of_several_slots_are_refused_for_clients_of_redis_cluster():
+    with Server(shards=4, cluster_enabled="yes") as server, server.client() as client:
         asks(client, ("MSET a 1 b 2", CROSSSLOT), ("MGET a b", CROSSSLOT),
              ("RENAME a b", CROSSSLOT), ("DEL a b", CROSSSLOT), ("COPY a b", CROSSSLOT),
              ("EXISTS a b c", CROSSSLOT), ("MSETNX a 1 b 2", CROSSSLOT), ("DBSIZE", 0),
@@ -69,7 +69,7 @@ def commands_on_keys_of_several_slots_are_refused_with_several_shards():
 
 @test
 def a_transaction_over_several_slots_is_refused_completely():
-    with Server(shards=4) as server, server.client() as client:
+    with Server(shards=4, cluster_enabled="yes") as server, server.client() as client:
         ask(client, "MULTI", "OK")
         replies = [client("SET", "a", 1), client("SET", "b", 1), client("EXEC")]
         errors = [reply for reply in replies if isinstance(reply, Error)]
@@ -107,7 +107,7 @@ def with_one_shard_commands_may_use_keys_of_any_slots():
 
 @test
 def swapdb_is_refused_with_several_shards_and_does_nothing():
-    with Server(shards=4) as server, server.client() as client:
+    with Server(shards=4, cluster_enabled="yes") as server, server.client() as client:
         ask(client, "SET a 1", "OK")
         reply = client("SWAPDB", 0, 1)
         assert isinstance(reply, Error), reply

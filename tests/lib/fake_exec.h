@@ -354,6 +354,31 @@ bool exec_has_queues(const struct exec *exec)
     return true;
 }
 
+bool exec_has_transactions(const struct exec *exec)
+{
+    (void)exec;
+    return false;
+}
+
+/* The next three functions need exec_has_transactions. */
+uint64_t exec_name_watches(struct exec *exec, struct watch_set *set)
+{
+    (void)exec, (void)set;
+    UNREACHABLE();
+}
+
+void exec_list_watched_keys(struct watch_set *set, struct list *others, struct buf *out)
+{
+    (void)set, (void)others, (void)out;
+    UNREACHABLE();
+}
+
+uint32_t exec_find_shard_of_key(const struct exec *exec, struct bytes key)
+{
+    (void)exec, (void)key;
+    UNREACHABLE();
+}
+
 bool exec_is_full(const struct exec *exec)
 {
     (void)exec;
@@ -448,12 +473,6 @@ uint32_t exec_shard_of_hashed_key(const struct exec *exec, const struct exec_has
     (void)exec;
     (void)hashed;
     return 0;
-}
-
-bool exec_may_span_shards(const struct exec *exec)
-{
-    (void)exec;
-    return false;
 }
 
 const struct object *exec_prefetch_object(struct exec *exec, int database,

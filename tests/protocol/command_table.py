@@ -212,7 +212,8 @@ def keys_of_several_shards_are_refused_by_every_command(_):
     apart = [b"k%d" % i for i in range(8)]  # each in a shard of its own
     together = [b"{k}%d" % i for i in range(8)]
     refused = set()
-    with Server(shards=64, appendfsync="no") as server, server.client(protocol=3) as client:
+    with Server(shards=64, cluster_enabled="yes", appendfsync="no") as server, \
+            server.client(protocol=3) as client:
         for name, form in requests(client):
             good = client(*request(name, form, together)[0])
             assert not (isinstance(good, Error) and good.startswith(b"CROSSSLOT")), (name, form)
@@ -233,7 +234,7 @@ def keys_of_several_shards_are_refused_by_every_command(_):
 
 @test(only="quoin")
 def a_key_after_an_option_is_found_at_every_position(_):
-    with Server(shards=64) as server, server.client() as client:
+    with Server(shards=64, cluster_enabled="yes") as server, server.client() as client:
         asks(client, ("RPUSH a 2 1", 2), ("SORT a STORE b", CROSSSLOT), ("EXISTS b", 0),
              ("SORT a LIMIT 0 STORE STORE a", E("ERR value is not an integer or out of range")),
              ("SORT a STORE {a}store STORE {a}b", 2), ("LRANGE {a}b 0 -1", [b"1", b"2"]),

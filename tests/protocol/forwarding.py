@@ -185,16 +185,22 @@ def a_reply_that_no_message_can_contain_does_not_fill_the_memory_of_the_leader(_
 
 
 @test(only="quoin")
-def a_client_that_follows_redirects_gets_crossslot_for_keys_of_two_shards(_):
-    requests = [("MGET", "a", "b"), ("WATCH", "a", "b"), ("ONCE", "token", "DEL", "a", "b"),
-                ("EVAL", "return 1", 2, "a", "b"), ("BLPOP", "a", "b", 0)]
-    with Server(shards=2) as single, Nodes(3, shards=2, **{"cluster-enabled": "no"}) as three:
-        for server in [single, *three.servers.values()]:
-            with server.client() as client:
+def a_client_that_follows_redirects_is_sent_to_the_leader_of_the_first_key(_):
+    with Nodes(3, shards=2, **{"cluster-enabled": "no"}) as three:
+        def run_at(number):
+            with three[number].client() as client:
                 same(client("CLIENT", "CAPA", "redirect"), b"OK")
-                replies = client.pipeline(*requests, ("MULTI",), ("MGET", "a", "b"), ("EXEC",))
-                same([reply.split()[0] for reply in replies],
-                     [b"CROSSSLOT"] * len(requests) + [b"OK", b"CROSSSLOT", b"EXECABORT"])
+                replies = client.pipeline(("MGET", "a", "b"), ("WATCH", "b", "a"), ("MULTI",),
+                                          ("GET", "a"), ("GET", "b"), ("EXEC",))
+            same(replies[1:5], [b"OK", b"OK", b"QUEUED", b"QUEUED"])
+            return [replies[0], replies[5]]
+
+        def only_the_leader_answers():  # The leaders may still be balanced.
+            leader = three.leader(1)  # of the key "a"
+            redirect = b"REDIRECT 127.0.0.1:%d" % three.port(leader)
+            return all(run_at(number) == [[None, None] if number == leader else redirect] * 2
+                       for number in three.servers)
+        wait_for(only_the_leader_answers, 30, "a redirect to the leader of the first key")
 
 
 def blocked_requests(number):

@@ -274,7 +274,7 @@ def in_a_transaction_it_is_refused(r):
 
 @test(only="quoin")
 def other_shards_are_served_while_a_target_hangs(_):
-    with Server(shards=2) as server, Target(hang) as target:
+    with Server(shards=2, cluster_enabled="yes") as server, Target(hang) as target:
         with server.client() as moving, server.client() as other:
             asks(other, ("SET {a}k v", "OK"), ("SET {b}k w", "OK"),
                  (("MIGRATE", HOST, target.port, "", 0, 100, "KEYS", "{a}k", "{b}k"),

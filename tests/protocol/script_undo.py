@@ -108,7 +108,8 @@ def while_a_script_blocks_the_only_shard_most_commands_get_busy(server, r, s):
 @test(only="quoin")
 def a_script_that_needs_another_shard_changes_nothing(_):
     first = "redis.call('set', KEYS[1], 'half') redis.call('publish', 'ch', 'half') "
-    with Server(shards=16) as server, server.client() as r, server.client() as listener:
+    with Server(shards=16, cluster_enabled="yes") as server, server.client() as r, \
+            server.client() as listener:
         listener("SUBSCRIBE", "ch")
         for rest, error in (("redis.call('set', 'b', 'x')", CROSSSLOT),
                             ("redis.pcall('get', 'b') return 1", CROSSSLOT),
@@ -151,8 +152,8 @@ def the_zeros_that_a_script_adds_to_strings_have_a_limit(r):
 
 @test(only="quoin", single_node="The memory-only mode")
 def the_memory_only_mode_undoes_nothing(_):
-    with Server(memory_only="yes", shards=16, busy_reply_threshold=20) as server, \
-            server.client() as r, server.client() as s:
+    with Server(memory_only="yes", shards=16, cluster_enabled="yes",
+                busy_reply_threshold=20) as server, server.client() as r, server.client() as s:
         for first, value in (("", None), ("redis.call('set', 'a', 'kept') ", b"kept")):
             found = r("EVAL", first + "redis.call('mset', '{a}2', 1, 'b', 1)", 1, "a")
             assert found.startswith(CROSSSLOT.encode()), found

@@ -565,7 +565,7 @@ def other_shards_continue_during_a_long_script(_):
 def keys_of_other_shards_are_refused(_):
     if ON_REDIS:
         return
-    with Server(shards=16) as server, server.client() as r:
+    with Server(shards=16, cluster_enabled="yes") as server, server.client() as r:
         ask(r, ["EVAL", "return redis.call('set', KEYS[1], 1)", 1, "a"], "OK")
         found = r("EVAL", "for i = 1, 50 do redis.call('set', 'k' .. i, 1) end", 1, "a")
         assert found.startswith(b"CROSSSLOT "), found
@@ -580,8 +580,8 @@ def a_command_for_another_shard_has_no_event_and_counts_no_lookup(_):
     commands = ["SET k 1", "SETEX k 9 1", "APPEND k 1", "INCR k", "SETRANGE k 1 x", "SETBIT k 1 1",
                 "GETSET k 1", "MSET k 1", "PFADD k a", "RPUSH k 1", "SADD k 1", "HSET k f 1",
                 "ZADD k 1 a", "XADD k * f 1", "XGROUP CREATE k g 0 MKSTREAM", "GET k", "EXISTS k"]
-    with Server(shards=2, notify_keyspace_events="KEAmn") as server, server.client() as r, \
-            server.client() as listener:
+    with Server(shards=2, cluster_enabled="yes", notify_keyspace_events="KEAmn") as server, \
+            server.client() as r, server.client() as listener:
         listener("PSUBSCRIBE", "__keyspace*")
         for command in commands:
             words = ["{t0}b" if word == "k" else word for word in command.split()]

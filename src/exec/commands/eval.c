@@ -9,10 +9,12 @@
 #include "commands/call_run.h"
 #include "exec/background/evict.h"
 #include "exec/commands/tables.h"
+#include "exec/coordinator/attempts.h"
 #include "exec/records/functions.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/request/transaction.h"
 #include "exec/run/outcome.h"
+#include "exec/run/reports.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
@@ -45,6 +47,7 @@ struct evaluation {
     bool is_readonly;
     /* The data have reached their limit, so the first command that adds data is refused. */
     bool lacks_room;
+    bool allows_oom; /* the flag allow-oom */
     bool has_written;
     bool is_killed;
 };
@@ -71,7 +74,8 @@ static const char *get_other_shard_error(const struct run *run, const struct com
                                          const struct bytes *argv, int argc)
 {
     uint32_t shard_count = run->exec->shard_count, shard = run->shard->id;
-    if (shard_count == 1 || (command->runs & RUN_LOCAL) != 0)
+    if (shard_count == 1 || (command->runs & RUN_LOCAL) != 0 ||
+        (run->undo.may_start_again && exec_has_transactions(run->exec)))
         return NULL;
     if ((command->runs & RUN_ALL_SHARDS) != 0)
         return "ERR This command uses all shards, which is not possible in a script";
@@ -90,6 +94,22 @@ static const char *get_unpublished_error(const struct run *run)
                : NULL;
 }
 
+static const char *get_denial(const struct evaluation *evaluation, const struct exec_inner *inner)
+{
+    struct run *run = evaluation->run;
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    if (callbacks->denial == NULL)
+        return NULL;
+    const char *denial =
+        callbacks->denial(callbacks->context, inner->session, inner->command, inner->container,
+                          inner->argv, inner->argc, run->undo.may_start_again);
+    if (denial == NULL || !run->undo.may_start_again)
+        return denial;
+    exec_report_inner(run, INNER_DENIAL, inner); /* This may replace the text. */
+    return callbacks->denial(callbacks->context, inner->session, inner->command, inner->container,
+                             inner->argv, inner->argc, true);
+}
+
 /* Returns the error if the script may not run the command, or NULL if it may. */
 static const char *get_forbidden_command_error(const struct evaluation *evaluation,
                                                const struct command *command,
@@ -97,16 +117,19 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
                                                const struct bytes *argv, int argc)
 {
     const struct exec *exec = evaluation->run->exec;
-    const char *denial = NULL;
     if (command == NULL)
         return "ERR Unknown Redis command called from script";
     if (!command_arity_fits(command, argc) || command->function == NULL)
         return "ERR Wrong number of args calling Redis command from script";
     if ((command->flags & CMD_NOSCRIPT) != 0)
         return "ERR This Redis command is not allowed from script";
-    if (exec->callbacks.denial != NULL)
-        denial = exec->callbacks.denial(exec->callbacks.context, evaluation->call->session, command,
-                                        container, argv, argc, false);
+    const char *denial =
+        get_denial(evaluation, &(struct exec_inner){.session = evaluation->call->session,
+                                                    .command = command,
+                                                    .container = container,
+                                                    .argv = argv,
+                                                    .argc = argc,
+                                                    .in_script = true});
     if (denial != NULL)
         return denial;
     if (command_uses_queues(command) && !exec_has_queues(exec))
@@ -129,6 +152,11 @@ static void run_command(struct evaluation *evaluation, const struct command *com
 {
     struct call *c = evaluation->call;
     ASSERT(!evaluation->run->is_aborted);
+    struct txn *txn = exec_txn_of_run(evaluation->run);
+    bool needs_room =
+        (command->flags & CMD_DENYOOM) != 0 && !evaluation->has_written && !evaluation->allows_oom;
+    if (txn != NULL && (command->flags & CMD_WRITE) != 0)
+        txn_add_step_flags(txn, needs_room ? TXN_WRITES | TXN_ADDS_DATA : TXN_WRITES);
     evaluation->has_written |= (command->flags & CMD_WRITE) != 0;
     const struct call_outer outer = call_enter_script_command(c, command, argv, argc, reply);
     /* The time up to now was spent by the script itself, not by the command that it calls. */
@@ -143,7 +171,6 @@ static void report_refused_command(const struct evaluation *evaluation,
                                    const struct bytes *argv, int argc, const char *refusal)
 {
     ASSERT(refusal[0] != 0 && !evaluation->call->in_script);
-    const struct exec_callbacks *callbacks = &evaluation->run->exec->callbacks;
     struct exec_inner inner = {
         .session = evaluation->call->session,
         .command = command,
@@ -155,8 +182,7 @@ static void report_refused_command(const struct evaluation *evaluation,
         .has_failed = true,
         .error = bytes_of_string(refusal),
     };
-    if (callbacks->inner != NULL)
-        callbacks->inner(callbacks->context, &inner);
+    exec_report_inner(evaluation->run, INNER_COMMAND, &inner);
 }
 
 /* Suspends the script for one turn if it has run for SLICE_US. The engine calls this function after
@@ -171,14 +197,14 @@ static bool suspend_long_script(struct script_run *script)
     if (now_us - evaluation->slice_us < SLICE_US)
         return script_may_continue(evaluation);
     ASSERT(exec->measure_us != NULL && run->shard != NULL);
-    ASSERT(run->shard->holder == run || NODE_MUTANT(holder_is_ignored));
+    ASSERT(run->shard->holder == run || !run->is_exclusive || NODE_MUTANT(holder_is_ignored));
     uint64_t threshold_us = exec->limits.busy_threshold_us;
     bool is_late = threshold_us != 0 && now_us - evaluation->began_us >= threshold_us;
     if (is_late && run->busy_error == NULL && !evaluation->is_killed)
         exec_refuse_waiting_requests(run, evaluation->is_function ? EXEC_BUSY_FUNCTION
                                                                   : EXEC_BUSY_SCRIPT);
     exec_wake_now(exec);
-    if (NODE_MUTANT(scripts_propose_halves))
+    if (NODE_MUTANT(scripts_propose_halves) && run->is_exclusive)
         exec_close_entry(run->shard);
     if (exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING) == RUN_WOKEN)
         evaluation->slice_us = exec->measure_us();
@@ -276,7 +302,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     ASSERT(!c->in_script); /* A script cannot call another one. */
     struct run *run = run_of(c);
     struct exec *exec = run->exec;
-    ASSERT(run->shard != NULL && run->is_exclusive);
+    ASSERT(run->shard != NULL && (run->is_exclusive || exec_txn_of_run(run) != NULL));
     uint64_t now_us = exec_measure_us(exec);
     struct evaluation evaluation = {
         .script = {.host = &host,
@@ -296,6 +322,7 @@ static void execute_callable(struct call *c, const struct callable *callable, in
         .is_function = callable->library != NULL,
         .is_readonly =
             (callable->flags & SCRIPT_NO_WRITES) != 0 || (c->command->flags & CMD_READONLY) != 0,
+        .allows_oom = (callable->flags & SCRIPT_ALLOW_OOM) != 0,
         .lacks_room = exec_shard_is_full(run->shard) && (callable->flags & SCRIPT_ALLOW_OOM) == 0,
     };
     int database = c->database;
@@ -443,11 +470,14 @@ static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_fun
     ASSERT(!run->has_ended);
     if (evaluation->is_function != is_function)
         return EXEC_KILL_OTHER;
-    if (evaluation->has_written && !run->undo.has_savepoint)
+    struct txn *txn = exec_txn_of_run(run);
+    if (evaluation->has_written && !run->undo.has_savepoint && txn == NULL)
         return EXEC_KILL_REFUSED;
     evaluation->is_killed = true;
     exec_note_killed_script(run, run->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED
                                                              : "ERR " KILLED);
+    if (txn != NULL && run->awaits_shards) /* The script may wait for a lock. */
+        txn_fail(txn, BYTES_LITERAL("ERR " KILLED));
     return EXEC_KILL_DONE;
 }
 

@@ -12,6 +12,7 @@ struct call;
 struct command;
 struct exec;
 struct exec_shard;
+struct session;
 
 /* What the parts query from the coordinators of this node. */
 struct parts_coordinators {
@@ -19,6 +20,9 @@ struct parts_coordinators {
     bool (*is_running)(void *ctx, struct txn_id id);
     /* Returns the leader of a shard for txn_wire_send (maybe TXN_THIS_NODE); 0: none is known. */
     uint64_t (*find_leader)(void *ctx, uint32_t shard);
+    /* Returns the session of the attempt's client, or NULL if this node does not run the attempt.
+     */
+    struct session *(*find_session)(void *ctx, struct txn_id id);
     void *ctx;
     /* Returns the command for TXN_COMMAND_INTERNAL, or NULL. The function may be NULL. */
     const struct command *(*find_internal_command)(struct bytes name);

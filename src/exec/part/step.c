@@ -359,6 +359,16 @@ static uint8_t protocol_of(uint8_t flags)
     return (flags & TXN_COMMAND_RESP3) != 0 ? 3 : 2;
 }
 
+/* Records are changed in the first shard, so the coordinator and its client's session are on this
+ * node. The session may be freed while the command is suspended. */
+static struct session *find_session(const struct part *part, const struct queued *queued)
+{
+    const struct parts_coordinators *coordinators = &part->parts->coordinators;
+    return (queued->command->runs & RUN_CHANGES_RECORDS) == 0
+               ? NULL
+               : coordinators->find_session(coordinators->ctx, part->id);
+}
+
 static void prepare_call(struct run *run, const struct queued *queued, struct txn_command encoded)
 {
     struct step *step = step_of(run->request);
@@ -377,6 +387,7 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
         .database = encoded.database,
         .now_us = step->part->time_us,
         .random = prng_next(&exec->prng),
+        .session = find_session(step->part, queued),
         .in_transaction = !may_block,
         .in_script = (encoded.flags & TXN_COMMAND_IN_SCRIPT) != 0,
         .keeps_access =
@@ -413,6 +424,10 @@ static void run_command(struct run *run, int at)
     bool only_reads =
         !exec_command_writes(queued->command) && !command_uses_queues(queued->command);
     prepare_call(run, queued, step->input.encoded[at]);
+    if ((queued->command->runs & RUN_CHANGES_RECORDS) != 0 && run->call.session == NULL) {
+        refuse_step(step, "ERR only the leader of the first shard can change records");
+        return;
+    }
     hot_keep_expired(run->shard->hot, only_reads);
     call_run(&run->call);
     if (run->is_aborted || !step->is_open || !step->part->held.needs_expiry ||

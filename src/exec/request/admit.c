@@ -133,16 +133,6 @@ static struct exec_shard *find_first_unready_shard(struct exec *exec, struct req
     return NULL;
 }
 
-/* Returns the shard for which the request must wait before it may read; NULL: none. A transaction
- * with KEYS or a similar command also reads all other shards that this node leads. */
-static struct exec_shard *find_unready_shard(struct exec_shard *es, struct request *request)
-{
-    ASSERT(exec_leads(es));
-    if (request->queue != NULL && exec_request_spans_shards(es->exec, request))
-        return find_first_unready_shard(es->exec, request);
-    return exec_may_change_shard(es) && exec_confirm_read(es, request) ? NULL : es;
-}
-
 /* ---- refusing and delaying writes ---- */
 
 /* Returns an upper bound for the log bytes of a deleting command. For each key, the entry contains
@@ -260,15 +250,6 @@ static struct admission admit_if_there_is_room(struct exec_shard *es, const stru
 
 /* ---- requests for one shard ---- */
 
-/* Returns whether the request must wait until another transaction that reads several shards has
- * ended. Each such transaction locks one shard and reads the others, so two of them could wait for
- * each other for ever. */
-static bool would_deadlock(const struct exec *exec, const struct request *request)
-{
-    ASSERT(exec->parts.runs->spanning == NULL || exec->parts.runs->spanning->shard != NULL);
-    return exec->parts.runs->spanning != NULL && exec_request_spans_shards(exec, request);
-}
-
 /* Returns whether this node may answer the request from its replica of the shard. Checks last
  * whether scripts only read, because this may have to compile a script. Queues are only read at the
  * leader: clients of SQS expect to see a queue that they have just created. */
@@ -316,21 +297,13 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
     if (is_locked_by_slow_script(es))
         return refuse_request(request, es->holder->busy_error);
     bool is_late = false;
-    bool reads_all = exec_request_spans_shards(es->exec, request) && exec_leads_no_shard(es->exec);
-    if (reads_all ? find_old_replica(es->exec, request, &is_late) != NULL
-                  : lacks_entries(es, request, &is_late))
+    if (lacks_entries(es, request, &is_late))
         return is_late ? redirect_to_leader(es, request) : admit_to_queue(es);
     if (es->holder != NULL)
         return admit_to_queue(es);
-    struct exec_shard *unready = exec_request_spans_shards(es->exec, request)
-                                     ? find_first_unready_shard(es->exec, request)
-                                     : NULL;
-    if (unready != NULL)
-        return wait_unless_busy(unready, request);
     /* Entries that had to wait for an earlier run must be applied before another run on a fiber
      * starts. */
-    if (exec_needs_fiber(request) &&
-        (es->freshness.has_deferred || would_deadlock(es->exec, request)))
+    if (exec_needs_fiber(request) && es->freshness.has_deferred)
         return admit_to_queue(es);
     return admit_to_run(es);
 }
@@ -351,9 +324,8 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
         return refuse_request(request, es->holder->busy_error);
     if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
         return refuse_during_stall(es, request);
-    struct exec_shard *unready = find_unready_shard(es, request);
-    if (unready != NULL)
-        return unready == es ? admit_to_queue(es) : wait_unless_busy(unready, request);
+    if (!exec_may_change_shard(es) || !exec_confirm_read(es, request))
+        return admit_to_queue(es);
     if (es->locks.is_used && request->step == NULL && !only_reports_timeout(request)) {
         enum lock_passage passage = exec_pass_locks(es, request);
         if (passage != LOCKS_PASSED)
@@ -363,9 +335,35 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
         return refuse_write(es, request, exec->refusal.error);
     if (lacks_replicas(exec, request, es->id, es->id))
         return refuse_write(es, request, EXEC_NO_REPLICAS);
-    if (is_backlog_full(es, request) || would_deadlock(exec, request))
+    if (is_backlog_full(es, request))
         return admit_to_queue(es);
     return exec->limits.data_max == 0 ? admit_to_run(es) : admit_if_there_is_room(es, request);
+}
+
+/* ---- transactions over several shards ---- */
+
+/* Makes the checks of the first shard. The parts make those of the other shards. */
+static struct admission admit_for_coordinator(struct exec_shard *es, struct request *request)
+{
+    struct exec *exec = es->exec;
+    request_set_replica_read(request, false);
+    /* The home looks for the effect in the shard to which it has sent the request. While the
+     * cluster version changes, it may have chosen another one. */
+    if (request->origin != NULL && request->origin->shard != es->id)
+        return refuse_request(request, "TRYAGAIN The cluster version has just changed");
+    if (!exec_leads(es))
+        return redirect_to_leader(es, request);
+    if (is_locked_by_slow_script(es) && !request->wait.block.is_waiting)
+        return refuse_request(request, es->holder->busy_error);
+    if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
+        return refuse_during_stall(es, request);
+    if (!exec_may_change_shard(es) || !exec_confirm_read(es, request))
+        return admit_to_queue(es);
+    if (exec->refusal.error != NULL && is_write_refused(exec, request))
+        return refuse_write(es, request, exec->refusal.error);
+    if (lacks_replicas(exec, request, es->id, es->id))
+        return refuse_write(es, request, EXEC_NO_REPLICAS);
+    return is_backlog_full(es, request) ? admit_to_queue(es) : admit_to_run(es);
 }
 
 /* ---- requests for all shards ---- */
@@ -512,6 +510,8 @@ struct admission exec_admit(struct exec *exec, struct request *request, struct r
     switch (route.kind) {
     case ROUTE_ONE:
         return check_upstream(request, admit_for_one_shard(&exec->shards[route.shard], request));
+    case ROUTE_SEVERAL:
+        return check_upstream(request, admit_for_coordinator(&exec->shards[route.shard], request));
     case ROUTE_ALL:
         return check_upstream_of_all(exec, request, admit_for_all_shards(exec, request));
     case ROUTE_NONE:
@@ -531,7 +531,8 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
 {
     const struct exec_redirect none = {.reason = EXEC_REDIRECT_NONE};
     uint32_t shard = ROUTER_NONE;
-    if ((command->runs & RUN_ALL_SHARDS) != 0)
+    /* A transaction may use several leaders, so only EXEC is redirected. */
+    if ((command->runs & RUN_ALL_SHARDS) != 0 || exec_has_transactions(exec))
         return none;
     if (exec->shard_count > 1 &&
         !router_find_shard_of_command(exec_router(exec), command, argv, argc, &shard))

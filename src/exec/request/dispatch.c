@@ -12,6 +12,7 @@
 #include "exec/part/step.h"
 #include "exec/request/admit.h"
 #include "exec/request/move_driver.h"
+#include "exec/request/over_shards.h"
 #include "exec/request/queue_sampler.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"
@@ -177,16 +178,22 @@ static enum exec_result complete_with_error(struct exec *exec, struct request *r
     return exec_complete_request(exec, request, 0);
 }
 
+static enum exec_result run_with_keys(struct exec_shard *es, struct request *request,
+                                      enum route_kind kind)
+{
+    return kind == ROUTE_ONE ? run_on_one_shard(es, request) : exec_begin_over_shards(es, request);
+}
+
 /* Executes a request of ONCE, unless an earlier request with the same token was executed. A repeat
  * gets the stored reply even if writes are refused: the error would say that it had no effect. */
-static enum exec_result run_request_with_token(struct request *request,
+static enum exec_result run_request_with_token(struct request *request, enum route_kind kind,
                                                const struct admission *admission)
 {
     struct exec_shard *es = admission->shard;
     uint64_t index;
     switch (exec_check_token(es, request, &index)) {
     case ONCE_NEW:
-        return admission->verdict == ADMIT_RUN ? run_on_one_shard(es, request)
+        return admission->verdict == ADMIT_RUN ? run_with_keys(es, request, kind)
                                                : complete_with_error(es->exec, request, admission);
     case ONCE_REPEATED:
         return exec_complete_with_gate(es, request, index);
@@ -204,12 +211,12 @@ static enum exec_result run_admitted_request(struct exec *exec, struct request *
 {
     struct exec_shard *es = admission->shard;
     ASSERT(kind != ROUTE_CROSS_SLOT && (kind != ROUTE_ONE || es != NULL));
-    if (kind != ROUTE_ONE)
+    if (kind != ROUTE_ONE && kind != ROUTE_SEVERAL)
         return begin_run(exec, request, kind, es);
     if (request->step != NULL)
         return step_start_run(es, request);
-    return request->token != NULL ? run_request_with_token(request, admission)
-                                  : run_on_one_shard(es, request);
+    return request->token != NULL ? run_request_with_token(request, kind, admission)
+                                  : run_with_keys(es, request, kind);
 }
 
 /* Runs the requests that waited for a key which has changed. They run before any new request of the
@@ -230,11 +237,22 @@ static void run_woken_requests(struct exec_shard *es)
     exec_end_serving_woken(es);
 }
 
+/* A script of one shard is a transaction if it has met a key of another shard or a locked one. */
+static struct route choose_route(const struct exec *exec, const struct request *request)
+{
+    struct route route = exec_route(exec, request);
+    if (exec->shard_count > 1 && route.kind == ROUTE_ONE &&
+        (request->wait.needs_coordinator || request->wait.txn != NULL ||
+         exec_expects_several_shards(exec, request)))
+        route.kind = ROUTE_SEVERAL;
+    return route;
+}
+
 static enum exec_result start_request(struct exec *exec, struct request *request)
 {
     ASSERT(exec->env.context == NULL);
-    struct route route = exec_route(exec, request);
-    if (route.kind == ROUTE_ONE)
+    struct route route = choose_route(exec, request);
+    if (route.kind == ROUTE_ONE || route.kind == ROUTE_SEVERAL)
         exec_activate(&exec->shards[route.shard]);
     if (route.kind == ROUTE_ONE && waiters_has_woken(exec->shards[route.shard].waiters))
         run_woken_requests(&exec->shards[route.shard]);
@@ -252,7 +270,7 @@ static enum exec_result start_request(struct exec *exec, struct request *request
     case ADMIT_REFUSE:
         if (request->token != NULL && admission.shard != NULL &&
             !NODE_MUTANT(full_shards_refuse_repeats))
-            return run_request_with_token(request, &admission);
+            return run_request_with_token(request, route.kind, &admission);
         return complete_with_error(exec, request, &admission);
     case ADMIT_REDIRECT:
         break;
@@ -303,6 +321,8 @@ enum exec_result exec_start_or_resume(struct exec *exec, struct request *request
         exec_leave_key_queues(exec, request);
     if (result == EXEC_DONE && request->wait.lock_user != NULL)
         exec_leave_lock_queues(request);
+    if (request->wait.txn != NULL)
+        exec_continue_over_shards(request, result);
     /* The objects that the request has loaded may now be paged out, unless it waits for more loads.
      * A blocked request may wait for ever. */
     bool needs_no_loads = result == EXEC_DONE || request->wait.stage == STAGE_QUEUED ||
@@ -339,6 +359,8 @@ static struct request *next_finished_request(struct exec *exec)
     struct request *request = CONTAINER_OF(exec->queues.finished.next, struct request, wait.link);
     ASSERT(request->wait.run == NULL && request->wait.stage == STAGE_NEW);
     list_remove(&request->wait.link);
+    if (request->wait.txn != NULL) /* CLIENT UNBLOCK has ended the request. */
+        exec_continue_over_shards(request, EXEC_DONE);
     return request;
 }
 
@@ -404,6 +426,8 @@ void exec_continue_queue_jobs(struct exec *exec)
 bool exec_cancel_request(struct exec *exec, struct request *request)
 {
     ASSERT(request->wait.run == NULL || !request->wait.run->has_ended);
+    if (request->wait.txn != NULL)
+        exec_cancel_over_shards(request);
     if (request->wait.run != NULL) {
         /* The client has disconnected. If the run is aborted, its request must not start again,
          * because it might never end. */

@@ -127,7 +127,8 @@ static bool lacks_token_memory(const struct exec_shard *es)
 
 enum once_state exec_check_token(struct exec_shard *es, struct request *request, uint64_t *gate)
 {
-    ASSERT(has_token(request) && exec_leads(es) && es->holder == NULL);
+    ASSERT(has_token(request) && exec_leads(es) &&
+           (es->holder == NULL || request->wait.txn != NULL));
     struct keyspace *tokens = es->hot->databases[HOT_TOKENS];
     uint64_t order = order_of_token(es, *request->token);
     struct object *object;
@@ -241,6 +242,21 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
     buf_free(&value);
 }
 
+static bool has_reply(const struct request *request, const struct call *c)
+{
+    const struct run *run = request->wait.run;
+    bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_awaits_pages(c);
+    return (run == NULL || !run->is_aborted) && is_complete;
+}
+
+bool exec_once_stores_reply(const struct once_reply *once, const struct request *request,
+                            const struct call *c)
+{
+    return has_token(request) && has_reply(request, c) &&
+           must_store_reply(request, c, buf_bytes(&once->stored)) &&
+           !NODE_MUTANT(tokens_are_not_stored);
+}
+
 void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct request *request,
                    struct call *c)
 {
@@ -248,15 +264,11 @@ void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct 
         return;
     ASSERT(c->reply.out == &once->stored);
     (void)call_swap_reply(c, once->reply);
-    const struct run *run = request->wait.run;
-    bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_awaits_pages(c);
-    bool has_reply = (run == NULL || !run->is_aborted) && is_complete;
-    if (has_reply && must_store_reply(request, c, buf_bytes(&once->stored)) &&
-        !NODE_MUTANT(tokens_are_not_stored))
+    if (exec_once_stores_reply(once, request, c))
         store_reply(es, request, c, once);
-    if (has_reply && once->bound.is_exceeded) {
+    if (has_reply(request, c) && once->bound.is_exceeded) {
         c->reply.bound->is_exceeded = true; /* The client is closed, because its reply is cut. */
-    } else if (has_reply) {
+    } else if (has_reply(request, c)) {
         bool is_valid = resp_convert(&c->reply, buf_bytes(&once->stored));
         ASSERT(is_valid);
     }

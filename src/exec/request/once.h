@@ -41,6 +41,10 @@ struct once_reply {
 /* Makes the command write its reply to `once`. Does nothing if the request has no token. */
 void exec_begin_once(struct once_reply *once, const struct request *request, struct call *c);
 
+/* Returns whether exec_end_once will store the reply, for which it needs an open entry. */
+bool exec_once_stores_reply(const struct once_reply *once, const struct request *request,
+                            const struct call *c);
+
 /* Stores the reply under the token, and sends it to the client. If the command is blocked or needs
  * a fiber, or the run was aborted, only frees `once`. Does nothing if the request has no token. */
 void exec_end_once(struct once_reply *once, struct exec_shard *es, const struct request *request,

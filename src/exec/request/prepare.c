@@ -39,7 +39,7 @@ void exec_prepare_call_without_shard(struct exec *exec, struct call *c, struct r
         .entry_size_max = exec->limits.entry_size_max,
         .was_blocked = block->is_waiting,
         .is_timed_out = block->is_timed_out,
-        .block_state = &request->block_state,
+        .block_state = request->queue == NULL ? &request->block_state : NULL,
         .hashed_key = request->hashed.key,
         .hashed_order = request->hashed.order,
     };

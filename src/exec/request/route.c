@@ -1,7 +1,10 @@
 #include "exec/request/route.h"
 
+#include "codec/txn_rows.h"
 #include "exec/records/functions.h"
 #include "exec/records/stored_scripts.h"
+#include "exec/request/watched_keys.h"
+#include "exec/spread/spread.h"
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 #include "keyspace/slot.h"
@@ -93,35 +96,65 @@ static void check_shard_of_watched_key(void *context, int database, struct bytes
         route->is_one && router_find_common_shard(exec_router(route->exec), key, &route->shard);
 }
 
-/* Sets *shard to the first shard, which stores the records of the cluster. Returns false if the
- * transaction already uses another shard. */
-static bool route_to_first_shard(uint32_t *shard)
+/* Like router_find_shard_of_command. If the result is false, *shard is that of the first key. */
+static bool route_command(const struct exec *exec, const struct queued *command, uint32_t *shard)
 {
-    if (*shard == ROUTER_NONE)
-        *shard = 0;
-    return *shard == 0;
+    return router_find_shard_of_command(exec_router(exec), command->command, command->argv,
+                                        command->argc, shard) &&
+           !(command_has_trait(command->command, TRAIT_KEY_PATTERNS) &&
+             exec_has_transactions(exec) &&
+             spread_has_undeclared_keys(command->command, command->argv, command->argc));
 }
 
-static bool route_transaction(const struct exec *exec, const struct request *request,
-                              uint32_t *shard)
+static bool route_watched_keys(const struct exec *exec, const struct request *request,
+                               uint32_t *shard)
 {
-    ASSERT(exec->shard_count > 1 && request->queue != NULL);
-    for (int i = 0; i < request->queue_count; i++) {
-        const struct queued *queued = &request->queue[i];
-        if ((queued->command->runs & RUN_ALL_SHARDS) != 0 && exec_command_writes(queued->command))
-            /* Such a transaction would need an entry in each shard, which would not be atomic. */
-            return false;
-        if ((queued->command->runs & RUN_CHANGES_RECORDS) != 0 && !route_to_first_shard(shard))
-            return false;
-        if (!router_find_shard_of_command(exec_router(exec), queued->command, queued->argv,
-                                          queued->argc, shard))
-            return false;
-    }
     struct watch_route route = {exec, *shard, true};
+    struct bytes listed = exec_listed_watches(request);
+    struct txn_lock first;
+    if (listed.size > 0) { /* Only a part finds these watches. */
+        if (*shard == ROUTER_NONE && txn_lock_next(&listed, &first))
+            *shard = exec_shard_of_key(exec, first.key);
+        return false;
+    }
     if (request->watches != NULL)
         watch_visit_keys(&request->watches->watches, check_shard_of_watched_key, &route);
     *shard = route.shard;
     return route.is_one;
+}
+
+/* Shard 0 stores the records of the cluster. A repeated request must find its token even if it
+ * watches other keys, so these decide last. */
+static bool route_transaction(const struct exec *exec, const struct request *request,
+                              uint32_t *shard)
+{
+    ASSERT(exec->shard_count > 1 && request->queue != NULL);
+    if (exec_request_changes_records(request))
+        *shard = 0;
+    for (int i = 0; i < request->queue_count; i++) {
+        if (!route_command(exec, &request->queue[i], shard))
+            return false;
+    }
+    if (*shard == ROUTER_NONE && request->token != NULL && exec_has_transactions(exec))
+        *shard = 0;
+    return route_watched_keys(exec, request, shard);
+}
+
+/* Without exec_has_transactions, a transaction of one shard may still read the whole database. It
+ * then locks the shards that this node leads. */
+static enum route_kind choose_kind(const struct exec *exec, const struct request *request,
+                                   bool has_one_shard)
+{
+    bool uses_database = request->queue != NULL && exec_request_lists_keys(request);
+    if (has_one_shard && !uses_database)
+        return ROUTE_ONE;
+    if (exec_has_transactions(exec))
+        return ROUTE_SEVERAL;
+    for (int i = 0; i < request->queue_count && has_one_shard; i++) {
+        const struct command *command = request->queue[i].command;
+        has_one_shard = (command->runs & RUN_ALL_SHARDS) == 0 || !exec_command_writes(command);
+    }
+    return has_one_shard ? ROUTE_SEVERAL : ROUTE_CROSS_SLOT;
 }
 
 /* Returns whether the transaction uses no shard. If it has watched keys, these must be checked on
@@ -130,7 +163,16 @@ static bool needs_no_shard(const struct request *request)
 {
     const struct watch_set *watches = request->watches;
     bool is_watching = watches != NULL && (watches->is_dirty || !list_is_empty(&watches->watches));
-    return !is_watching && request->token == NULL && !exec_request_uses_shards(request);
+    return !is_watching && exec_listed_watches(request).size == 0 && request->token == NULL &&
+           !exec_request_uses_shards(request);
+}
+
+/* FLUSHALL, FLUSHDB and SWAPDB are atomic. KEYS and similar commands visit the shards in turn. */
+static struct route route_whole_database(const struct exec *exec, const struct request *request)
+{
+    bool is_transaction = exec_command_writes(request->command) && exec_has_transactions(exec) &&
+                          request_only_shard(request) == SHARD_ALL;
+    return (struct route){.kind = is_transaction ? ROUTE_SEVERAL : ROUTE_ALL};
 }
 
 struct route exec_route(const struct exec *exec, const struct request *request)
@@ -141,16 +183,17 @@ struct route exec_route(const struct exec *exec, const struct request *request)
     if (request->queue != NULL && needs_no_shard(request))
         return (struct route){.kind = ROUTE_NONE};
     if (request->queue == NULL && (request->command->runs & RUN_ALL_SHARDS) != 0)
-        return (struct route){.kind = ROUTE_ALL};
+        return route_whole_database(exec, request);
     if (exec->shard_count == 1)
         return (struct route){.kind = ROUTE_ONE};
     uint32_t shard = ROUTER_NONE;
-    bool is_one = request->queue != NULL
-                      ? route_transaction(exec, request, &shard)
-                      : router_find_shard_of_command(exec_router(exec), request->command,
-                                                     request->argv, request->argc, &shard);
+    bool is_one =
+        request->queue != NULL
+            ? route_transaction(exec, request, &shard)
+            : route_command(exec, &(struct queued){request->command, request->argv, request->argc},
+                            &shard);
     ASSERT(shard == ROUTER_NONE || shard < exec->shard_count);
-    return (struct route){.kind = is_one ? ROUTE_ONE : ROUTE_CROSS_SLOT,
+    return (struct route){.kind = choose_kind(exec, request, is_one),
                           .shard = shard == ROUTER_NONE ? 0 : shard};
 }
 

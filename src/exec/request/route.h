@@ -8,7 +8,8 @@ enum route_kind {
     ROUTE_NONE,       /* an EXEC whose commands use no shard (SELECT, PING) */
     ROUTE_ONE,        /* All keys belong to `shard`, or the request has no keys. */
     ROUTE_ALL,        /* The request uses the whole database: KEYS, FLUSHALL. */
-    ROUTE_CROSS_SLOT, /* The keys belong to several shards, so the request is refused. */
+    ROUTE_SEVERAL,    /* a transaction over several shards, of which `shard` is the first */
+    ROUTE_CROSS_SLOT, /* The request needs exec_has_transactions, and is refused. */
 };
 
 struct route {

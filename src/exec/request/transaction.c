@@ -1,43 +1,25 @@
 #include "exec/request/transaction.h"
 
-#include "base/mutants.h"
 #include "commands/call_run.h"
+#include "exec/request/over_shards.h"
+#include "exec/request/watched_keys.h"
+#include "exec/run/reports.h"
 #include "exec/run/run.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
 #include "exec/state/entry.h"
 #include "exec/state/queue.h"
 #include "exec/state/state.h"
-#include "keyspace/signals/watch.h"
-#include "keyspace/slot.h"
-#include "placement/router.h"
-
-/* Returns the object of a watched key. exec_load_request_keys has loaded the key before the run, so
- * only memory is searched. */
-static struct object *find_watched_object(const struct exec_shard *es, int database,
-                                          struct bytes key)
-{
-    const struct hot *hot = es->hot;
-    return table_find(&hot->databases[database]->table, hot_order_of_key(hot, key), key);
-}
-
-static bool is_watched_key_expired(const struct exec_shard *es, int database, struct bytes key,
-                                   int64_t now_ms)
-{
-    const struct object *object = find_watched_object(es, database, key);
-    return object != NULL && object_is_present(object) && object_is_expired(object, now_ms);
-}
 
 /* ---- commands inside a run ---- */
 
 /* Reports the command for statistics and SLOWLOG, like a command that a client has sent
  * directly. */
-static void report_inner_command(const struct run *run, const struct command *container,
+static void report_inner_command(struct run *run, const struct command *container,
                                  size_t reply_begin, uint64_t busy_us)
 {
     ASSERT(reply_begin <= run->call.reply.out->size);
     const struct call *c = &run->call;
-    const struct exec_callbacks *callbacks = &run->exec->callbacks;
     const struct buf *out = c->reply.out;
     bool has_failed = out->size > reply_begin && out->data[reply_begin] == '-';
     struct exec_inner inner = {
@@ -51,7 +33,7 @@ static void report_inner_command(const struct run *run, const struct command *co
         .in_script = c->in_script,
         .has_failed = has_failed,
     };
-    if (run->shard != NULL && run->shard->leadership.term != 0) {
+    if (run->is_exclusive && run->shard != NULL && run->shard->leadership.term != 0) {
         const struct hot *hot = run->shard->hot;
         inner.gate = inner.seen =
             (struct exec_gate){.shard = run->shard->id, .term = run->shard->leadership.term};
@@ -62,14 +44,12 @@ static void report_inner_command(const struct run *run, const struct command *co
     }
     if (has_failed && !c->is_error_counted)
         inner.error = bytes_of(out->data + reply_begin + 1, out->size - reply_begin - 1);
-    if (callbacks->inner != NULL)
-        callbacks->inner(callbacks->context, &inner);
+    exec_report_inner(run, INNER_COMMAND, &inner);
 }
 
-void exec_report_script(const struct run *run)
+void exec_report_script(struct run *run)
 {
     const struct call *c = &run->call;
-    const struct exec_callbacks *callbacks = &run->exec->callbacks;
     if ((c->command->runs & RUN_SCRIPT) == 0)
         return;
     struct exec_inner inner = {.session = c->session,
@@ -77,8 +57,18 @@ void exec_report_script(const struct run *run)
                                .argv = c->argv,
                                .argc = c->argc,
                                .database = c->database};
-    if (callbacks->script != NULL)
-        callbacks->script(callbacks->context, &inner);
+    exec_report_inner(run, INNER_SCRIPT, &inner);
+}
+
+/* Returns false if the transaction or script must not continue without the command. */
+static bool execute_inner_command(struct run *run)
+{
+    uint64_t random = prng_next(&run->exec->prng);
+    if (exec_txn_of_run(run) == NULL)
+        return call_run_inner(&run->call, random);
+    call_begin_inner(&run->call, random);
+    exec_run_command_over_shards(run);
+    return call_end_inner(&run->call);
 }
 
 void exec_run_inner_command(struct run *run, const struct command *container)
@@ -92,8 +82,11 @@ void exec_run_inner_command(struct run *run, const struct command *container)
         exec_redirect_run(run); /* Queues are only read at the leader. */
         return;
     }
+    if (c->in_script && run->is_exclusive && run->undo.may_start_again &&
+        !exec_check_shard_of_command(run))
+        return;
     exec_report_script(run);
-    bool may_continue = call_run_inner(c, prng_next(&run->exec->prng));
+    bool may_continue = execute_inner_command(run);
     ASSERT(run_of(c) == run); /* exec_suspend restores the current run. */
     if (!may_continue && (exec_request_may_write(run->request) || c->changes > 0))
         exec_fail_run_with_reply(run, reply_begin);
@@ -113,22 +106,24 @@ static void run_queued_command(struct run *run, const struct queued *queued)
     exec_run_inner_command(run, NULL);
 }
 
-static bool has_watched_key_expired(void *context, int database, struct bytes key)
+static void report_queued_step(struct run *run, size_t reply_begin)
 {
-    const struct run *run = context;
-    return is_watched_key_expired(run->shard, database, key, run->call.now_ms);
+    report_inner_command(run, NULL, reply_begin, 0);
 }
 
-/* Returns whether EXEC must fail because a watched key has changed. A key that has expired but is
- * not deleted yet counts as changed. */
-static bool has_watched_key_changed(struct run *run)
+/* Runs at least the first of `count` commands, and returns their number. A coordinator sends
+ * several ones together, but not beyond the end of a slice. `done` commands have run before. */
+static int run_next_commands(struct run *run, int done, int count)
 {
-    struct watch_set *watches = run->request->watches;
-    if (watches == NULL || NODE_MUTANT(watches_are_ignored))
-        return false;
-    ASSERT(run->shard != NULL || list_is_empty(&watches->watches));
-    return watches->is_dirty ||
-           watch_has_expired_key(&watches->watches, has_watched_key_expired, run);
+    const struct queued *queue = run->request->queue + done;
+    if (exec_txn_of_run(run) != NULL) {
+        int slice = (int)run->exec->env.long_work_min, left = slice - done % slice;
+        count = exec_run_queued_steps(run, queue, count < left ? count : left, report_queued_step);
+        if (count > 0)
+            return count;
+    }
+    run_queued_command(run, queue);
+    return 1;
 }
 
 /* Lets other shards continue after each slice of a long transaction. Returns false if the run was
@@ -168,14 +163,14 @@ static void run_queued_commands(struct run *run)
     const struct exec_callbacks *callbacks = &run->exec->callbacks;
     const struct request *request = run->request;
     int permitted_end = 0;
-    for (int i = 0; i < request->queue_count && may_run_next_command(run, i); i++) {
+    for (int i = 0; i < request->queue_count && may_run_next_command(run, i);) {
         if (i >= permitted_end)
             permitted_end = find_end_of_permitted_commands(run, i);
         if (i < permitted_end)
-            run_queued_command(run, &request->queue[i]);
+            i += run_next_commands(run, i, permitted_end - i);
         else
-            (void)callbacks->refuse_queued(callbacks->context, request->session, &request->queue[i],
-                                           &run->call.reply);
+            (void)callbacks->refuse_queued(callbacks->context, request->session,
+                                           &request->queue[i++], &run->call.reply);
     }
 }
 
@@ -185,14 +180,16 @@ void exec_run_transaction(struct run *run)
     struct request *request = run->request;
     struct call *c = &run->call;
     ASSERT(request->queue != NULL && request->queue_count >= 0 && !c->in_transaction);
-    if (has_watched_key_changed(run)) {
+    if (exec_has_watched_key_changed(run)) {
         reply_null_array(&c->reply);
-        /* The change of the watched key may not be committed yet (L1). */
-        call_wait_for_all_changes(c);
+        /* The change of the watched key may not be committed yet (L1). A part has waited for it. */
+        if (exec_txn_of_run(run) == NULL)
+            call_wait_for_all_changes(c);
         return;
     }
-    /* The changes of the transaction itself must not count as changes of watched keys. */
-    if (request->watches != NULL)
+    /* The changes of the transaction itself must not count as changes of watched keys. If it may
+     * start again, they are not notified before its end, and the watches are needed again. */
+    if (request->watches != NULL && !run->undo.may_start_again)
         exec_unwatch_all(run->exec, request->watches);
     call_begin_transaction(c);
     /* The time up to now was spent by EXEC itself, not by its first queued command. */
@@ -200,18 +197,4 @@ void exec_run_transaction(struct run *run)
     reply_array(&c->reply, (size_t)request->queue_count);
     run_queued_commands(run);
     call_end_transaction(c);
-}
-
-/* ---- WATCH ---- */
-
-void exec_watch_key(struct exec *exec, struct watch_set *set, int database, struct bytes key)
-{
-    ASSERT(database >= 0 && database < HOT_DATABASES);
-    uint32_t shard = exec_shard_of_key(exec, key);
-    struct exec_shard *es = &exec->shards[shard];
-    int64_t now_ms = (int64_t)(exec_read_time_us(es) / 1000);
-    /* If the key has expired but a helper thread uses the shard, the deletion of the key makes EXEC
-     * fail, and the client tries again. */
-    bool was_expired = !exec_is_lent(es) && is_watched_key_expired(es, database, key, now_ms);
-    watch_add(es->watches, &set->watches, &set->is_dirty, database, key, was_expired);
 }

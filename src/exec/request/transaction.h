@@ -11,4 +11,4 @@ void exec_run_transaction(struct run *run);
 void exec_run_inner_command(struct run *run, const struct command *container);
 
 /* Calls exec_callbacks.script if the command of the run is a script, which is about to begin. */
-void exec_report_script(const struct run *run);
+void exec_report_script(struct run *run);

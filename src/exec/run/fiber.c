@@ -29,7 +29,8 @@
 #include <sanitizer/tsan_interface.h>
 #endif
 
-enum { POOL_MAX = 16 };
+/* Each transaction over several shards has a fiber while it waits, so many are used at once. */
+enum { POOL_MAX = 256 };
 
 struct fiber {
     struct context inside;

@@ -96,6 +96,7 @@ static struct effect_facts find_effect_facts(const struct exec_shard *es, const 
         return (struct effect_facts){0};
     return (struct effect_facts){.has_published = run->has_published,
                                  .sends_messages = sends_messages(run),
+                                 .is_decision = run->has_decision,
                                  .shows_other_shards = shows_open_entries_of_other_shards(es, run)};
 }
 

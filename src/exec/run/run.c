@@ -8,6 +8,7 @@
 #include "exec/run/lend.h"
 #include "exec/run/offload.h"
 #include "exec/run/outcome.h"
+#include "exec/run/reports.h"
 #include "exec/run/shards.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
@@ -35,7 +36,7 @@ struct runs *runs_new(void)
 void exec_free_runs(struct exec *exec)
 {
     struct runs *runs = exec->parts.runs;
-    ASSERT(list_is_empty(&runs->all) && runs->spanning == NULL);
+    ASSERT(list_is_empty(&runs->all));
     exec_free_offloads(exec);
     fiber_pool_free(runs->fibers);
     fiber_pool_free(runs->script_fibers);
@@ -48,12 +49,13 @@ static void run_free(struct run *run)
 {
     ASSERT(run->shard == NULL || run->shard->holder != run);
     ASSERT(!list_is_empty(&run->link));
-    ASSERT(run->exec->parts.runs->spanning != run && run->request->wait.run == run);
+    ASSERT(run->request->wait.run == run);
     if (run->is_aborted || !run->has_ended)
         exec_drop_held_events(run->request);
     request_set_run(run->request, NULL);
     list_remove(&run->link);
     buf_free(&run->undo.error);
+    exec_drop_held_reports(run);
     mem_free(run);
 }
 
@@ -77,11 +79,12 @@ static void discard_reply(struct run *run)
 }
 
 /* Starts the request of a replica read again, because a snapshot has replaced the rows, or because
- * this node now leads the shard. This is safe, since the run has changed nothing. */
+ * this node now leads the shard. The same for exec_start_run_again. This is safe, since the run has
+ * changed nothing, or is undone. */
 static enum exec_result restart_request(struct run *run)
 {
     struct request *request = run->request;
-    ASSERT(run->is_replica && run->call.changes == 0);
+    ASSERT((run->is_replica || run->undo.starts_again) && run->call.changes == 0);
     request->reply.out->size = request->wait.reply_from;
     exec_unlock_shards_and_wake_queues(run);
     exec_make_request_ready(run->exec, request);
@@ -120,6 +123,8 @@ static enum exec_result end_run(struct run *run)
     ASSERT(request->wait.run == run);
     if (call_awaits_pages(&run->call))
         return wait_for_pages(run);
+    if (run->undo.starts_again && !run->is_aborted)
+        return restart_request(run);
     if (run->call.block.is_blocked && !run->is_aborted && !run->is_replica)
         return wait_for_key_change(run);
     if (run->call.block.is_blocked && !run->is_aborted)
@@ -165,6 +170,8 @@ static void run_fiber(void *argument)
     struct run *run = argument;
     ASSERT(run->exec->env.context == run && !run->is_aborted);
     run->execute(run);
+    if (run->reports.size > 0 && !run->undo.starts_again && !run->is_aborted)
+        exec_send_held_reports(run);
     exec_close_entry_of_run(run);
     run->has_ended = true;
 }
@@ -177,7 +184,8 @@ enum exec_result exec_resume_run(struct run *run)
     bool is_suspended = fiber_resume(run->fiber);
     exec_set_current_run(exec, NULL);
     ASSERT(is_suspended != run->has_ended);
-    exec_collect_counts(exec, run->request, &run->call);
+    if (is_suspended ? !run->undo.may_start_again : !run->undo.starts_again)
+        exec_collect_counts(exec, run->request, &run->call);
     if (!is_suspended)
         return end_run(run);
     enum exec_result result = exec_wait_in_run(run->request);
@@ -244,8 +252,9 @@ struct run *exec_create_run(struct exec *exec, struct request *request, struct e
     run->request = request;
     run->shard = shard;
     run->execute = execute;
-    run->is_exclusive = (request->command->runs & RUN_INTERLEAVED) == 0;
-    ASSERT(run->is_exclusive || request->queue == NULL); /* A transaction is atomic. */
+    bool coordinates = request->wait.txn != NULL;
+    run->is_exclusive = !coordinates && (request->command->runs & RUN_INTERLEAVED) == 0;
+    ASSERT(run->is_exclusive || coordinates || request->queue == NULL); /* EXEC is atomic. */
     run->is_replica = request->wait.reads_replica;
     run->covers_replicas = run->is_replica && exec_leads_no_shard(exec);
     /* A request that writes has already passed this check at admission. */
@@ -253,18 +262,25 @@ struct run *exec_create_run(struct exec *exec, struct request *request, struct e
     if (run->write_check_done && shard != NULL && exec_lacks_replicas(shard))
         (void)snprintf(run->refusal, sizeof(run->refusal), EXEC_NO_REPLICAS); /* ONCE EVAL */
     exec_lock_shards(run, uses_all_shards);
-    separate_changes_of_run(run);
-    ASSERT(exec->parts.runs->spanning == NULL || !exec_request_spans_shards(exec, request));
-    if (exec_request_spans_shards(exec, request))
-        exec->parts.runs->spanning = run;
+    if (!coordinates)
+        separate_changes_of_run(run);
     list_init(&run->link);
     list_push_back(&exec->parts.runs->all, &run->link);
     run->has_scripts = exec_request_runs_scripts(request);
+    run->undo.may_start_again = coordinates || (run->has_scripts && exec_has_transactions(exec) &&
+                                                (request->command->runs & RUN_INTERNAL) == 0);
     run->fiber =
         fiber_new(run->has_scripts ? exec->parts.runs->script_fibers : exec->parts.runs->fibers,
                   run_fiber, run);
     request_set_run(request, run);
     return run;
+}
+
+void exec_note_decision(struct run *run)
+{
+    ASSERT(exec_txn_of_run(run) != NULL && run->shard->hot->is_open);
+    run->has_decision = true;
+    call_set_gate(&run->call, run->shard->hot->open_index);
 }
 
 /* ---- scripts ---- */

@@ -13,9 +13,11 @@ enum { EXEC_REFUSAL_SIZE = 256 };
 
 /* The state of a transaction or script that may have to be undone (undo.h). */
 struct run_undo {
-    bool has_savepoint; /* All changes of the run can be undone. */
-    bool is_killed;     /* SCRIPT KILL or FUNCTION KILL has ended a script of the run. */
-    struct buf error;   /* why the run has failed; empty: it has not */
+    bool has_savepoint;   /* All changes of the run can be undone. */
+    bool is_killed;       /* SCRIPT KILL or FUNCTION KILL has ended a script of the run. */
+    bool may_start_again; /* as a transaction over several shards, or as its next attempt */
+    bool starts_again;    /* The run has failed, but its request is admitted again. */
+    struct buf error;     /* why the run has failed; empty: it has not */
 };
 
 /* A request on its own fiber, which can be suspended in the middle (suspend.h). */
@@ -47,11 +49,14 @@ struct run {
      * NULL: they wait. */
     const char *busy_error;
     struct run_undo undo;
+    struct buf reports; /* reports.h */
 
     struct lend *lend;  /* The command has moved to a helper thread; NULL: it has not. */
     bool wants_helper;  /* The run was suspended to continue on a helper thread. */
     bool keeps_objects; /* The run is suspended, and its command still has pointers to objects. */
     bool has_published; /* The run has published messages, which are sent when it is committed. */
+    bool awaits_shards; /* The run coordinates, and waits for a part or for a leader. */
+    bool has_decision;  /* The run coordinates, and the open entry has its decision. */
     bool has_ended;     /* The main function has returned. */
     bool is_aborted;    /* The run changes nothing more, and its reply is discarded. */
     /* The run was aborted on a replica, and its request is redirected to the leader. */
@@ -67,9 +72,6 @@ struct run {
 /* The runs of all shards. */
 struct runs {
     struct list all; /* the oldest first */
-    /* The transaction that has locked its own shard and reads others. NULL: none. At most one
-     * exists, to avoid deadlocks. */
-    struct run *spanning;
     struct fiber_pool *fibers;
     struct fiber_pool *script_fibers; /* fibers with a larger stack, for scripts */
     struct list offloads;             /* active offloads, including those of aborted runs */
@@ -95,6 +97,16 @@ static inline struct run *run_of(const struct call *c)
 {
     return c->env->context;
 }
+
+/* Returns the transaction that the run coordinates, or NULL. Such a run holds no shard, and its
+ * call has none. run->shard is its first shard. */
+static inline struct txn *exec_txn_of_run(const struct run *run)
+{
+    return run->request->wait.txn;
+}
+
+/* Makes the open entry of the first shard the gate and the effect of a coordinator's run. */
+void exec_note_decision(struct run *run);
 
 /* Returns whether a suspended run still has pointers to objects of the shard. Meanwhile no object
  * may be paged out. */

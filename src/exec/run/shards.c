@@ -73,15 +73,11 @@ void exec_unlock_shards(struct run *run)
         exec_set_holder(es, NULL);
         exec_hold_events(es, NULL);
     }
-    if (run->exec->parts.runs->spanning == run)
-        run->exec->parts.runs->spanning = NULL;
 }
 
 void exec_unlock_shards_and_wake_queues(struct run *run)
 {
     ASSERT(run->has_ended);
-    struct exec *exec = run->exec;
-    bool was_spanning = exec->parts.runs->spanning == run;
     exec_unlock_shards(run);
     for (struct exec_shard *es = exec_next_shard_of_run(run, 0); es != NULL;
          es = exec_next_shard_of_run(run, es->id + 1)) {
@@ -93,8 +89,4 @@ void exec_unlock_shards_and_wake_queues(struct run *run)
             exec_close_full_entry(es);
         exec_wake_queued_requests(es);
     }
-    /* Other transactions that read several shards wait in the queue of their own shard until this
-     * run has ended. */
-    for (uint32_t id = 0; was_spanning && id < exec->shard_count; id++)
-        exec_wake_queued_requests(&exec->shards[id]);
 }

@@ -79,6 +79,8 @@ enum run_wake exec_suspend(struct run *run, enum run_keeps keeps)
         return RUN_ABORTED;
     if (held != NULL)
         exec_open_entry(held);
+    else if (run->shard != NULL)
+        exec_activate(run->shard);
     if (is_unchanged)
         run->changes_from = held->hot->tail;
     return RUN_WOKEN;
@@ -89,6 +91,25 @@ enum run_wake exec_wait_for_next_turn(struct run *run, enum run_keeps keeps)
     ASSERT(run->exec->env.context == run);
     exec_continue_in_next_turn(run->exec, run->request);
     return exec_suspend(run, keeps);
+}
+
+enum run_wake exec_wait_for_other_shards(struct run *run)
+{
+    ASSERT(exec_txn_of_run(run) != NULL);
+    run->awaits_shards = true;
+    enum run_wake wake = exec_suspend(run, RUN_KEEPS_NOTHING);
+    run->awaits_shards = false;
+    return wake;
+}
+
+/* A run that only tried in each turn might never find the shard without a holder. */
+enum run_wake exec_wait_for_own_shard(struct run *run, bool awaits_holder)
+{
+    if (awaits_holder)
+        exec_continue_before_queue(run->shard, run->request);
+    else
+        exec_continue_in_next_turn(run->exec, run->request);
+    return exec_wait_for_other_shards(run);
 }
 
 enum run_wake exec_wait_for_loads(struct run *run, enum run_keeps keeps)

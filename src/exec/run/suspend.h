@@ -31,6 +31,12 @@ MUST_USE enum run_wake exec_suspend(struct run *run, enum run_keeps keeps);
  * full job queue, or a LevelDB that is being reopened. */
 MUST_USE enum run_wake exec_wait_for_next_turn(struct run *run, enum run_keeps keeps);
 
+/* For a coordinator. exec_wait_for_other_shards is exec_suspend for a time that does not count as
+ * the run's own. exec_wait_for_own_shard returns when the holder of the first shard has ended,
+ * or else in the next turn. */
+MUST_USE enum run_wake exec_wait_for_other_shards(struct run *run);
+MUST_USE enum run_wake exec_wait_for_own_shard(struct run *run, bool awaits_holder);
+
 /* Suspends the run until all loads that the request has joined are finished. */
 MUST_USE enum run_wake exec_wait_for_loads(struct run *run, enum run_keeps keeps);
 

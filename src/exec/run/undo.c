@@ -29,9 +29,33 @@ void exec_set_savepoint(struct run *run)
 void exec_fail_run(struct run *run, struct bytes error)
 {
     ASSERT(error.size > 0);
-    bool can_undo = run->undo.has_savepoint || run->call.changes == 0;
+    bool can_undo =
+        run->undo.has_savepoint || run->call.changes == 0 || exec_txn_of_run(run) != NULL;
     if (can_undo && !run->is_aborted && !exec_run_has_failed(run))
         buf_append(&run->undo.error, error);
+}
+
+void exec_start_run_again(struct run *run)
+{
+    ASSERT(run->undo.may_start_again && !run->is_replica);
+    if (run->is_aborted || exec_run_has_failed(run))
+        return;
+    exec_fail_run(run, BYTES_LITERAL("ERR the request starts again"));
+    ASSERT(exec_run_has_failed(run));
+    run->undo.starts_again = true;
+    request_require_coordinator(run->request);
+}
+
+void exec_clear_run_error(struct run *run)
+{
+    ASSERT(exec_txn_of_run(run) != NULL);
+    buf_clear(&run->undo.error);
+}
+
+void exec_discard_messages_of_run(struct run *run)
+{
+    exec_drop_held_events(run->request);
+    run->has_published = false;
 }
 
 void exec_prefix_run_error(struct run *run, struct bytes prefix)
@@ -89,11 +113,14 @@ static void replace_reply_by_error(struct run *run, size_t reply_begin)
 {
     struct call *c = &run->call;
     bool is_transaction = run->request->queue != NULL;
+    /* Clients repeat a request with this code, also an EXEC. */
+    bool is_down = bytes_start_with(buf_bytes(&run->undo.error), BYTES_LITERAL("CLUSTERDOWN "));
     c->reply.out->size = reply_begin;
-    reply_error(&c->reply, "%s%.*s", is_transaction ? EXEC_DISCARDED : "",
+    reply_error(&c->reply, "%s%.*s", is_transaction && !is_down ? EXEC_DISCARDED : "",
                 (int)run->undo.error.size, (const char *)run->undo.error.data);
     call_discard_result(c, run->request->database);
-    call_set_error_counted(c, run->has_scripts && !is_transaction && !run->undo.is_killed);
+    call_set_error_counted(c,
+                           run->has_scripts && !is_transaction && !is_down && !run->undo.is_killed);
 }
 
 void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)
@@ -104,8 +131,7 @@ void exec_keep_or_undo_changes(struct run *run, size_t reply_begin)
     if (exec_run_has_failed(run)) {
         if (run->undo.has_savepoint)
             undo_changes(run);
-        exec_drop_held_events(run->request);
-        run->has_published = false;
+        exec_discard_messages_of_run(run);
         replace_reply_by_error(run, reply_begin);
     } else if (run->undo.has_savepoint) {
         watch_send_held_notifications(es->watches);

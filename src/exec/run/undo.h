@@ -23,6 +23,12 @@ void exec_set_savepoint(struct run *run);
 void exec_fail_run(struct run *run, struct bytes error);
 /* The same with the error reply that begins at this position of the reply buffer. */
 void exec_fail_run_with_reply(struct run *run, size_t reply_begin);
+/* Makes the run fail without a reply. After it is undone, its request is admitted again, as a
+ * transaction over several shards. No effect if the run has failed or was aborted before. */
+void exec_start_run_again(struct run *run);
+/* For a coordinator, whose next attempt uses the same run. */
+void exec_clear_run_error(struct run *run);
+void exec_discard_messages_of_run(struct run *run);
 /* Inserts a text before the error of a run that has failed. */
 void exec_prefix_run_error(struct run *run, struct bytes prefix);
 

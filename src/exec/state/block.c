@@ -239,7 +239,8 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
         block->shard = es->id;
         block->timeout_us = block->deadline_us = UINT64_MAX;
         waiter_init(&block->waiter);
-        exec_join_key_queues(es, &block->waiter, c);
+        if (request->wait.txn == NULL) /* Otherwise its parts have left waiters. */
+            exec_join_key_queues(es, &block->waiter, c);
         uint64_t wait_ms = (uint64_t)c->block.timeout_ms, now_us = es->exec->now.boot_us;
         uint64_t waited_us = NODE_MUTANT(timeouts_begin_again) ? 0 : request->waited_us;
         if (wait_ms > 0 && wait_ms < (UINT64_MAX - now_us) / 1000) {

@@ -61,7 +61,7 @@ void exec_add_effect(struct exec_shard *es, struct request *request, uint64_t in
     const struct exec_origin *origin = request->origin;
     /* A SCAN may end while another run has locked the shard, or has moved to a helper thread. */
     if (origin == NULL || !exec_is_entry_open(es, index) ||
-        !(may_have_changes(es, request) || facts.sends_messages) ||
+        !(may_have_changes(es, request) || facts.sends_messages || facts.is_decision) ||
         NODE_MUTANT(effects_are_not_recorded) ||
         (request->wait.block.is_waiting &&
          NODE_MUTANT(effects_of_blocked_requests_are_not_recorded)))

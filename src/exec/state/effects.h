@@ -23,6 +23,7 @@ struct effects {
 struct effect_facts {
     bool has_published;
     bool sends_messages;     /* The messages are an effect, even if no key has changed. */
+    bool is_decision;        /* The entry commits changes of other shards (L13). */
     bool shows_other_shards; /* The reply shows changes of other shards that are not applied. */
 };
 

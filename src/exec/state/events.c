@@ -14,7 +14,10 @@ struct waiting_event {
     int database; /* for a message: exec_message.kind */
 };
 
-static bool is_event_class_enabled(const struct exec *exec, char event_class)
+/* In waiting_event.event: the name of the event is its text, with a null byte at the end. */
+static const char NAME_IN_TEXT[] = "";
+
+bool exec_is_event_class_enabled(const struct exec *exec, char event_class)
 {
     ASSERT(event_class != 0); /* strchr would find the end of the string. */
     const char *wanted = exec->limits.events;
@@ -45,7 +48,9 @@ static void publish_event(const struct exec *exec, const struct waiting_event *w
                                        bytes_of(name + key.size, waiting->text_size)};
         callbacks->message(callbacks->context, &message);
     } else if (callbacks->event != NULL) {
-        callbacks->event(callbacks->context, waiting->database, waiting->event, key);
+        const char *event =
+            waiting->event == NAME_IN_TEXT ? (const char *)name + key.size : waiting->event;
+        callbacks->event(callbacks->context, waiting->database, event, key);
     }
 }
 
@@ -80,7 +85,7 @@ void exec_record_event(struct exec_shard *es, int database, char event_class, co
 {
     ASSERT(event != NULL && key.size <= OBJECT_KEY_MAX);
     /* Internal keyspaces have no keys of clients. */
-    if (database >= HOT_DATABASES || !is_event_class_enabled(es->exec, event_class))
+    if (database >= HOT_DATABASES || !exec_is_event_class_enabled(es->exec, event_class))
         return;
     ASSERT(database >= 0 && database < HOT_DATABASES && (event_class == 'm' || es->hot->is_open));
     struct waiting_event waiting = {.event = event, .name_size = key.size, .database = database};
@@ -112,6 +117,19 @@ void exec_store_message(struct request *request, const struct exec_message *mess
     buf_append(&request->result.unpublished, bytes_of(&waiting, sizeof(waiting)));
     buf_append(&request->result.unpublished, message->channel);
     buf_append(&request->result.unpublished, message->text);
+}
+
+void exec_store_event(struct request *request, int database, struct bytes name, struct bytes key)
+{
+    struct buf *events = &request->result.unpublished;
+    struct waiting_event waiting = {.event = NAME_IN_TEXT,
+                                    .name_size = key.size,
+                                    .text_size = name.size + 1,
+                                    .database = database};
+    buf_append(events, bytes_of(&waiting, sizeof(waiting)));
+    buf_append(events, key);
+    buf_append(events, name);
+    buf_append_u8(events, 0);
 }
 
 bool exec_can_queue_message(const struct exec *exec, struct exec_gate gate)

@@ -9,6 +9,7 @@
 #include "base/buf.h"
 
 struct entry;
+struct exec;
 struct exec_shard;
 struct request;
 
@@ -24,6 +25,11 @@ struct event_queue {
  * whose class is not configured are ignored. */
 void exec_record_event(struct exec_shard *es, int database, char event_class, const char *event,
                        struct bytes key);
+
+bool exec_is_event_class_enabled(const struct exec *exec, char event_class);
+
+/* Adds an event of any shard to those that the request has collected. Copies the name. */
+void exec_store_event(struct request *request, int database, struct bytes name, struct bytes key);
 
 /* Collects new events of the shard in the result of the request, until a call with NULL. */
 void exec_hold_events(struct exec_shard *es, struct request *request);

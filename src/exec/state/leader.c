@@ -61,6 +61,11 @@ uint32_t exec_shard_count(const struct exec *exec)
     return exec->shard_count;
 }
 
+uint32_t exec_find_shard_of_key(const struct exec *exec, struct bytes key)
+{
+    return exec_shard_of_key(exec, key);
+}
+
 bool exec_leads_shard(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);

@@ -33,7 +33,7 @@ void exec_wake_queued_requests(struct exec_shard *es)
 {
     while (!list_is_empty(&es->queue)) {
         struct request *request = CONTAINER_OF(es->queue.next, struct request, wait.link);
-        ASSERT(request->wait.stage == STAGE_QUEUED);
+        ASSERT(request->wait.stage == (request->wait.run == NULL ? STAGE_QUEUED : STAGE_RUNNING));
         exec_make_request_ready(es->exec, request);
     }
 }
@@ -75,6 +75,13 @@ void exec_continue_in_next_turn(struct exec *exec, struct request *request)
 {
     ASSERT(list_is_empty(&request->wait.link));
     list_push_back(&exec->queues.next_turn, &request->wait.link);
+}
+
+void exec_continue_before_queue(struct exec_shard *es, struct request *request)
+{
+    ASSERT(list_is_empty(&request->wait.link));
+    exec_activate(es);
+    list_push_front(&es->queue, &request->wait.link);
 }
 
 void exec_wake_requests_of_next_turn(struct exec *exec)

@@ -39,7 +39,10 @@ enum exec_result exec_wait_in_run(struct request *request);
 /* Makes the suspended run of the request continue in the next turn. */
 void exec_continue_in_next_turn(struct exec *exec, struct request *request);
 
-/* Makes these requests ready. To be called when a turn begins. */
+/* Makes the suspended run continue when the queue of the shard is woken, before its requests. */
+void exec_continue_before_queue(struct exec_shard *es, struct request *request);
+
+/* Makes the requests of exec_continue_in_next_turn ready. To be called when a turn begins. */
 void exec_wake_requests_of_next_turn(struct exec *exec);
 
 /* Makes the next turn start at once, because some work was interrupted to let requests run. */

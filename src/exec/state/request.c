@@ -102,14 +102,6 @@ bool exec_request_runs_scripts(const struct request *request)
                                  : has_matching_command(request, runs_lua);
 }
 
-/* Returns false if there is only one shard, because KEYS and similar commands then read nothing
- * outside of the transaction's shard. */
-bool exec_request_spans_shards(const struct exec *exec, const struct request *request)
-{
-    return request->queue != NULL && request->step == NULL && exec->shard_count > 1 &&
-           has_matching_command(request, spans_shards);
-}
-
 bool exec_request_uses_shards(const struct request *request)
 {
     return has_matching_command(request, uses_shards);
@@ -125,4 +117,5 @@ void exec_unwatch_all(struct exec *exec, struct watch_set *set)
     (void)exec;
     watch_remove_all(&set->watches);
     set->is_dirty = false;
+    set->name = 0;
 }

@@ -15,6 +15,7 @@ struct lock_user;
 struct session;
 struct report_writer;
 struct run;
+struct txn;
 
 /* Stands for all shards where a shard id is expected. */
 #define SHARD_ALL UINT32_MAX
@@ -39,7 +40,13 @@ struct queued {
 struct watch_set {
     struct list watches;
     bool is_dirty; /* A watched key has changed, so EXEC will fail. */
+    uint64_t name; /* under which the parts of a transaction find the watches; 0: none */
 };
+
+static inline void watch_set_rename(struct watch_set *set, uint64_t name)
+{
+    set->name = name;
+}
 
 /* Makes EXEC fail, as if a watched key had changed. */
 static inline void watch_set_mark_dirty(struct watch_set *set)
@@ -89,6 +96,7 @@ struct request_wait {
     struct list loads; /* struct load_waiter: the loads that the request waits for or uses */
     size_t loads_left; /* number of loads that are not finished */
     struct run *run;   /* the run, if the request runs on a fiber; else NULL */
+    struct txn *txn;   /* NULL: the request has not begun as a transaction over several shards */
     struct request_block block;
     enum request_stage stage;
     /* For commands on all shards: reads of the shards with smaller ids than this are confirmed. */
@@ -109,6 +117,7 @@ struct request_wait {
     bool reads_replica;
     /* This replica cannot answer the request, so it is redirected to the leader. */
     bool needs_leader;
+    bool needs_coordinator;   /* A run was undone, and starts again as a transaction. */
     bool is_reported_running; /* The home has received FORWARD_NOTICE_BEGUN, but no end. */
     size_t reply_from;        /* position in the reply buffer where the reply begins */
 };
@@ -140,6 +149,8 @@ struct exec_origin {
     /* The home sends a command for all shards to each of them. This is the shard that the command
      * must use then, or SHARD_ALL. */
     uint32_t only_shard;
+    uint32_t shard;      /* to whose leader the home has sent the request */
+    uint64_t watch_name; /* for WATCH with only_shard: the name of the client's watch_set */
     /* Rows that the log entry with the effect of the request must contain as well. */
     struct bytes earlier;
     /* The home needs to know when the request is being executed (forward/notice.h). */
@@ -225,7 +236,7 @@ struct request {
      * meant. exec sets the state when the request is blocked. If the leadership is lost, the
      * request must be executed again with the same state. So the caller keeps the state, passes it
      * on, and frees it at last. When exec returns the request, the state depends only on committed
-     * changes. Empty: none. */
+     * changes. Empty: none. EXEC never blocks: its state is that of exec_list_watched_keys. */
     struct buf block_state;
 
     struct request_result result;
@@ -301,10 +312,6 @@ bool exec_request_lists_keys(const struct request *request);
 
 /* Returns whether a command of the request runs a script. Its fiber then needs a larger stack. */
 bool exec_request_runs_scripts(const struct request *request);
-
-/* Returns whether the request is a transaction that also reads other shards than its own (KEYS,
- * SCAN). */
-bool exec_request_spans_shards(const struct exec *exec, const struct request *request);
 
 /* ---- for exec/: the result and the wait state ---- */
 
@@ -382,4 +389,14 @@ static inline void request_set_replica_read(struct request *request, bool reads_
 static inline void request_require_leader(struct request *request)
 {
     request->wait.needs_leader = true;
+}
+
+static inline void request_require_coordinator(struct request *request)
+{
+    request->wait.needs_coordinator = true;
+}
+
+static inline void request_set_txn(struct request *request, struct txn *txn)
+{
+    request->wait.txn = txn;
 }

@@ -173,10 +173,10 @@ bool exec_has_queues(const struct exec *exec)
     return exec->limits.cluster_version >= VERSION_0_3;
 }
 
-bool exec_may_span_shards(const struct exec *exec)
+bool exec_has_transactions(const struct exec *exec)
 {
     return exec->shard_count > 1 && exec->limits.cluster_version >= VERSION_0_4 &&
-           !exec->limits.is_cluster;
+           !exec->limits.is_cluster && !exec->is_memory_only;
 }
 
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)

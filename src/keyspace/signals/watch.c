@@ -220,6 +220,21 @@ bool watch_has_expired_key(struct list *watches,
     return false;
 }
 
+bool watch_find_unchanged(const struct watch_table *table, int database, struct bytes key,
+                          bool (*matches)(void *context, const bool *is_dirty), void *context,
+                          bool *was_expired)
+{
+    struct hash_node *at = hash_index_find(&table->by_key, hash_key(table, database, key));
+    for (; at != NULL; at = hash_index_find_next(&table->by_key, at)) {
+        const struct watch *watch = CONTAINER_OF(at, struct watch, by_key);
+        if (watch_is_for_key(watch, database, key) && matches(context, watch->is_dirty)) {
+            *was_expired = watch->was_expired;
+            return true;
+        }
+    }
+    return false;
+}
+
 void watch_visit_keys(struct list *watches,
                       void (*visit)(void *context, int database, struct bytes key), void *context)
 {

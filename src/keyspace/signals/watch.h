@@ -40,6 +40,12 @@ bool watch_has_expired_key(struct list *watches,
                            bool (*is_expired)(void *context, int database, struct bytes key),
                            void *context);
 
+/* Returns whether the key has a watch that no change has notified, and whose is_dirty `matches`
+ * accepts. Sets *was_expired as it was passed to watch_add. O(watches of the key). */
+bool watch_find_unchanged(const struct watch_table *table, int database, struct bytes key,
+                          bool (*matches)(void *context, const bool *is_dirty), void *context,
+                          bool *was_expired);
+
 /* Calls visit for each watched key of a connection. EXEC uses this function to load cold keys. */
 void watch_visit_keys(struct list *watches,
                       void (*visit)(void *context, int database, struct bytes key), void *context);

@@ -65,6 +65,16 @@ static void transaction_watch(struct call *c)
         call_error(c, "ERR WATCH inside MULTI is not allowed");
         return;
     }
+    if (request_only_shard(session->request) != SHARD_ALL) {
+        watches_add_for_home(session, c->argv + 1, c->argc - 1);
+        reply_ok(&c->reply);
+        return;
+    }
+    if (exec_has_transactions(session->sessions->exec)) {
+        if (forwarding_watch_keys(session, c->argv + 1, c->argc - 1))
+            reply_ok(&c->reply);
+        return;
+    }
     /* Only a leader compares its changes with the watched keys. Without forwarding, a READONLY
      * client may watch keys on a replica, because it cannot write there. */
     bool accepts_replica =
@@ -87,13 +97,14 @@ static void transaction_watch(struct call *c)
     reply_ok(&c->reply);
 }
 
-/* Inside a transaction, UNWATCH has no effect on that transaction: EXEC checks the watches before
- * it executes the first command. */
+/* Inside a transaction, UNWATCH has no effect: EXEC checks the watches before it executes the first
+ * command, also when it starts again, and then ends them. */
 static void transaction_unwatch(struct call *c)
 {
-    exec_unwatch_all(c->session->sessions->exec, &c->session->watches);
-    if (!c->in_transaction)
+    if (!c->in_transaction) {
+        exec_unwatch_all(c->session->sessions->exec, &c->session->watches);
         forwarding_end_watches(c->session);
+    }
     reply_ok(&c->reply);
 }
 

@@ -291,6 +291,8 @@ static void start_request(struct proxies *proxies, const struct serving_task *ta
         .incarnation = identity.incarnation,
         .number = task->number,
         .only_shard = (task->request.flags & FORWARD_ONE_SHARD) != 0 ? identity.shard : SHARD_ALL,
+        .shard = identity.shard,
+        .watch_name = task->request.watch,
         .earlier = task->earlier,
         .is_suspect = (task->request.flags & FORWARD_IS_SUSPECT) != 0,
         .report = &proxy->report,

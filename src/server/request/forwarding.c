@@ -61,6 +61,7 @@ void forwarding_stop(struct requests *requests)
 void forwarding_end_watches(struct session *session)
 {
     forwarded_of(session)->watch = 0;
+    watches_end(&forwarded_of(session)->watches);
 }
 
 bool forwarding_unblock_repeated(struct session *session, bool with_error)
@@ -239,6 +240,35 @@ static bool is_order_per_shard(const struct session *session)
     return session->sessions->config->pipeline_order == CONFIG_PIPELINE_ORDER_SHARD;
 }
 
+static bool is_watch(const struct command *command)
+{
+    return command_has_trait(command, TRAIT_WATCHES);
+}
+
+/* Returns whether the request is a WATCH that is sent to the leader of each of its shards. */
+static bool is_watch_over_shards(const struct session *session)
+{
+    return is_watch(session->request->command) && forwarded_of(session)->watches.has_other_nodes;
+}
+
+/* A proxy ends its watches at a WATCH or EXEC without FORWARD_HAS_WATCHES. */
+static void describe_watches(const struct session *session, uint32_t shard,
+                             struct forward_request *out)
+{
+    const struct forwarded *forwarded = forwarded_of(session);
+    out->watch = forwarded->watch;
+    if (is_watch_over_shards(session)) {
+        out->watch = session->watches.name;
+        out->flags |= FORWARD_ONE_SHARD;
+    } else if (session->request->queue != NULL && forwarded->watches.has_other_nodes) {
+        out->watch = watches_find_epoch(&forwarded->watches, shard);
+        if (watches_are_only_at(&forwarded->watches, session, shard))
+            out->block_state = bytes_of(NULL, 0);
+    }
+    if (out->watch != 0)
+        out->flags |= FORWARD_HAS_WATCHES;
+}
+
 /* Sends the client's request. Returns its number. */
 static uint64_t send_request(struct session *session, uint32_t shard)
 {
@@ -255,7 +285,6 @@ static uint64_t send_request(struct session *session, uint32_t shard)
         .flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                            (is_transaction ? FORWARD_IS_TRANSACTION : 0) |
                            (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
-                           (forwarded->watch != 0 ? FORWARD_HAS_WATCHES : 0) |
                            (forwarded->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
                            (session->login.is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                            (is_sent_only_once(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
@@ -263,7 +292,6 @@ static uint64_t send_request(struct session *session, uint32_t shard)
         .runs_script = runs_script(request),
         .protocol = session->protocol,
         .database = (uint32_t)session->database,
-        .watch = forwarded->watch,
         .may_block = may_block(request->command),
         .reply_size_max = output_max > UINT32_MAX ? 0 : (uint32_t)output_max,
         .waited_us = session->sessions->now.boot_us - session->arrived_us,
@@ -273,6 +301,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
         .commands = commands,
         .command_count = count,
     };
+    describe_watches(session, shard, &out);
     results_prepare_request(session, &out);
     uint64_t number = send_for_client(session, shard, &out);
     if (is_transaction)
@@ -439,12 +468,24 @@ static void fail_transaction(struct session *session)
     session_finish_delayed_reply(session);
 }
 
+/* The client waits for a transaction over several shards, because its next request may use any of
+ * them. */
+static bool has_one_shard(const struct session *session)
+{
+    const struct exec *exec = session->sessions->exec;
+    uint32_t shard;
+    return !exec_has_transactions(exec) || exec_find_shard(exec, session->request, &shard);
+}
+
 void forwarding_send_returned(struct session *session)
 {
     struct request *request = session->request;
     uint32_t shard = request->result.redirect.shard;
     ASSERT(session->request_state == REQUEST_READY && forwarded_of(session)->count == 0);
     output_clear_unfinished_reply(&session->output);
+    if (request->queue != NULL && request->watches != NULL && request->watches->name != 0 &&
+        exec_has_transactions(session->sessions->exec))
+        watches_attach_list(&forwarded_of(session)->watches, session);
     if (has_lost_watches(session)) {
         fail_transaction(session);
         return;
@@ -456,7 +497,7 @@ void forwarding_send_returned(struct session *session)
     if (shard == SHARD_ALL)
         begin_gathering(session);
     else if (request->queue == NULL && session_is_forwarded(session) &&
-             forwarding_is_independent(session, request->command))
+             forwarding_is_independent(session, request->command) && has_one_shard(session))
         send_without_waiting(session, shard);
     else
         send_and_wait(session, shard);
@@ -468,6 +509,28 @@ void forwarding_send_local_command(struct session *session, uint32_t shard)
         forwarding_hold(session);
     else
         send_and_wait(session, shard);
+}
+
+bool forwarding_watch_keys(struct session *session, const struct bytes *keys, int count)
+{
+    struct forwarded *forwarded = forwarded_of(session);
+    uint32_t shard;
+    if (forwarded->watch != 0) { /* The cluster version has changed since the last WATCH. */
+        session_spoil_watches(session);
+        forwarded->watch = 0;
+    }
+    if (watches_add(&forwarded->watches, session, requests_of(session)->forwarding.watched_keys,
+                    keys, count) ||
+        !watches_next_shard(&forwarded->watches, &shard))
+        return true;
+    forwarding_send_local_command(session, shard);
+    return false;
+}
+
+void forwarding_attach_watches(struct session *session)
+{
+    if (forwarded_of(session)->watches.has_other_nodes)
+        watches_attach_list(&forwarded_of(session)->watches, session);
 }
 
 bool forwarding_find_written_shard(const struct session *session, uint32_t *shard)
@@ -534,7 +597,8 @@ void forwarding_keep_request(struct session *session, int database)
     ASSERT(session_is_forwarded(session) && request->result.gate_count > 0);
     /* FORWARD_HAS_WATCHES without a number: EXEC replies nil, because nobody knows whether the
      * watched keys have changed. */
-    bool has_watches = request->queue != NULL && request->watches != NULL &&
+    bool has_watches = request->queue != NULL &&
+                       (request->watches != NULL || request->block_state.size > 0) &&
                        !NODE_MUTANT(lost_transactions_ignore_watches);
     /* A write that has changed nothing can have an effect when it is executed again. */
     bool is_sent_once = has_changed_this_node(request);
@@ -616,9 +680,18 @@ static void append_reply(struct session *session, const struct home_answer *answ
     adapt_window(session, reply.size);
 }
 
-static bool is_watch(const struct command *command)
+/* Returns false if all leaders have received the WATCH, or if it has failed. */
+static bool continue_watching(struct session *session, const struct home_answer *answer)
 {
-    return command_has_trait(command, TRAIT_WATCHES);
+    struct forwarded *forwarded = forwarded_of(session);
+    bool has_failed = answer->result != HOME_ANSWERED || answer->has_failed;
+    uint32_t shard;
+    watches_note_answer(&forwarded->watches, session, forwarded->shard,
+                        has_failed ? 0 : answer->watch);
+    if (!watches_next_shard(&forwarded->watches, &shard))
+        return false;
+    send_and_wait(session, shard);
+    return true;
 }
 
 /* Returns whether this reply of a leader only confirms that a blocked request has ended because
@@ -639,6 +712,8 @@ static void complete_request(struct session *session, const struct home_answer *
            forwarded->awaited_number == answer->number);
     forwarded->awaited_number = 0;
     session_end_wait(session);
+    if (is_watch_over_shards(session) && continue_watching(session, answer))
+        return;
     if (forwarded->gather_end == 0)
         output_delay_pushes(&session->output); /* Messages about the request follow its reply. */
     if (request->queue == NULL)
@@ -663,7 +738,8 @@ static void complete_request(struct session *session, const struct home_answer *
         command_stats_add_queue_sizes(session);
         pipeline_end_transaction(session);
         request->queue = NULL;
-    } else if (is_watch(request->command) && !answer->has_failed && forwarded->watch == 0) {
+    } else if (is_watch(request->command) && !answer->has_failed &&
+               !pipeline_watches_at_leader(session)) {
         forwarded->watch = answer->watch;
         forwarded->watch_shard = forwarded->shard;
     }

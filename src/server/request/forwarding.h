@@ -22,7 +22,8 @@
  */
 #pragma once
 
-#include "server/request/gather.h"
+#include "codec/gather.h"
+#include "server/request/watches.h"
 #include "server/session/session.h"
 
 /* The error for a culprit (forward/notice.h). Clients repeat no request with this code. */
@@ -48,6 +49,7 @@ struct forwarding {
     bool has_many_shards;
     forwarding_answer_fn *handle_upstream_answer;
     void *upstream;
+    struct watch_table *watched_keys; /* for watches_add */
 };
 
 /* The requests of one session that other nodes execute. Only forwarding.c changes this struct. All
@@ -68,6 +70,7 @@ struct forwarded {
     uint64_t lost_leaderships;
     uint64_t watch;       /* The client watches keys at another node under this number; 0: none. */
     uint32_t watch_shard; /* the shard of these keys */
+    struct watches watches; /* replaces these two fields with exec_has_transactions */
 };
 
 /* Sets the home of this node. To be called once, before clients connect. With `cluster-enabled
@@ -97,6 +100,13 @@ void forwarding_stop(struct requests *requests);
  * Only the leader can decide this, because a BLPOP may have taken an element whose reply is on its
  * way. */
 void forwarding_end_blocked_request(struct session *session);
+
+/* Executes WATCH with exec_has_transactions. Returns false if the command is sent to other nodes,
+ * like forwarding_send_local_command. */
+MUST_USE bool forwarding_watch_keys(struct session *session, const struct bytes *keys, int count);
+
+/* To be called before EXEC is passed to exec. */
+void forwarding_attach_watches(struct session *session);
 
 /* Ends the watches at another node. That node learns this with the next WATCH or EXEC. */
 void forwarding_end_watches(struct session *session);

@@ -68,7 +68,7 @@ static bool may_use_transaction(const struct session *session)
     return session->request->queue == NULL && session->request->token == NULL &&
            !pipeline_watches_at_leader(session) && list_is_empty(&session->watches.watches) &&
            !session_has_option(session, SESSION_FOLLOWS_REDIRECTS) &&
-           exec_may_span_shards(session->sessions->exec);
+           exec_has_transactions(session->sessions->exec);
 }
 
 /* Returns false if the current request is not part of a batch. Otherwise the request is held, until

@@ -6,12 +6,16 @@
 #include "keyspace/slot.h"
 #include "server/request/requests.h"
 
+static bool uses_cluster_mode(const struct session *session)
+{
+    return session == NULL || session->sessions->config->cluster_enabled;
+}
+
 /* Returns true if the client is redirected by MOVED, which contains a slot, and false if by
  * REDIRECT. */
 static bool uses_slots(const struct session *session)
 {
-    return session == NULL || session->sessions->config->cluster_enabled ||
-           !session_has_option(session, SESSION_FOLLOWS_REDIRECTS);
+    return uses_cluster_mode(session) || !session_has_option(session, SESSION_FOLLOWS_REDIRECTS);
 }
 
 /* Returns 0 if the client does not use TLS, or if the leader's port for TLS is unknown. */
@@ -49,7 +53,10 @@ void redirect_write_error(const struct exec_redirect *redirect, const struct ses
             reply_error(reply, "CLUSTERDOWN The shard of slot %u has no leader", redirect->slot);
         return;
     case EXEC_REDIRECT_CROSS_SLOT:
-        reply_error(reply, CALL_CROSS_SLOT);
+        reply_error(reply, "%s%s", CALL_CROSS_SLOT,
+                    uses_cluster_mode(session)
+                        ? ""
+                        : ". Keys of several shards need cluster_version 0.4; see INFO raft");
         return;
     case EXEC_REDIRECT_NONE:
         break;

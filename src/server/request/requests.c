@@ -1,5 +1,6 @@
 #include "server/request/requests.h"
 
+#include "keyspace/signals/watch.h"
 #include "server/push/events.h"
 #include "server/request/command_stats.h"
 #include "server/request/permissions.h"
@@ -37,6 +38,14 @@ static void handle_inner_command(void *context, const struct exec_inner *inner)
     command_stats_record_inner(inner);
 }
 
+static void handle_read(void *context, struct session *session, const struct queued *command)
+{
+    const struct requests *requests = context;
+    if (session->tracking != NULL)
+        tracking_record_command(requests->tracking, session, command->command, command->argv,
+                                command->argc, NULL);
+}
+
 static void handle_script(void *context, const struct exec_inner *inner)
 {
     (void)context;
@@ -61,6 +70,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
                                   .context = options->context,
                                   .stopwatch = {.measure_us = options->measure_us}};
     hot_keys_init(&requests->hot_keys, options->slot_rules, options->seed);
+    requests->forwarding.watched_keys = watch_table_new(options->seed);
     pause_init(&requests->pause, options->sessions->exec, &options->sessions->waits);
     script_kills_init(&requests->script_kills, options->sessions->exec, options->rpc);
     struct exec_callbacks callbacks = {.denial = permissions_check_script_command,
@@ -74,6 +84,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
                                        .stopwatch = &requests->stopwatch,
                                        .inner = handle_inner_command,
                                        .script = handle_script,
+                                       .read = handle_read,
                                        .blocked = handle_block,
                                        .context = requests};
     exec_set_callbacks(requests->sessions->exec, &callbacks);
@@ -82,6 +93,7 @@ void requests_init(struct requests *requests, const struct requests_options *opt
 void requests_fini(struct requests *requests)
 {
     hot_keys_fini(&requests->hot_keys);
+    watch_table_free(requests->forwarding.watched_keys);
     buf_free(&requests->denial_text);
 }
 

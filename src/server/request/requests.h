@@ -138,7 +138,8 @@ static inline bool pipeline_awaits_leader(const struct session *session)
 /* Returns whether the session watches keys at another node. */
 static inline bool pipeline_watches_at_leader(const struct session *session)
 {
-    return pipeline_of(session)->forwarded.watch != 0;
+    const struct forwarded *forwarded = &pipeline_of(session)->forwarded;
+    return forwarded->watch != 0 || forwarded->watches.has_other_nodes;
 }
 
 /* Discards the queue of MULTI, and the watches on this node and on another one. */

@@ -50,6 +50,28 @@ static uint8_t find_tracking_wishes(const struct session *session, bool only_rea
     return wishes | REPORT_WISH_COMMIT | (is_noloop && !only_reads ? REPORT_WISH_OWN_ENTRY : 0);
 }
 
+/* Returns whether the session waits for a transaction over several shards that cannot block. No
+ * index in its report says which changes it has seen. So the keys that it declares are recorded
+ * before it is sent, and each change that this node applies from then on is reported. */
+static bool records_reads_early(const struct session *session)
+{
+    const struct exec *exec = session->sessions->exec;
+    const struct request *request = session->request;
+    uint32_t shard;
+    return exec_has_transactions(exec) && (request->command->runs & RUN_LOCAL) == 0 &&
+           (request->command->flags & CMD_BLOCKING) == 0 && !exec_find_shard(exec, request, &shard);
+}
+
+static void record_declared_reads(struct session *session)
+{
+    const struct request *request = session->request;
+    struct queued own = {request->command, request->argv, request->argc};
+    const struct queued *commands = request->queue != NULL ? request->queue : &own;
+    for (int i = 0; i < (request->queue != NULL ? request->queue_count : 1); i++)
+        tracking_record_command(requests_of(session)->tracking, session, commands[i].command,
+                                commands[i].argv, commands[i].argc, NULL);
+}
+
 void results_prepare_request(struct session *session, struct forward_request *out)
 {
     const struct pipeline *pipeline = pipeline_of(session);
@@ -63,6 +85,8 @@ void results_prepare_request(struct session *session, struct forward_request *ou
         out->wishes.flags |= find_tracking_wishes(session, (out->flags & FORWARD_IS_READ) != 0);
     if (session->request_state != REQUEST_WAITING)
         return;
+    if (session->tracking != NULL && records_reads_early(session))
+        record_declared_reads(session);
     /* The messages of the request arrive before its answer, and so may the invalidation of a value
      * in its reply. */
     bool may_cause_pushes = results_must_be_awaited(session, session->request->command) ||
@@ -79,7 +103,8 @@ struct replay {
     const struct home_answer *answer;
     struct bytes rest; /* the commands that were not passed yet */
     struct buf memory;
-    bool lacks_reads; /* The report does not name all keys that were read. */
+    bool has_early_reads; /* see records_reads_early */
+    bool lacks_reads;     /* The report does not name all keys that were read. */
 };
 
 /* Records the keys that a command has read at the leader. */
@@ -129,7 +154,8 @@ static void record_command(struct replay *replay, const struct report_command *r
         command_stats_show_script(&inner);
     } else {
         command_stats_record_inner(&inner);
-        track_reads(session, replay->answer, &command);
+        if (inner.in_script || !replay->has_early_reads)
+            track_reads(session, replay->answer, &command);
     }
 }
 
@@ -251,13 +277,20 @@ static void record_outcome(const struct replay *replay)
         tracking_invalidate_cache(session);
 }
 
+static struct replay begin_awaited_replay(struct session *session, const struct home_answer *answer)
+{
+    struct replay replay = begin_replay(session, answer);
+    replay.has_early_reads = session->tracking != NULL && records_reads_early(session);
+    return replay;
+}
+
 void results_record_awaited(struct session *session, const struct home_answer *answer)
 {
     const struct request *request = session->request;
     struct queued own = {request->command, request->argv, request->argc};
-    struct replay replay = begin_replay(session, answer);
+    struct replay replay = begin_awaited_replay(session, answer);
     end_replay(&replay, &own);
-    if (!answer->has_failed || answer->report.seen != 0)
+    if ((!answer->has_failed || answer->report.seen != 0) && !replay.has_early_reads)
         track_reads(session, answer, &own);
     if (!answer->has_failed && may_be_overtaken_by_broadcasts(session))
         tracking_repeat_broadcasts(session, &own, answer->shard, answer->report.seen);
@@ -318,7 +351,7 @@ bool results_complete_transaction(struct session *session, const struct home_ans
 {
     const struct request *request = session->request;
     struct bytes from_leader = answer->reply;
-    struct replay replay = begin_replay(session, answer);
+    struct replay replay = begin_awaited_replay(session, answer);
     size_t count, at = resp_array_head_size(from_leader, &count);
     bool is_executed = at != 0;
     if (is_executed)

@@ -164,7 +164,8 @@ static void execute_transaction(struct session *session, const struct command *c
     request->queue_count = session->transaction->count;
     request->watches = list_is_empty(&session->watches.watches) ? NULL : &session->watches;
     request->command = command;
-    if (pipeline_watches_at_leader(session))
+    forwarding_attach_watches(session);
+    if (pipeline_of(session)->forwarded.watch != 0)
         forwarding_send_local_command(session, pipeline_of(session)->forwarded.watch_shard);
     else
         pass_to_exec(session, command);

@@ -241,7 +241,8 @@ void session_discard_transaction(struct session *session)
 {
     transaction_free(session->transaction);
     session->transaction = NULL;
-    if (!list_is_empty(&session->watches.watches) || session->watches.is_dirty)
+    if (!list_is_empty(&session->watches.watches) || session->watches.is_dirty ||
+        session->watches.name != 0)
         exec_unwatch_all(session->sessions->exec, &session->watches);
 }
 

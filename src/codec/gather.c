@@ -1,4 +1,4 @@
-#include "server/request/gather.h"
+#include "codec/gather.h"
 
 #include "base/number.h"
 #include "codec/resp_size.h"

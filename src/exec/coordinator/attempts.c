@@ -1,0 +1,262 @@
+/* Begins an attempt, collects its votes, decides it, and prepares the next one. */
+#include "exec/coordinator/attempts.h"
+
+#include <stdio.h>
+
+#include "base/mutants.h"
+#include "codec/fields.h"
+#include "commands/call_run.h"
+#include "exec/coordinator/txn.h"
+#include "exec/run/suspend.h"
+#include "exec/run/undo.h"
+#include "exec/state/entry.h"
+
+enum {
+    /* A node may name a leader that has just stepped down, so the next attempt is delayed. */
+    RESTART_DELAY_US = 10 * 1000,
+    LEADER_WAIT_US = 5 * 1000 * 1000, /* the default of exec_limits.outcome_wait_us */
+};
+
+/* ---- the beginning ---- */
+
+static void declare_scope(struct txn *txn)
+{
+    const struct exec *exec = txn_exec(txn);
+    if (txn->scope == TXN_SCOPE_KEYS)
+        return;
+    txn_use_participant(txn, txn->first->id)->is_whole = true;
+    for (uint32_t id = 0; id < exec->shard_count && txn->scope == TXN_SCOPE_ALL_SHARDS; id++) {
+        if (exec_has_transactions(exec) || exec_leads(&exec->shards[id]))
+            txn_use_participant(txn, id)->is_whole = true;
+    }
+}
+
+/* Without these locks, a script with undeclared keys could die at the same keys in turn. */
+static void declare_contended_locks(struct txn *txn)
+{
+    struct txn_lock lock;
+    for (struct fields fields = fields_of(buf_bytes(&txn->contended)); fields.rest.size > 0;) {
+        uint32_t shard = read_u32(&fields);
+        bool is_valid = txn_lock_next(&fields.rest, &lock);
+        ASSERT(is_valid);
+        txn_declare_lock(txn, shard, lock);
+    }
+}
+
+void txn_begin_attempt(struct txn *txn)
+{
+    struct coordinators *coordinators = txn->coordinators;
+    ASSERT(txn->stage == TXN_IDLE && !txn_run(txn)->is_aborted);
+    exec_activate(txn->first);
+    (void)coordinators_find_leader(coordinators, txn->first->id); /* so that a loss is noticed */
+    txn->id = (struct txn_id){.shard = txn->first->id,
+                              .term = txn->first->leadership.term,
+                              .number = ++coordinators->last_number};
+    hash_index_add(&coordinators->running, &txn->by_id, txn_id_hash(txn->id));
+    txn->stage = TXN_EXECUTING;
+    txn->time_us = txn->first->now_us;
+    txn->count = txn->awaited_count = 0;
+    txn->lacks_changes = txn->waiters.is_woken = false;
+    txn->undeclared = NULL;
+    buf_clear(&txn->changes);
+    txn_end_command(txn);
+    declare_scope(txn);
+    declare_contended_locks(txn);
+}
+
+bool txn_follows_conflict(const struct txn *txn)
+{
+    return txn->end == TXN_END_CONFLICT;
+}
+
+uint64_t txn_time_us(const struct txn *txn)
+{
+    return txn->time_us;
+}
+
+/* ---- votes and the decision ---- */
+
+static void count_success(struct txn *txn, uint64_t *counter)
+{
+    const struct exec *exec = txn_exec(txn);
+    uint64_t now_us = exec_measure_us(exec);
+    now_us = now_us > exec->now.boot_us ? now_us : exec->now.boot_us;
+    histogram_add(&txn->coordinators->counters.durations, now_us - txn->began_us);
+    (*counter)++;
+    txn->end = TXN_END_NONE;
+    txn_leave_attempt(txn);
+}
+
+bool txn_collect_votes(struct txn *txn, bool needs_entry)
+{
+    if (txn->stage == TXN_IDLE)
+        return false;
+    for (uint32_t i = 0; i < txn->count; i++)
+        needs_entry |= txn->participants[i].has_changes;
+    txn->stage = TXN_VOTING;
+    txn->coordinators->voting_count++;
+    for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {
+        struct participant *part = &txn->participants[i];
+        bool is_awaited = !(NODE_MUTANT(txn_decision_before_votes) && part->has_changes);
+        if (part->is_started && !(needs_entry && part->shard == txn->first->id))
+            txn_send(txn, part, (struct txn_message){.kind = TXN_PREPARE}, is_awaited);
+    }
+    if (!txn_await_answers(txn))
+        return false;
+    if (!needs_entry)
+        count_success(txn, &txn->coordinators->counters.read_only);
+    return true;
+}
+
+/* A part that locks the whole shard is its holder, and is idle between its steps. */
+static bool holds_first_shard(const struct txn *txn)
+{
+    const struct participant *part = txn_find_participant(txn, txn->first->id);
+    return txn->stage != TXN_IDLE && part != NULL && part->is_whole && part->is_started;
+}
+
+static void wait_for_first_shard(struct txn *txn)
+{
+    bool awaits_holder = txn->first->holder != NULL && !holds_first_shard(txn);
+    if (exec_wait_for_own_shard(txn_run(txn), awaits_holder) == RUN_ABORTED)
+        txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
+}
+
+static bool may_use_first_shard(const struct txn *txn)
+{
+    const struct exec_shard *es = txn->first;
+    return holds_first_shard(txn) ? exec_leads(es) && !exec_is_lent(es) : exec_may_change_shard(es);
+}
+
+bool txn_await_first_shard(struct txn *txn)
+{
+    const struct run *run = txn_run(txn);
+    while (!may_use_first_shard(txn) && !run->is_aborted && !exec_run_has_failed(run))
+        wait_for_first_shard(txn);
+    return !run->is_aborted && !exec_run_has_failed(run);
+}
+
+/* The change stream may have been turned on since the parts have executed their steps. */
+static bool lacks_changes_for_stream(struct txn *txn)
+{
+    struct exec_shard *es = txn->first;
+    if (!es->hot->is_open)
+        exec_update_change_stream(es);
+    return txn->lacks_changes && hot_has_change_stream(es->hot);
+}
+
+static struct bytes list_prepared_parts(const struct txn *txn)
+{
+    struct buf *positions = &txn->coordinators->positions;
+    buf_clear(positions);
+    for (uint32_t i = 0; i < txn->count; i++) {
+        const struct participant *part = &txn->participants[i];
+        if (part->prepared_index != 0)
+            txn_position_append(positions,
+                                (struct txn_position){part->shard, part->prepared_index});
+    }
+    return buf_bytes(positions);
+}
+
+static enum parts_commit_verdict commit_first_part(struct txn *txn)
+{
+    struct exec_shard *es = txn->first;
+    if (exec_is_lent(es) || !exec_leads(es))
+        return PARTS_BUSY;
+    if (lacks_changes_for_stream(txn)) {
+        txn->step_flags |= TXN_DESCRIBED;
+        txn_end_attempt(txn, TXN_END_REPEAT, es->id);
+        return PARTS_LOST;
+    }
+    struct parts_decision decision = {
+        .id = txn->id, .positions = list_prepared_parts(txn), .changes = buf_bytes(&txn->changes)};
+    return parts_commit(es->exec->parts.txn_parts, &decision);
+}
+
+bool txn_decide(struct txn *txn)
+{
+    struct exec_shard *es = txn->first;
+    if (txn->stage == TXN_IDLE)
+        return txn->end == TXN_END_NONE;
+    ASSERT(txn->stage == TXN_VOTING && txn->awaited_count == 0);
+    switch (commit_first_part(txn)) {
+    case PARTS_BUSY:
+        wait_for_first_shard(txn);
+        return false;
+    case PARTS_LOST:
+        txn_end_attempt(txn, TXN_END_NO_LEADER, es->id);
+        return false;
+    case PARTS_COMMITTED:
+        break;
+    }
+    count_success(txn, &txn->coordinators->counters.committed);
+    if (exec_entry_has_content(es, es->hot))
+        exec_note_decision(txn_run(txn));
+    return true;
+}
+
+/* ---- the next attempt ---- */
+
+static void replace_error(struct run *run, const char *error)
+{
+    exec_clear_run_error(run);
+    exec_fail_run(run, bytes_of_string(error));
+}
+
+static bool has_waited_too_long(const struct txn *txn)
+{
+    const struct exec *exec = txn_exec(txn);
+    uint64_t wait_us = exec->limits.outcome_wait_us;
+    return exec->now.boot_us - txn->leaderless_since_us >=
+           (wait_us != 0 ? wait_us : LEADER_WAIT_US);
+}
+
+/* Returns false if no leader was found in time, or if the request cannot continue. */
+static bool wait_for_leader(struct txn *txn)
+{
+    struct coordinators *coordinators = txn->coordinators;
+    const struct run *run = txn_run(txn);
+    if (txn->leaderless_since_us == 0)
+        txn->leaderless_since_us = coordinators->exec->now.boot_us;
+    do {
+        if (has_waited_too_long(txn) || run->is_cancelled)
+            return false;
+        txn->delay_end_us = coordinators->exec->now.boot_us + RESTART_DELAY_US;
+        list_push_back(&coordinators->delayed, &txn->delay_link);
+        txn_suspend(txn);
+        list_remove(&txn->delay_link);
+    } while (!run->is_aborted &&
+             coordinators_find_leader(coordinators, txn->troubled_shard).node == 0);
+    return !run->is_aborted;
+}
+
+bool txn_restart(struct txn *txn)
+{
+    struct run *run = txn_run(txn);
+    txn_abort(txn); /* The run may have failed by itself. */
+    if (run->is_aborted || txn->end == TXN_END_FINAL)
+        return false;
+    if (run->lost_text != NULL) { /* The run was killed, or has changed another server. */
+        replace_error(run, run->lost_text);
+        return false;
+    }
+    if (txn->end != TXN_END_NO_LEADER) {
+        txn->leaderless_since_us = 0;
+    } else if (!wait_for_leader(txn)) {
+        char error[128];
+        (void)snprintf(error, sizeof(error),
+                       "CLUSTERDOWN Shard %u has had no leader for forward-timeout; nothing was "
+                       "changed",
+                       txn->troubled_shard);
+        replace_error(run, error);
+        return false;
+    }
+    exec_clear_run_error(run);
+    return true;
+}
+
+void txn_handle_disconnect(struct txn *txn)
+{
+    if (txn->is_queued || (txn->request->command->flags & CMD_BLOCKING) != 0)
+        txn_fail(txn, BYTES_LITERAL("UNBLOCKED The client has disconnected"));
+}

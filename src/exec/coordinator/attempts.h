@@ -1,0 +1,94 @@
+/* The life of one transaction at its coordinator. exec/request/over_shards.c calls these functions
+ * in this order, on the fiber of a run that holds no shard:
+ *
+ *   txn_new -> txn_begin_attempt -> steps.h -> txn_collect_votes -> txn_decide -> txn_free
+ *                      ^                 |              |               |
+ *                      +-- txn_restart <-+--------------+---------------+
+ *
+ * When an attempt ends without a decision, all its parts are aborted, and its run fails
+ * (exec_run_has_failed). All functions then return false at once. */
+#pragma once
+
+#include "exec/coordinator/steps.h"
+#include "exec/state/request.h"
+
+struct exec_shard;
+
+/* Which shards a transaction locks as a whole. */
+enum txn_scope { TXN_SCOPE_KEYS, TXN_SCOPE_FIRST_SHARD, TXN_SCOPE_ALL_SHARDS };
+
+/* Creates the transaction of a request, whose first shard this node leads. The caller stores it in
+ * request->wait.txn. */
+struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_scope scope);
+/* Ends the attempt and the waiters, if there are any. REQUIRES: the request has no run. */
+void txn_free(struct txn *txn);
+
+/* Begins an attempt. Sends nothing. */
+void txn_begin_attempt(struct txn *txn);
+
+/* Returns whether the attempt follows a conflict. Its keys should then be declared at once. */
+bool txn_follows_conflict(const struct txn *txn);
+
+/* These functions add locks to the next round. txn_declare_keys adds the keys of a command. */
+void txn_declare_lock(struct txn *txn, uint32_t shard, struct txn_lock lock);
+void txn_declare_keys(struct txn *txn, const struct queued *command, bool may_write);
+
+/* Declares the keys of the call when it first executes steps, unless these are the same command for
+ * each shard, and so name all keys themselves. */
+void txn_declare_lazily(struct txn *txn, const struct call *c);
+
+/* After a conflict, waits for the declared locks of that shard, without holding any other lock.
+ * Then sets the time of the transaction, which txn_time_us returns. */
+MUST_USE bool txn_await_contended_locks(struct txn *txn);
+uint64_t txn_time_us(const struct txn *txn);
+
+/* These functions take the declared locks of the first shard, or of all shards. */
+MUST_USE bool txn_lock_first_shard(struct txn *txn);
+MUST_USE bool txn_lock_declared(struct txn *txn);
+
+/* Returns whether the transaction locks all shards as a whole. If not, it starts again so. */
+MUST_USE bool txn_require_all_shards(struct txn *txn);
+
+/* Adds TXN_WRITES or TXN_ADDS_DATA to all later steps. */
+void txn_add_step_flags(struct txn *txn, uint16_t flags);
+
+/* To be called after each command of the client. Frees its results, and its txn_allocate. */
+void txn_end_command(struct txn *txn);
+
+/* The changes of the attempt so far, as commands for its C row. The caller may replace the last
+ * ones. */
+struct buf *txn_changes(struct txn *txn);
+
+/* These functions return the shards in which the attempt has a part, or has declared locks. */
+bool txn_has_part(const struct txn *txn, uint32_t shard);
+uint32_t txn_count_parts(const struct txn *txn);
+
+/* Waits until the run may use the hot memory of the first shard. */
+MUST_USE bool txn_await_first_shard(struct txn *txn);
+
+/* Prepares the parts. If no part has changes and needs_entry is false, this ends the transaction,
+ * and txn_decide does nothing. */
+MUST_USE bool txn_collect_votes(struct txn *txn, bool needs_entry);
+
+/* Commits the transaction in the open entry of its first shard, and makes this entry the gate of
+ * the call. Returns false if the attempt has ended, or if the fiber had to wait for the shard: the
+ * call must then be repeated. */
+MUST_USE bool txn_decide(struct txn *txn);
+
+/* Ends the attempt without an effect and without a next attempt. The run does not fail. */
+void txn_abort(struct txn *txn);
+
+/* To be called after an attempt has ended without a decision. Returns true if the next attempt can
+ * begin; the failure of the run is then cleared. May wait for a leader. Otherwise the run has
+ * failed with the error for the client, or is aborted. */
+MUST_USE bool txn_restart(struct txn *txn);
+
+/* To be called after the last attempt of a run. is_blocked: it has left waiters. Ends the waiters
+ * of an earlier run. */
+void txn_end_run(struct txn *txn, bool is_blocked);
+/* Returns whether the request must run again although it has just been blocked. */
+bool txn_is_woken(const struct txn *txn);
+
+/* To be called when the client has disconnected during the run. Ends the transaction if it has not
+ * begun to execute, or if it would take an element for nobody. */
+void txn_handle_disconnect(struct txn *txn);

@@ -1,0 +1,39 @@
+/* Long work of a rule on a helper thread. It uses only memory of the transaction, so unlike
+ * exec/run/offload.h it needs no shard, and the fiber always waits for its end. */
+#include "exec/coordinator/txn.h"
+#include "exec/run/suspend.h"
+#include "exec/state/queue.h"
+#include "os/crash.h"
+
+/* On the stack of the fiber, which is not freed before the workers have ended. */
+struct txn_job {
+    struct job job;
+    struct txn *txn;
+    void (*run)(void *context);
+    void *context;
+};
+
+static void run_job(struct job *job)
+{
+    const struct txn_job *own = CONTAINER_OF(job, struct txn_job, job);
+    const void *outer = crash_swap_subject(own->txn->request);
+    own->run(own->context);
+    (void)crash_swap_subject(outer);
+}
+
+static void end_job(struct job *job)
+{
+    const struct txn *txn = CONTAINER_OF(job, struct txn_job, job)->txn;
+    exec_make_request_ready(txn_exec(txn), txn->request);
+}
+
+bool txn_offload(struct txn *txn, void (*run)(void *context), void *context)
+{
+    struct txn_job own = {{.run = run_job, .done = end_job}, txn, run, context};
+    while (!worker_submit(txn_exec(txn)->readers, &own.job)) {
+        if (exec_wait_for_next_turn(txn_run(txn), RUN_KEEPS_NOTHING) == RUN_ABORTED)
+            return txn_await_answers(txn);
+    }
+    enum run_wake wake = exec_suspend(txn_run(txn), RUN_KEEPS_NOTHING);
+    return txn_await_answers(txn) && wake == RUN_WOKEN;
+}

@@ -1,0 +1,237 @@
+/* The rounds of an attempt. A round sends one STEP to each participant that has new locks or
+ * commands, and waits for all results. */
+#include "exec/coordinator/steps.h"
+
+#include "commands/call_run.h"
+#include "exec/coordinator/txn.h"
+#include "exec/run/suspend.h"
+#include "exec/state/events.h"
+
+/* ---- declaring locks ---- */
+
+void txn_declare_lock(struct txn *txn, uint32_t shard, struct txn_lock lock)
+{
+    struct participant *part = txn_use_participant(txn, shard);
+    if (!part->is_whole)
+        txn_lock_append(&part->locks, lock);
+}
+
+void txn_declare_keys(struct txn *txn, const struct queued *command, bool may_write)
+{
+    struct command_key_list list;
+    command_key_list_init(&list, command->command, command->argv, command->argc);
+    for (int i = 0; i < list.count; i++) {
+        struct txn_lock lock = exec_lock_of_key(0, command->argv[list.keys[i].position], may_write);
+        if ((list.keys[i].flags & KEY_NOT_KEY) == 0)
+            txn_declare_lock(txn, txn_shard_of_key(txn, lock.key), lock);
+    }
+    command_key_list_fini(&list);
+}
+
+void txn_declare_lazily(struct txn *txn, const struct call *c)
+{
+    txn->undeclared = c;
+}
+
+static void declare_if_needed(struct txn *txn, const struct txn_call *calls, size_t count)
+{
+    const struct call *c = txn->undeclared;
+    bool names_all_keys = count > 1;
+    txn->undeclared = NULL;
+    for (size_t i = 0; i < count && names_all_keys; i++)
+        names_all_keys = bytes_is_word(calls[i].argv[0], c->command->name);
+    if (!names_all_keys)
+        txn_declare_keys(txn, &(struct queued){c->command, c->argv, c->argc},
+                         exec_command_writes(c->command));
+}
+
+bool txn_require_all_shards(struct txn *txn)
+{
+    if (txn->scope == TXN_SCOPE_ALL_SHARDS)
+        return txn->stage != TXN_IDLE;
+    txn->scope = TXN_SCOPE_ALL_SHARDS;
+    txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
+    return false;
+}
+
+void txn_add_step_flags(struct txn *txn, uint16_t flags)
+{
+    txn->step_flags |= flags;
+}
+
+/* ---- rounds ---- */
+
+/* Returns false if the step cannot be sent, which ends the attempt. */
+static bool check_step(struct txn *txn, struct participant *part)
+{
+    if (part->locks.size + part->commands.size > TXN_MESSAGE_MAX) {
+        txn_fail(txn, BYTES_LITERAL("ERR the request is too large for a transaction over several "
+                                    "shards"));
+        return false;
+    }
+    if (!part->is_started)
+        part->leader = coordinators_find_leader(txn->coordinators, part->shard);
+    if (part->leader.node == 0)
+        txn_end_attempt(txn, TXN_END_NO_LEADER, part->shard);
+    return part->leader.node != 0;
+}
+
+static void send_step(struct txn *txn, struct participant *part)
+{
+    uint16_t flags = (uint16_t)(txn->step_flags | (txn->is_queued ? TXN_MAY_WAIT : 0) |
+                                (part->is_whole && !part->is_started ? TXN_WHOLE_SHARD : 0) |
+                                (txn_run(txn)->call.keeps_access ? TXN_NO_TOUCH : 0));
+    txn_send(txn, part,
+             (struct txn_message){.kind = TXN_STEP,
+                                  .flags = flags,
+                                  .time_us = txn->time_us,
+                                  .locks = buf_bytes(&part->locks),
+                                  .payload = buf_bytes(&part->commands)},
+             true);
+    part->needs_step = false;
+    buf_clear(&part->locks);
+    buf_clear(&part->commands);
+}
+
+/* `only` is the one shard that takes part in the round, or SHARD_ALL. All leaders are checked
+ * first, so that no lock is taken while a shard has none. */
+static bool run_round(struct txn *txn, uint32_t only)
+{
+    uint32_t steps = 0;
+    bool has_locks = false;
+    if (txn->stage == TXN_IDLE)
+        return false;
+    for (uint32_t i = 0; i < txn->count; i++) {
+        struct participant *part = &txn->participants[i];
+        has_locks |= part->is_started;
+        if (!part->needs_step || (only != SHARD_ALL && part->shard != only))
+            continue;
+        if (!check_step(txn, part))
+            return false;
+        steps++;
+    }
+    txn->is_queued = steps == 1 && !has_locks;
+    for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {
+        struct participant *part = &txn->participants[i];
+        if (part->needs_step && (only == SHARD_ALL || part->shard == only))
+            send_step(txn, part);
+    }
+    return txn_await_answers(txn);
+}
+
+bool txn_lock_first_shard(struct txn *txn)
+{
+    return run_round(txn, txn->first->id);
+}
+
+bool txn_lock_declared(struct txn *txn)
+{
+    return run_round(txn, SHARD_ALL);
+}
+
+bool txn_await_contended_locks(struct txn *txn)
+{
+    if (txn_follows_conflict(txn)) {
+        (void)txn_use_participant(txn, txn->troubled_shard);
+        if (!run_round(txn, txn->troubled_shard))
+            return false;
+    }
+    txn->time_us = txn->first->now_us;
+    return txn->stage != TXN_IDLE;
+}
+
+/* ---- results ---- */
+
+static bool add_events(struct txn *txn, struct bytes rest)
+{
+    struct txn_event event;
+    while (txn_event_next(&rest, &event) && event.database < HOT_DATABASES)
+        exec_store_event(txn->request, event.database, event.name, event.key);
+    return rest.size == 0;
+}
+
+static void read_result(struct txn *txn, struct txn_call *call)
+{
+    struct participant *part = txn_find_participant(txn, call->shard);
+    struct txn_result *result = &call->result;
+    if (!txn_result_next(&part->results, result) || !add_events(txn, result->events)) {
+        txn_fail(txn, BYTES_LITERAL("ERR the leader of a shard has sent an invalid result"));
+        return;
+    }
+    buf_append(&txn->changes, result->changes);
+    call_count_changes(&txn_run(txn)->call, result->changed_keys);
+    txn_count_lookups(txn, result->hits, result->misses);
+    if ((result->flags & TXN_RESULT_FAILS_RUN) == 0)
+        return;
+    struct bytes reply = result->reply;
+    txn_fail(txn, reply.size > 3 && reply.data[0] == '-'
+                      ? bytes_of(reply.data + 1, reply.size - 3)
+                      : BYTES_LITERAL("ERR the request was ended"));
+}
+
+bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count)
+{
+    if (txn->stage == TXN_IDLE)
+        return false;
+    if (txn->undeclared != NULL)
+        declare_if_needed(txn, calls, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct txn_call *call = &calls[i];
+        txn_command_append(&txn_use_participant(txn, call->shard)->commands, call->database,
+                           call->flags, call->argv, call->argc);
+    }
+    if (txn_find_participant(txn, txn->first->id) == NULL)
+        (void)txn_use_participant(txn, txn->first->id); /* The decision needs a part. */
+    if (!run_round(txn, SHARD_ALL))
+        return false;
+    for (size_t i = 0; i < count && txn->stage != TXN_IDLE; i++)
+        read_result(txn, &calls[i]);
+    return txn->stage != TXN_IDLE;
+}
+
+/* ---- for the rules ---- */
+
+struct exec *txn_exec(const struct txn *txn)
+{
+    return txn->coordinators->exec;
+}
+
+uint32_t txn_shard_of_key(const struct txn *txn, struct bytes key)
+{
+    return exec_shard_of_key(txn_exec(txn), key);
+}
+
+uint8_t txn_reply_flags(const struct call *c)
+{
+    return (uint8_t)((c->reply.protocol == 3 ? TXN_COMMAND_RESP3 : 0) |
+                     (c->reply.protocol == REPLY_STORED ? TXN_COMMAND_STORED : 0) |
+                     (c->in_script ? TXN_COMMAND_IN_SCRIPT : 0));
+}
+
+void txn_pass_reply(struct call *c, const struct txn_result *result)
+{
+    reply_append(&c->reply, result->reply);
+    if ((result->flags & TXN_RESULT_FAILED) != 0)
+        call_note_error(c);
+}
+
+void txn_add_event(struct txn *txn, char event_class, struct txn_event event)
+{
+    if (exec_is_event_class_enabled(txn_exec(txn), event_class))
+        exec_store_event(txn->request, event.database, event.name, event.key);
+}
+
+void txn_count_lookups(struct txn *txn, uint32_t hits, uint32_t misses)
+{
+    call_add_lookups(&txn_run(txn)->call, hits, misses);
+}
+
+void txn_set_abort_error(struct txn *txn, const char *error)
+{
+    exec_set_abort_error(txn_run(txn), error);
+}
+
+struct buf *txn_changes(struct txn *txn)
+{
+    return &txn->changes;
+}

@@ -1,0 +1,161 @@
+/* The state of the coordinators, which only the files of this folder use. */
+#pragma once
+
+#include "base/hash_index.h"
+#include "exec/coordinator/coordinators.h"
+#include "exec/coordinator/steps.h"
+#include "exec/run/run.h"
+#include "txn/wire.h"
+
+/* The leader of a shard, as this node sees it. */
+struct leader_view {
+    uint64_t node; /* for txn_wire_send; 0: none is known */
+    uint64_t term;
+};
+
+/* The part of an attempt in one shard, as its coordinator sees it. */
+struct participant {
+    uint32_t shard;
+    struct leader_view leader; /* set by the first STEP */
+    uint64_t term;             /* of the part; 0 until its first RESULT */
+    uint64_t prepared_index;   /* of its P row; 0: none */
+    bool is_whole;
+    bool needs_step; /* The next round sends a STEP, with `locks` and `commands`. */
+    bool is_started; /* A STEP was sent. */
+    bool is_awaited; /* A RESULT or a VOTE is missing. */
+    bool has_changes;
+    bool has_voted;
+    struct buf locks, commands;
+    struct bytes results; /* of the last round, as far as they are not read yet */
+};
+
+/*   TXN_IDLE --txn_begin_attempt--> TXN_EXECUTING --txn_collect_votes--> TXN_VOTING
+ *      ^                                 |                                   |
+ *      +--------- txn_end_attempt -------+--------- txn_end_attempt, txn_decide */
+enum txn_stage { TXN_IDLE, TXN_EXECUTING, TXN_VOTING };
+
+/* Why an attempt has ended without a decision. */
+enum txn_end {
+    TXN_END_NONE,
+    TXN_END_CONFLICT,  /* The next attempt first waits for a lock in `troubled_shard`. */
+    TXN_END_NO_LEADER, /* The part in `troubled_shard` is lost, or could not be created. */
+    TXN_END_REPEAT,    /* The next attempt needs other flags, and begins at once. */
+    TXN_END_FINAL,     /* There is no next attempt. */
+};
+
+/* The attempt that has left waiters in the queues of its keys. */
+struct txn_waiters {
+    struct hash_node by_id; /* coordinators->blocked */
+    struct txn_id id;
+    struct buf places; /* struct waiter_place; empty: there is no such attempt */
+    bool is_woken;
+};
+
+struct waiter_place {
+    uint32_t shard;
+    struct leader_view leader;
+};
+
+/* Memory that is freed all at once. */
+struct txn_memory {
+    struct txn_chunk *newest;
+    size_t used; /* bytes of the newest chunk */
+};
+
+/* A request over several shards, from its first attempt until it is complete. */
+struct txn {
+    struct list link;       /* coordinators->all, or coordinators->unused */
+    struct list delay_link; /* coordinators->delayed */
+    struct hash_node by_id; /* coordinators->running, unless the stage is TXN_IDLE */
+    struct coordinators *coordinators;
+    struct request *request;
+    struct exec_shard *first;
+    struct txn_age age;
+    uint64_t began_us;            /* since boot, like the next two */
+    uint64_t leaderless_since_us; /* 0: the last attempt has found all leaders */
+    uint64_t delay_end_us;
+    uint16_t step_flags; /* of each STEP */
+    enum txn_scope scope;
+    struct buf contended; /* (shard:le32 lock)*: the locks at which earlier attempts have died */
+    struct txn_waiters waiters;
+
+    /* The present attempt. */
+    struct txn_id id;
+    enum txn_stage stage;
+    enum txn_end end;
+    uint32_t troubled_shard;
+    uint64_t time_us;
+    bool is_suspended;  /* The fiber waits for txn_wake. */
+    bool is_queued;     /* The only step of the attempt may wait for a lock, and holds none. */
+    bool lacks_changes; /* A part has changes, but has not described them. */
+    const struct call *undeclared; /* see txn_declare_lazily */
+    uint32_t awaited_count;
+    uint32_t count, capacity; /* of `participants`; the unused ones keep their buffers */
+    struct participant *participants;
+    struct buf changes;
+    struct txn_memory memory;
+    /* For each shard, its position in `participants`. Never cleared: a value is valid if the
+     * participant at this position has this shard. */
+    uint16_t positions[];
+};
+
+enum { TXN_KNOWN_SCRIPTS = 1024 };
+
+struct coordinators {
+    struct exec *exec;
+    struct txn_wire *wire;
+    struct list all, unused, delayed; /* struct txn; `delayed` is ordered by delay_end_us */
+    uint32_t unused_count;
+    uint32_t voting_count;
+    struct hash_index running, blocked;
+    uint64_t last_number;
+    struct buf positions; /* memory for a D row */
+    struct txn_counters counters;
+    /* Hashes of the scripts that have needed several shards. A collision replaces the older one. */
+    uint64_t scripts[TXN_KNOWN_SCRIPTS];
+    uint32_t script_count;
+    bool has_new_leaders; /* `leaders` has changed since the transactions were compared with it. */
+    struct leader_view leaders[];
+};
+
+static inline struct run *txn_run(const struct txn *txn)
+{
+    return txn->request->wait.run;
+}
+
+/* ---- participants.c ---- */
+
+struct leader_view coordinators_find_leader(struct coordinators *coordinators, uint32_t shard);
+
+struct participant *txn_find_participant(const struct txn *txn, uint32_t shard); /* NULL: none */
+/* Returns the participant, which is created if necessary, and sets its needs_step. The result is
+ * valid until the next call. */
+struct participant *txn_use_participant(struct txn *txn, uint32_t shard);
+
+/* Fills in the id, the age, the shard and the term, and sends the message. If `is_awaited` is true,
+ * the participant must answer. Ends the attempt if the message cannot be sent. */
+void txn_send(struct txn *txn, struct participant *to, struct txn_message message, bool is_awaited);
+
+/* Suspends the fiber until all awaited participants have answered. Returns false if the attempt has
+ * ended. */
+MUST_USE bool txn_await_answers(struct txn *txn);
+
+/* txn_suspend suspends the fiber until txn_wake is called, which has no effect at other times. */
+void txn_suspend(struct txn *txn);
+void txn_wake(struct txn *txn);
+
+/* Aborts all parts, and makes the run fail, so that it executes nothing more. `shard` is the cause,
+ * if there is one. No effect in the stage TXN_IDLE. */
+void txn_end_attempt(struct txn *txn, enum txn_end end, uint32_t shard);
+/* Sets the stage TXN_IDLE, and sends nothing. */
+void txn_leave_attempt(struct txn *txn);
+void txn_abort_parts(struct txn *txn);
+
+void txn_free_memory(struct txn *txn);
+
+/* ---- waiters.c ---- */
+
+/* Sends TXN_ENDS_WAIT to the parts of the attempt that has left waiters, if there is one. */
+void txn_end_waiters(struct txn *txn);
+/* Makes the request run again if it is blocked, or as soon as it is. */
+void txn_wake_waiters(struct txn *txn);

@@ -1,0 +1,426 @@
+#include "exec/request/over_shards.h"
+
+#include "codec/change_writer.h"
+#include "codec/gather.h"
+#include "commands/call_run.h"
+#include "exec/coordinator/coordinators.h"
+#include "exec/request/once.h"
+#include "exec/request/prepare.h"
+#include "exec/request/transaction.h"
+#include "exec/request/watched_keys.h"
+#include "exec/run/reports.h"
+#include "exec/run/suspend.h"
+#include "exec/run/undo.h"
+#include "exec/spread/spread.h"
+#include "exec/state/events.h"
+#include "exec/state/queue.h"
+#include "forward/report.h"
+
+/* A round of queued commands ends at this size, because each round copies its commands. */
+enum { ROUND_SIZE_MAX = 4 << 20 };
+
+/* ---- the steps of a command ---- */
+
+/* Finds the only shard of a command; *shard is ROUTER_NONE if it has no keys. */
+static bool find_only_shard(const struct exec *exec, const struct queued *command, uint32_t *shard)
+{
+    *shard = ROUTER_NONE;
+    return (command->command->runs & RUN_ALL_SHARDS) == 0 &&
+           router_find_shard_of_command(exec_router(exec), command->command, command->argv,
+                                        command->argc, shard) &&
+           !spread_has_undeclared_keys(command->command, command->argv, command->argc);
+}
+
+static void announce_read(const struct run *run, const struct queued *command)
+{
+    const struct exec_callbacks *callbacks = &run->exec->callbacks;
+    bool may_block = (command->command->flags & CMD_BLOCKING) != 0 && !run->call.in_transaction;
+    if ((command->command->flags & CMD_READONLY) != 0 && !may_block && callbacks->read != NULL &&
+        run->request->session != NULL)
+        callbacks->read(callbacks->context, run->request->session, command);
+}
+
+/* The other node may have other names for its commands (rename-command). */
+static struct txn_call make_call(struct run *run, uint32_t shard, const struct queued *command)
+{
+    const struct command_table *table = run->exec->table;
+    struct txn_call call = {.shard = shard == ROUTER_NONE ? run->shard->id : shard,
+                            .database = (uint8_t)run->call.database,
+                            .flags = txn_reply_flags(&run->call),
+                            .argv = command->argv,
+                            .argc = command->argc};
+    if (command_table_before_renames(table) == table)
+        return call;
+    size_t size = (size_t)command->argc * sizeof(*command->argv);
+    struct bytes *argv = memcpy(txn_allocate(exec_txn_of_run(run), size), command->argv, size);
+    argv[0] = bytes_of_string(command_table_find(table, argv[0])->name);
+    call.argv = argv;
+    return call;
+}
+
+static void run_on_shard(struct run *run, uint32_t shard, const struct queued *command)
+{
+    struct txn_call call = make_call(run, shard, command);
+    if (txn_execute(exec_txn_of_run(run), &call, 1))
+        txn_pass_reply(&run->call, &call.result);
+}
+
+/* Each part has described FLUSHALL, FLUSHDB or SWAPDB for its own slots. */
+static void replace_changes(struct run *run, size_t begin)
+{
+    const struct call *c = &run->call;
+    struct buf *changes = txn_changes(exec_txn_of_run(run));
+    struct change_writer writer = {0};
+    bool is_swap = !command_flushes(c->command);
+    bool is_one = strcmp(c->command->name, "flushdb") == 0;
+    changes->size = begin;
+    if (c->has_failed || (is_swap && bytes_equal(c->argv[1], c->argv[2])))
+        return;
+    change_writer_select(&writer, is_one ? c->database : 0, bytes_of(NULL, 0));
+    change_begin_kind(&writer, CHANGE_DATABASES,
+                      is_swap  ? "SWAPDB"
+                      : is_one ? "FLUSHDB"
+                               : "FLUSHALL");
+    for (int i = 1; is_swap && i < c->argc; i++)
+        change_add(&writer, c->argv[i]);
+    buf_append(changes, buf_bytes(&writer.bytes));
+    change_writer_fini(&writer);
+}
+
+/* Returns whether a command for the whole database uses the shard. Without transactions over other
+ * nodes, these are the shards of this node, as outside of MULTI. */
+static bool includes_shard(const struct run *run, uint32_t shard)
+{
+    return txn_has_part(exec_txn_of_run(run), shard);
+}
+
+/* The shards are taken from a random one on, because RANDOMKEY replies the first key. */
+static void run_on_all_shards(struct run *run, const struct queued *command)
+{
+    struct txn *txn = exec_txn_of_run(run);
+    struct call *c = &run->call;
+    uint32_t shard_count = run->exec->shard_count;
+    struct txn_call *calls = txn_allocate(txn, shard_count * sizeof(*calls));
+    size_t count = 0, changes_begin = txn_changes(txn)->size, reply_begin = c->reply.out->size;
+    for (uint32_t i = 0; i < shard_count; i++) {
+        uint32_t shard = (uint32_t)((c->random % shard_count + i) % shard_count);
+        if (includes_shard(run, shard))
+            calls[count++] = make_call(run, shard, command);
+    }
+    if (!txn_execute(txn, calls, count))
+        return;
+    struct gather gather = {0};
+    for (size_t i = 0; i < count && !gather_add(&gather, calls[i].result.reply); i++)
+        continue;
+    gather_finish(&gather, &c->reply);
+    if (c->reply.out->size > reply_begin && c->reply.out->data[reply_begin] == '-')
+        call_note_error(c);
+    if (exec_command_writes(c->command))
+        replace_changes(run, changes_begin);
+}
+
+/* SCAN continues in the shard of its cursor. DEBUG uses the shard of its key, if it has one. */
+static void run_on_database(struct run *run, const struct queued *command)
+{
+    if (!txn_require_all_shards(exec_txn_of_run(run)))
+        return;
+    bool is_scan = command_has_trait(command->command, TRAIT_CURSOR);
+    if (!is_scan && (command->command->flags & CMD_ADMIN) == 0) {
+        run_on_all_shards(run, command);
+        return;
+    }
+    uint32_t shard = is_scan             ? exec_shard_of_cursor(run->exec, command->argv[1])
+                     : command->argc > 2 ? exec_shard_of_key(run->exec, command->argv[2])
+                                         : run->shard->id;
+    while (shard < run->exec->shard_count && !includes_shard(run, shard))
+        shard++;
+    run_on_shard(run, shard < run->exec->shard_count ? shard : run->shard->id, command);
+}
+
+void exec_run_command_over_shards(struct run *run)
+{
+    struct txn *txn = exec_txn_of_run(run);
+    struct call *c = &run->call;
+    const struct queued command = {c->command, c->argv, c->argc};
+    uint32_t shard;
+    announce_read(run, &command);
+    if ((c->command->runs & RUN_SCRIPT) != 0) {
+        call_run(c);
+    } else if ((c->command->runs & RUN_LOCAL) != 0) {
+        /* Its effect is not undone, so it runs when a conflict has become unlikely. */
+        if (command_has_trait(c->command, TRAIT_SELECTS) || command_publishes(c->command) ||
+            c->in_script || txn_lock_declared(txn))
+            call_run(c);
+    } else if ((c->command->runs & RUN_ALL_SHARDS) != 0) {
+        run_on_database(run, &command);
+    } else if (!find_only_shard(run->exec, &command, &shard)) {
+        bool continues = spread_run(txn, c);
+        ASSERT(continues || run->is_aborted || exec_run_has_failed(run));
+    } else {
+        run_on_shard(run, shard, &command);
+    }
+    txn_end_command(txn);
+}
+
+static size_t size_of_command(const struct queued *command)
+{
+    size_t size = sizeof(struct txn_call);
+    for (int i = 0; i < command->argc; i++)
+        size += command->argv[i].size;
+    return size;
+}
+
+int exec_run_queued_steps(struct run *run, const struct queued *queue, int count,
+                          void (*finish)(struct run *run, size_t reply_begin))
+{
+    struct txn *txn = exec_txn_of_run(run);
+    struct buf calls = {0};
+    int taken = 0;
+    uint32_t shard;
+    for (size_t size = 0; taken < count && size < ROUND_SIZE_MAX; taken++) {
+        if ((queue[taken].command->runs & (RUN_LOCAL | RUN_SCRIPT)) != 0 ||
+            !find_only_shard(run->exec, &queue[taken], &shard))
+            break;
+        struct txn_call call = make_call(run, shard, &queue[taken]);
+        announce_read(run, &queue[taken]);
+        buf_append(&calls, bytes_of(&call, sizeof(call)));
+        size += size_of_command(&queue[taken]);
+    }
+    struct txn_call *first = (void *)calls.data;
+    bool has_results = taken > 0 && txn_execute(txn, first, (size_t)taken);
+    for (int i = 0; i < taken && has_results; i++) {
+        size_t reply_begin = run->call.reply.out->size;
+        call_set_command(&run->call, queue[i].command, queue[i].argv, queue[i].argc);
+        call_begin_inner(&run->call, 0);
+        txn_pass_reply(&run->call, &first[i].result);
+        finish(run, reply_begin);
+    }
+    buf_free(&calls);
+    txn_end_command(txn);
+    return taken;
+}
+
+/* ---- what a request locks ---- */
+
+static bool may_write_keys(struct exec *exec, const struct queued *command)
+{
+    return exec_command_writes(command->command) ||
+           ((command->command->runs & RUN_SCRIPT) != 0 &&
+            !exec_script_is_readonly(exec, command->command, command->argv));
+}
+
+static void declare_queued_keys(struct run *run)
+{
+    const struct request *request = run->request;
+    for (int i = 0; i < request->queue_count; i++) {
+        const struct queued *queued = &request->queue[i];
+        if ((queued->command->runs & RUN_LOCAL) == 0)
+            txn_declare_keys(exec_txn_of_run(run), queued, may_write_keys(run->exec, queued));
+    }
+}
+
+static void declare_locks(struct run *run)
+{
+    struct txn *txn = exec_txn_of_run(run);
+    const struct request *request = run->request;
+    const struct queued own = {request->command, request->argv, request->argc};
+    if (request->token != NULL)
+        txn_declare_lock(txn, run->shard->id, (struct txn_lock){HOT_TOKENS, true, *request->token});
+    if (request->queue != NULL)
+        declare_queued_keys(run);
+    else if (run->has_scripts || request->token != NULL || txn_follows_conflict(txn))
+        txn_declare_keys(txn, &own, may_write_keys(run->exec, &own));
+    else
+        txn_declare_lazily(txn, &run->call);
+}
+
+static enum txn_scope find_scope(const struct request *request)
+{
+    if (exec_request_lists_keys(request))
+        return TXN_SCOPE_ALL_SHARDS;
+    return exec_request_changes_records(request) ? TXN_SCOPE_FIRST_SHARD : TXN_SCOPE_KEYS;
+}
+
+/* A part with a full disk accepts a command that only deletes, as it would from a client. */
+static uint16_t find_step_flags(const struct request *request)
+{
+    bool makes_room = request->queue == NULL && (request->command->runs & RUN_MAKES_ROOM) != 0;
+    return (uint16_t)((exec_has_flagged_write(request) && !makes_room ? TXN_WRITES : 0) |
+                      (exec_request_adds_data(request) ? TXN_ADDS_DATA : 0));
+}
+
+/* ---- an attempt ---- */
+
+/* Returns whether the token is new. Its lock is held, but admission has examined it before that. If
+ * another request has used it meanwhile, this one is admitted again, and gets the stored reply.
+ * After `true`, the token can be stored without a further wait. */
+static bool is_token_new(struct run *run)
+{
+    struct txn *txn = exec_txn_of_run(run);
+    struct request *request = run->request;
+    enum once_state state = ONCE_LOADING;
+    uint64_t gate;
+    while (state == ONCE_LOADING && txn_await_first_shard(txn)) {
+        state = exec_check_token(run->shard, request, &gate);
+        if (state == ONCE_LOADING && exec_wait_for_loads(run, RUN_KEEPS_NOTHING) == RUN_FAILED)
+            txn_fail(txn,
+                     BYTES_LITERAL("IOERR the reply of the token could not be read from disk"));
+    }
+    if (state != ONCE_NEW && state != ONCE_LOADING)
+        exec_start_run_again(run);
+    return state == ONCE_NEW;
+}
+
+static void execute_request(struct run *run)
+{
+    struct call *c = &run->call;
+    size_t reply_begin = c->reply.out->size;
+    exec_report_script(run);
+    if (run->request->queue != NULL)
+        exec_run_transaction(run);
+    else
+        exec_run_command_over_shards(run);
+    if (c->fails_run)
+        exec_fail_run_with_reply(run, reply_begin);
+}
+
+/* The events and messages of a request without a decision also need the first shard. */
+static bool commit_attempt(struct run *run, const struct once_reply *once)
+{
+    struct txn *txn = exec_txn_of_run(run);
+    bool stores_token = exec_once_stores_reply(once, run->request, &run->call);
+    if (run->is_aborted || exec_run_has_failed(run) || !txn_collect_votes(txn, stores_token))
+        return false;
+    while (!(stores_token && !is_token_new(run)) && !txn_decide(txn) && !run->is_aborted &&
+           !exec_run_has_failed(run))
+        continue;
+    if (!run->has_decision && run->request->result.unpublished.size > 0)
+        return txn_await_first_shard(txn);
+    return !run->is_aborted && !exec_run_has_failed(run);
+}
+
+static void prepare_call(struct run *run)
+{
+    exec_prepare_call_without_shard(run->exec, &run->call, run->request,
+                                    txn_time_us(exec_txn_of_run(run)));
+}
+
+static bool run_attempt(struct run *run)
+{
+    struct txn *txn = exec_txn_of_run(run);
+    struct request *request = run->request;
+    struct once_reply once;
+    txn_begin_attempt(txn);
+    declare_locks(run);
+    if (!txn_await_contended_locks(txn))
+        return false;
+    prepare_call(run);
+    if (request->token != NULL && !(txn_lock_first_shard(txn) && is_token_new(run)))
+        return false;
+    if (run->exec->is_memory_only) { /* The first part cannot undo, so nothing starts again. */
+        if (!txn_lock_declared(txn))
+            return false;
+        if (exec_request_may_write(request))
+            exec_set_abort_error(run, "INDETERMINATE A shard lost its leader during EXEC");
+    }
+    exec_begin_once(&once, request, &run->call);
+    execute_request(run);
+    bool is_committed = commit_attempt(run, &once);
+    exec_end_once(&once, run->shard, request, &run->call);
+    return is_committed;
+}
+
+static void discard_attempt(struct run *run)
+{
+    struct request *request = run->request;
+    request->reply.out->size = request->wait.reply_from;
+    if (run->call.block.has_new_state)
+        buf_free(&request->block_state);
+    exec_discard_messages_of_run(run);
+    prepare_call(run);
+}
+
+static void run_attempts(struct run *run)
+{
+    struct txn *txn = exec_txn_of_run(run);
+    const struct request *request = run->request;
+    bool is_committed;
+    while (!(is_committed = run_attempt(run))) {
+        discard_attempt(run);
+        if (!txn_restart(txn))
+            break;
+        exec_drop_held_reports(run);
+    }
+    if (is_committed && request->queue == NULL && run->has_scripts)
+        coordinators_note_script(run->exec->parts.coordinators, request->argv[1],
+                                 txn_count_parts(txn) > 1);
+    txn_end_run(txn, run->call.block.is_blocked);
+    exec_keep_or_undo_changes(run, request->wait.reply_from);
+}
+
+/* ---- for the other files of this folder ---- */
+
+enum exec_result exec_begin_over_shards(struct exec_shard *first, struct request *request)
+{
+    exec_leave_lock_queues(request); /* A script may have waited there as a request of one shard. */
+    if (request->wait.txn == NULL) {
+        request_set_txn(request, txn_new(first, request, find_scope(request)));
+        txn_add_step_flags(request->wait.txn, find_step_flags(request));
+    }
+    if (request->origin != NULL) /* No index of one shard describes what the request reads. */
+        report_set_seen(request->origin->report, 0);
+    struct run *run = exec_create_run(first->exec, request, first, false, run_attempts);
+    exec_prepare_call_without_shard(first->exec, &run->call, request, first->now_us);
+    return exec_resume_run(run);
+}
+
+static void free_txn(struct request *request)
+{
+    txn_free(request->wait.txn);
+    request_set_txn(request, NULL);
+}
+
+void exec_continue_over_shards(struct request *request, enum exec_result result)
+{
+    struct txn *txn = request->wait.txn;
+    if (result == EXEC_DONE)
+        free_txn(request);
+    else if (exec_is_blocked(request) && txn_is_woken(txn))
+        exec_make_request_ready(txn_exec(txn), request);
+}
+
+void exec_cancel_over_shards(struct request *request)
+{
+    if (request->wait.run != NULL)
+        txn_handle_disconnect(request->wait.txn);
+    else
+        free_txn(request);
+}
+
+bool exec_expects_several_shards(const struct exec *exec, const struct request *request)
+{
+    return (request->command->runs & RUN_SCRIPT) != 0 && exec_has_transactions(exec) &&
+           coordinators_know_script(exec->parts.coordinators, request->argv[1]);
+}
+
+bool exec_check_shard_of_command(struct run *run)
+{
+    const struct call *c = &run->call;
+    uint32_t shard;
+    if ((c->command->runs & RUN_LOCAL) != 0)
+        return true;
+    if (find_only_shard(run->exec, &(struct queued){c->command, c->argv, c->argc}, &shard) &&
+        (shard == ROUTER_NONE || shard == run->shard->id) && !parts_lock_key_of_call(run->shard, c))
+        return true;
+    if (run->is_replica)
+        exec_redirect_run(run);
+    else
+        exec_start_run_again(run);
+    return false;
+}
+
+const struct command *exec_find_step_command(struct bytes name)
+{
+    const struct command *command = spread_find_internal_command(name);
+    return command != NULL ? command : exec_find_watch_command(name);
+}

@@ -1,0 +1,301 @@
+#!/usr/bin/env python3
+"""Transactions, WATCH, scripts, ONCE and FLUSHALL on keys of several shards (L13)."""
+
+import atexit
+import functools
+import os
+import random
+import sys
+import threading
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from nodes import Nodes, fields  # noqa: E402
+from quoin import E, ask, asks, main, same, test, wait_for  # noqa: E402
+from resp import NULL_ARRAY, Error  # noqa: E402
+
+SHARDS = 4
+KEYS = B, C, D, A = "b", "c", "d", "a"  # of the shards 0 to 3
+quoin_test = test(only="quoin")
+
+TRANSFER = """redis.call('DECRBY', KEYS[1], 1)
+              return redis.call('INCRBY', KEYS[2] or ARGV[1], 1)"""
+
+
+def transact(client, *commands, end="EXEC"):
+    requests = [command.split() if isinstance(command, str) else command for command in commands]
+    replies = client.pipeline(["MULTI"], *requests, end.split())
+    same(replies[:-1], [b"OK"] + [b"QUEUED"] * len(requests))
+    return replies[-1]
+
+
+def calls_of(client, command):
+    lines = client("INFO", "commandstats").decode().split()
+    found = [line.split(":")[1] for line in lines if line.startswith(f"cmdstat_{command}:")]
+    return int(fields(found[0])["calls"]) if found else 0
+
+
+def run_threads(*functions):
+    failures = []
+
+    def run(function):
+        try:
+            function()
+        except BaseException as error:
+            failures.append(error)
+    threads = [threading.Thread(target=run, args=(function,)) for function in functions]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    if failures:
+        raise failures[0]
+
+
+# --- MULTI ---
+
+@quoin_test
+def a_transaction_uses_keys_of_all_shards(r, r3):
+    same(transact(r, "SET a 1", "RPUSH b x y", "INCR b", "MSET c 3 d 4", "MGET a c d", "PING",
+                  "SELECT 1", "SET a other", "LPOP b"),
+         [b"OK", 2, b"WRONGTYPE Operation against a key holding the wrong kind of value", b"OK",
+          [b"1", b"3", b"4"], b"PONG", b"OK", b"OK", None])
+    asks(r, ("GET a", b"other"), ("SELECT 0", "OK"), ("MGET a c d", [b"1", b"3", b"4"]))
+    same(transact(r3, "HSET h f v", "HGETALL h", "GET a")[1].dict(), {b"f": b"v"})
+
+
+@quoin_test
+def commands_for_the_whole_database_work_inside_transactions_and_scripts(r):
+    ask(r, "MSET a 1 b 2 c 3", "OK")
+    replies = transact(r, "SET d 4", "DBSIZE", "KEYS *", "FLUSHDB", "RANDOMKEY", "SET c 5",
+                       "RANDOMKEY", "SCAN 0")
+    same((replies[1], sorted(replies[2]), replies[4], replies[6], replies[7][1]),
+         (4, [b"a", b"b", b"c", b"d"], None, b"c", []))
+    ask(r, ["EVAL", "redis.call('SET', 'a', 1) return redis.call('DBSIZE')", 0], 2)
+    asks(r, ("SWAPDB 0 1", "OK"), ("DBSIZE", 0), ("SELECT 1", "OK"), ("MGET a c", [b"1", b"5"]),
+         ("SWAPDB 0 99", E("ERR DB index is out of range")), ("FLUSHALL", "OK"), ("DBSIZE", 0))
+
+
+@quoin_test
+def a_transaction_changes_records_together_with_keys(r):
+    library = "#!lua name=both\nredis.register_function('both', function(keys) " \
+              "return redis.call('MGET', keys[1], keys[2]) end)"
+    same(transact(r, "SET a 1", ["FUNCTION", "LOAD", library], "ACL SETUSER someone on",
+                  "SET d 2", "FCALL both 2 a d"), [b"OK", b"both", b"OK", b"OK", [b"1", b"2"]])
+    asks(r, ("FCALL both 2 d a", [b"2", b"1"]), ("ACL DELUSER someone", 1),
+         ("FUNCTION FLUSH", "OK"))
+
+
+@quoin_test
+def events_and_messages_have_the_order_of_their_commands(r, server):
+    ask(r, "CONFIG SET notify-keyspace-events K$", "OK")
+    with server.client() as listener:
+        listener("PSUBSCRIBE", "*")
+        wait_for(lambda: transact(r, "GET a", "GET b", "PUBLISH ready now")[2] == 1)
+        transact(r, "SET a 1", "PUBLISH middle m", "MSET b 1 d 1", "SET c 1")
+        channels = [listener.read()[2] for _ in range(6)]
+    same([name.split(b":")[-1] for name in channels], [b"ready", b"a", b"middle", b"b", b"d", b"c"])
+    ask(r, ["CONFIG", "SET", "notify-keyspace-events", ""], "OK")
+
+
+# --- WATCH ---
+
+def check_watches(client, other):
+    for changed in KEYS:
+        ask(client, ["WATCH", *KEYS], "OK")
+        ask(other, ["SET", changed, 0], "OK")
+        same(transact(client, "SET a 1"), NULL_ARRAY)
+        ask(client, "MSET a 0 b 0 c 0 d 0", "OK")  # Its finishes must not count as later changes.
+        for key in KEYS:
+            ask(client, ["WATCH", key], "OK")
+        same(transact(client, f"INCR {changed}", "INCR b")[0], 1)
+        asks(client, (["WATCH", changed], "OK"), ("UNWATCH", "OK"), ("WATCH unrelated", "OK"))
+        ask(other, "MSET a 0 b 0 c 0 d 0", "OK")
+        same(transact(client, "GET a", "GET b"), [b"0", b"0"])
+        ask(client, ["WATCH", changed], "OK")
+        ask(other, "MSET a 1 b 1 c 1 d 1", "OK")
+        same(transact(client), NULL_ARRAY)
+
+
+@quoin_test
+def exec_fails_if_a_watched_key_of_any_shard_has_changed(r, r3):
+    check_watches(r, r3)
+
+
+@quoin_test
+def a_watched_key_that_expires_makes_exec_fail(r, r3):
+    ask(r, "SET d 1", "OK")
+    r.pipeline(["PEXPIRE", "d", 200], ["WATCH", "d"])
+    was_alive = r("EXISTS", "d")
+    wait_for(lambda: r3("EXISTS", "d") == 0)
+    assert transact(r, "SET a 1", "SET d 2") == NULL_ARRAY or not was_alive
+
+
+@quoin_test
+def an_own_attempt_that_is_undone_does_not_change_a_watched_key(r):
+    ask(r, "WATCH a", "OK")
+    same(transact(r, "INCR a", "UNWATCH", ["EVAL", TRANSFER, 1, "a", "b"]), [1, b"OK", 1])
+    ask(r, "MGET a b", [b"0", b"1"])
+
+
+# --- scripts ---
+
+@quoin_test
+def a_script_that_starts_again_is_counted_and_published_once(r, server):
+    script = """redis.call('PUBLISH', 'channel', ARGV[1]) redis.call('INCR', KEYS[1])
+                return redis.call('INCR', 'b')"""
+    with server.client() as listener:
+        listener("SUBSCRIBE", "channel")
+        wait_for(lambda: transact(r, "GET a", "PUBLISH channel ready")[1] == 1)
+        before = calls_of(r, "incr")
+        for number in (1, 2, 3):
+            ask(r, ["EVAL", script, 1, "a", number], number)
+        same([listener.read()[2] for _ in range(4)], [b"ready", b"1", b"2", b"3"])
+    same((r("GET", "a"), calls_of(r, "incr") - before), (b"3", 6))
+
+
+@quoin_test
+def a_killed_script_changes_nothing_and_releases_its_locks(r, server):
+    ask(r, "MSET a 0 b 0", "OK")
+    with server.client() as looping:
+        looping.send("EVAL", "redis.call('MSET', 'a', 1, 'b', 1) "
+                             "while true do redis.call('GET', 'd') end", 2, "a", "b")
+        wait_for(lambda: r("SCRIPT", "KILL") == b"OK", what="the script to run")
+        assert b"Script killed" in looping.read()
+    asks(r, ("MGET a b", [b"0", b"0"]), ("SET d 1", "OK"))
+
+
+@quoin_test
+def a_request_that_fails_in_one_shard_changes_no_shard(r):
+    error = "ERR a script or transaction may fill at most 1 GB of strings with zeros"
+    ask(r, ["EVAL", "redis.call('SET', 'a', 1) for i = 1, 20000 do redis.call('DEL', 'b') "
+                    "redis.pcall('SETRANGE', 'b', 1e5, 'x') end", 0], E(error))
+    ask(r, "EXISTS a b", 0)
+
+
+# --- ONCE ---
+
+@quoin_test
+def a_request_with_a_token_takes_effect_once(r, r3):
+    token = f"token{random.random()}"
+    count = ["EVAL", "return redis.call('DBSIZE')", 0]
+    ask(r, "WATCH c", "OK")
+    for client in (r, r3, r):
+        ask(client, ["ONCE", token, "EVAL", TRANSFER, 1, "a", "b"], 1)
+        same(transact(client, "INCR d", "INCR c", count, end=f"ONCE {token}2 EXEC"), [1, 1, 4])
+    asks(r, ("MGET a b c d", [b"-1", b"1", b"1", b"1"]), (f"ONCE {token}3 DEL a b", 2),
+         ("SET b 1", "OK"), (f"ONCE {token}3 DEL a b", 2), ("GET b", b"1"))
+
+
+@quoin_test
+def a_token_that_several_clients_send_at_the_same_time_takes_effect_once(r, server):
+    prefix = f"token{random.random()}"
+
+    def send_all():
+        with server.client() as client:
+            for number in range(1, 21):
+                ask(client, ["ONCE", f"{prefix}-{number}", "EVAL", TRANSFER, 2, "a", "b"], number)
+    run_threads(send_all, send_all, send_all)
+    ask(r, "MGET a b", [b"-20", b"20"])
+
+
+# --- several clients ---
+
+def check_transfers(servers, rounds):
+    """Each way to move a unit meets each other one, in both directions."""
+    def move(seed):
+        choose = random.Random(seed)
+        with servers[seed % len(servers)].client() as client:
+            for _ in range(rounds):
+                source, target = choose.sample(KEYS, 2)
+                reply = choose.choice([
+                    lambda: transact(client, f"DECR {source}", f"INCR {target}"),
+                    lambda: client("EVAL", TRANSFER, 2, source, target),
+                    lambda: client("EVAL", TRANSFER, 1, source, target)])()
+                assert not isinstance(reply, Error), reply
+                same(sum(map(int, client("MGET", *KEYS))), 0)
+    with servers[0].client() as client:
+        ask(client, "MSET a 0 b 0 c 0 d 0", "OK")
+        before = sum(calls_of(server.client(), "decr") + calls_of(server.client(), "decrby")
+                     for server in servers)
+    run_threads(*[functools.partial(move, seed) for seed in range(6)])
+    same(sum(calls_of(server.client(), "decr") + calls_of(server.client(), "decrby")
+             for server in servers) - before, 6 * rounds)
+
+
+@quoin_test
+def conflicting_transactions_are_atomic_and_counted_once(server):
+    check_transfers([server], 30)
+
+
+@quoin_test
+def a_pipeline_keeps_its_order_around_transactions(r):
+    requests = [request for i in range(20) for request in (
+        ["SET", "a", i], ["MSET", "b", i, "d", i], ["INCR", "d"], ["MGET", "a", "b", "d"])]
+    same(r.pipeline(*requests)[3::4], [[b"%d" % i, b"%d" % i, b"%d" % (i + 1)] for i in range(20)])
+
+
+@quoin_test
+def a_tracking_client_learns_of_changes_in_all_shards(r, server):
+    with server.client(protocol=3) as caching:
+        asks(caching, ("CLIENT TRACKING ON", "OK"), ("MGET cached1 cached2 cached3", [None] * 3))
+        ask(r, "MSET cached3 1 cached2 1 cached1 1", "OK")
+        stale = {b"cached1", b"cached2", b"cached3"}
+        while stale:
+            keys = caching.read()[1]
+            stale = set() if keys is None else stale - set(keys)
+
+
+# --- several nodes ---
+
+@functools.cache
+def nodes():
+    """The leaders of the shards are on different nodes, and stay there."""
+    three = Nodes(3, shards=SHARDS, **{"cluster-enabled": "no", "appendfsync": "no"})
+    atexit.register(three.delete)
+    wait_for(lambda: len({three.leader(shard) for shard in range(SHARDS)}) == 3, 60,
+             "balanced leaders")
+    three.wait_for_leaders()
+    return three
+
+
+@quoin_test
+def transactions_through_all_nodes_are_atomic_and_counted_once(_):
+    check_transfers(list(nodes().servers.values()), 15)
+
+
+@quoin_test
+def keys_are_watched_at_their_leaders(_):
+    def run():  # EXEC may also fail because a leader has changed.
+        terms = [nodes().raft(1)[f"shard{shard}"].split("term=")[1].split(",")[0]
+                 for shard in range(SHARDS)]
+        try:
+            for number in nodes().servers:
+                with nodes()[number].client() as client, nodes()[1].client() as other:
+                    check_watches(client, other)
+        except AssertionError:
+            if all(f"term={term}," in nodes().raft(1)[f"shard{shard}"]
+                   for shard, term in enumerate(terms)):
+                raise
+            return False
+        return True
+    wait_for(run, 60, "a run without an election")
+
+
+@quoin_test
+def exec_fails_if_the_leader_of_a_watched_key_has_changed(_):
+    for number in nodes().servers:
+        with nodes()[number].client() as client:
+            ask(client, "WATCH a c", "OK")
+            old = nodes().leader(1)
+
+            def has_moved():
+                with nodes()[old].client() as admin:
+                    admin("RAFT", "TRANSFER", 1, old % 3 + 1)
+                return nodes().leader(1) != old
+            wait_for(has_moved, 30, "another leader")
+            ask(client, "WATCH c", "OK")
+            same(transact(client, "SET a 1"), NULL_ARRAY)
+
+
+main(shards=SHARDS)
