@@ -98,7 +98,9 @@ void hot_notify_watches_of_held(struct hot *hot, const struct held_changes *held
 void hot_prepare_held(struct hot *hot, struct held_changes *held, struct buf *deltas,
                       struct buf *rows);
 
-/* Makes the changes those of the open entry, and wakes the requests that wait for their keys. */
+/* Makes the changes those of the open entry, and wakes the requests that wait for their keys.
+ * After hot_prepare_held, the entry must close before a database is flushed: the sweep finds
+ * element rows only by their K rows. */
 void hot_release_held(struct hot *hot, struct held_changes *held);
 
 /* Adds commands to the C row of the open entry, if the change stream is on. */

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "hot_box.h"
+#include "keyspace/hot_held.h"
 #include "keyspace/slot.h"
 #include "codec/row_key.h"
 
@@ -67,6 +68,7 @@ struct world {
     size_t queued;
     bool is_touched[DATABASES][KEYS]; /* keys that the open entry has changed */
     bool is_flushed[DATABASES];
+    uint64_t finish_index; /* of the entry with the last prepared part, which must not flush */
     struct hot_box_load loads[LOADS_MAX];
     size_t load_count;
     struct hot_box_slice slices[2]; /* slices for the filters of the leader and of the follower */
@@ -443,6 +445,8 @@ static void abandon_loads(struct world *world, const struct keyspace *keyspace)
 
 static void do_flush(struct world *world, int d)
 {
+    if (world->finish_index == world->next_index)
+        return;
     open_entry(world);
     const struct keyspace *old = hot_flush_database(world->leader, d);
     abandon_loads(world, old);
@@ -646,6 +650,79 @@ static void step_load(struct world *world)
     world->loads[at] = world->loads[--world->load_count];
 }
 
+/* ---- held changes ---- */
+
+static void run_held_commands(struct world *world, struct held_changes *held)
+{
+    static void (*const COMMANDS[])(struct world * world, int d, int k) = {
+        do_delete, do_expire, do_rename, do_set_int, do_write, do_write, do_set};
+    open_entry(world);
+    hot_begin_holding(world->leader, held);
+    for (uint64_t i = prng_below(&world->prng, 6); i > 0; i--)
+        COMMANDS[prng_below(&world->prng, COUNT_OF(COMMANDS))](
+            world, (int)prng_below(&world->prng, 2), (int)prng_below(&world->prng, KEYS / 2));
+    check_counts(world->leader, &world->executed);
+    (void)hot_end_holding(world->leader);
+    check_counts(world->leader, &world->logged);
+    assert_false(hot_has_changes(world->leader));
+    close_entry(world);
+    (void)hot_page_out_all(world->leader);
+    step_load(world);
+}
+
+/* The rows of the P row alone must give the same values as the finish. */
+static void prepare_held_changes(struct world *world, struct held_changes *held)
+{
+    struct buf deltas = {0}, rows = {0};
+    struct row_map folded = {0};
+    hot_prepare_held(world->leader, held, &deltas, &rows);
+    world->finish_index = world->next_index;
+    row_map_copy(&folded, &world->rows);
+    struct hot *heir = hot_box_restore(&folded, SEED, 0);
+    hot_set_term(heir, 1);
+    hot_open_entry(heir, 1);
+    hot_add_prepared_part(
+        heir, &(struct txn_prepared){.deltas = buf_bytes(&deltas), .rows = buf_bytes(&rows)});
+    buf_clear(&deltas);
+    hot_close_entry(heir, &deltas);
+    row_map_fold(&folded, buf_bytes(&deltas));
+    hot_handle_own_applied_entry(heir, 1, buf_bytes(&deltas));
+    hot_drop_changed_keys(heir, buf_bytes(&rows));
+    hot_box_check_rows(&folded);
+    check_counts(heir, &world->executed);
+    for (int k = 0; k < 2 * KEYS; k++)
+        check_value(heir, k / KEYS, k % KEYS, &world->executed, &folded);
+    hot_free(heir);
+    row_map_free(&folded);
+    buf_free(&deltas);
+    buf_free(&rows);
+}
+
+/* Runs a part with three steps, whose changes are released into the open entry, or dropped. */
+static void run_part(struct world *world)
+{
+    struct held_changes held;
+    while (world->queued > 0 || world->leader->is_open) {
+        apply_entry(world, true);
+        close_entry(world);
+    }
+    held_init(&held, false);
+    for (int i = 0; i < 3; i++)
+        run_held_commands(world, &held);
+    while (world->load_count > 0)
+        step_load(world);
+    open_entry(world);
+    if (prng_chance(&world->prng, 500000))
+        prepare_held_changes(world, &held);
+    if (prng_chance(&world->prng, 700000)) {
+        hot_release_held(world->leader, &held);
+        return;
+    }
+    hot_drop_held(world->leader, &held);
+    model_copy(&world->executed, &world->logged);
+    memset(world->is_touched, 0, sizeof(world->is_touched));
+}
+
 /* ---- losing and winning leadership ---- */
 
 static void forget_gates(struct model *model)
@@ -773,6 +850,8 @@ static void step(struct world *world)
         step_down(world);
     else if (what < 192)
         replay(world);
+    else if (what < 194)
+        run_part(world);
     else if (what < 199)
         check_counts(world->leader, &world->executed);
     else

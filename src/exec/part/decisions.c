@@ -33,7 +33,7 @@ struct decision {
 struct decisions {
     struct exec *exec;
     struct txn_wire *wire;
-    struct parts_coordinators coordinators;
+    const struct parts_coordinators *coordinators;
     struct hash_index by_id;
     struct list all;
     uint64_t deletable_count;
@@ -41,7 +41,7 @@ struct decisions {
 };
 
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
-                                struct parts_coordinators coordinators)
+                                const struct parts_coordinators *coordinators)
 {
     struct decisions *decisions =
         mem_zero(sizeof(*decisions) + exec->shard_count * sizeof(*decisions->deletable));
@@ -127,7 +127,7 @@ static void send_commit(const struct decisions *decisions, const struct decision
 
 static void report(struct decisions *decisions, struct decision *decision)
 {
-    const struct parts_coordinators *coordinators = &decisions->coordinators;
+    const struct parts_coordinators *coordinators = decisions->coordinators;
     struct txn_position position;
     for (struct bytes rest = buf_bytes(&decision->unfinished); txn_position_next(&rest, &position);)
         send_commit(decisions, decision,
@@ -172,7 +172,7 @@ void decisions_answer_query(struct decisions *decisions, uint64_t node,
                             const struct txn_message *query)
 {
     const struct exec_shard *es = &decisions->exec->shards[query->id.shard];
-    const struct parts_coordinators *coordinators = &decisions->coordinators;
+    const struct parts_coordinators *coordinators = decisions->coordinators;
     const struct decision *decision = find_decision(decisions, query->id);
     if (!exec_leads(es) || es->leadership.term < query->id.term ||
         (!shard_may_execute(es->shard) && !NODE_MUTANT(txn_report_before_ready)))

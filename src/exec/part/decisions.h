@@ -6,9 +6,9 @@
 
 struct decisions;
 
-/* Borrows the wire. */
+/* Borrows the wire and the coordinators. */
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
-                                struct parts_coordinators coordinators);
+                                const struct parts_coordinators *coordinators);
 void decisions_free(struct decisions *decisions);
 
 /* Adds a D row to the open entry of the shard id.shard. */

@@ -170,7 +170,7 @@ struct parts *parts_new(struct exec *exec, struct txn_wire *wire,
     parts->exec = exec;
     parts->wire = wire;
     parts->coordinators = coordinators;
-    parts->decisions = decisions_new(exec, wire, coordinators);
+    parts->decisions = decisions_new(exec, wire, &parts->coordinators);
     list_init(&parts->all);
     list_init(&parts->waiting);
     list_init(&parts->steps);

@@ -62,7 +62,7 @@ MUST_USE enum parts_commit_verdict parts_commit(struct parts *parts,
 
 /* For a request of one shard that runs a script or SORT: returns whether a transaction locks a key
  * of the command that `c` is about to execute. The run must then be undone, and start again as a
- * transaction. Keys that the request has declared are never locked. */
+ * transaction. */
 bool parts_lock_key_of_call(const struct exec_shard *es, const struct call *c);
 
 /* ---- for the phases of a turn ---- */

@@ -188,6 +188,7 @@ bool step_begin(struct part *part, const struct txn_message *message)
     step->request.queue_count = input.count;
     step->traits.writes = (input.flags & TXN_WRITES) != 0;
     step->traits.adds_data = (input.flags & TXN_ADDS_DATA) != 0;
+    step->traits.arrival_us = part->parts->exec->now.boot_us;
     step->is_open = true;
     step->is_idle = false;
     exec_make_request_ready(part->parts->exec, &step->request);

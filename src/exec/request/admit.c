@@ -232,6 +232,14 @@ static struct admission refuse_during_stall(struct exec_shard *es, const struct 
         .verdict = ADMIT_REFUSE, .error = es->stall.reason, .error_prefix = "CLUSTERDOWN "};
 }
 
+/* The only victims may be keys that the transaction of a step has locked, so its wait is short. */
+static bool may_wait_for_evictions(const struct exec *exec, const struct request *request)
+{
+    enum { STEP_WAIT_US = 200000 };
+    return !NODE_MUTANT(writes_do_not_wait_for_evictions) &&
+           (request->step == NULL || exec->now.boot_us - request->step->arrival_us < STEP_WAIT_US);
+}
+
 /* Decides what happens to a request if the data of the shard have a limit. Scripts are admitted
  * even if there is no room, because they may only read or delete. While writes are refused, only
  * requests that write nothing arrive here. */
@@ -242,7 +250,7 @@ static struct admission admit_if_there_is_room(struct exec_shard *es, const stru
         (!adds_data && !(exec_request_runs_scripts(request) && exec_request_may_write(request))))
         return admit_to_run(es);
     enum exec_room room = exec_make_room(es);
-    if (room == ROOM_AWAITED && !NODE_MUTANT(writes_do_not_wait_for_evictions))
+    if (room == ROOM_AWAITED && may_wait_for_evictions(es->exec, request))
         return admit_to_queue(es);
     return room == ROOM_NONE && adds_data ? refuse_write(es, request, EXEC_NO_ROOM)
                                           : admit_to_run(es);

@@ -170,6 +170,7 @@ struct request_step {
     uint32_t shard;
     bool is_whole;          /* Its part locks the whole shard. */
     bool writes, adds_data; /* A command of the transaction does this, in any shard. */
+    uint64_t arrival_us;    /* since boot */
 };
 
 /* What a request has done. Valid when the request is complete. */

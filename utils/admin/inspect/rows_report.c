@@ -7,12 +7,12 @@
 #include "store/meta.h"
 #include "codec/row_key.h"
 
-static const char kinds[] = "EGKMNST";
+static const char kinds[] = "DEGKMNPST";
 
 size_t row_kind_index(struct bytes key)
 {
     struct row_key decoded;
-    if (!row_key_decode(key, &decoded))
+    if (!row_key_decode(key, &decoded) || decoded.kind == ROW_KIND_FINISH)
         return ROW_KINDS - 1;
     return (size_t)(strchr(kinds, (int)decoded.kind) - kinds);
 }
