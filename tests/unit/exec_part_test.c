@@ -2,6 +2,7 @@
 #include "part_box.h"
 
 #include "codec/row_key.h"
+#include "keyspace/hot_pages.h"
 
 #define OK  "+OK\r\n"
 #define OLD "$3\r\nold\r\n"
@@ -91,6 +92,35 @@ static void a_step_writes_no_entry_and_changes_no_count(void **state)
     settle(p);
     assert_string_equal(get(p), OLD);
     assert_int_equal(shard_last_index(shard_of(p->f, OTHER)), before);
+}
+
+static void the_first_shard_commits_a_key_that_was_created_and_deleted(void **state)
+{
+    struct part_box *p = *state;
+    struct attempt *attempt = begin_attempt(p, 0);
+    assert_string_equal(step(p, attempt, FIRST, "SET {b}k 1\nDEL {b}k"), OK ":1\r\n");
+    decide(p, attempt);
+    assert_string_equal(call(p->f, &p->f->a, "DBSIZE"), ":1\r\n");
+}
+
+static void the_changed_pages_of_a_prepared_part_stay_in_memory(void **state)
+{
+    struct part_box *p = *state;
+    struct attempt *attempt = begin_attempt(p, 0);
+    p->f->box.limits.paged_size_min = 1000;
+    exec_set_limits(p->f->box.exec, p->f->box.limits);
+    box_set_big(&p->f->box, &p->f->a, "{a}long", 50000);
+    assert_int_equal(hot_page_out_all(hot_of(p, OTHER)), 2);
+    (void)step(p, attempt, OTHER, "SETRANGE {a}long 20000 new");
+    assert_int_equal(hot_paged_totals(hot_of(p, OTHER)).values, 1);
+    assert_int_equal(prepare(p, attempt), TXN_OK);
+    (void)hot_drop_pages(hot_of(p, OTHER), UINT32_MAX);
+    p->f->box.puppets[OTHER].stores_none = true;
+    decide(p, attempt);
+    box_turns(&p->f->box, 20);
+    (void)hot_drop_pages(hot_of(p, OTHER), UINT32_MAX);
+    send(p->f, &p->f->b, "GETRANGE {a}long 20000 20002");
+    assert_string_equal(await_reply(p, &p->f->b), NEW);
 }
 
 static void counting_keys_waits_for_a_prepared_part(void **state)
@@ -495,6 +525,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_commit_leaves_no_row_of_the_transaction),
         TEST(a_step_writes_no_entry_and_changes_no_count),
+        TEST(the_first_shard_commits_a_key_that_was_created_and_deleted),
+        TEST(the_changed_pages_of_a_prepared_part_stay_in_memory),
         TEST(counting_keys_waits_for_a_prepared_part),
         TEST(the_vote_waits_for_the_commit_of_the_row),
         TEST(a_step_waits_until_earlier_changes_of_its_keys_are_applied),
