@@ -16,6 +16,8 @@
     X(failed_flush_counts)                                                                         \
     /* L2: LevelDB points to values that are not synced yet. */                                    \
     X(pointers_before_values)                                                                      \
+    /* A message of another member leaves its shard quiet (shard/agenda.h). */                     \
+    X(messages_wake_no_shard)                                                                      \
     /* A value file is deleted although a reader still needs it. */                                \
     X(value_files_ignore_readers)                                                                  \
     /* L7: After a value was replaced, its old position is still used. */                          \

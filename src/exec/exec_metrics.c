@@ -71,6 +71,20 @@ static void reset_counters(void *exec)
     exec_reset_counters(exec);
 }
 
+#define AT(member) METRIC_AT(struct exec_activity, member)
+static const struct metric activity_rows[] = {
+    {"shard_visits", METRIC_COUNTER, UNIT_COUNT, AT(visits),
+     "Times that a pass of the event loop has visited a shard. It skips shards without work."},
+    {0},
+};
+#undef AT
+
+static void collect_activity(void *context, struct metric_output *out)
+{
+    const struct exec *exec = context;
+    metrics_put(out, &exec->activity);
+}
+
 struct expiry_time {
     uint64_t ms;
 };
@@ -191,6 +205,7 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .collect = collect_counters,
          .reset = reset_counters},
         {.section = SECTION_STATS, .rows = expiry_time_rows, .collect = collect_expiry_time},
+        {.section = SECTION_STATS, .rows = activity_rows, .collect = collect_activity},
         {.section = SECTION_MEMORY, .rows = memory_rows, .collect = collect_memory},
         {.section = SECTION_MEMORY, .rows = paged_rows, .collect = collect_paged_values},
         {.section = SECTION_MEMORY, .rows = freeing_rows, .collect = collect_counters},

@@ -77,6 +77,7 @@ struct serving {
     struct list ready;         /* clients that may have a task */
     struct list stalled;       /* the same, but too many results wait */
     struct list dropped;
+    bool has_news;      /* see serving_take_news */
     size_t unanswered;  /* the sum of all clients */
     struct buf started; /* the request that serving_next_task has returned last */
 };
@@ -207,10 +208,10 @@ static void free_visit_if_unused(struct visit *visit)
 
 void serving_release_client(struct serving *serving, struct serving_client *client)
 {
-    (void)serving;
     ASSERT(client->is_dropped && client->visit->dropped > 0);
     struct visit *visit = client->visit;
     visit->dropped--;
+    serving->has_news |= visit->dropped == 0 && !visit->is_welcome;
     free_client(client);
     free_visit_if_unused(visit);
 }
@@ -510,8 +511,16 @@ static void forget_client(struct serving *serving, uint64_t node, uint64_t id)
     }
 }
 
+bool serving_take_news(struct serving *serving)
+{
+    bool has_news = serving->has_news;
+    serving->has_news = false;
+    return has_news;
+}
+
 bool serving_receive(struct serving *serving, uint64_t node, const struct forward_message *message)
 {
+    serving->has_news |= message->kind == FORWARD_ENTER || message->kind == FORWARD_OPEN;
     if (message->kind == FORWARD_FORGET) {
         forget_client(serving, node, message->client);
         return true;

@@ -152,3 +152,7 @@ void serving_finish_request(struct serving *serving, struct serving_client *clie
  * the requests. */
 void serving_answer(struct serving *serving, struct serving_client *client, uint64_t number,
                     const struct serving_result *result);
+
+/* Returns whether a home has begun to wait for serving_welcome_homes or serving_send_receipts since
+ * the last call, in any shard. */
+bool serving_take_news(struct serving *serving);

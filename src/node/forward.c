@@ -89,7 +89,8 @@ void node_update_forwarding(struct node *node)
     exchange_causal_time(node);
     home_set_cluster_version(node->home, node->limits.cluster_version);
     home_tick(node->home, node->now.boot_us);
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
+    {
         struct shard *shard = node->shards[id];
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
         serving_set_leadership(node->forwarding.serving, id, term);
@@ -105,6 +106,8 @@ void node_update_forwarding(struct node *node)
 
 void node_delete_receipts(struct node *node)
 {
+    if (node->home == NULL)
+        return;
     if (node->home == NULL)
         return;
     AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
@@ -140,8 +143,13 @@ static void announce_awaited_index(struct node *node, uint32_t id)
 
 void node_welcome_homes(struct node *node)
 {
+    if (node->home == NULL)
+        return;
+    if (serving_take_news(node->forwarding.serving))
+        agenda_request_turn_of_all(node->agenda);
     uint64_t index;
-    for (uint32_t id = 0; node->home != NULL && id < node->shard_count; id++) {
+    AGENDA_FOR_EACH(node->agenda, id, node->shard_count)
+    {
         if (!exec_newest_executed_index(node->exec, id, 0, &index) || index == 0)
             continue;
         if (NODE_MUTANT(homes_learn_the_commit_index))

@@ -2,6 +2,7 @@
  * entries of an append message are accepted; this file copies them into the log. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/mutants.h"
 #include "shard/internal.h"
 
 /* ---- messages ---- */
@@ -143,7 +144,8 @@ void shard_handle_message(struct shard *shard, uint64_t boot_us, struct raft_mes
         ASSERT(none.last < none.first);
     }
     shard_note_leader_message(shard, message);
-    shard_note_core_input(shard);
+    if (!NODE_MUTANT(messages_wake_no_shard))
+        shard_note_core_input(shard);
 }
 
 /* ---- links ---- */

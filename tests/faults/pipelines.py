@@ -165,9 +165,9 @@ def parallel_writes_take_effect_once_while_leaders_fail(_):
     with Client(NODES.port(home), timeout=90) as client:
         for victim in [number for number in NODES.running() if number != home]:
             send(client, *requests * 4)
-            replies = [client.read() for _ in requests]
+            replies = [client.read()]
             NODES[victim].kill()
-            replies += [client.read() for _ in requests * 3]
+            replies += [client.read() for _ in range(4 * len(requests) - 1)]
             assert not any(isinstance(reply, Error) for reply in replies), replies
             same([int(reply) for reply in replies],
                  [count + 1 + i // (2 * SHARDS) for i in range(len(replies))])

@@ -8,7 +8,8 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from data_files import is_refused  # noqa: E402
-from quoin import E, Server, ask, asks, main, same, test  # noqa: E402
+from nodes import shard_line  # noqa: E402
+from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import Error  # noqa: E402
 from writers import Writers  # noqa: E402
 
@@ -175,6 +176,38 @@ def the_durability_mode_changes_while_running():
         server.start()
         with server.client() as client:
             same(report.check(client), [])
+
+
+def stats(server, *names):
+    info = server.info("stats")
+    return [int(info[name]) for name in names]
+
+
+@test
+def a_turn_visits_only_the_shards_that_have_work():
+    requests, reviews_per_second = 1000, 10
+    with Server(shards=64) as server, server.client() as client:
+        def is_cheap():  # The work of the start may not have ended yet.
+            begin = time.monotonic()
+            before = stats(server, "shard_visits", "eventloop_cycles")
+            for number in range(requests):
+                same(client("GET", number), None)
+            after = stats(server, "shard_visits", "eventloop_cycles")
+            reviews = (time.monotonic() - begin) * reviews_per_second + 2
+            return after[0] - before[0] <= 2 * (after[1] - before[1]) + 2 * 64 * reviews
+        wait_for(is_cheap, 30, "turns that skip the quiet shards")
+
+
+@test
+def quiet_shards_delete_expired_keys_and_flush_their_rows():
+    with Server(shards=16, flush_age_ms=200) as server, server.client() as client:
+        client.pipeline(*[("SET", f"k{i}", i, "PX", 700 + 5 * i) for i in range(100)])
+        wait_for(lambda: stats(server, "expired_keys") == [100], 30, "all keys to expire")
+
+        def is_flushed():
+            lines = [shard_line(server.info("raft"), shard) for shard in range(16)]
+            return all(line["mark"] == line["last"] for line in lines)
+        wait_for(is_flushed, 30, "the marks of all shards")
 
 
 main()

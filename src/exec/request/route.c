@@ -175,6 +175,19 @@ static struct route route_whole_database(const struct exec *exec, const struct r
     return (struct route){.kind = is_transaction ? ROUTE_SEVERAL : ROUTE_ALL};
 }
 
+/* Most commands have one key, whose slot was computed when the request was parsed. Finding it again
+ * would take a twentieth of the time of a pipelined SET. */
+static bool is_only_key_hashed(const struct request *request)
+{
+    const struct command *command = request->command;
+    const struct key_spec *spec = &command->key_specs[0];
+    return request->queue == NULL && request->hashed.key.data != NULL &&
+           spec->begin == KEY_BEGIN_INDEX && spec->find == KEY_FIND_RANGE && spec->last == 0 &&
+           !spec->skips_empty && spec[1].begin == KEY_BEGIN_NONE && command->key_options == NULL &&
+           !command_uses_queues(command) && spec->begin_index < request->argc &&
+           request->argv[spec->begin_index].data == request->hashed.key.data;
+}
+
 struct route exec_route(const struct exec *exec, const struct request *request)
 {
     ASSERT(request->queue != NULL || (request->command->runs & RUN_LOCAL) == 0);
@@ -186,6 +199,9 @@ struct route exec_route(const struct exec *exec, const struct request *request)
         return route_whole_database(exec, request);
     if (exec->shard_count == 1)
         return (struct route){.kind = ROUTE_ONE};
+    if (is_only_key_hashed(request))
+        return (struct route){.kind = ROUTE_ONE,
+                              .shard = exec_shard_of_hashed_key(exec, &request->hashed)};
     uint32_t shard = ROUTER_NONE;
     bool is_one =
         request->queue != NULL

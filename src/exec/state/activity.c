@@ -12,6 +12,7 @@ void exec_begin_visit(struct exec_shard *es)
 {
     struct exec *exec = es->exec;
     es->activity.turn = exec->activity.turn;
+    exec->activity.visits++;
     agenda_activate(exec->activity.agenda, es->id);
     exec_update_shard_time(es);
     if (!exec_is_lent(es))
