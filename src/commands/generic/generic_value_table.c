@@ -101,6 +101,13 @@ static const struct key_option sort_options[] = {
     {.word = NULL},
 };
 
+static const struct key_option sort_ro_options[] = {
+    {.word = "limit", .value_count = 2},
+    {.word = "by", .value_count = 1},
+    {.word = "get", .value_count = 1},
+    {.word = NULL},
+};
+
 const struct command generic_value_commands[] = {
     {
         .name = "dump",
@@ -170,6 +177,8 @@ const struct command generic_value_commands[] = {
                        .find = KEY_FIND_UNKNOWN,
                        .flags = KEY_RO | KEY_ACCESS,
                        .notes = "keys named by BY and GET are not included"}},
+        .key_options = sort_ro_options,
+        .options_at = 2,
         .arguments = sort_ro_arguments,
         .acl_extra = "-@keyspace @dangerous @list @set @sortedset",
     },
