@@ -24,6 +24,8 @@ static bool pop_from_key(const struct spread *spread, struct bytes key)
 {
     struct call *c = spread->c;
     int first = spread->keys[0].position, end = first + spread->key_count;
+    if (end == c->argc) /* numkeys has taken the last option for a key, which is an error. */
+        return scratch_run_without_keys(spread);
     struct bytes *argv = spread_copy_arguments(spread, first, 1 + c->argc - end);
     if (c->command->key_specs[0].find == KEY_FIND_KEYNUM)
         argv[first - 1] = BYTES_LITERAL("1");
