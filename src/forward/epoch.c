@@ -361,6 +361,14 @@ static bool must_wait_for_entry(const struct home_shard *shard, uint64_t index)
     return index > shard->applied && shard->late_index <= shard->applied;
 }
 
+/* With several shards, a client cache must also wait for the entries that a read has seen. They may
+ * name the other parts of a transaction, whose keys are then invalidated with the reply (L15). */
+static uint64_t awaited_index(const struct home *home, const struct home_answer *answer)
+{
+    bool awaits_seen = home->options.shard_count > 1 && answer->report.seen > answer->index;
+    return awaits_seen ? answer->report.seen : answer->index;
+}
+
 /* Ends the request with this result, as soon as this node has applied its entry. */
 static void end_when_applied(struct home *home, struct home_request *request,
                              const struct home_answer *answer)
@@ -378,8 +386,8 @@ static void end_applied_requests(struct home *home, struct home_shard *shard)
         struct home_request *first =
             CONTAINER_OF(shard->unapplied.next, struct home_request, by_apply);
         if (home->now_us - first->answered_us >= HOME_APPLY_WAIT_US)
-            shard->late_index = first->answer.index;
-        if (must_wait_for_entry(shard, first->answer.index))
+            shard->late_index = awaited_index(home, &first->answer);
+        if (must_wait_for_entry(shard, awaited_index(home, &first->answer)))
             return;
         home_end_request(home, first, NULL);
     }
@@ -499,8 +507,8 @@ static void handle_answer(struct home *home, const struct forward_message *messa
         .watch = message->epoch,
     };
     if ((request->wishes & REPORT_WISH_COMMIT) != 0 &&
-        must_wait_for_entry(request->shard, answer.index) && home_is_sent(request) &&
-        list_is_empty(&request->by_apply)) {
+        must_wait_for_entry(request->shard, awaited_index(home, &answer)) &&
+        home_is_sent(request) && list_is_empty(&request->by_apply)) {
         end_when_applied(home, request, &answer);
         return;
     }

@@ -554,6 +554,13 @@ bool exec_leads_shard(const struct exec *exec, uint32_t shard)
     return exec->elsewhere == NULL;
 }
 
+uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
+{
+    (void)exec;
+    (void)shard;
+    return 0;
+}
+
 bool exec_shard_waits_for_leader(const struct exec *exec, uint32_t shard)
 {
     (void)exec;

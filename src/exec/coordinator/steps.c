@@ -2,6 +2,7 @@
  * commands, and waits for all results. */
 #include "exec/coordinator/steps.h"
 
+#include "base/mutants.h"
 #include "commands/call_run.h"
 #include "exec/coordinator/txn.h"
 #include "exec/run/suspend.h"
@@ -158,7 +159,8 @@ static void read_result(struct txn *txn, struct txn_call *call)
         txn_fail(txn, BYTES_LITERAL("ERR the leader of a shard has sent an invalid result"));
         return;
     }
-    buf_append(&txn->changes, result->changes);
+    if (call->shard == txn->id.shard || !NODE_MUTANT(txn_decisions_lack_changes_of_parts))
+        buf_append(&txn->changes, result->changes);
     call_count_changes(&txn_run(txn)->call, result->changed_keys);
     txn_count_lookups(txn, result->hits, result->misses);
     if ((result->flags & TXN_RESULT_FAILS_RUN) == 0)

@@ -37,6 +37,11 @@ static bool owns_entry(const struct exec_shard *es, const struct request *reques
 void exec_begin_forwarded(struct exec_shard *es, const struct request *request)
 {
     report_set_seen(request->origin->report, shard_applied_index(es->shard));
+    if (is_wished(request, REPORT_WISH_READS) && es->exec->shard_count > 1 && exec_leads(es)) {
+        /* The home waits until it has applied what the request sees. */
+        shard_announce_new_commit(es->shard, es->exec->now.boot_us);
+        es->effects.announced_index = shard_last_index(es->shard) + es->hot->is_open;
+    }
     if (!is_wished(request, REPORT_WISH_OWN_ENTRY) || !exec_request_may_write(request))
         return;
     exec_close_entry(es);

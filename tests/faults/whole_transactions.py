@@ -1,0 +1,310 @@
+#!/usr/bin/env python3
+"""No reader sees half of a transaction over several shards (L15): backups, RDB files, PSYNC,
+CHANGES, keyspace events, replica reads, client caches and a recovery."""
+
+import contextlib
+import itertools
+import os
+import random
+import shutil
+import sys
+import tempfile
+import threading
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+from admin import admin, admin_json, url  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from nodes import Nodes  # noqa: E402
+from quoin import Server, main, same, test, wait_for  # noqa: E402
+from references import debian_redis  # noqa: E402
+from replica import Replica, catch_up, download, follow, wait_for_link  # noqa: E402
+from resp import Error, Push  # noqa: E402
+
+ROUNDS = 20 if os.environ.get("QUOIN_SOAK") else 1
+ACCOUNTS = [b"account:%d" % number for number in range(12)]
+TOTAL = 100 * len(ACCOUNTS)
+TRANSFER = "redis.call('DECRBY', KEYS[1], ARGV[1]) return redis.call('INCRBY', KEYS[2], ARGV[1])"
+LOW, HIGH = b"b", b"a"  # the slots 3300 and 15495
+RAISE_BOTH = ("MULTI",), ("INCR", LOW), ("INCR", HIGH), ("EXEC",)
+
+
+class Bank:
+    """One client at each server transfers money, and raises LOW and HIGH together."""
+
+    def __init__(self, servers):
+        with servers[0].client() as r:
+            same(r("MSET", LOW, 0, HIGH, 0, *[word for key in ACCOUNTS for word in (key, 100)]),
+                 b"OK")
+        self.count, self.is_stopped = 0, False
+        self.threads = [threading.Thread(target=self.run, args=(server, random.Random(seed)))
+                        for seed, server in enumerate(servers)]
+
+    def __enter__(self):
+        for thread in self.threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.is_stopped = True
+        for thread in self.threads:
+            thread.join()
+
+    def run(self, server, draw):
+        with server.client() as r:
+            while not self.is_stopped:
+                source, target = draw.sample(ACCOUNTS, 2)
+                amount = draw.randrange(1, 50)
+                replies = r.pipeline(*draw.choice([
+                    [("MULTI",), ("DECRBY", source, amount), ("INCRBY", target, amount), ("EXEC",)],
+                    [("EVAL", TRANSFER, 2, source, target, amount)], RAISE_BOTH]))
+                self.count += not isinstance(replies[-1], Error)
+
+    def wait_for_more(self, count=10):
+        goal = self.count + count
+        wait_for(lambda: self.count >= goal, 60, "more transfers")
+
+
+@contextlib.contextmanager
+def busy_cluster():
+    with Nodes(3, **{"shards": 4, "cluster-enabled": "no"}) as nodes:
+        with Bank([nodes[number] for number in (1, 2, 3)]) as bank:
+            yield nodes, bank
+
+
+def check_sum(values):
+    same((sum(int(values[key]) for key in ACCOUNTS), values[LOW]), (TOTAL, values[HIGH]))
+
+
+def content(server):
+    with server.client() as r:
+        keys = r("KEYS", "*")
+        same(r("DBSIZE"), len(keys))
+        return dict(zip(keys, r.pipeline(*[("GET", key) for key in keys])))
+
+
+def content_of_file(data):
+    with debian_redis().server(start=False) as redis:
+        os.makedirs(redis.data, exist_ok=True)
+        with open(os.path.join(redis.data, "dump.rdb"), "wb") as file:
+            file.write(data)
+        return content(redis.start())
+
+
+def restored(dest, time_us, shards):
+    with Server(start=False, shards=shards) as server:
+        admin("restore", dest, "--dir", server.data, "--shards", shards, "--time",
+              f"{time_us // 10 ** 6}.{time_us % 10 ** 6:06}", code=0)
+        return content(server.start())
+
+
+def read_steps(r, position, count):
+    """At least `count` pairs of a time and its commands."""
+    steps = []
+    while len(steps) < count:
+        position, changes = r("CHANGES", position, "BLOCK", 10000)
+        steps += [(time_us, [change[2] for change in group])
+                  for time_us, group in itertools.groupby(changes, lambda change: change[0])]
+    return steps
+
+
+def apply_sets(values, commands):
+    for name, key, value in commands:
+        same(name, b"SET")
+        values[key] = value
+    check_sum(values)
+
+
+@test
+def a_restore_has_a_transaction_from_the_microsecond_of_its_changes_on(_):
+    """At the time of a decision, each other part is still prepared."""
+    with busy_cluster() as (nodes, bank), tempfile.TemporaryDirectory() as directory:
+        dest = os.path.join(directory, "backup")
+        with nodes[2].client() as r:
+            r("CHANGES", "NOW")
+            admin("backup", "-u", url(nodes[1]), dest, code=0)
+            position = r("CHANGES", "NOW")[0]
+            steps = read_steps(r, position, 40 * ROUNDS)[:40 * ROUNDS]
+        admin("backup", "-u", url(nodes[1]), dest, code=0)
+        bank.is_stopped = True
+        values = restored(dest, int(position.split(b"-")[0]), 4)
+        check_sum(values)
+        for number, (time_us, commands) in enumerate(steps):
+            if number % 10 == 0:
+                same(restored(dest, time_us - 1, 1), values)
+            apply_sets(values, commands)
+            if number % 10 == 0:
+                same(restored(dest, time_us, 3), values)
+
+
+@test
+def files_have_the_sum_and_a_stream_continues_them(_):
+    with busy_cluster() as (nodes, bank), debian_redis().server() as redis:
+        follow(redis, nodes.port(3))
+        for number in (1, 2) * ROUNDS:
+            bank.wait_for_more()
+            with nodes[number].client() as r:
+                same(r("SAVE"), b"OK")
+            with open(os.path.join(nodes[number].data, "dump.rdb"), "rb") as file:
+                check_sum(content_of_file(file.read()))
+            check_sum(content_of_file(download(nodes.port(number))))
+            check_stream(nodes.port(number))
+        wait_for_link(redis)
+        keys = [LOW, HIGH, *ACCOUNTS]
+        with nodes[3].client() as r, redis.client() as replica:
+            for _ in range(5 * ROUNDS):
+                bank.wait_for_more()
+                check_sum(dict(zip(keys, replica("MGET", *keys))))
+            bank.__exit__()
+            catch_up(r, replica)
+            same(replica("MGET", *keys), r("MGET", *keys))
+
+
+def check_stream(port):
+    """LOW counts the transactions, so the stream must set it to each following number once."""
+    with Replica(port) as replica:
+        same(replica.psync(), b"+FULLRESYNC")
+        values = content_of_file(replica.file())
+        replica.acknowledge()
+        for _ in range(30):
+            begin, *commands = replica.commands_until(b"EXEC")
+            same(begin, [b"MULTI"])
+            counts = [int(value) for _, key, value in commands if key == LOW]
+            same(counts, [int(values[LOW]) + 1 + i for i in range(len(counts))])
+            apply_sets(values, commands)
+
+
+@test
+def flushes_and_swaps_are_one_plain_change_and_slots_divide_a_transaction(_):
+    with Server(shards=4) as server, server.client() as r:
+        position = r("CHANGES", "NOW")[0]
+        for words in (("MSET", HIGH, 1, LOW, 2), ("SWAPDB", 0, 1), ("FLUSHDB",), ("FLUSHALL",)):
+            same(r(*words), b"OK")
+        steps = [commands for _, commands in read_steps(r, position, 4)]
+        same([sorted(steps[0]), *steps[1:]],
+             [[[b"SET", HIGH, b"1"], [b"SET", LOW, b"2"]], [[b"SWAPDB", b"0", b"1"]],
+              [[b"FLUSHDB"]], [[b"FLUSHALL"]]])
+        for slots, change in (((0, 4095), [b"SET", LOW, b"2"]),
+                              ((4096, 16383), [b"SET", HIGH, b"1"])):
+            same([one[2] for one in r("CHANGES", position, "COUNT", 1, "SLOTS", *slots)[1]],
+                 [change])
+
+
+class Cache:
+    """A client with CLIENT TRACKING."""
+
+    def __init__(self, client):
+        self.client, self.values = client, {}
+        same(client("CLIENT", "TRACKING", "ON"), b"OK")
+
+    def call(self, *words):
+        self.client.send(*words)
+        while isinstance(reply := self.client.read(), Push):
+            for key in reply[1] or list(self.values):
+                self.values.pop(key, None)
+        return reply
+
+    def read(self, key):
+        """Returns the cache after the messages that the server has sent with the reply."""
+        value = self.values[key] = int(self.call("GET", key))
+        self.call("PING")
+        return value, dict(self.values)
+
+
+@test
+def replicas_caches_and_events_never_show_one_twin_behind_the_other(_):
+    with busy_cluster() as (nodes, bank), contextlib.ExitStack() as stack:
+        def connect(number, **how):
+            return stack.enter_context(nodes[number].client(**how))
+        readers = [connect(number) for number in (1, 2, 3)]
+        caches = [Cache(connect(number, protocol=3)) for number in (1, 2, 3)]
+        for r in readers:
+            same(r("READONLY"), b"OK")
+        goal = bank.count + 200 * ROUNDS
+        for key in itertools.takewhile(lambda _: bank.count < goal, itertools.cycle((LOW, HIGH))):
+            for r in readers:
+                seen = [int(value) for value in r.pipeline(*[("GET", LOW), ("GET", HIGH)] * 3)]
+                same(seen, sorted(seen))
+            for cache in caches:
+                value, cached = cache.read(key)
+                assert all(other >= value for other in cached.values()), (value, cached)
+        same(readers[0]("CONFIG", "SET", "notify-keyspace-events", "E$"), b"OK")
+        bank.wait_for_more()  # An attempt that began earlier may lack events.
+        check_events(connect(2))
+
+
+def check_events(r):
+    r("SUBSCRIBE", "__keyevent@0__:incrby")
+    keys = (key for key in iter(lambda: r.read()[2], None) if key in (LOW, HIGH))
+    same(list(itertools.islice(itertools.dropwhile(HIGH.__eq__, keys), 20)), [LOW, HIGH] * 10)
+
+
+# --- A node whose logs are at different times ---
+
+@contextlib.contextmanager
+def cluster_with_two_leaders():
+    """Node 1 leads the shard of LOW, and node 2 that of HIGH."""
+    with Cluster(3, shards=2, replica_staleness_max=3600000) as cluster:
+        cluster.transfer(1, shard=0)
+        cluster.transfer(2, shard=1)
+        with cluster.client(1) as r:
+            same(r("MSET", LOW, 0, HIGH, 0), b"OK")
+            for shard in (0, 1):
+                cluster.wait_until_equal(shard=shard)
+            yield cluster, r
+
+
+def recover(cluster):
+    """Returns the report for the directory of node 3, and its keys afterwards."""
+    def has_written():
+        info = cluster.info(3)
+        return info["aof_buffer_length"] == info["aof_pending_bio_fsync"] == "0"
+    wait_for(has_written)
+    cluster.kill9(3)
+    with Server(start=False, shards=2) as server:
+        shutil.copytree(cluster.nodes[3].data, server.data, dirs_exist_ok=True)
+        report = admin_json("recover", "--dir", server.data, "--force")
+        return report["incomplete_transactions"], content(server.start())
+
+
+@test
+def a_node_without_a_part_hides_the_old_value_and_its_recovery_names_the_shard(_):
+    with cluster_with_two_leaders() as (cluster, r):
+        with cluster.client(3) as reader, cluster.client(3, protocol=3) as tracked:
+            cache = Cache(tracked)
+            cache.read(HIGH)
+            same(reader.pipeline(("READONLY",), ("GET", HIGH)), [b"OK", b"0"])
+            cluster.links.cut_one_way(2, 3)
+            same(r.pipeline(*RAISE_BOTH)[-1], [1, 1])
+            cluster.transfer(1, shard=0)
+            wait_for(lambda: reader("GET", LOW) == b"1")
+            cache.call("PING")
+            same(cache.values, {})
+            reader.send("GET", HIGH)
+            assert not reader.has_input(0.3) or reader.read() != b"0"
+        gaps, values = recover(cluster)
+        if values[HIGH] == b"0":  # Otherwise node 1 has become the leader of this shard.
+            same([(gap["first_shard"], gap["missing_in_shard"], gap["is_certain"]) for gap in gaps],
+                 [(0, 1, True)])
+        same(values[LOW], b"1")
+
+
+@test
+def a_recovery_commits_a_prepared_part_whose_decision_is_deleted(_):
+    """The vote is slow, so node 3 can be cut off between the P row and the finish."""
+    large = os.urandom(200000)
+    with cluster_with_two_leaders() as (cluster, r):
+        cluster.links.slow(2, 1, 0.3)
+        r.send("MSET", LOW, 1, HIGH, large, b"{a}new", 2)
+        wait_for(lambda: int(cluster.shard(3, 1)["log_bytes"]) > len(large), 30)
+        cluster.links.cut_one_way(2, 3)
+        same(r.read(), b"OK")
+        cluster.links.slow(2, 1, 0)
+        same(r("GET", HIGH), large)
+        same(r("SET", LOW, 3), b"OK")
+        cluster.transfer(1, shard=0)
+        cluster.wait_until_caught_up(3, shard=0)
+        same(recover(cluster), ([], {LOW: b"3", HIGH: large, b"{a}new": b"2"}))
+
+
+main()
