@@ -4,6 +4,8 @@
 #include "codec/row_key.h"
 #include "codec/rows.h"
 #include "codec/txn_rows.h"
+#include "exec/part/parts.h"
+#include "exec/state/state.h"
 #include "node/internal.h"
 
 struct audited_row {
@@ -95,5 +97,24 @@ void auditor_check(const struct auditor *auditor, struct cluster *cluster)
 
 uint64_t auditor_count_locks(const struct node *node, uint32_t shard)
 {
-    return shard_last_index(node->shards[shard]);
+    return locks_count(node->exec->shards[shard].locks.table);
+}
+
+bool auditor_finds_no_transaction(const struct cluster *cluster)
+{
+    for (int i = 0; i < cluster->node_count; i++) {
+        const struct cluster_node *node = &cluster->nodes[i];
+        /* A removed node keeps its last rows. */
+        bool is_member = node->is_running;
+        for (uint32_t id = 0; id < cluster->shards; id++)
+            is_member &= cluster_is_member(cluster, id, i);
+        for (uint32_t id = 0; is_member && id < cluster->shards; id++) {
+            const struct exec *exec = node->world.node->exec;
+            struct parts_counts counts = parts_count(exec->parts.txn_parts);
+            if (counts.parts + counts.decisions + counts.locks > 0 ||
+                !locks_are_idle(exec->shards[id].locks.table))
+                return false;
+        }
+    }
+    return true;
 }

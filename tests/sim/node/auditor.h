@@ -24,3 +24,5 @@ void auditor_check(const struct auditor *auditor, struct cluster *cluster);
 
 /* Returns the number of key locks that the node has in the shard. */
 uint64_t auditor_count_locks(const struct node *node, uint32_t shard);
+/* Returns whether no member has a part, a decision, a lock or a request that waits for one. */
+bool auditor_finds_no_transaction(const struct cluster *cluster);

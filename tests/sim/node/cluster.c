@@ -737,6 +737,7 @@ static void end_well(struct cluster *cluster)
     read_back(cluster);
     for (int i = 0; i < cluster->node_count; i++)
         cluster->nodes[i].world.config.flush_age_ms = 1;
+    wait_for(cluster, auditor_finds_no_transaction, "the end of all transactions");
     wait_for(cluster, cluster_is_flushed, "a flush of everything");
     cluster_compare_rows(cluster);
     for (int i = 0; i < cluster->node_count; i++) {
