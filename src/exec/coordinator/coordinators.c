@@ -331,10 +331,20 @@ struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire)
     return coordinators;
 }
 
+/* The request of an abandoned run may be freed already, if its client had disconnected before. */
 void coordinators_free(struct coordinators *coordinators)
 {
-    ASSERT(list_is_empty(&coordinators->all));
     struct list *at, *after;
+    LIST_FOR_EACH(at, after, &coordinators->all)
+    {
+        struct txn *txn = CONTAINER_OF(at, struct txn, link);
+        if (txn->stage != TXN_IDLE)
+            txn_leave_attempt(txn);
+        txn_end_waiters(txn);
+        buf_free(&txn->contended);
+        buf_free(&txn->changes);
+        destroy_txn(txn);
+    }
     LIST_FOR_EACH(at, after, &coordinators->unused)
     {
         destroy_txn(CONTAINER_OF(at, struct txn, link));

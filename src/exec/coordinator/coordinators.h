@@ -11,7 +11,7 @@ struct coordinators;
 
 /* Calls txn_wire_set_coordinators, and borrows the wire. */
 struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire);
-void coordinators_free(struct coordinators *coordinators); /* REQUIRES: no request is left */
+void coordinators_free(struct coordinators *coordinators); /* REQUIRES: no run is left */
 
 /* Returns the functions for parts_new. */
 struct parts_coordinators coordinators_for_parts(struct coordinators *coordinators);

@@ -246,7 +246,10 @@ static bool has_reply(const struct request *request, const struct call *c)
 {
     const struct run *run = request->wait.run;
     bool is_complete = !c->block.is_blocked && !c->needs_fiber && !call_awaits_pages(c);
-    return (run == NULL || !run->is_aborted) && is_complete;
+    /* A failed attempt over several shards has ended in the middle of its reply. */
+    return is_complete &&
+           (run == NULL ||
+            !(run->is_aborted || (exec_txn_of_run(run) != NULL && exec_run_has_failed(run))));
 }
 
 bool exec_once_stores_reply(const struct once_reply *once, const struct request *request,
