@@ -263,6 +263,15 @@ static void a_blocked_client_is_served_before_a_request_that_waits_for_the_lock(
     assert_string_equal(box_reply(&p->f->b), "*2\r\n$7\r\n{a}list\r\n$1\r\nx\r\n");
 }
 
+static void a_blocked_client_times_out_while_its_key_is_held(void **state)
+{
+    struct part_box *p = *state;
+    assert_int_equal(hot_page_out_all(hot_of(p, OTHER)), 1);
+    send_and_see_it_wait(p, &p->f->b, "BLPOP {a}list 0.1");
+    (void)step(p, begin_attempt(p, 0), OTHER, "RPUSH {a}list x");
+    assert_string_equal(await_reply(p, &p->f->b), "*-1\r\n");
+}
+
 static void only_a_watch_from_before_the_prepare_is_notified(void **state)
 {
     struct part_box *p = *state;
@@ -537,6 +546,7 @@ int main(void)
         TEST(requests_get_clusterdown_while_the_first_shard_has_no_leader),
         TEST(a_cancelled_request_leaves_the_queue_of_the_lock),
         TEST(a_blocked_client_is_served_before_a_request_that_waits_for_the_lock),
+        TEST(a_blocked_client_times_out_while_its_key_is_held),
         TEST(only_a_watch_from_before_the_prepare_is_notified),
         TEST(a_locked_key_does_not_expire_for_its_transaction),
         TEST(a_read_hides_an_expired_key_and_locks_expired_fields_to_delete_them),

@@ -180,19 +180,12 @@ static bool is_write_refused(struct exec *exec, const struct request *request)
            !exec_take_room_for_deletes(exec, log_size_of_deletes(request->argv, request->argc));
 }
 
-/* A blocked command whose timeout has passed examines no keys, and writes nothing. But a receive of
- * SQS still takes a message that is available at this moment. */
-static bool only_reports_timeout(const struct request *request)
-{
-    return request->wait.block.is_timed_out && !command_uses_queues(request->command);
-}
-
 /* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to
  * `last`. */
 static bool lacks_replicas(const struct exec *exec, const struct request *request, uint32_t first,
                            uint32_t last)
 {
-    if (exec->limits.replicas_min == 0 || only_reports_timeout(request) ||
+    if (exec->limits.replicas_min == 0 || exec_only_reports_timeout(request) ||
         !exec_has_flagged_write(request))
         return false;
     for (uint32_t id = first; id <= last; id++) {
@@ -334,7 +327,7 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
         return refuse_during_stall(es, request);
     if (!exec_may_change_shard(es) || !exec_confirm_read(es, request))
         return admit_to_queue(es);
-    if (es->locks.is_used && request->step == NULL && !only_reports_timeout(request)) {
+    if (es->locks.is_used && request->step == NULL && !exec_only_reports_timeout(request)) {
         enum lock_passage passage = exec_pass_locks(es, request);
         if (passage != LOCKS_PASSED)
             return wait_for_locks(passage);
@@ -475,7 +468,7 @@ static bool must_retry_at_leader(struct request *request)
 static const char *find_lost_permission(const struct exec *exec, const struct request *request)
 {
     const struct exec_callbacks *callbacks = &exec->callbacks;
-    if (request->wait.stage == STAGE_NEW || only_reports_timeout(request) ||
+    if (request->wait.stage == STAGE_NEW || exec_only_reports_timeout(request) ||
         callbacks->check_again == NULL || request->step != NULL ||
         exec_is_own_request(exec, request))
         return NULL;

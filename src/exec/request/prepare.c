@@ -1,6 +1,7 @@
 #include "exec/request/prepare.h"
 
 #include "commands/call_run.h"
+#include "exec/request/route.h"
 #include "exec/state/entry.h"
 #include "exec/state/load.h"
 #include "exec/state/state.h"
@@ -89,6 +90,8 @@ static bool load_cold_keys(struct exec_shard *es, struct call *c, struct request
 bool exec_load_call_keys(struct exec_shard *es, struct call *c, struct request *request)
 {
     ASSERT(!c->shard.keyspace->is_complete && request->queue == NULL);
+    if (exec_only_reports_timeout(request))
+        return true;
     struct command_key_list list;
     command_key_list_init(&list, c->command, c->argv, c->argc);
     exec_open_entry(es); /* call_find_in_memory deletes expired keys, which needs an open entry. */
@@ -158,6 +161,8 @@ static void preload_queued_command(struct preload *preload, const struct queued 
 bool exec_load_request_keys(struct exec_shard *es, struct request *request)
 {
     ASSERT(request->wait.run == NULL);
+    if (exec_only_reports_timeout(request))
+        return true;
     struct preload preload = {.es = es, .request = request, .is_loaded = true};
     exec_prepare_call(es, &preload.call, request);
     /* Loading a key does not count as an access to the key. */
