@@ -135,12 +135,15 @@ MEMORY_ONLY_RUN := "tests/protocol/differential.py --memory-only --commands 5000
 PAGED_DIFF   := "tests/protocol/differential.py --paged --commands 8000"
 PAGED_LIVES  := "tests/faults/several_lives.py --paged --cases 2"
 CLIENTS_RUN  := $(sort $(wildcard tests/clients/*.py))
-# `make test` runs one of SHARES parts of these programs through a follower. The commit decides which.
+# `make test` runs one of 6 parts of these programs through a follower, and one of 12 parts also with
+# 16 shards. The commit decides which, unless SHARE does.
 FOLLOWER_ALL := $(PROTOCOL_RUN) $(CLIENTS_RUN)
-SHARES       := 6
-SHARE        ?= $(shell echo $$((0x$$(git rev-parse --short HEAD 2>/dev/null || echo 0) % $(SHARES) + 1)))
+share_number  = $(or $(SHARE),$(shell echo $$((0x$$(git rev-parse --short HEAD 2>/dev/null || echo 0) % $1 + 1))))
+share_of      = $(shell printf '%s\n' $(FOLLOWER_ALL) | awk 'NR % $1 + 1 == $(call share_number,$1)')
+FOLLOWER_SHARE = $(call share_of,6)
+SHARDS_SHARE  = $(call share_of,12)
 via_follower  = $(patsubst %,"% --via-follower",$1)
-FOLLOWER_SHARE = $(shell printf '%s\n' $(FOLLOWER_ALL) | awk 'NR % $(SHARES) + 1 == $(SHARE)')
+with_shards   = $(patsubst %,"% --via-follower --shards 16",$1)
 FAULTS_RUN   := $(TRAPS) $(filter-out %/crash_matrix_test %_trace,$(STEPS)) $(sort $(wildcard tests/faults/*.py)) \
                 "$(BUILD)/faults/crash_matrix_test forming"
 # The other parts of the crash matrix use no real clock.
@@ -156,7 +159,7 @@ FAULTS_BUILT := $(SERVER) $(COUNTING) $(ADMIN) $(TRAPS) $(STEPS) $(TOOLS) $(PREL
 
 # --- Targets: one word for each kind of test ---------------------------------------------------
 
-.PHONY: check test tidy unit sim sim-mutants tla protocol clients follower faults diff soak upgrade-test
+.PHONY: check test tidy unit sim sim-mutants tla protocol clients follower shards faults diff soak upgrade-test
 
 check: deps-test ## a first verdict in three minutes: style, a short simulation, the quick unit and protocol tests
 	@$(MAKE) -s all $(UNIT) $(BUILD)/sim/sim_node
@@ -168,9 +171,10 @@ check: deps-test ## a first verdict in three minutes: style, a short simulation,
 test: ## everything that must hold before a commit; ends with "N passed, N failed"
 	@deps/install headers
 	@$(MAKE) -s deps-clients $(FAULTS_BUILT) $(UNIT) $(FUZZ) $(SIM) $(FORWARD_TRACE) $(BENCH)
-	@echo "Part $(SHARE) of $(SHARES) also runs through a follower; alone: make follower SHARE=$(SHARE)"
+	@echo "This run includes: make follower SHARE=$(call share_number,6); make shards SHARE=$(call share_number,12)"
 	@$(RUN) $(filter-out $(COMPUTING),$(TIDY_RUN) $(UNIT) $(PROTOCOL_RUN) $(CLIENTS_RUN) $(FAULTS_RUN)) \
 	    $(MEMORY_ONLY_RUN) $(PAGED_DIFF) $(PAGED_LIVES) $(call via_follower,$(FOLLOWER_SHARE)) \
+	    $(call with_shards,$(SHARDS_SHARE)) \
 	    --background $(COMPUTING) $(FUZZ) $(SIM_RUN) $(TLA_RUN) $(MATRIX_RUN) $(OR_NAME)
 
 tidy: all ## the house style and the structure, as far as a tool can check them
@@ -199,7 +203,11 @@ clients: deps-clients ## redis-cli, client libraries, job queues and web session
 
 follower: deps-clients ## all protocol and client tests through a follower of three nodes; SHARE=n: one part
 	@$(MAKE) -s all $(COUNTING)
-	@$(RUN) $(call via_follower,$(if $(filter file,$(origin SHARE)),$(FOLLOWER_ALL),$(FOLLOWER_SHARE))) $(OR_NAME)
+	@$(RUN) $(call via_follower,$(if $(SHARE),$(FOLLOWER_SHARE),$(FOLLOWER_ALL))) $(OR_NAME)
+
+shards: deps-clients ## the same with 16 shards, whose leaders are on all three nodes; SHARE=n: one part
+	@$(MAKE) -s all $(COUNTING)
+	@$(RUN) $(call with_shards,$(if $(SHARE),$(SHARDS_SHARE),$(FOLLOWER_ALL))) $(OR_NAME)
 
 faults: deps-clients ## kill -9, full disk, damaged files, data beyond memory
 	@$(MAKE) -s $(FAULTS_BUILT)
@@ -223,10 +231,10 @@ upgrade-test: deps-test ## build the previous release from the history, and upgr
 	@$(MAKE) -s all
 	@$(RUN) --timeout 7200 tests/upgrade/rolling_upgrade.py
 
-soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, `make follower` and `make upgrade-test`
+soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, `make follower shards upgrade-test`
 	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM) $(BUILD)/unit/exec_changes_test
 	@$(MAKE) -s lintian
-	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(OR_NAME)
+	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(call with_shards,$(FOLLOWER_ALL)) $(OR_NAME)
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) $(MATRIX_RUN) tests/protocol/churn.py \
 	    "tests/protocol/differential.py --commands $(COMMANDS)" \
 	    "tests/protocol/differential.py --paged --commands $(COMMANDS)" "tests/faults/several_lives.py --paged" \

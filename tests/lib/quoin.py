@@ -18,7 +18,8 @@ were verified; `--only WORD` those whose name contains it; QUOIN_SERVER names th
 
 `--via-follower` makes each single Server a follower in a cluster of three (follower.py). A test
 that cannot pass there has the marker @test(single_node="..."), with the bold words of the entry in
-conf/guide/differences.md that explains why.
+conf/guide/differences.md that explains why. Likewise, a test that cannot pass with `--shards N` has
+the marker @test(one_shard="..."), with the words of its entry in conf/guide/shards.md.
 
 Tests with the marker @test(waits=True) are idle for most of their time. They run one after the
 other in a second process, beside the other tests of the file.
@@ -26,6 +27,7 @@ other in a second process, beside the other tests of the file.
 
 import argparse
 import atexit
+import binascii
 import collections
 import ctypes
 import functools
@@ -50,6 +52,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 PR_SET_PDEATHSIG = 1
 START_SECONDS = 30
 STOP_SECONDS = 30
+SLOTS = 16384
 
 # What only Quoin knows; left out for others.
 QUOIN_ONLY = {"shards", "wal-segment-size", "flush-bytes", "flush-age-ms", "entry-max",
@@ -134,6 +137,25 @@ class Server:
     def leader(self):
         """The Server that executes the requests for shard 0, and so expires and evicts its keys."""
         return self.companions.servers[LEADERS[0]] if self.companions else self
+
+    def leader_of(self, key):
+        """The Server that executes the requests for this key."""
+        if not self.companions:
+            return self
+        node = LEADERS[shard_of(key, int(self.directives.get("shards", 1))) % len(LEADERS)]
+        return self.companions.servers.get(node, self)
+
+    @property
+    def leaders(self):
+        """The Servers that lead a shard."""
+        if not self.companions:
+            return [self]
+        return [self.companions.servers.get(node, self)
+                for node in LEADERS[:int(self.directives.get("shards", 1))]]
+
+    def total(self, field, section="everything"):
+        """A number of INFO that counts the work of a leader, summed over the leaders."""
+        return sum(int(leader.info(section)[field]) for leader in self.leaders)
 
     @property
     def nodes(self):
@@ -332,6 +354,12 @@ def builds_cluster():
         raise BuildsCluster
 
 
+def shard_of(key, shard_count):
+    key = key.encode() if isinstance(key, str) else key
+    tag, brace, _ = key.partition(b"{")[2].partition(b"}")
+    return binascii.crc_hqx(tag if tag and brace else key, 0) % SLOTS * shard_count // SLOTS
+
+
 def parse_info(text):
     lines = [line.split(":", 1) for line in text.decode().splitlines() if ":" in line]
     return {name: value for name, value in lines}
@@ -482,13 +510,15 @@ TESTS = []
 SHARED = ("r", "r3", "s", "t", "server")  # parameters that need the shared server
 
 
-def test(function=None, only=None, single_node=None, waits=False):
+def test(function=None, only=None, single_node=None, one_shard=None, waits=False):
     """Registers a test. only="quoin" or only="redis" restricts it to one target. single_node names
-    the documented difference because of which it cannot pass with --via-follower. waits: the test
-    is mostly idle, and shares no variable or file with other tests."""
+    the documented difference because of which it cannot pass with --via-follower, and one_shard
+    does so for --shards. waits: the test is mostly idle, and shares no variable or file with other
+    tests."""
     if function is None:
-        return lambda wrapped: test(wrapped, only, single_node, waits)
+        return lambda wrapped: test(wrapped, only, single_node, one_shard, waits)
     function.single_node = single_node
+    function.one_shard = one_shard
     function.waits = waits
     TESTS.append((function, only))
     return function
@@ -511,6 +541,7 @@ def read_options():
 
 OPTIONS_REST = []
 OPTIONS = read_options()
+SEVERAL_SHARDS = (OPTIONS.shards or 1) > 1
 
 
 def main(**directives):
@@ -518,8 +549,11 @@ def main(**directives):
     chosen = [function for function, only in TESTS
               if only in (None, OPTIONS.target) and OPTIONS.only in function.__name__
               and (not OPTIONS.memory_only or uses_shared_server(function))]
+    if SEVERAL_SHARDS:
+        chosen = without_marked_tests(chosen, "one_shard", "with one shard")
     if OPTIONS.via_follower:
-        count, failed = run_tests(without_single_node_tests(chosen), directives)
+        chosen = without_marked_tests(chosen, "single_node", "on a single node")
+        count, failed = run_tests(chosen, directives)
         if count == 0:
             print(f"ok 1 - {area()}_has_no_test_to_run_through_a_follower")
         print(f"1..{max(count, 1)}")  # only now is it known
@@ -590,13 +624,13 @@ def run_tests(functions, directives, number=0):
     return number, failed
 
 
-def without_single_node_tests(functions):
+def without_marked_tests(functions, marker, where):
     """Notes the reasons; tests/run shows notes whatever the outcome."""
-    reasons = collections.Counter(function.single_node for function in functions)
+    reasons = collections.Counter(getattr(function, marker) for function in functions)
     for reason, count in reasons.items():
         if reason:
-            print(f"# note: {count} only on a single node: {reason}")
-    return [function for function in functions if not function.single_node]
+            print(f"# note: {count} only {where}: {reason}")
+    return [function for function in functions if not getattr(function, marker)]
 
 
 def uses_shared_server(function):

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 from collections import Counter
 
-from differences import single_node_tests_name_a_difference
+from differences import marked_tests_name_a_difference
 from documents import documents_are_short, links_have_a_target, names_in_documents_exist
 from formats import formats_change_only_with_the_version, releases_are_recorded
 from promises import promises_name_their_tests
@@ -370,7 +370,7 @@ CHECKS = [
     tests_are_named_as_sentences,
     sources_are_formatted,
     promises_name_their_tests,
-    single_node_tests_name_a_difference,
+    marked_tests_name_a_difference,
     documents_are_short,
     links_have_a_target,
     names_in_documents_exist,

@@ -1,25 +1,30 @@
-"""Compares the markers of tests that cannot pass through a follower with the guide."""
+"""Compares the markers of tests that cannot pass through a follower, or with several shards, with
+the guides."""
 
 import re
 
-GUIDE = "conf/guide/differences.md"
-SECTION = "## Through a follower"
-MARKER = re.compile(r"single_node=\"([^\"]*)\"|single_node=")
+# marker -> the guide and its section
+MARKERS = {"single_node": ("conf/guide/differences.md", "Through a follower"),
+           "one_shard": ("conf/guide/shards.md", "Differences from one shard")}
 ENTRY = re.compile(r"^\* \*\*(.+?)\*\*", re.MULTILINE)
 
 
-def entries(tree):
-    """The bold words of each entry of SECTION, without markup -> their line."""
-    text = tree.read(GUIDE)
-    start = text.index(SECTION)
-    end = (text + "\n## ").index("\n## ", start)
-    return {match.group(1).replace("`", "").rstrip(":.,"): text.count("\n", 0, match.start()) + 1
-            for match in ENTRY.finditer(text, start, end)}
+def entries(tree, guide, section):
+    """The bold words of each entry of a section, without markup."""
+    text = tree.read(guide) if guide in tree.paths else ""
+    body = text.partition(f"## {section}\n")[2].partition("\n## ")[0]
+    return {words.replace("`", "").rstrip(":.,") for words in ENTRY.findall(body)}
 
 
-def single_node_tests_name_a_difference(tree):
-    known = entries(tree)
+def unknown_markers(tree, marker, guide, section):
+    known = entries(tree, guide, section)
     return [(path, tree.read(path).count("\n", 0, match.start()) + 1,
-             f"no entry of {GUIDE}, \"{SECTION}\", begins with these words")
+             f"no entry of {guide}, \"{section}\", begins with these words")
             for path in tree.paths if path.startswith(("tests/protocol/", "tests/clients/"))
-            for match in MARKER.finditer(tree.read(path)) if match.group(1) not in known]
+            for match in re.finditer(rf'\b{marker}=(?:"([^"]*)")?', tree.read(path))
+            if match.group(1) not in known]
+
+
+def marked_tests_name_a_difference(tree):
+    return [finding for marker, place in MARKERS.items()
+            for finding in unknown_markers(tree, marker, *place)]
