@@ -17,8 +17,8 @@ const PARTS = 12; // of a run
 // [planted bug, a seed in which it has an effect]. If the simulator draws other faults from this
 // seed one day, the next seeds are tried.
 const BUGS = [['effects_are_not_recorded', 1], ['forwarded_results_ignore_gates', 1],
-  ['receipts_are_ignored', 1], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 1],
-  ['earlier_results_are_lost', 11], ['homes_learn_the_commit_index', 23], ['older_epochs_continue', 15]];
+  ['receipts_are_ignored', 2], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 4],
+  ['earlier_results_are_lost', 11], ['homes_learn_the_commit_index', 25], ['older_epochs_continue', 15]];
 const TRIES = 40;
 
 export function runsOf(first, count) {

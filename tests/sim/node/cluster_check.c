@@ -338,6 +338,20 @@ bool cluster_is_flushed(const struct cluster *cluster)
     return true;
 }
 
+/* After a flush, LevelDB has the receipts that are in memory. */
+static void check_receipts(struct cluster *cluster, int node, uint32_t id)
+{
+    const struct store *store = cluster->nodes[node].world.node->shards[id]->fsm.store;
+    struct receipts *stored = receipts_new();
+    struct buf error = {0};
+    if (store->kv != NULL && store_read_receipts(store->kv, "", stored, &error) == STORE_OK &&
+        receipts_size(stored) != receipts_size(store_receipts(store)))
+        cluster_violation(cluster, "shard %u: node %d has other receipts in memory than in LevelDB",
+                          id, node + 1);
+    receipts_free(stored);
+    buf_free(&error);
+}
+
 static void trace_rows(const struct cluster *cluster, int node, uint32_t id)
 {
     struct kv *kv = cluster->nodes[node].world.node->shards[id]->fsm.store->kv;
@@ -369,6 +383,7 @@ void cluster_compare_rows(struct cluster *cluster)
             if (!is_compared(cluster, id, i))
                 continue;
             (void)digest_rows(cluster->nodes[i].world.node->shards[id], &digest);
+            check_receipts(cluster, i, id);
             if (first_node < 0 || digest == first) {
                 first = digest;
                 first_node = i;
