@@ -344,6 +344,9 @@ void exec_list_watched_keys(struct watch_set *set, struct list *others, struct b
 
 uint32_t exec_find_shard_of_key(const struct exec *exec, struct bytes key);
 
+/* Returns the exec that runs the command. REQUIRES: c->env is not NULL. */
+struct exec *exec_of_call(const struct call *c);
+
 /* Returns the engine that stores and runs Lua scripts. */
 struct script_engine *exec_script_engine(struct exec *exec);
 

@@ -1,5 +1,6 @@
 #include "exec/exec_metrics.h"
 
+#include "exec/coordinator/coordinators.h"
 #include "exec/executor.h"
 #include "exec/request/queue_sampler.h"
 #include "exec/state/counters.h"
@@ -100,6 +101,40 @@ static const struct metric expiry_time_rows[] = {
 static void collect_expiry_time(void *exec, struct metric_output *out)
 {
     metrics_put(out, &(struct expiry_time){exec_counters(exec).expiry_us / 1000});
+}
+
+/* ---- transactions over several shards ---- */
+
+#define AT(member) METRIC_AT(struct txn_counters, member)
+static const struct metric txn_rows[] = {
+    {"txn_committed", METRIC_COUNTER, UNIT_COUNT, AT(committed),
+     "Writes over several shards that this node has coordinated and decided."},
+    {"txn_read_only", METRIC_COUNTER, UNIT_COUNT, AT(read_only),
+     "Requests over several shards that this node has coordinated, and that changed nothing."},
+    {"txn_aborted", METRIC_COUNTER, UNIT_COUNT, AT(aborted),
+     "Attempts of requests over several shards that ended without an effect."},
+    {"txn_conflicts", METRIC_COUNTER, UNIT_COUNT, AT(conflicts),
+     "Attempts that were aborted because an older transaction had locked a key."},
+    {0},
+};
+
+static const struct metric txn_histogram_rows[] = {
+    {"txn_duration", METRIC_HISTOGRAM, UNIT_MICROSECONDS, AT(durations),
+     "Time from the start of a request over several shards until all its shards had voted."},
+    {0},
+};
+#undef AT
+
+static void collect_transactions(void *context, struct metric_output *out)
+{
+    const struct exec *exec = context;
+    metrics_put(out, coordinators_counters(exec->parts.coordinators));
+}
+
+static void reset_transactions(void *context)
+{
+    const struct exec *exec = context;
+    coordinators_reset_counters(exec->parts.coordinators);
 }
 
 /* ---- histograms ---- */
@@ -206,6 +241,10 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .reset = reset_counters},
         {.section = SECTION_STATS, .rows = expiry_time_rows, .collect = collect_expiry_time},
         {.section = SECTION_STATS, .rows = activity_rows, .collect = collect_activity},
+        {.section = SECTION_STATS,
+         .rows = txn_rows,
+         .collect = collect_transactions,
+         .reset = reset_transactions},
         {.section = SECTION_MEMORY, .rows = memory_rows, .collect = collect_memory},
         {.section = SECTION_MEMORY, .rows = paged_rows, .collect = collect_paged_values},
         {.section = SECTION_MEMORY, .rows = freeing_rows, .collect = collect_counters},
@@ -215,6 +254,9 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .object = "database",
          .labels = {{.name = "database", .prefix = "db"}}},
         {.section = SECTION_HISTOGRAMS, .rows = histogram_rows, .collect = collect_histograms},
+        {.section = SECTION_HISTOGRAMS,
+         .rows = txn_histogram_rows,
+         .collect = collect_transactions},
     };
     metrics_add_all(metrics, tables, COUNT_OF(tables), exec);
     queue_sampler_add_metrics(exec, metrics);

@@ -5,6 +5,7 @@
  * requests are redirected as if they had never run. */
 #include "base/mutants.h"
 #include "exec/background/background.h"
+#include "exec/coordinator/coordinators.h"
 #include "exec/part/parts.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/request/dispatch.h"
@@ -24,10 +25,7 @@
 #include "exec/state/state.h"
 #include "keyspace/signals/watch.h"
 
-/* Aborts the runs that use the shard, except for a transaction of another shard that only reads
- * this one. Such a transaction continues, because its changes are in the entry of its own shard.
- * Its reply waits for the gate of the lost shard. If it reads the lost shard again, the read fails
- * (key_slice_read). */
+/* A coordinator uses only its first shard. The loss of another one ends its present attempt. */
 static void abort_runs(struct exec_shard *es)
 {
     ASSERT(es->leadership.term != 0);
@@ -54,6 +52,7 @@ static void handle_lost_leadership(struct exec_shard *es)
 {
     exec_note_lost_leadership(es);
     abort_runs(es);
+    coordinators_end_aborted_attempts(es->exec->parts.coordinators);
     exec_abandon_loads(es, NULL);
     exec_end_aborted_run(es);
     ASSERT(!exec_has_objects_in_use(es));

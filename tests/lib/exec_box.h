@@ -223,6 +223,13 @@ BOX_UNUSED static void box_fini(struct exec_box *box)
     log_fini(&box->log);
 }
 
+/* `cluster-enabled yes`: the keys of a request must be in one shard. */
+BOX_UNUSED static void box_enable_cluster_mode(struct exec_box *box)
+{
+    box->limits.is_cluster = true;
+    exec_set_limits(box->exec, box->limits);
+}
+
 /* ---- a turn, in the order of node/turn.c ---- */
 
 BOX_UNUSED static void box_note_done(struct box_client *client)

@@ -360,6 +360,13 @@ bool exec_has_transactions(const struct exec *exec)
     return false;
 }
 
+/* The calls of this exec have no environment. */
+struct exec *exec_of_call(const struct call *c)
+{
+    (void)c;
+    UNREACHABLE();
+}
+
 /* The next three functions need exec_has_transactions. */
 uint64_t exec_name_watches(struct exec *exec, struct watch_set *set)
 {

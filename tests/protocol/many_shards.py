@@ -225,7 +225,13 @@ def check_transfers(servers, rounds):
 
 @quoin_test
 def conflicting_transactions_are_atomic_and_counted_once(server):
+    def counts():
+        return [sum(int(node.info("stats")[f"txn_{name}"]) for node in server.nodes)
+                for name in ("committed", "read_only", "aborted", "conflicts")]
+    before = counts()
     check_transfers([server], 30)
+    committed, read_only, aborted, conflicts = [new - old for new, old in zip(counts(), before)]
+    assert committed > 180 and read_only >= 180 and aborted >= conflicts, counts()
 
 
 @quoin_test

@@ -122,20 +122,19 @@ static void a_transaction_on_a_replica_may_only_read(void **state)
     pair_free(p);
 }
 
-/* {b} is in shard 0, {c} in shard 1 and {a} in shard 2. This node leads the first one only, and
- * reads replicas of the others. */
-static struct fixture *two_replicas_new(void)
+/* {b} is in shard 0, {c} in shard 1 and {a} in shard 2. This node leads the first two, and reads a
+ * replica of the last one. */
+static struct fixture *one_replica_new(void)
 {
     struct fixture *f = fixture_new(3);
     f->a.is_readonly = f->b.is_readonly = true;
     call(f, &f->c, "SET {a}k v");
     call(f, &f->c, "SET {b}k v");
     call(f, &f->c, "SET {c}k v");
-    for (uint32_t id = 1; id < 3; id++) {
-        lose(f, id);
-        exec_set_leader(f->box.exec, id, "host:7003");
-        rival_commits(f, id);
-    }
+    box_enable_cluster_mode(&f->box);
+    lose(f, 2);
+    exec_set_leader(f->box.exec, 2, "host:7003");
+    rival_commits(f, 2);
     box_turns(&f->box, 2);
     return f;
 }
@@ -159,12 +158,10 @@ static const char *end_transaction(struct fixture *f, struct box_client *client)
 static void transactions_over_all_shards_run_one_after_the_other(void **state)
 {
     (void)state;
-    struct fixture *f = two_replicas_new();
+    struct fixture *f = one_replica_new();
     f->box.holds_readers = true;
-    begin_transaction(f, &f->a, "GET {a}k\nKEYS *");
+    begin_transaction(f, &f->a, "GET {b}k\nKEYS *");
     begin_transaction(f, &f->b, "GET {c}k\nKEYS *");
-    assert_ptr_equal(f->box.exec->parts.runs->spanning, f->a.request.wait.run);
-    assert_null(f->b.request.wait.run);
     assert_memory_equal(end_transaction(f, &f->a), "*2\r\n$1\r\nv\r\n*", 12);
     assert_memory_equal(end_transaction(f, &f->b), "*2\r\n$1\r\nv\r\n*", 12);
     fixture_free(f);
@@ -173,13 +170,13 @@ static void transactions_over_all_shards_run_one_after_the_other(void **state)
 static void a_transaction_over_all_shards_waits_for_those_that_are_led_here(void **state)
 {
     (void)state;
-    struct fixture *f = two_replicas_new();
+    struct fixture *f = one_replica_new();
     f->box.holds_readers = true;
     begin_transaction(f, &f->c, "SET {b}k w\nKEYS *");
-    begin_transaction(f, &f->a, "GET {a}k\nKEYS *");
-    assert_null(f->a.request.wait.run);
+    begin_transaction(f, &f->a, "GET {c}k\nKEYS *");
     assert_memory_equal(end_transaction(f, &f->c), "*2\r\n+OK\r\n*", 10);
-    assert_memory_equal(end_transaction(f, &f->a), "*2\r\n$1\r\nv\r\n*", 12);
+    assert_memory_equal(end_transaction(f, &f->a), "*2\r\n$1\r\nv\r\n*2", 13);
+    assert_memory_equal(box_transact(&f->box, &f->a, "GET {a}k\nKEYS *"), "-MOVED ", 7);
     fixture_free(f);
 }
 
@@ -205,6 +202,7 @@ static void a_transaction_changes_records_and_keys_of_the_first_shard_only(void 
     struct box_client client;
     struct bytes data;
     box_init(&box, 2); /* {b} is in shard 0, {a} in shard 1 */
+    box_enable_cluster_mode(&box);
     command_table_add(box.table, RECORD_COMMANDS, NULL);
     box_client_init(&client);
     box_serve(&box);

@@ -142,13 +142,32 @@ static void consume_entry(struct world *w, const struct entry *entry)
     assert_int_equal(changes.size, 0);
 }
 
+static uint64_t time_of_entry(const struct entry *entry)
+{
+    return entry->kind == ENTRY_ROWS ? entry_stamp_us(entry) : 0;
+}
+
+/* The decision of a transaction has the changes of all its shards, so the entries are consumed in
+ * the order of their times (L15). */
 static void consume(struct world *w)
 {
-    for (uint32_t id = 0; id < w->source.shard_count; id++) {
-        struct shard *shard = w->source.shards[id];
-        struct entry *entry;
-        while (w->read_index[id] < shard_applied_index(shard))
-            consume_entry(w, *shard_get_entries(shard, ++w->read_index[id], 1, &entry));
+    for (;;) {
+        const struct entry *oldest = NULL;
+        uint32_t oldest_id = 0;
+        for (uint32_t id = 0; id < w->source.shard_count; id++) {
+            struct entry *entry;
+            if (w->read_index[id] >= shard_applied_index(w->source.shards[id]))
+                continue;
+            entry = *shard_get_entries(w->source.shards[id], w->read_index[id] + 1, 1, &entry);
+            if (oldest == NULL || time_of_entry(entry) < time_of_entry(oldest)) {
+                oldest = entry;
+                oldest_id = id;
+            }
+        }
+        if (oldest == NULL)
+            return;
+        w->read_index[oldest_id]++;
+        consume_entry(w, oldest);
     }
 }
 
@@ -435,10 +454,22 @@ static void a_small_change_of_a_large_value_is_a_small_command(void **state)
     world_free(w);
 }
 
+static void the_decision_has_the_changes_of_all_shards_in_their_order(void **state)
+{
+    (void)state;
+    struct world *w = world_with_stream(3);
+    assert_string_equal(changes_of(w, "SET a 1\nSET b 2\nSET c 3\nDEL a"),
+                        "SET a 1; SET b 2; SET c 3; DEL a");
+    assert_string_equal(changes_of(w, "SADD s a\nFLUSHDB\nSADD s b\nSWAPDB 0 1\nFLUSHALL"),
+                        "SADD s a; FLUSHDB; SADD s b; SWAPDB 0 1; FLUSHALL");
+    world_free(w);
+}
+
 static void a_flush_of_one_shard_deletes_only_the_keys_of_its_slots(void **state)
 {
     (void)state;
     struct world *w = world_with_stream(2);
+    box_enable_cluster_mode(&w->source);
     const char *const keys[] = {"a",    "b",   "c",   "d",    "{a}b",
                                 "{b}a", "{}a", "a{b", "}{a}", "\xff\xfe"};
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
@@ -606,6 +637,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(changes_are_the_commands_that_a_user_expects),
         cmocka_unit_test(a_small_change_of_a_large_value_is_a_small_command),
+        cmocka_unit_test(the_decision_has_the_changes_of_all_shards_in_their_order),
         cmocka_unit_test(a_flush_of_one_shard_deletes_only_the_keys_of_its_slots),
         cmocka_unit_test(a_count_that_the_consumer_has_cached_becomes_outdated),
         cmocka_unit_test(tokens_are_not_changes),

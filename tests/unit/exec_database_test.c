@@ -118,9 +118,10 @@ static void flush_and_swap_check_their_arguments(void **state)
     CHECK_REPLIES(f, CASES);
     fixture_free(f);
     f = fixture_new(2);
+    box_enable_cluster_mode(&f->box);
     assert_string_equal(
         call(f, &f->a, "SWAPDB 0 1"),
-        "-ERR SWAPDB is only possible with one shard, because it cannot be atomic on several\r\n");
+        "-ERR SWAPDB with several shards needs `cluster-enabled no` and cluster_version 0.4\r\n");
     fixture_free(f);
 }
 
@@ -244,6 +245,7 @@ static void a_queued_command_is_redirected_by_what_is_known_now(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(2);
+    box_enable_cluster_mode(&f->box);
     call(f, &f->a, "SET {a}k v");
     assert_int_equal(check_redirect(f, "GET {a}k", false).reason, EXEC_REDIRECT_NONE);
     assert_int_equal(check_redirect(f, "MGET {a}k {b}k", false).reason, EXEC_REDIRECT_CROSS_SLOT);

@@ -198,21 +198,24 @@ static void messages_of_own_clients_need_no_entry(void **state)
     assert_int_equal(shard_last_index(f->box.shards[0]), last);
 }
 
-/* The entry of the other shard may be replaced although this one is committed (L1). */
-static void a_reply_that_shows_another_shard_is_left_out(void **state)
+/* The entry of the other shard could be replaced although this one is committed. So the transaction
+ * reads that shard only when the entry is applied (L1). */
+static void a_reply_that_shows_another_shard_waits_for_its_changes(void **state)
 {
     struct fixture *f = *state;
     struct box_client other;
     box_client_init(&other);
     box_begin(&f->box);
     box_send(&f->box, &other, "SET {a} 1"); /* {a} is in shard 1, {b} in shard 0 */
-    set_origin(f, forward_request(f));
+    uint64_t number = forward_request(f);
+    set_origin(f, number);
     box_exec(&f->box, &f->client, "SET {b} 1\nDBSIZE");
     box_end(&f->box);
+    assert_false(f->client.is_done);
     box_wait(&f->box, &f->client);
     assert_string_equal(box_reply(&f->client), "*2\r\n+OK\r\n:2\r\n");
     assert_true(f->client.request.result.is_recorded);
-    expect_no_answer(f);
+    expect_answer(f, number, "*2\r\n+OK\r\n:2\r\n");
     box_wait(&f->box, &other);
     box_client_fini(&f->box, &other);
 }
@@ -273,7 +276,7 @@ int main(void)
         TEST(messages_of_scripts_and_transactions_are_an_effect),
         TEST(messages_of_own_clients_need_no_entry),
         TEST(a_scan_can_end_during_a_long_command),
-        cmocka_unit_test_setup_teardown(a_reply_that_shows_another_shard_is_left_out,
+        cmocka_unit_test_setup_teardown(a_reply_that_shows_another_shard_waits_for_its_changes,
                                         begin_with_two_shards, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

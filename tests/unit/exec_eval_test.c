@@ -68,6 +68,7 @@ static void commands_that_a_script_may_not_run_are_errors_inside_the_script(void
         {"EVAL_RO return(redis.pcall('exists','k')) 0", ":0\r\n"},
     };
     struct fixture *f = fixture_new(2);
+    box_enable_cluster_mode(&f->box);
     CHECK_REPLIES(f, CASES);
     fixture_free(f);
 }

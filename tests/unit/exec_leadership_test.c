@@ -455,6 +455,7 @@ static void commands_over_all_shards_take_those_that_are_led_here(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(2);
+    box_enable_cluster_mode(&f->box);
     call(f, &f->a, "SET {b}k v");
     call(f, &f->a, "SET {a}k v");
     lose(f, 1);
@@ -487,6 +488,7 @@ static void a_flush_of_all_shards_waits_at_a_gate_in_each(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(2);
+    box_enable_cluster_mode(&f->box);
     call(f, &f->a, "SET {a}k v");
     uint64_t applied = shard_applied_index(shard_of(f, 1));
     f->box.puppets[0].stores_none = f->box.puppets[1].stores_none = true;

@@ -418,8 +418,7 @@ static void the_loop_does_not_need_the_memory_of_a_lent_shard(void **state)
     fixture_free(f);
 }
 
-/* The transaction locks only the first shard, so a long command can begin on the second one before
- * KEYS reads it. */
+/* The transaction has locked the first shard, and waits for the second one. */
 static void an_aborted_transaction_does_not_read_a_lent_shard(void **state)
 {
     (void)state;
@@ -427,12 +426,10 @@ static void an_aborted_transaction_does_not_read_a_lent_shard(void **state)
     struct exec_shard *first = &f->box.exec->shards[0];
     assert_int_equal(f->es->id, 1);
     (void)box_call(&f->box, &f->b, "SET {bar}x 1");
-    f->box.holds_readers = true;
+    start(f, "COPY {1}big {1}copy");
     box_begin(&f->box);
     box_exec(&f->box, &f->b, "GET {bar}x\nKEYS *");
     box_end(&f->box);
-    start(f, "COPY {1}big {1}copy");
-    assert_true(worker_run_oldest_job(f->box.readers)); /* KEYS has read the first shard. */
     box_turns(&f->box, 3);
     assert_false(f->b.is_done);
     first->leadership.term = UINT64_MAX;

@@ -200,8 +200,7 @@ static void keys_does_not_read_a_shard_that_is_won_meanwhile(void **state)
     fixture_free(f);
 }
 
-static void
-a_transaction_that_reads_a_shard_while_it_is_lost_gets_an_error_in_that_place(void **state)
+static void a_transaction_that_reads_a_shard_while_it_is_lost_starts_again(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(2);
@@ -209,7 +208,7 @@ a_transaction_that_reads_a_shard_while_it_is_lost_gets_an_error_in_that_place(vo
     box_turns(&f->box, 5);
     f->box.holds_readers = true;
     box_begin(&f->box);
-    box_exec(&f->box, &f->a, "SET {b}one 1\nKEYS *\nSET {b}two 2");
+    box_exec(&f->box, &f->a, "INCR {b}one\nKEYS {a}*\nSET {b}two 2");
     box_end(&f->box);
     while (worker_run_oldest_job(f->box.readers)) /* reads the keys of the first shard */
         continue;
@@ -218,76 +217,48 @@ a_transaction_that_reads_a_shard_while_it_is_lost_gets_an_error_in_that_place(vo
     lose(f, 1);
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
-    assert_string_equal(box_reply(&f->a), "*3\r\n+OK\r\n-TRYAGAIN This node lost the leadership of "
-                                          "a shard while it read the keys\r\n+OK\r\n");
+    assert_string_equal(box_reply(&f->a), "*3\r\n:1\r\n*1\r\n$4\r\n{a}k\r\n+OK\r\n");
     assert_string_equal(call(f, &f->b, "EXISTS {b}one {b}two"), ":2\r\n");
     fixture_free(f);
 }
 
-/* The count of the lost shard included a change that was replaced later. */
-static void
-what_a_transaction_saw_of_a_shard_waits_at_the_gate_of_the_lead_it_was_seen_in(void **state)
+static void a_transaction_does_not_count_a_change_that_is_replaced_later(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(2);
-    f->a.database = 1;
-    call(f, &f->a, "SET {b}cold v");
-    f->a.database = 0;
-    box_restart(&f->box);
     uint64_t applied = shard_applied_index(shard_of(f, 1));
     f->box.puppets[1].stores_none = true;
     send(f, &f->b, "SET {a}k v");
-    f->box.holds_readers = true;
     box_begin(&f->box);
-    box_exec(&f->box, &f->a, "SET {b}k v\nDBSIZE\nSELECT 1\nGET {b}cold");
+    box_exec(&f->box, &f->a, "SET {b}k v\nDBSIZE");
     box_end(&f->box);
-    assert_false(f->a.is_done);
-    rival_replaces(f, 1, applied);
-    box_turns(&f->box, 2);
-    f->box.holds_readers = false;
-    f->box.puppets[1].stores_none = false;
     box_turns(&f->box, 5);
-    assert_true(f->a.is_done);
-    assert_int_equal(strncmp(box_reply(&f->a), "*4\r\n", 4), 0);
-    int lost = 0;
-    for (int i = 0; i < f->a.request.result.gate_count; i++)
-        lost += exec_gate_state(f->box.exec, f->a.gates[i]) == EXEC_GATE_REPLACED;
-    assert_int_equal(lost, 1);
-    fixture_free(f);
-}
-
-static void what_was_seen_in_a_lost_lead_is_not_covered_by_what_is_seen_in_the_next(void **state)
-{
-    (void)state;
-    struct fixture *f = fixture_new(2);
-    f->a.database = 1;
-    call(f, &f->a, "SET {b}cold v");
-    f->a.database = 0;
-    box_restart(&f->box);
-    uint64_t applied = shard_applied_index(shard_of(f, 1));
-    f->box.puppets[1].stores_none = true;
-    send(f, &f->b, "SET {a}lost v");
-    f->box.holds_readers = true;
-    box_begin(&f->box);
-    box_exec(&f->box, &f->a, "DBSIZE\nSELECT 1\nGET {b}cold\nSELECT 0\nDBSIZE");
-    box_end(&f->box);
     assert_false(f->a.is_done);
     rival_replaces(f, 1, applied);
     f->box.puppets[1].stores_none = false;
     box_turns(&f->box, 2);
     win(f);
-    f->box.puppets[1].stores_none = true;
-    /* Another uncommitted change. The second count must wait for it. */
-    send(f, &f->c, "SET {a}next v");
-    assert_true(f->c.is_done);
-    f->box.holds_readers = false;
-    box_turns(&f->box, 5);
-    f->box.puppets[1].stores_none = false;
-    box_wait(&f->box, &f->c);
+    box_wait(&f->box, &f->a);
+    assert_string_equal(box_reply(&f->a), "*2\r\n+OK\r\n:1\r\n");
+    fixture_free(f);
+}
+
+static void a_transaction_without_a_leader_in_one_shard_holds_no_locks_and_fails(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(2);
+    f->box.limits.outcome_wait_us = 100000; /* 100 turns; an election takes longer */
+    exec_set_limits(f->box.exec, f->box.limits);
+    lose(f, 1);
+    send(f, &f->a, "MSET {b}k new {a}k new");
+    assert_string_equal(call(f, &f->b, "SET {b}k other"), "+OK\r\n");
+    assert_false(f->a.is_done);
+    box_turns(&f->box, 150);
     assert_true(f->a.is_done);
-    assert_string_equal(box_reply(&f->a), "*5\r\n:1\r\n+OK\r\n$1\r\nv\r\n+OK\r\n:1\r\n");
-    assert_int_equal(f->a.request.result.gate_count, 1);
-    assert_int_equal(gate_of(f, &f->a), EXEC_GATE_REPLACED);
+    assert_string_equal(box_reply(&f->a), "-CLUSTERDOWN Shard 1 has had no leader for "
+                                          "forward-timeout; nothing was changed\r\n");
+    win(f);
+    assert_string_equal(call(f, &f->b, "MGET {b}k {a}k"), "*2\r\n$5\r\nother\r\n$-1\r\n");
     fixture_free(f);
 }
 
@@ -516,11 +487,9 @@ int main(void)
         cmocka_unit_test(a_suspended_transaction_of_another_shard_goes_on),
         cmocka_unit_test(a_transaction_that_looks_at_a_lost_shard_is_still_one_entry),
         cmocka_unit_test(keys_does_not_read_a_shard_that_is_won_meanwhile),
-        cmocka_unit_test(
-            a_transaction_that_reads_a_shard_while_it_is_lost_gets_an_error_in_that_place),
-        cmocka_unit_test(
-            what_a_transaction_saw_of_a_shard_waits_at_the_gate_of_the_lead_it_was_seen_in),
-        cmocka_unit_test(what_was_seen_in_a_lost_lead_is_not_covered_by_what_is_seen_in_the_next),
+        cmocka_unit_test(a_transaction_that_reads_a_shard_while_it_is_lost_starts_again),
+        cmocka_unit_test(a_transaction_does_not_count_a_change_that_is_replaced_later),
+        cmocka_unit_test(a_transaction_without_a_leader_in_one_shard_holds_no_locks_and_fails),
         cmocka_unit_test(walks_of_a_lost_shard_are_sent_away),
         cmocka_unit_test(a_walk_over_several_shards_names_the_one_that_was_lost),
         cmocka_unit_test(a_walk_over_several_shards_is_forwarded_to_all_of_them),

@@ -21,7 +21,7 @@ static void cluster_command(struct call *c)
 static const struct command CLUSTER[] = {
     {.name = "cluster",
      .arity = -3,
-     .runs = RUN_ALL_SHARDS | RUN_SUSPENDS,
+     .runs = RUN_ALL_SHARDS | RUN_SUSPENDS | RUN_IN_CLUSTER,
      .function = cluster_command},
     {0},
 };
@@ -164,18 +164,20 @@ a_slot_that_is_lost_while_a_transaction_reads_it_gets_an_error_in_its_place(void
     (void)state;
     struct fixture *f = slots_new(2);
     char lines[128];
+    box_enable_cluster_mode(&f->box);
     (void)snprintf(lines, sizeof(lines), "SET {b}one 1\nCLUSTER COUNTKEYSINSLOT %d",
                    slot_of_key(NULL, bytes_of_string("{a}")));
     f->box.holds_readers = true;
     box_begin(&f->box);
     box_exec(&f->box, &f->a, lines);
     box_end(&f->box);
+    box_turn(&f->box);
     assert_false(f->a.is_done);
+    exec_set_leader(f->box.exec, 1, "host:7003");
     lose(f, 1);
     f->box.holds_readers = false;
     box_wait(&f->box, &f->a);
-    assert_string_equal(box_reply(&f->a), "*2\r\n+OK\r\n-TRYAGAIN This node lost the leadership of "
-                                          "a shard while it read the keys\r\n");
+    assert_string_equal(box_reply(&f->a), "*2\r\n+OK\r\n-MOVED 15495 host:7003\r\n");
     fixture_free(f);
 }
 

@@ -340,6 +340,7 @@ static void keys_of_two_shards_in_one_request_are_refused(void **state)
     (void)state;
     static const char CROSS[] = "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
     struct fixture *f = fixture_new(2);
+    box_enable_cluster_mode(&f->box);
     assert_string_equal(call(f, &f->a, "MSET {a}1 1 {b}1 1"), CROSS);
     assert_string_equal(call(f, &f->a, "MSET {a}1 1 {a}2 1"), "+OK\r\n");
     assert_string_equal(call(f, &f->a, "RENAME {a}1 {b}1"), CROSS);

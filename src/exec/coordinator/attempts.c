@@ -48,12 +48,13 @@ void txn_begin_attempt(struct txn *txn)
     struct coordinators *coordinators = txn->coordinators;
     ASSERT(txn->stage == TXN_IDLE && !txn_run(txn)->is_aborted);
     exec_activate(txn->first);
-    (void)coordinators_find_leader(coordinators, txn->first->id); /* so that a loss is noticed */
     txn->id = (struct txn_id){.shard = txn->first->id,
                               .term = txn->first->leadership.term,
                               .number = ++coordinators->last_number};
     hash_index_add(&coordinators->running, &txn->by_id, txn_id_hash(txn->id));
     txn->stage = TXN_EXECUTING;
+    if (txn->end == TXN_END_NONE) /* The time in which the request was blocked does not count. */
+        txn->began_us = coordinators->exec->now.boot_us;
     txn->time_us = txn->first->now_us;
     txn->count = txn->awaited_count = 0;
     txn->lacks_changes = txn->waiters.is_woken = false;
@@ -136,10 +137,13 @@ bool txn_await_first_shard(struct txn *txn)
     return !run->is_aborted && !exec_run_has_failed(run);
 }
 
-/* The change stream may have been turned on since the parts have executed their steps. */
+/* The change stream may have been turned on since the parts have executed their steps, but not
+ * while a part has held the first shard. Hot memory then shows only the state of that part. */
 static bool lacks_changes_for_stream(struct txn *txn)
 {
     struct exec_shard *es = txn->first;
+    if (holds_first_shard(txn))
+        return txn->lacks_changes && txn_find_participant(txn, es->id)->is_described;
     if (!es->hot->is_open)
         exec_update_change_stream(es);
     return txn->lacks_changes && hot_has_change_stream(es->hot);
@@ -161,7 +165,7 @@ static struct bytes list_prepared_parts(const struct txn *txn)
 static enum parts_commit_verdict commit_first_part(struct txn *txn)
 {
     struct exec_shard *es = txn->first;
-    if (exec_is_lent(es) || !exec_leads(es))
+    if (!may_use_first_shard(txn))
         return PARTS_BUSY;
     if (lacks_changes_for_stream(txn)) {
         txn->step_flags |= TXN_DESCRIBED;

@@ -70,7 +70,8 @@ static void handle_result(struct txn *txn, struct participant *from,
     from->results = bytes_of(copy, message->payload.size);
     from->term = message->term;
     from->has_changes |= has_changes;
-    txn->lacks_changes |= has_changes && (message->flags & TXN_DESCRIBED) == 0;
+    from->is_described = (message->flags & TXN_DESCRIBED) != 0;
+    txn->lacks_changes |= has_changes && !from->is_described;
 }
 
 /* Messages of attempts that have ended are ignored. Their parts have received an abort. */
@@ -146,10 +147,19 @@ static void check_transactions(void *ctx, uint64_t lost_node)
     LIST_FOR_EACH(at, after, &coordinators->all)
     {
         struct txn *txn = CONTAINER_OF(at, struct txn, link);
-        if (txn_run(txn) != NULL && txn_run(txn)->is_aborted)
-            txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
         check_participants(txn, lost_node);
         check_waiters(txn, lost_node);
+    }
+}
+
+void coordinators_end_aborted_attempts(struct coordinators *coordinators)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &coordinators->all)
+    {
+        struct txn *txn = CONTAINER_OF(at, struct txn, link);
+        if (txn_run(txn) != NULL && txn_run(txn)->is_aborted)
+            txn_end_attempt(txn, TXN_END_FINAL, txn->first->id);
     }
 }
 
@@ -203,7 +213,6 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
     txn->scope = scope;
     txn->age = (struct txn_age){.time_us = exec->now.wall_us,
                                 .tie = ++coordinators->last_number * EXEC_SHARDS_MAX + first->id};
-    txn->began_us = exec->now.boot_us;
     txn->leaderless_since_us = 0;
     txn->step_flags = 0;
     txn->end = TXN_END_NONE;

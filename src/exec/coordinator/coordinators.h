@@ -20,6 +20,9 @@ struct parts_coordinators coordinators_for_parts(struct coordinators *coordinato
  * called in each turn, before messages are delivered. O(1) without transactions. */
 void coordinators_begin_turn(struct coordinators *coordinators);
 
+/* To be called after runs were aborted. Ends their attempts. */
+void coordinators_end_aborted_attempts(struct coordinators *coordinators);
+
 /* Returns whether a transaction waits for a time, so that the loop may sleep only briefly. */
 bool coordinators_have_delays(const struct coordinators *coordinators);
 

@@ -24,6 +24,7 @@ struct participant {
     bool is_started; /* A STEP was sent. */
     bool is_awaited; /* A RESULT or a VOTE is missing. */
     bool has_changes;
+    bool is_described; /* Its last RESULT had TXN_DESCRIBED. */
     bool has_voted;
     struct buf locks, commands;
     struct bytes results; /* of the last round, as far as they are not read yet */

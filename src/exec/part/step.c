@@ -182,6 +182,7 @@ bool step_begin(struct part *part, const struct txn_message *message)
         return false;
     }
     struct step *step = part->step = part->step != NULL ? part->step : step_new(part);
+    input.flags |= step->input.flags & TXN_DESCRIBED; /* Only the first step examines the stream. */
     free_input(&step->input);
     step->input = input;
     step->request.queue = input.commands;

@@ -1,5 +1,6 @@
 #include "exec/request/over_shards.h"
 
+#include "base/number.h"
 #include "codec/change_writer.h"
 #include "codec/gather.h"
 #include "commands/call_run.h"
@@ -119,22 +120,43 @@ static void run_on_all_shards(struct run *run, const struct queued *command)
         replace_changes(run, changes_begin);
 }
 
-/* SCAN continues in the shard of its cursor. DEBUG uses the shard of its key, if it has one. */
+/* Returns the only shard that a command for the whole database uses, or SHARD_ALL. SCAN continues
+ * at its cursor. CLUSTER COUNTKEYSINSLOT names a slot, and DEBUG may name a key. For a shard
+ * without a part, these two run in the first shard, which replies a redirect or an error. */
+static uint32_t find_named_shard(const struct run *run, const struct queued *command)
+{
+    const struct exec *exec = run->exec;
+    uint32_t shard = run->shard->id;
+    uint64_t slot;
+    if (command_has_trait(command->command, TRAIT_CURSOR)) {
+        shard = exec_shard_of_cursor(exec, command->argv[1]);
+        while (shard < exec->shard_count && !includes_shard(run, shard))
+            shard++;
+    } else if ((command->command->runs & RUN_IN_CLUSTER) != 0) {
+        if (number_parse_u64(command->argv[2], &slot) && slot < SLOT_COUNT)
+            shard = router_shard_of_slot(exec->shard_count, (uint16_t)slot);
+    } else if ((command->command->flags & CMD_ADMIN) == 0) {
+        return SHARD_ALL;
+    } else if (command->argc > 2) {
+        shard = exec_shard_of_key(exec, command->argv[2]);
+    }
+    return includes_shard(run, shard) ? shard : run->shard->id;
+}
+
 static void run_on_database(struct run *run, const struct queued *command)
 {
-    if (!txn_require_all_shards(exec_txn_of_run(run)))
-        return;
-    bool is_scan = command_has_trait(command->command, TRAIT_CURSOR);
-    if (!is_scan && (command->command->flags & CMD_ADMIN) == 0) {
-        run_on_all_shards(run, command);
+    const uint32_t sorts_slots = RUN_IN_CLUSTER | RUN_INTERLEAVED; /* CLUSTER SLOT-STATS */
+    if ((command->command->runs & sorts_slots) == sorts_slots) {
+        call_error(&run->call, "ERR With several shards, this command is not allowed inside MULTI");
         return;
     }
-    uint32_t shard = is_scan             ? exec_shard_of_cursor(run->exec, command->argv[1])
-                     : command->argc > 2 ? exec_shard_of_key(run->exec, command->argv[2])
-                                         : run->shard->id;
-    while (shard < run->exec->shard_count && !includes_shard(run, shard))
-        shard++;
-    run_on_shard(run, shard < run->exec->shard_count ? shard : run->shard->id, command);
+    if (!txn_require_all_shards(exec_txn_of_run(run)))
+        return;
+    uint32_t shard = find_named_shard(run, command);
+    if (shard == SHARD_ALL)
+        run_on_all_shards(run, command);
+    else
+        run_on_shard(run, shard, command);
 }
 
 void exec_run_command_over_shards(struct run *run)

@@ -214,6 +214,11 @@ void exec_keep_expired_keys(struct exec *exec, bool is_on)
     exec->env.keeps_expired = is_on;
 }
 
+struct exec *exec_of_call(const struct call *c)
+{
+    return CONTAINER_OF(c->env, struct exec, env);
+}
+
 struct records *exec_records(const struct exec *exec)
 {
     return exec->shards[0].records;

@@ -22,9 +22,10 @@ enum {
     ROW_OVERHEAD = 1024,  /* more than a row needs besides its name and data */
 };
 
+/* As a step of a transaction, FUNCTION LOAD may continue after its session has ended. */
 static struct exec *exec_of(const struct call *c)
 {
-    return c->session->sessions->exec;
+    return c->env != NULL ? exec_of_call(c) : c->session->sessions->exec;
 }
 
 static const struct records *records_of(const struct call *c)
