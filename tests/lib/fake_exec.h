@@ -561,6 +561,12 @@ bool exec_leads_shard(const struct exec *exec, uint32_t shard)
     return exec->elsewhere == NULL;
 }
 
+bool exec_request_replica_time(struct exec *exec, uint32_t shard, uint64_t time_us)
+{
+    (void)exec, (void)shard, (void)time_us;
+    return false;
+}
+
 uint64_t exec_replica_time_us(const struct exec *exec, uint32_t shard)
 {
     (void)exec;

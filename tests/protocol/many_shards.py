@@ -11,7 +11,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import Nodes, fields  # noqa: E402
-from quoin import E, ask, asks, main, same, test, wait_for  # noqa: E402
+from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import NULL_ARRAY, Error  # noqa: E402
 
 SHARDS = 4
@@ -163,6 +163,17 @@ def a_killed_script_changes_nothing_and_releases_its_locks(r, server):
         wait_for(lambda: r("SCRIPT", "KILL") == b"OK", what="the script to run")
         assert b"Script killed" in looping.read()
     asks(r, ("MGET a b", [b"0", b"0"]), ("SET d 1", "OK"))
+
+
+@quoin_test
+def requests_for_the_keys_of_an_endless_script_get_clusterdown(_):
+    with Server(shards=SHARDS, forward_timeout=1000) as server, server.client() as r, \
+            server.client() as looping:
+        looping.send("EVAL", "redis.call('MSET', 'a', 1, 'b', 1) while true do end", 2, "a", "b")
+        wait_for(lambda: (r("GET", "b") or b"").startswith(b"CLUSTERDOWN A transaction"), 30)
+        asks(r, ("SET {b}other 1", "OK"), ("SCRIPT KILL", "OK"))
+        assert b"Script killed" in looping.read()
+        ask(r, "EXISTS a b", 0)
 
 
 @quoin_test

@@ -77,7 +77,7 @@ def a_transaction_with_a_killed_script_is_discarded(r, s):
     asks(r, ("KEYS *", [b"here"]), ("SELECT 1", "OK"), ("DBSIZE", 0))
 
 
-@test(only="quoin", single_node="Several leaders")
+@test(only="quoin")
 def a_transaction_that_reads_all_shards_gets_busy_from_a_script_of_another_shard(_):
     with Server(shards=2, busy_reply_threshold=20) as server, server.client() as r, \
             server.client() as s:

@@ -3,6 +3,7 @@
 
 #include "base/endian.h"
 #include "exec/state/state.h"
+#include "keyspace/hot_held.h"
 #include "keyspace/records.h"
 
 enum { RECORD_SIZE = 16 };
@@ -40,7 +41,8 @@ static const struct change_stream_setting *find_setting(struct exec_shard *es)
 void exec_update_change_stream(struct exec_shard *es)
 {
     bool is_on = es->now_us < find_setting(es)->until_us;
-    if (is_on != hot_has_change_stream(es->hot))
+    /* A suspended step has its own descriptions in hot memory, which its flags decide. */
+    if (is_on != hot_has_change_stream(es->hot) && !hot_is_holding(es->hot))
         hot_set_change_stream(es->hot, is_on);
 }
 
