@@ -657,6 +657,13 @@ bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_fl
     return c->env->permits_key(c, name, key_flags);
 }
 
+bool call_check_queue_key(struct call *c, struct bytes key)
+{
+    if (!c->is_aborted && !c->env->may_use_queue_key(c, key))
+        c->is_aborted = c->wrong_shard = true;
+    return !c->is_aborted;
+}
+
 void call_count_message(struct call *c, enum message_event event)
 {
     c->counts.messages[event] += !c->is_aborted;

@@ -24,6 +24,7 @@ struct keyspace;
 struct page_read;
 struct paged;
 struct session;
+struct sqs_remote;
 struct call_env;
 struct command_table;
 
@@ -125,6 +126,8 @@ struct call_env {
     void (*end_long_work)(struct call *c);
     void (*notify)(struct call *c, char event_class, const char *event, struct bytes key);
     bool (*permits_key)(const struct call *c, struct bytes key, uint32_t key_flags);
+    /* See call_check_queue_key. Before it returns false, it lets the request start again. */
+    bool (*may_use_queue_key)(const struct call *c, struct bytes key);
     void *context;          /* the run, if it can be suspended; otherwise NULL */
     uint64_t long_work_min; /* see call_expect_work; usually CALL_LONG_WORK */
     int databases;          /* number of databases that clients can use */
@@ -177,6 +180,7 @@ struct call {
     const struct type_env *types; /* NULL if the command runs without a shard */
     struct session *session;      /* only used by connection-local commands */
     struct call_env *env;         /* provided by exec/ */
+    struct sqs_remote *remote;    /* NULL unless an action of SQS is a step of a transaction */
     struct call_block block;
 
     /* Command functions do not use the fields below. */
@@ -442,6 +446,10 @@ void call_note_record_changes(struct call *c, size_t size);
  * its key specs do not name. key_flags (enum key_flag) say what the command does with the queue; 0:
  * any pattern of the user that matches the name is enough. */
 bool call_permits_queue(const struct call *c, struct bytes name, uint32_t key_flags);
+
+/* For a RUN_SQS command in a request of one shard: returns whether it may use the key. If the key
+ * is in another shard or is locked, aborts the run, which then starts again as a transaction. */
+MUST_USE bool call_check_queue_key(struct call *c, struct bytes key);
 
 /* Counts one message for INFO. REQUIRES: its edit has begun, so the command does not restart. */
 void call_count_message(struct call *c, enum message_event event);

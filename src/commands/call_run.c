@@ -178,3 +178,21 @@ bool call_run_inner(struct call *c, uint64_t random)
     call_run(c);
     return call_end_inner(c);
 }
+
+bool call_run_queue_action(struct call *c, struct sqs_remote *remote, const struct command *command,
+                           const struct bytes *argv, int argc, struct buf *out)
+{
+    const struct call_outer step = {c->command, c->argv, c->argc, c->reply, c->in_transaction};
+    call_set_command(c, command, argv, argc);
+    c->reply.out = out;
+    c->remote = remote;
+    command->function(c);
+    if (c->pages.hot != NULL)
+        call_end_page_use(c);
+    bool has_failed = c->has_failed;
+    c->has_failed = c->fails_run;
+    c->remote = NULL;
+    c->reply = step.reply;
+    call_set_command(c, step.command, step.argv, step.argc);
+    return has_failed;
+}

@@ -201,3 +201,8 @@ MUST_USE bool call_end_inner(struct call *c);
 /* Like call_run, for the next command of a transaction or script. Returns false if the transaction
  * or script must not continue without this command (fails_run). */
 MUST_USE bool call_run_inner(struct call *c, uint64_t random);
+
+/* Runs an action of SQS inside the command of its step (commands/sqs/step.h), and appends its reply
+ * to `out`. Returns whether the reply is an error. The step itself fails only with fails_run. */
+bool call_run_queue_action(struct call *c, struct sqs_remote *remote, const struct command *command,
+                           const struct bytes *argv, int argc, struct buf *out);

@@ -24,7 +24,7 @@ enum {
     /* The tokens of ONCE are walked like a database with this number. They are strings with an
      * expiry, and belong to their shard, not to the slot of their name (store/FORMAT.md). */
     DATASET_TOKENS = DATASET_DATABASES,
-    DATASET_QUEUES, /* the queues of SQS and their catalog, which are all in the first shard */
+    DATASET_QUEUES, /* the queues of SQS and their catalog */
     DATASET_KEYSPACES,
 };
 

@@ -211,6 +211,7 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
                            .begin_long_work = exec_move_command_to_helper,
                            .end_long_work = exec_return_command_to_loop,
                            .notify = record_keyspace_event,
+                           .may_use_queue_key = exec_may_use_queue_key,
                            .permits_key = permits_key};
     struct exec *exec = exec_state_new(options, env);
     create_parts(exec, options);

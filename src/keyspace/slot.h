@@ -21,5 +21,11 @@ uint16_t slot_of_key(const struct slot_rules *rules, struct bytes key);
 /* Returns the slot of a key in the keyspace of the queues: of a queue, or of the catalog. */
 uint16_t slot_of_queue_key(const struct slot_rules *rules, struct bytes key);
 
+bool slot_spreads_queues(const struct slot_rules *rules);
+
+/* Returns the name of the queue that such a key is about, or the key itself if it is a list of all
+ * queues. Keys with the same subject have the same slot, and the same lock. */
+struct bytes slot_subject_of_queue_key(struct bytes key);
+
 /* Writes a hash tag of this slot, without braces and without a terminator. */
 void slot_write_tag(uint16_t slot, char tag[static SLOT_TAG_SIZE]);

@@ -34,11 +34,21 @@ bool router_find_common_shard(struct router router, struct bytes key, uint32_t *
     return add_slot(router.shard_count, slot_of_key(router.slot_rules, key), shard);
 }
 
+uint16_t router_slot_of_queue_action(struct router router, const struct command *command,
+                                     const struct bytes *argv, int argc)
+{
+    struct command_key key;
+    return command_find_keys(command, argv, argc, &key, 1) < 1
+               ? SLOT_OF_CATALOG
+               : slot_of_queue_key(router.slot_rules, argv[key.position]);
+}
+
 bool router_find_shard_of_command(struct router router, const struct command *command,
                                   const struct bytes *argv, int argc, uint32_t *shard)
 {
     if (command_uses_queues(command))
-        return add_slot(router.shard_count, SLOT_OF_CATALOG, shard);
+        return add_slot(router.shard_count,
+                        router_slot_of_queue_action(router, command, argv, argc), shard);
     struct command_key_list list;
     command_key_list_init(&list, command, argv, argc);
     bool is_one = true;

@@ -28,3 +28,7 @@ MUST_USE bool router_find_common_shard(struct router router, struct bytes key, u
  * the result is true, because the command itself will report the error. */
 MUST_USE bool router_find_shard_of_command(struct router router, const struct command *command,
                                            const struct bytes *argv, int argc, uint32_t *shard);
+
+/* Returns the slot of the queue that a RUN_SQS command names, or else that of the catalog. */
+uint16_t router_slot_of_queue_action(struct router router, const struct command *command,
+                                     const struct bytes *argv, int argc);

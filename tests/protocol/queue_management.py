@@ -450,7 +450,7 @@ def a_growing_queue_evicts_the_keys_of_a_cache():
 @quoin_test
 def transactions_and_scripts_use_queues_together_with_keys_of_the_first_shard():
     script = "redis.call('SQS', 'SendMessage', 'q', 'MessageBody', redis.call('INCR', KEYS[1]))"
-    with Server(shards=3) as server, server.client(protocol=3) as r3:
+    with Server(shards=3, cluster_version_max="0.3") as server, server.client(protocol=3) as r3:
         first, other = "b", "a"  # the slots 3300 and 15495
         for name in (first, other, "q"):
             create(r3, name)

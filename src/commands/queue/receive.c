@@ -122,20 +122,40 @@ static bool is_dead_letter(const struct call *c, const struct value *queue,
            !queue_has_expired(queue, message, c->now_ms);
 }
 
+/* Queries the dead-letter queue, and appends its name. Returns false if there is no answer yet. */
+static bool query_dead_letter_queue(struct call *c, const struct value *queue, struct buf *name,
+                                    bool *takes_messages)
+{
+    struct bytes source = c->argv[SQS_QUEUE_AT], stored = {0};
+    struct sqs_target target = {0};
+    bool is_fifo = queue_attributes(queue)->is_fifo;
+    (void)queue_get_setting(queue, QUEUE_TEXT, QUEUE_DEAD_LETTER_TARGET, &stored);
+    buf_append(name, stored);
+    bool is_known = stored.size == 0 || bytes_equal(stored, source) ||
+                    !call_may_store_result(c, 0) ||
+                    sqs_query_target(c, source, buf_bytes(name), &target);
+    *takes_messages = target.has_room && target.is_fifo == is_fifo;
+    return is_known;
+}
+
+/* A step cannot be repeated after it has taken a message, so it needs the answer first. */
+static bool prepare_step(struct call *c, const struct value **queue)
+{
+    struct buf name = {0};
+    bool takes_messages, is_known = query_dead_letter_queue(c, *queue, &name, &takes_messages);
+    buf_free(&name);
+    *queue = sqs_look_up_queue(c, c->argv[SQS_QUEUE_AT]);
+    return is_known && *queue != NULL;
+}
+
 /* If the dead-letter queue is deleted or cannot take the message, this run delivers it instead. */
 static void move_dead_letter(struct call *c, const struct value *queue, struct receiving *receiving,
                              const struct queue_message *message)
 {
-    struct bytes source = c->argv[SQS_QUEUE_AT], stored = {0};
     struct buf name = {0};
-    bool is_fifo = queue_attributes(queue)->is_fifo;
-    (void)queue_get_setting(queue, QUEUE_TEXT, QUEUE_DEAD_LETTER_TARGET, &stored);
-    buf_append(&name, stored);
-    const struct value *target = stored.size == 0 || bytes_equal(stored, source)
-                                     ? NULL
-                                     : sqs_look_up_queue(c, buf_bytes(&name));
-    if (target != NULL && queue_attributes(target)->is_fifo == is_fifo &&
-        sqs_move_message(c, source, buf_bytes(&name), message, SQS_MOVE_DEAD_LETTER,
+    bool takes_messages;
+    if (query_dead_letter_queue(c, queue, &name, &takes_messages) && takes_messages &&
+        sqs_move_message(c, c->argv[SQS_QUEUE_AT], buf_bytes(&name), message, SQS_MOVE_DEAD_LETTER,
                          &receiving->moved_size))
         receiving->skipped_count++;
     else if (receiving->moved_size > 0)
@@ -224,6 +244,10 @@ static bool wait_for_messages(struct call *c, const struct value *queue,
 {
     if (receiving->wait_seconds == 0)
         return false;
+    if (c->remote != NULL) {
+        sqs_note_wait(c, receiving->wait_seconds * 1000);
+        return false;
+    }
     int64_t change_ms =
         is_at_work_limit(receiving) ? c->now_ms + 1 : queue_next_change_ms(queue, c->now_ms);
     if (change_ms > c->now_ms)
@@ -271,6 +295,8 @@ void sqs_receive_message(struct call *c)
         sqs_reply_failure(c, &failure);
         return;
     }
+    if (c->remote != NULL && !prepare_step(c, &queue))
+        return;
     receive_messages(c, queue, &receiving);
     queue = c->has_failed ? NULL : sqs_find_queue(c, c->argv[SQS_QUEUE_AT]);
     if (queue == NULL)

@@ -1,5 +1,7 @@
 #include "commands/queue/request.h"
 
+#include "commands/queue/remote.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -218,7 +220,7 @@ size_t sqs_xml_text_size(struct bytes text)
 /* The keyspace of the queues also has keys of other types, such as the catalog. */
 const struct value *sqs_look_up_queue(struct call *c, struct bytes name)
 {
-    const struct object *object = name.size > QUEUE_NAME_MAX ? NULL : call_find_again(c, name);
+    const struct object *object = name.size > QUEUE_NAME_MAX ? NULL : sqs_find_key(c, name);
     return object == NULL || object->type != TYPE_QUEUE ? NULL : object_tail_pointer(object);
 }
 

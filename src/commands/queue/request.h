@@ -128,7 +128,8 @@ static inline int64_t sqs_time_after(const struct call *c, int64_t seconds)
 /* ---- queues ---- */
 
 /* Return NULL if there is no such queue; sqs_find_queue then replies QueueDoesNotExist. The pointer
- * is valid as long as those of call_find. */
+ * is valid as long as those of call_find. Other queues than its own need an operation (remote.h).
+ */
 const struct value *sqs_look_up_queue(struct call *c, struct bytes name);
 const struct value *sqs_find_queue(struct call *c, struct bytes name);
 

@@ -65,7 +65,7 @@ static struct bytes key_of_list(struct key *key, enum catalog_list list, struct 
 {
     switch (list) {
     case CATALOG_QUEUES:
-        return BYTES_LITERAL(":queues");
+        return CATALOG_QUEUES_KEY;
     case CATALOG_SOURCES:
         return make_key(key, BYTES_LITERAL(":sources:"), owner);
     case CATALOG_MOVING:
@@ -81,16 +81,15 @@ static struct bytes key_of_note(struct key *key, enum catalog_note note, struct 
 
 static const struct object *find_key(struct call *c, struct bytes key, enum object_type type)
 {
-    const struct object *object = call_find_again(c, key);
+    const struct object *object = sqs_find_key(c, key);
     return object != NULL && object->type == type ? object : NULL;
 }
 
 /* ---- lists ---- */
 
-void catalog_add(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name)
+static void add_name(struct call *c, struct bytes key, struct bytes name, struct buf *answer)
 {
-    struct key memory;
-    struct bytes key = key_of_list(&memory, list, owner);
+    (void)answer;
     const struct object *names = find_key(c, key, TYPE_ZSET);
     struct edit edit;
     double score;
@@ -104,22 +103,35 @@ void catalog_add(struct call *c, enum catalog_list list, struct bytes owner, str
     call_edit_end(c, key, &edit, true);
 }
 
-void catalog_remove(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name)
+static void remove_name(struct call *c, struct bytes key, struct bytes name, struct buf *answer)
 {
-    struct key memory;
-    struct bytes key = key_of_list(&memory, list, owner);
+    (void)answer;
     struct edit edit;
     if (!c->has_failed && find_key(c, key, TYPE_ZSET) != NULL &&
         call_edit_begin(c, key, TYPE_ZSET, &edit))
         call_edit_end(c, key, &edit, zset_remove(&edit, name));
 }
 
-struct catalog_walk catalog_begin_walk(struct call *c, enum catalog_list list, struct bytes owner,
-                                       struct bytes prefix, struct bytes after)
+const struct sqs_operation catalog_add_order = {"add-name", add_name};
+const struct sqs_operation catalog_remove_order = {"remove-name", remove_name};
+
+void catalog_add(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name)
 {
     struct key memory;
+    sqs_order(c, &catalog_add_order, key_of_list(&memory, list, owner), name);
+}
+
+void catalog_remove(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name)
+{
+    struct key memory;
+    sqs_order(c, &catalog_remove_order, key_of_list(&memory, list, owner), name);
+}
+
+static struct catalog_walk begin_walk(struct call *c, struct bytes key, struct bytes prefix,
+                                      struct bytes after)
+{
     struct catalog_walk walk = {.prefix = sqs_copy_name(prefix)};
-    const struct object *object = find_key(c, key_of_list(&memory, list, owner), TYPE_ZSET);
+    const struct object *object = find_key(c, key, TYPE_ZSET);
     if (object == NULL || prefix.size > QUEUE_NAME_MAX)
         return walk;
     const struct value *names = object_tail_pointer(object);
@@ -132,6 +144,13 @@ struct catalog_walk catalog_begin_walk(struct call *c, enum catalog_list list, s
     return walk;
 }
 
+struct catalog_walk catalog_begin_walk(struct call *c, enum catalog_list list, struct bytes owner,
+                                       struct bytes prefix, struct bytes after)
+{
+    struct key memory;
+    return begin_walk(c, key_of_list(&memory, list, owner), prefix, after);
+}
+
 bool catalog_next_name(struct catalog_walk *walk, struct sqs_name *name)
 {
     struct zset_item item;
@@ -139,6 +158,24 @@ bool catalog_next_name(struct catalog_walk *walk, struct sqs_name *name)
         return false;
     *name = sqs_copy_name(item.member);
     return bytes_start_with(item.member, sqs_name_bytes(&walk->prefix));
+}
+
+static void list_names(struct call *c, struct bytes key, struct bytes after, struct buf *answer)
+{
+    struct catalog_walk walk = begin_walk(c, key, (struct bytes){0}, after);
+    struct sqs_name name;
+    for (int count = 0; count < CATALOG_PAGE_NAMES && catalog_next_name(&walk, &name); count++)
+        sqs_put_text(answer, sqs_name_bytes(&name));
+}
+
+const struct sqs_operation catalog_page_query = {"page", list_names};
+
+void catalog_decode_page(struct bytes answer, struct catalog_page *page)
+{
+    struct fields fields = fields_of(answer);
+    for (page->count = 0;
+         page->count < CATALOG_PAGE_NAMES && fields.rest.size > 0 && !fields.is_short;)
+        page->names[page->count++] = sqs_copy_name(sqs_read_text(&fields));
 }
 
 /* ---- notes ---- */

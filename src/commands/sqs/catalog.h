@@ -1,8 +1,10 @@
 /* The catalog has everything that must be found without the name of a queue. It consists of keys in
  * the keyspace of the queues, whose names begin with ':' and so are no names of queues
- * (store/FORMAT.md). Functions are O(log n). They may load a key, so no edit may be open. */
+ * (store/FORMAT.md). The keys about one queue have its slot and its lock, and only its actions read
+ * them. Functions are O(log n). They may load a key, so no edit may be open. */
 #pragma once
 
+#include "commands/queue/remote.h"
 #include "commands/queue/request.h"
 #include "types/zset/zset.h"
 
@@ -34,10 +36,13 @@ enum catalog_list {
     CATALOG_MOVING,  /* the queues from which a task is moving messages */
 };
 
-/* `owner` is empty except for CATALOG_SOURCES. */
+/* These functions are orders (queue/remote.h). `owner` is empty except for CATALOG_SOURCES. */
 void catalog_add(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name);
 void catalog_remove(struct call *c, enum catalog_list list, struct bytes owner, struct bytes name);
 
+extern const struct sqs_operation catalog_add_order, catalog_remove_order;
+
+#define CATALOG_QUEUES_KEY BYTES_LITERAL(":queues")
 /* The key of CATALOG_MOVING. It exists only while a task is running. */
 #define CATALOG_MOVING_KEY BYTES_LITERAL(":moving")
 
@@ -52,6 +57,18 @@ struct catalog_walk catalog_begin_walk(struct call *c, enum catalog_list list, s
                                        struct bytes prefix, struct bytes after);
 /* Returns false after the last name with the prefix. */
 bool catalog_next_name(struct catalog_walk *walk, struct sqs_name *name);
+
+enum { CATALOG_PAGE_NAMES = 100 };
+
+/* Plain data. */
+struct catalog_page {
+    int count;
+    struct sqs_name names[CATALOG_PAGE_NAMES];
+};
+
+/* Answers with the first names of a list that are above its data, which may be empty. */
+extern const struct sqs_operation catalog_page_query;
+void catalog_decode_page(struct bytes answer, struct catalog_page *page);
 
 /* ---- notes about one queue ---- */
 

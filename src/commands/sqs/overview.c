@@ -6,37 +6,53 @@
 enum { DESCRIBED_MAX = 100 };
 
 /* The walk begins anew for each queue, because loading a queue may drop pages of the catalog. */
-static bool find_next_name(struct call *c, bool is_for_client, struct sqs_name *name)
+static bool find_next_name(struct call *c, struct sqs_name *name)
 {
     const struct bytes none = {0};
     const struct sqs_name after = *name;
     struct catalog_walk walk =
         catalog_begin_walk(c, CATALOG_QUEUES, none, none, sqs_name_bytes(&after));
     while (catalog_next_name(&walk, name)) {
-        if (!is_for_client || call_permits_queue(c, sqs_name_bytes(name), 0))
+        if (sqs_permits_queue(c, sqs_name_bytes(name), 0))
             return true;
     }
     return false;
 }
 
-bool sqs_describe_next_queue(struct call *c, bool is_for_client,
-                             struct sqs_description *description)
+static void measure_queue(struct call *c, struct bytes name, struct bytes data, struct buf *answer)
 {
-    struct sqs_name name = description->name;
-    const struct value *queue = find_next_name(c, is_for_client, &name)
-                                    ? sqs_look_up_queue(c, sqs_name_bytes(&name))
-                                    : NULL;
+    (void)data;
+    const struct value *queue = sqs_look_up_queue(c, name);
     if (queue == NULL)
-        return false;
+        return;
     struct queue_depth depth = queue_depth(queue, c->now_ms);
     bool has_age = depth.oldest_sent_ms != 0 && depth.oldest_sent_ms < c->now_ms;
-    *description = (struct sqs_description){
-        .name = name,
-        .visible = depth.visible,
-        .in_flight = depth.in_flight,
-        .delayed = depth.delayed,
-        .oldest_age_ms = has_age ? (uint64_t)(c->now_ms - depth.oldest_sent_ms) : 0};
-    return true;
+    put_u64(answer, depth.visible);
+    put_u64(answer, depth.in_flight);
+    put_u64(answer, depth.delayed);
+    put_u64(answer, has_age ? (uint64_t)(c->now_ms - depth.oldest_sent_ms) : 0);
+}
+
+const struct sqs_operation sqs_depths_query = {"depths", measure_queue};
+
+bool sqs_decode_depths(struct bytes answer, struct sqs_description *description)
+{
+    struct fields fields = fields_of(answer);
+    description->visible = read_u64(&fields);
+    description->in_flight = read_u64(&fields);
+    description->delayed = read_u64(&fields);
+    description->oldest_age_ms = read_u64(&fields);
+    return fields_are_complete(&fields);
+}
+
+static bool query_depths(struct call *c, struct sqs_description *description)
+{
+    struct buf answer = {0};
+    bool exists = sqs_query(c, &sqs_depths_query, sqs_name_bytes(&description->name),
+                            (struct bytes){0}, &answer) &&
+                  sqs_decode_depths(buf_bytes(&answer), description);
+    buf_free(&answer);
+    return exists;
 }
 
 static void reply_description(struct reply *reply, const struct sqs_description *description)
@@ -78,7 +94,11 @@ void sqs_describe_queues(struct call *c)
     reply_map(&c->reply, 1);
     reply_bulk_string(&c->reply, "Queues");
     size_t head_at = reply_defer(&c->reply), count = 0;
-    for (; count < (size_t)count_max && sqs_describe_next_queue(c, true, &description); count++)
+    for (int i = 0; i < count_max && find_next_name(c, &description.name); i++) {
+        if (!query_depths(c, &description))
+            continue;
         reply_description(&c->reply, &description);
+        count++;
+    }
     reply_defer_array(&c->reply, head_at, count);
 }

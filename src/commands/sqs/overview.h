@@ -9,7 +9,7 @@ struct sqs_description {
     uint64_t oldest_age_ms; /* 0 if there is no message */
 };
 
-/* Describes the first queue whose name is above description->name, which may be empty. Returns
- * false if there is none. With `is_for_client`, leaves out the queues that its user may not use. */
-bool sqs_describe_next_queue(struct call *c, bool is_for_client,
-                             struct sqs_description *description);
+/* Answers with the depths of a queue. sqs_decode_depths fills in the numbers of the description,
+ * and returns false if there is no such queue. */
+extern const struct sqs_operation sqs_depths_query;
+MUST_USE bool sqs_decode_depths(struct bytes answer, struct sqs_description *description);

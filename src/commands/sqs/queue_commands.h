@@ -3,6 +3,8 @@
 
 #include "commands/queue/request.h"
 
+extern const struct command sqs_actions[]; /* ends with a NULL name */
+
 command_fn sqs_create_queue, sqs_delete_queue, sqs_purge_queue, sqs_get_queue_url;
 command_fn sqs_list_queues, sqs_describe_queues, sqs_list_dead_letter_source_queues;
 command_fn sqs_get_queue_attributes, sqs_set_queue_attributes;

@@ -41,7 +41,7 @@ static void queue_help(struct call *c)
     help_reply(c, "SQS", lines);
 }
 
-static const struct command actions[] = {
+const struct command sqs_actions[] = {
     {ACTION("sendmessage", -3, CMD_WRITE | CMD_DENYOOM, 0, sqs_send_message, "O(log N)",
             "Adds a message to a queue."),
      QUEUE(KEY_RW | KEY_INSERT)},
@@ -141,7 +141,7 @@ const struct command queue_commands[] = {
         .since = "7.2.0",
         .group = GROUP_SQS,
         .arity = -2,
-        .subcommands = actions,
+        .subcommands = sqs_actions,
     },
     {.name = NULL},
 };

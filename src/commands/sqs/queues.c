@@ -292,11 +292,10 @@ static bool parse_page(struct call *c, const struct sqs_members *members,
     return !c->has_failed;
 }
 
-static bool next_permitted_name(const struct call *c, struct catalog_walk *walk,
-                                struct sqs_name *name)
+static bool next_permitted_name(struct call *c, struct catalog_walk *walk, struct sqs_name *name)
 {
     while (catalog_next_name(walk, name)) {
-        if (call_permits_queue(c, sqs_name_bytes(name), 0))
+        if (sqs_permits_queue(c, sqs_name_bytes(name), 0))
             return true;
     }
     return false;

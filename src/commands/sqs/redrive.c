@@ -143,12 +143,12 @@ static bool allows_source(const struct value *target, struct bytes source)
     return is_allowed;
 }
 
-bool redrive_check_target(struct call *c, struct bytes source, struct bytes text,
-                          const struct redrive_policy *policy, struct sqs_failure *failure)
+/* Answers why the queue does not accept the dead letters of the source, or nothing. */
+static void find_objection(struct call *c, struct bytes name, struct bytes source,
+                           struct buf *answer)
 {
-    struct bytes name = sqs_name_bytes(&policy->target);
     const struct value *target = sqs_look_up_queue(c, name);
-    const char *reason = NULL;
+    const char *reason = "";
     if (target == NULL)
         reason = "Dead letter target does not exist.";
     else if (bytes_equal(name, source))
@@ -157,5 +157,21 @@ bool redrive_check_target(struct call *c, struct bytes source, struct bytes text
         reason = "Dead-letter queue must be same type of queue as the source.";
     else if (!allows_source(target, source))
         reason = "The RedriveAllowPolicy of the dead-letter queue does not allow this queue.";
-    return reason == NULL || sqs_fail_value(failure, "RedrivePolicy", text, reason);
+    buf_append_string(answer, reason);
+}
+
+const struct sqs_operation redrive_objection_query = {"objection", find_objection};
+
+bool redrive_check_target(struct call *c, struct bytes source, struct bytes text,
+                          const struct redrive_policy *policy, struct sqs_failure *failure)
+{
+    struct buf reason = {0};
+    bool is_accepted =
+        sqs_query(c, &redrive_objection_query, sqs_name_bytes(&policy->target), source, &reason) &&
+        reason.size == 0;
+    put_u8(&reason, 0);
+    if (!is_accepted)
+        (void)sqs_fail_value(failure, "RedrivePolicy", text, (const char *)reason.data);
+    buf_free(&reason);
+    return is_accepted;
 }

@@ -1,6 +1,7 @@
 /* The actions that start, cancel and list move tasks (tasks.h). They name queues by ARNs, so they
  * check the permissions themselves. */
 #include "commands/queue/identity.h"
+#include "commands/queue/move.h"
 #include "commands/sqs/queue_commands.h"
 #include "commands/sqs/tasks.h"
 
@@ -9,29 +10,40 @@
 enum { SOURCE, DESTINATION, RATE };
 enum { TAKES_MESSAGES = KEY_ACCESS | KEY_DELETE };
 
-/* Returns the queue whose ARN is the value of the member. Replies an error and returns NULL if
- * there is no such queue, or if the user lacks the permission. */
-static const struct value *find_queue_by_arn(struct call *c, const struct sqs_members *members,
-                                             int member, uint32_t key_flags, struct bytes *name)
+static void reply_not_found(struct call *c, const char *parameter)
+{
+    sqs_error(c, NOT_FOUND, "The resource that you specified for the %s parameter doesn't exist.",
+              parameter);
+}
+
+/* Finds the name in the ARN that is the value of the member. Replies an error and returns false if
+ * it can be no queue, or if the user lacks the permission. */
+static bool read_arn(struct call *c, const struct sqs_members *members, int member,
+                     uint32_t key_flags, struct bytes *name)
 {
     const char *parameter = members->table[member].name;
     if (!sqs_check_present(c, members, member))
-        return NULL;
+        return false;
     struct bytes arn = *sqs_value(members, member);
-    if (!bytes_start_with(arn, BYTES_LITERAL("arn:"))) {
+    if (!bytes_start_with(arn, BYTES_LITERAL("arn:")))
         sqs_error(c, SQS_INVALID_VALUE,
                   "You must use this format to specify the %s: "
                   "arn:<partition>:<service>:<region>:<account-id>:<resource-id>",
                   parameter);
+    else if (!sqs_parse_arn(arn, name))
+        reply_not_found(c, parameter);
+    return !c->has_failed && sqs_check_permission(c, *name, key_flags);
+}
+
+/* Returns NULL after an error. */
+static const struct value *find_source(struct call *c, const struct sqs_members *members,
+                                       uint32_t key_flags, struct bytes *name)
+{
+    if (!read_arn(c, members, SOURCE, key_flags, name))
         return NULL;
-    }
-    bool is_ours = sqs_parse_arn(arn, name);
-    if (is_ours && !sqs_check_permission(c, *name, key_flags))
-        return NULL;
-    const struct value *queue = is_ours ? sqs_look_up_queue(c, *name) : NULL;
+    const struct value *queue = sqs_look_up_queue(c, *name);
     if (queue == NULL)
-        sqs_error(c, NOT_FOUND,
-                  "The resource that you specified for the %s parameter doesn't exist.", parameter);
+        reply_not_found(c, "SourceArn");
     return queue;
 }
 
@@ -53,6 +65,19 @@ static bool find_source_in_handle(struct bytes handle, struct bytes *source)
         return false;
     *source = bytes_of(handle.data + HANDLE_NAME_AT, handle.size - HANDLE_NAME_AT);
     return sqs_is_identifier(*source) || sqs_is_fifo_name(*source);
+}
+
+/* All members of these actions have one value, and the last occurrence counts. */
+bool move_tasks_find_source(const struct bytes *argv, int argc, struct bytes *source)
+{
+    bool is_found = false;
+    for (int at = SQS_QUEUE_AT; at + 1 < argc; at += 2) {
+        if (bytes_is_word(argv[at], "sourcearn"))
+            is_found = sqs_parse_arn(argv[at + 1], source);
+        else if (bytes_is_word(argv[at], "taskhandle"))
+            is_found = find_source_in_handle(argv[at + 1], source);
+    }
+    return is_found;
 }
 
 static bool has_handle(const struct move_task *task, struct bytes handle)
@@ -93,10 +118,13 @@ static bool read_destination(struct call *c, const struct sqs_members *members, 
     struct bytes name;
     if (arn == NULL || arn->size == 0)
         return true;
-    if (find_queue_by_arn(c, members, DESTINATION, KEY_INSERT, &name) == NULL)
+    if (!read_arn(c, members, DESTINATION, KEY_INSERT, &name))
         return false;
     task->destination = sqs_copy_name(name);
-    if (bytes_equal(name, source))
+    struct sqs_target target;
+    if (!sqs_query_target(c, source, name, &target) || !target.exists)
+        reply_not_found(c, "DestinationArn");
+    else if (bytes_equal(name, source))
         sqs_error(c, SQS_INVALID_VALUE, "Source queue and destination queue must be different.");
     else if (sqs_is_fifo_name(name) != sqs_is_fifo_name(source))
         sqs_error(c, SQS_INVALID_VALUE,
@@ -106,14 +134,13 @@ static bool read_destination(struct call *c, const struct sqs_members *members, 
 
 static void add_task(struct call *c, struct bytes source, const struct move_task *task)
 {
-    struct sqs_name running[MOVE_TASKS_RUNNING_MAX];
     struct move_tasks tasks;
     move_tasks_load(c, source, &tasks);
     if (move_tasks_are_running(&tasks))
         sqs_error(c, SQS_INVALID_VALUE,
                   "There is already a task running. Only one active task is allowed for a source "
                   "queue arn at a given time.");
-    else if (move_tasks_list_running(c, running) == MOVE_TASKS_RUNNING_MAX)
+    else if (!move_tasks_have_room(c))
         sqs_error(c, "UnsupportedOperation", "At most %d tasks can be active at the same time.",
                   MOVE_TASKS_RUNNING_MAX);
     if (c->has_failed || !call_check_entry_size(c, sizeof(tasks)))
@@ -140,7 +167,7 @@ void sqs_start_message_move_task(struct call *c)
     if (!sqs_parse_members(c, table, SQS_QUEUE_AT, &members) ||
         !sqs_check_integer(c, &members, RATE, 1, MOVE_RATE_MAX, &rate))
         return;
-    const struct value *queue = find_queue_by_arn(c, &members, SOURCE, TAKES_MESSAGES, &source);
+    const struct value *queue = find_source(c, &members, TAKES_MESSAGES, &source);
     if (queue == NULL)
         return;
     struct move_task task = {.state = MOVE_TASK_RUNNING,
@@ -191,8 +218,7 @@ void sqs_cancel_message_move_task(struct call *c)
     if (!sqs_check_permission(c, source, TAKES_MESSAGES))
         return;
     if (sqs_look_up_queue(c, source) == NULL)
-        sqs_error(c, NOT_FOUND,
-                  "The resource that you specified for the SourceArn parameter doesn't exist.");
+        reply_not_found(c, "SourceArn");
     else
         cancel_task(c, source, *sqs_value(&members, 0));
 }
@@ -220,7 +246,7 @@ static void reply_task(struct call *c, struct bytes source, const struct move_ta
     const char *failure = states[task->state].failure;
     struct bytes destination = sqs_name_bytes(&task->destination);
     bool is_running = task->state == MOVE_TASK_RUNNING;
-    bool shows_destination = destination.size > 0 && call_permits_queue(c, destination, 0);
+    bool shows_destination = destination.size > 0 && sqs_permits_queue(c, destination, 0);
     reply_map(&c->reply,
               (size_t)(5 + is_running + shows_destination + (task->rate > 0) + (failure != NULL)));
     if (is_running)
@@ -250,7 +276,7 @@ void sqs_list_message_move_tasks(struct call *c)
     int64_t count = 1;
     if (!sqs_parse_members(c, table, SQS_QUEUE_AT, &members) ||
         !sqs_check_integer(c, &members, 1, 1, MOVE_TASKS_KEPT, &count) ||
-        find_queue_by_arn(c, &members, SOURCE, 0, &source) == NULL)
+        find_source(c, &members, 0, &source) == NULL)
         return;
     struct move_tasks tasks;
     move_tasks_load(c, source, &tasks);

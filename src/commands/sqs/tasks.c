@@ -4,9 +4,10 @@
 #include "commands/queue/move.h"
 
 enum {
-    /* A step takes a few milliseconds. All running tasks share these limits. */
+    /* The steps of one round take a few milliseconds. All running tasks share these limits. */
     STEP_MESSAGES_MAX = 500,
     STEP_SIZE_MAX = 4 << 20,
+    STEP_TARGETS_MAX = 16, /* of one step in a transaction */
     /* After a delay, a task moves at once what its rate permits in this time. */
     CATCH_UP_US = 250 * 1000,
     TASK_SIZE_MAX = 64 + QUEUE_NAME_MAX,   /* in the catalog */
@@ -72,14 +73,15 @@ void move_tasks_store(struct call *c, struct bytes source, const struct move_tas
     buf_free(&text);
 }
 
-int move_tasks_list_running(struct call *c, struct sqs_name sources[MOVE_TASKS_RUNNING_MAX])
+bool move_tasks_have_room(struct call *c)
 {
-    const struct bytes none = {0};
-    struct catalog_walk walk = catalog_begin_walk(c, CATALOG_MOVING, none, none, none);
-    int count = 0;
-    while (count < MOVE_TASKS_RUNNING_MAX && catalog_next_name(&walk, &sources[count]))
-        count++;
-    return count;
+    struct buf answer = {0};
+    struct catalog_page page;
+    bool is_known =
+        sqs_query(c, &catalog_page_query, CATALOG_MOVING_KEY, (struct bytes){0}, &answer);
+    catalog_decode_page(buf_bytes(&answer), &page);
+    buf_free(&answer);
+    return is_known && page.count < MOVE_TASKS_RUNNING_MAX;
 }
 
 /* ---- steps ---- */
@@ -101,11 +103,10 @@ static bool remove_expired_message(struct call *c, struct bytes source,
     return true;
 }
 
-static bool has_dead_letter_queue(const struct value *queue, struct bytes name)
+/* Each new destination repeats a step of a transaction. */
+static size_t count_repeats(const struct call *c)
 {
-    struct bytes target;
-    return queue_get_setting(queue, QUEUE_TEXT, QUEUE_DEAD_LETTER_TARGET, &target) &&
-           bytes_equal(target, name);
+    return c->remote == NULL ? 0 : c->remote->answer_count;
 }
 
 /* Moves the next message or ends the task. Returns false if the task must wait. */
@@ -128,13 +129,17 @@ static bool advance_task(struct call *c, struct bytes source, struct move_task *
         task->destination.size > 0 ? task->destination : sqs_copy_name(content.source);
     if (name.size == 0 || bytes_equal(sqs_name_bytes(&name), source))
         return end_task(task, MOVE_TASK_NO_ORIGIN);
-    const struct value *destination = sqs_look_up_queue(c, sqs_name_bytes(&name));
-    if (destination == NULL || queue_attributes(destination)->is_fifo != is_fifo)
+    struct sqs_target target;
+    if (count_repeats(c) > STEP_TARGETS_MAX ||
+        !sqs_query_target(c, source, sqs_name_bytes(&name), &target))
+        return false;
+    if (!target.exists || target.is_fifo != is_fifo)
         return end_task(task, MOVE_TASK_NO_DESTINATION);
     /* The start of the task has checked no permission for a former source. */
-    if (task->destination.size == 0 && !has_dead_letter_queue(destination, source))
+    if (task->destination.size == 0 && !target.uses_source)
         return end_task(task, MOVE_TASK_NO_ORIGIN);
-    if (!sqs_move_message(c, source, sqs_name_bytes(&name), &message, SQS_MOVE_AS_NEW, size))
+    if (!target.has_room ||
+        !sqs_move_message(c, source, sqs_name_bytes(&name), &message, SQS_MOVE_AS_NEW, size))
         return false;
     task->moved++;
     if (task->next_us < c->now_us - CATCH_UP_US)
@@ -143,37 +148,23 @@ static bool advance_task(struct call *c, struct bytes source, struct move_task *
     return true;
 }
 
-static void continue_task(struct call *c, struct bytes source, int messages_max, size_t *size)
+static void continue_task(struct call *c, struct bytes source, struct bytes data,
+                          struct buf *answer)
 {
+    (void)answer;
+    /* The repeats get ever smaller shares, so that their sum has a limit, too. */
+    size_t shares = (data.size == 1 && data.data[0] > 0 ? data.data[0] : 1) *
+                    (count_repeats(c) > 0 ? count_repeats(c) : 1);
+    size_t done = 0, size = 0;
     struct move_tasks tasks;
-    int done = 0;
+    if (source.size > QUEUE_NAME_MAX || !call_may_store_result(c, MOVE_TASKS_KEPT * TASK_SIZE_MAX))
+        return;
     move_tasks_load(c, source, &tasks);
-    while (move_tasks_are_running(&tasks) && done < messages_max && *size < STEP_SIZE_MAX &&
-           advance_task(c, source, &tasks.at[0], size))
+    while (move_tasks_are_running(&tasks) && done * shares < STEP_MESSAGES_MAX &&
+           size * shares < STEP_SIZE_MAX && advance_task(c, source, &tasks.at[0], &size))
         done++;
     if (done > 0 || !move_tasks_are_running(&tasks))
         move_tasks_store(c, source, &tasks);
 }
 
-/* Begins with a random task, so that one with large messages does not stop the others. */
-static void continue_tasks(struct call *c)
-{
-    struct sqs_name sources[MOVE_TASKS_RUNNING_MAX];
-    int count = move_tasks_list_running(c, sources);
-    size_t size = 0;
-    for (int i = 0; i < count && !c->has_failed && !c->is_aborted; i++) {
-        const struct sqs_name *source = &sources[(c->random / 2 + (uint64_t)i) % (uint64_t)count];
-        if (call_may_store_result(c, MOVE_TASKS_KEPT * TASK_SIZE_MAX))
-            continue_task(c, sqs_name_bytes(source), STEP_MESSAGES_MAX / count, &size);
-    }
-    if (!c->has_failed)
-        reply_ok(&c->reply);
-}
-
-const struct command move_tasks_step_command = {
-    .name = "sqs-move-step",
-    .arity = 1,
-    .flags = CMD_WRITE,
-    .runs = RUN_SQS | RUN_SUSPENDS,
-    .function = continue_tasks,
-};
+const struct sqs_operation move_tasks_step_order = {"continue-task", continue_task};

@@ -1,13 +1,13 @@
 /* A *move task* moves the messages of a dead-letter queue to other queues. Its whole state is in
- * the catalog, and changes in the same log entry as the queues. So any leader can continue it. */
+ * the catalog, and changes together with the queues. So any leader can continue it. */
 #pragma once
 
 #include "commands/sqs/catalog.h"
 
 enum {
-    MOVE_TASKS_KEPT = 10,         /* of one source */
-    MOVE_TASKS_RUNNING_MAX = 100, /* of all sources */
-    MOVE_RATE_MAX = 500,          /* MaxNumberOfMessagesPerSecond */
+    MOVE_TASKS_KEPT = 10,                        /* of one source */
+    MOVE_TASKS_RUNNING_MAX = CATALOG_PAGE_NAMES, /* of all sources */
+    MOVE_RATE_MAX = 500,                         /* MaxNumberOfMessagesPerSecond */
 };
 
 /* These numbers are stored. All states from MOVE_TASK_NO_DESTINATION on are failures. */
@@ -46,9 +46,13 @@ static inline bool move_tasks_are_running(const struct move_tasks *tasks)
 void move_tasks_load(struct call *c, struct bytes source, struct move_tasks *tasks);
 void move_tasks_store(struct call *c, struct bytes source, const struct move_tasks *tasks);
 
-/* Reads CATALOG_MOVING, and returns the number of names. */
-int move_tasks_list_running(struct call *c, struct sqs_name sources[MOVE_TASKS_RUNNING_MAX]);
+/* Returns whether a further task may run. This is a query (queue/remote.h). */
+bool move_tasks_have_room(struct call *c);
 
-/* Continues all running tasks by a limited number of messages. This command is in no table, so no
- * client can send it. exec/request/move_driver.h runs it. */
-extern const struct command move_tasks_step_command;
+/* Continues the task of the queue that is its key by a limited number of messages. The data is one
+ * byte, the number of running tasks. exec/request/move_driver.h runs it. */
+extern const struct sqs_operation move_tasks_step_order;
+
+/* Finds the queue whose tasks an action without a queue argument concerns. The arguments may be
+ * invalid. Returns false if they name none. */
+bool move_tasks_find_source(const struct bytes *argv, int argc, struct bytes *source);

@@ -1,5 +1,5 @@
 /* Requests that exec makes itself, for background work that needs a run: it may have to load keys
- * or pages. Such a request has no client, no arguments and no permissions to check, and
+ * or pages. Such a request has no client and no permissions to check, and
  * exec_next_finished_request never returns it. exec_free cancels those that are active. */
 #pragma once
 
@@ -19,7 +19,8 @@ struct own_request {
     own_request_end_fn *end;
 };
 
-/* Returns the request, which the caller then starts. `end` may be NULL. REQUIRES: !is_active. */
+/* Returns the request, which the caller may give arguments, and then starts. `end` may be NULL.
+ * REQUIRES: !is_active. */
 struct request *exec_begin_own_request(struct exec *exec, struct own_request *own,
                                        const struct command *command, own_request_end_fn *end);
 

@@ -387,7 +387,8 @@ static void prepare_call(struct run *run, const struct queued *queued, struct tx
         .table = command_table_before_renames(exec->table),
         .reply = {&step->reply, protocol_of(encoded.flags), &step->bound},
         .database = encoded.database,
-        .now_us = step->part->time_us,
+        /* The time of a queue must never decrease, and it may have been locked just now. */
+        .now_us = command_uses_queues(queued->command) ? run->shard->now_us : step->part->time_us,
         .random = prng_next(&exec->prng),
         .session = find_session(step->part, queued),
         .in_transaction = !may_block,
@@ -632,7 +633,7 @@ static uint64_t find_change_index(const struct hot *hot, struct txn_lock lock)
 }
 
 /* The part must not show or keep a change that another leader may replace: its transaction commits
- * in another log. The lock of the queues names no key, so it waits for all earlier changes. */
+ * in another log. The lock of a queue covers several keys, so it waits for all earlier changes. */
 static bool has_unapplied_keys(struct step *step, const struct hot *hot)
 {
     struct txn_lock lock;
@@ -653,8 +654,10 @@ static bool has_unapplied_keys(struct step *step, const struct hot *hot)
 static void load_keys(struct exec_shard *es, struct step *step, int at)
 {
     const struct queued *queued = &step->input.commands[at];
-    struct keyspace *keyspace = es->hot->databases[step->input.encoded[at].database];
-    if (keyspace->is_complete || command_uses_queues(queued->command))
+    int database =
+        command_uses_queues(queued->command) ? HOT_QUEUES : step->input.encoded[at].database;
+    struct keyspace *keyspace = es->hot->databases[database];
+    if (keyspace->is_complete)
         return;
     bool needs_value = call_needs_values(queued->command, queued->argv, queued->argc) &&
                        (queued->command->runs & RUN_PARTS) == 0;
@@ -662,7 +665,7 @@ static void load_keys(struct exec_shard *es, struct step *step, int at)
     command_key_list_init(&list, queued->command, queued->argv, queued->argc);
     for (int i = 0; i < list.count; i++) {
         struct bytes key = queued->argv[list.keys[i].position];
-        uint64_t order = hot_order_of_key(es->hot, key);
+        uint64_t order = hot_key_order(es->hot, keyspace_slot_of_key(es->hot, keyspace, key), key);
         struct object *object;
         if (hot_find(es->hot, keyspace, order, key, needs_value ? HOT_VALUE : HOT_HEAD, &object) !=
                 HOT_COLD ||

@@ -411,16 +411,18 @@ struct request *exec_next_finished_request(struct exec *exec)
     return request;
 }
 
-static void run_queue_step(struct exec *exec, struct request *step)
+/* Returns whether there was a step, and it is already complete. */
+static bool run_queue_step(struct exec *exec, struct request *step)
 {
-    if (step != NULL && exec_run(exec, step) == EXEC_DONE)
-        (void)exec_end_own_request(exec, step);
+    return step != NULL && exec_run(exec, step) == EXEC_DONE && exec_end_own_request(exec, step);
 }
 
 void exec_continue_queue_jobs(struct exec *exec)
 {
-    run_queue_step(exec, move_driver_begin_step(exec->parts.move_driver, exec));
-    run_queue_step(exec, queue_sampler_begin_step(exec->parts.queue_sampler, exec));
+    while (run_queue_step(exec, move_driver_begin_step(exec->parts.move_driver, exec)))
+        continue;
+    while (run_queue_step(exec, queue_sampler_begin_step(exec->parts.queue_sampler, exec)))
+        continue;
 }
 
 bool exec_cancel_request(struct exec *exec, struct request *request)

@@ -1,6 +1,7 @@
 /* Drives the move tasks of SQS (commands/sqs/tasks.h). While a task is running, the leader of the
- * first shard executes their step ten times per second, as a request without a client. The driver
- * knows nothing about the tasks: if a step is refused or lost, the next one does its work. */
+ * first shard begins a round ten times per second: it lists the running tasks, and executes one
+ * step of each (queue_job.h). The driver knows nothing else about the tasks: if a step is refused
+ * or lost, the next one does its work. */
 #pragma once
 
 #include "exec/state/request.h"

@@ -12,6 +12,7 @@
 #include "exec/run/reports.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"
+#include "exec/spread/queues.h"
 #include "exec/spread/spread.h"
 #include "exec/state/events.h"
 #include "exec/state/queue.h"
@@ -175,6 +176,8 @@ void exec_run_command_over_shards(struct run *run)
             call_run(c);
     } else if ((c->command->runs & RUN_ALL_SHARDS) != 0) {
         run_on_database(run, &command);
+    } else if (command_uses_queues(c->command)) {
+        (void)!spread_run_queue_action(txn, c);
     } else if (!find_only_shard(run->exec, &command, &shard)) {
         bool continues = spread_run(txn, c);
         ASSERT(continues || run->is_aborted || exec_run_has_failed(run));
@@ -200,7 +203,7 @@ int exec_run_queued_steps(struct run *run, const struct queued *queue, int count
     int taken = 0;
     uint32_t shard;
     for (size_t size = 0; taken < count && size < ROUND_SIZE_MAX; taken++) {
-        if ((queue[taken].command->runs & (RUN_LOCAL | RUN_SCRIPT)) != 0 ||
+        if ((queue[taken].command->runs & (RUN_LOCAL | RUN_SCRIPT | RUN_SQS)) != 0 ||
             !find_only_shard(run->exec, &queue[taken], &shard))
             break;
         struct txn_call call = make_call(run, shard, &queue[taken]);
@@ -405,7 +408,8 @@ static void free_txn(struct request *request)
 void exec_continue_over_shards(struct request *request, enum exec_result result)
 {
     struct txn *txn = request->wait.txn;
-    if (result == EXEC_DONE)
+    /* A receive waits in the shard of its queue, as a request of one shard. */
+    if (result == EXEC_DONE || (exec_is_blocked(request) && command_uses_queues(request->command)))
         free_txn(request);
     else if (exec_is_blocked(request) && txn_is_woken(txn))
         exec_make_request_ready(txn_exec(txn), request);
@@ -437,6 +441,19 @@ bool exec_check_shard_of_command(struct run *run)
     if (run->is_replica)
         exec_redirect_run(run);
     else
+        exec_start_run_again(run);
+    return false;
+}
+
+bool exec_may_use_queue_key(const struct call *c, struct bytes key)
+{
+    struct run *run = run_of(c);
+    const struct exec_shard *es = run->shard;
+    uint16_t slot = slot_of_queue_key(run->exec->slot_rules, key);
+    if (router_shard_of_slot(run->exec->shard_count, slot) == es->id &&
+        !exec_is_key_locked(es, c->shard.keyspace, key))
+        return true;
+    if (run->undo.may_start_again)
         exec_start_run_again(run);
     return false;
 }

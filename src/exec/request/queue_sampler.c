@@ -1,21 +1,20 @@
-/*   IDLE --> RUNNING --> GATED --> IDLE
- *         a step reads   its result is used when the changes that it has seen are committed (L1) */
+/* A round lists a page of names, and then reads these queues one by one. So no step locks a queue
+ * while it waits for another shard. */
 #include "exec/request/queue_sampler.h"
 
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "commands/sqs/overview.h"
-#include "exec/background/own_request.h"
-#include "exec/exec.h"
+#include "exec/request/queue_job.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
 #include "metrics/metrics.h"
 
 enum {
     SAMPLED_QUEUES_MAX = 1000, /* limits the number of series */
-    STEP_QUEUES = 10,          /* A step holds the shard while it loads these queues. */
-    STEP_PAUSE_US = 100 * 1000,
+    BURST_QUEUES = 10,         /* A pause follows after so many queues. */
+    BURST_PAUSE_US = 100 * 1000,
     ROUND_PAUSE_US = 1000 * 1000,
 };
 
@@ -25,14 +24,12 @@ struct round {
 };
 
 struct queue_sampler {
-    enum { SAMPLER_IDLE, SAMPLER_RUNNING, SAMPLER_GATED } state;
+    struct queue_job job;
     uint64_t due_us; /* of the next step, in microseconds since boot */
     struct round shown, growing;
-
-    /* The current step. It writes its queues behind those of `growing`. */
-    struct own_request step;
-    size_t step_count;
-    struct exec_gate gate; /* index 0: none */
+    struct catalog_page page; /* no names: the job lists those above `last` */
+    int next;                 /* the queue in the page that the job reads */
+    struct sqs_name last;
 };
 
 struct queue_sampler *queue_sampler_new(void)
@@ -50,86 +47,79 @@ void queue_sampler_free(struct queue_sampler *sampler)
 {
     clear_round(&sampler->shown);
     clear_round(&sampler->growing);
-    own_request_clear(&sampler->step);
+    queue_job_fini(&sampler->job);
     mem_free(sampler);
 }
 
 /* ---- steps ---- */
 
-static void read_next_queues(struct call *c)
+static void end_round(struct queue_sampler *sampler, uint64_t due_us)
 {
-    struct queue_sampler *sampler = CONTAINER_OF(c->argv, struct queue_sampler, step.name);
-    struct round *round = &sampler->growing;
-    struct sqs_description queue = {0};
-    if (round->count > 0)
-        queue = round->queues[round->count - 1];
-    sampler->step_count = 0;
-    while (sampler->step_count < STEP_QUEUES && sqs_describe_next_queue(c, false, &queue))
-        round->queues[round->count + sampler->step_count++] = queue;
-    if (!c->has_failed)
-        reply_ok(&c->reply);
-}
-
-static const struct command step_command = {.name = "sqs-sample-step",
-                                            .arity = 1,
-                                            .flags = CMD_READONLY,
-                                            .runs = RUN_SQS | RUN_SUSPENDS | RUN_NO_TOUCH,
-                                            .function = read_next_queues};
-
-/* After a failure, no queues are shown instead of outdated ones. */
-static void use_result(struct queue_sampler *sampler, bool has_succeeded, uint64_t now_us)
-{
-    sampler->state = SAMPLER_IDLE;
-    sampler->growing.count += sampler->step_count;
-    if (!has_succeeded)
-        clear_round(&sampler->growing);
-    else if (sampler->step_count == STEP_QUEUES && sampler->growing.count < SAMPLED_QUEUES_MAX)
-        return;
     clear_round(&sampler->shown);
     sampler->shown = sampler->growing;
     sampler->growing = (struct round){0};
-    sampler->due_us = now_us + ROUND_PAUSE_US;
+    sampler->next = sampler->page.count = 0;
+    sampler->last = (struct sqs_name){0};
+    sampler->due_us = due_us;
 }
 
-static void check_gate(struct queue_sampler *sampler, const struct exec *exec)
+/* After a failure, no queues are shown instead of outdated ones. */
+static void use_names(struct queue_sampler *sampler, const struct bytes *answer, uint64_t now_us)
 {
-    enum exec_gate_state gate =
-        sampler->gate.index == 0 ? EXEC_GATE_OPEN : exec_gate_state(exec, sampler->gate);
-    bool is_answered = bytes_start_with(buf_bytes(&sampler->step.reply), BYTES_LITERAL("+"));
-    if (gate != EXEC_GATE_CLOSED)
-        use_result(sampler, gate == EXEC_GATE_OPEN && is_answered, exec->now.boot_us);
+    struct round *round = &sampler->growing;
+    if (answer != NULL)
+        catalog_decode_page(*answer, &sampler->page);
+    else
+        clear_round(round);
+    if (sampler->page.count == 0)
+        end_round(sampler, now_us + ROUND_PAUSE_US);
+    else
+        round->queues = mem_realloc(round->queues,
+                                    (round->count + CATALOG_PAGE_NAMES) * sizeof(round->queues[0]));
 }
 
-static void end_step(struct exec *exec, struct own_request *step)
+/* A queue whose shard does not answer is left out. */
+static void use_depths(struct queue_sampler *sampler, const struct bytes *answer, uint64_t now_us)
 {
-    struct queue_sampler *sampler = exec->parts.queue_sampler;
-    const struct request_result *result = &step->request.result;
-    ASSERT(sampler->state == SAMPLER_RUNNING && result->gate_count <= 1);
-    sampler->state = SAMPLER_GATED;
-    sampler->gate = result->gate_count == 0 ? (struct exec_gate){0} : result->gates[0];
+    struct round *round = &sampler->growing;
+    struct sqs_description queue = {.name = sampler->page.names[sampler->next++]};
+    if (answer != NULL && sqs_decode_depths(*answer, &queue))
+        round->queues[round->count++] = queue;
+    sampler->last = queue.name;
+    if (sampler->next % BURST_QUEUES == 0)
+        sampler->due_us = now_us + BURST_PAUSE_US;
+    if (sampler->next == sampler->page.count)
+        sampler->next = sampler->page.count = 0;
+    if (round->count == SAMPLED_QUEUES_MAX)
+        end_round(sampler, now_us + ROUND_PAUSE_US);
 }
 
 struct request *queue_sampler_begin_step(struct queue_sampler *sampler, struct exec *exec)
 {
     const struct exec_shard *es = &exec->shards[0];
-    if (sampler->state == SAMPLER_GATED)
-        check_gate(sampler, exec);
-    if (sampler->state != SAMPLER_IDLE || exec->now.boot_us < sampler->due_us)
+    const struct bytes none = {0};
+    uint64_t now_us = exec->now.boot_us;
+    struct bytes answer;
+    enum queue_job_result result = queue_job_poll(&sampler->job, exec, true, &answer);
+    if (result == QUEUE_JOB_PENDING)
         return NULL;
-    sampler->due_us = exec->now.boot_us + STEP_PAUSE_US;
-    if (!exec_leads(es)) {
-        clear_round(&sampler->shown);
+    if (result != QUEUE_JOB_NONE && sampler->page.count == 0)
+        use_names(sampler, result == QUEUE_JOB_ANSWERED ? &answer : NULL, now_us);
+    else if (result != QUEUE_JOB_NONE)
+        use_depths(sampler, result == QUEUE_JOB_ANSWERED ? &answer : NULL, now_us);
+    if (now_us < sampler->due_us || (exec_leads(es) && !exec_may_change_shard(es)))
+        return NULL;
+    if (!exec_leads(es) ||
+        (es->hot->databases[HOT_QUEUES]->keys == 0 && sampler->shown.count == 0)) {
         clear_round(&sampler->growing);
+        end_round(sampler, now_us + BURST_PAUSE_US);
         return NULL;
     }
-    if (!exec_may_change_shard(es) ||
-        (es->hot->databases[HOT_QUEUES]->keys == 0 && sampler->shown.count == 0))
-        return NULL;
-    struct round *round = &sampler->growing;
-    round->queues =
-        mem_realloc(round->queues, (round->count + STEP_QUEUES) * sizeof(round->queues[0]));
-    sampler->state = SAMPLER_RUNNING;
-    return exec_begin_own_request(exec, &sampler->step, &step_command, end_step);
+    if (sampler->page.count == 0)
+        return queue_job_begin(&sampler->job, exec, &sqs_query_command, &catalog_page_query,
+                               CATALOG_QUEUES_KEY, sqs_name_bytes(&sampler->last));
+    return queue_job_begin(&sampler->job, exec, &sqs_query_command, &sqs_depths_query,
+                           sqs_name_bytes(&sampler->page.names[sampler->next]), none);
 }
 
 /* ---- metrics ---- */

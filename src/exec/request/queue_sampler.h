@@ -1,7 +1,7 @@
 /* Provides the metrics of each queue. Reading the depth of a queue may need loads from disk and a
  * confirmed leadership, for which INFO and /metrics must not wait. So the leader of the first shard
  * reads the depths in the background, and the metrics show its last complete round. Other nodes
- * show no queues. A round consists of steps, which are requests without a client. */
+ * show no queues. A round consists of steps, which are requests without a client (queue_job.h). */
 #pragma once
 
 #include "exec/state/request.h"

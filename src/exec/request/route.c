@@ -62,7 +62,7 @@ int exec_slot_of_command(const struct exec *exec, const struct command *command,
                          const struct bytes *argv, int argc)
 {
     if (command_uses_queues(command))
-        return SLOT_OF_CATALOG;
+        return router_slot_of_queue_action(exec_router(exec), command, argv, argc);
     struct command_key key;
     int count = command_find_keys(command, argv, argc, &key, 1);
     return count < 1 ? -1 : slot_of_key(exec->slot_rules, argv[key.position]);

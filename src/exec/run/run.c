@@ -243,6 +243,20 @@ static void separate_changes_of_run(struct run *run)
         exec_close_entry(es);
 }
 
+/* Scripts and actions of SQS find further keys while they run. Queues that are spread need
+ * transactions even with cluster-enabled yes. */
+static bool may_need_coordinator(const struct run *run)
+{
+    const struct exec *exec = run->exec;
+    const struct request *request = run->request;
+    if (exec->shard_count == 1 || request->step != NULL ||
+        (request->command->runs & RUN_INTERNAL) != 0)
+        return false;
+    if (exec_request_uses_queues(request) && slot_spreads_queues(exec->slot_rules))
+        return true;
+    return exec_has_transactions(exec) && (run->has_scripts || exec_request_uses_queues(request));
+}
+
 struct run *exec_create_run(struct exec *exec, struct request *request, struct exec_shard *shard,
                             bool uses_all_shards, void (*execute)(struct run *run))
 {
@@ -267,8 +281,7 @@ struct run *exec_create_run(struct exec *exec, struct request *request, struct e
     list_init(&run->link);
     list_push_back(&exec->parts.runs->all, &run->link);
     run->has_scripts = exec_request_runs_scripts(request);
-    run->undo.may_start_again = coordinates || (run->has_scripts && exec_has_transactions(exec) &&
-                                                (request->command->runs & RUN_INTERNAL) == 0);
+    run->undo.may_start_again = coordinates || may_need_coordinator(run);
     run->fiber =
         fiber_new(run->has_scripts ? exec->parts.runs->script_fibers : exec->parts.runs->fibers,
                   run_fiber, run);

@@ -5,6 +5,7 @@
 #include "commands/generic/generic_commands.h"
 #include "commands/geo/geo_commands.h"
 #include "commands/stream/stream_commands.h"
+#include "commands/sqs/step.h"
 #include "commands/zset/zset_commands.h"
 #include "exec/spread/excerpt.h"
 #include "exec/spread/spread.h"
@@ -127,5 +128,5 @@ const struct command *spread_find_internal_command(struct bytes name)
         if (bytes_is_word(name, COMMANDS[i].name))
             return &COMMANDS[i];
     }
-    return NULL;
+    return sqs_find_step_command(name);
 }

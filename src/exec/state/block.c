@@ -186,13 +186,13 @@ void exec_join_key_queues(struct exec_shard *es, struct waiter *waiter, const st
     struct command_key_list list;
     command_key_list_init(&list, c->command, c->argv, c->argc);
     for (int i = 0; i < list.count; i++) {
-        struct awaited awaited = {.database = c->shard.keyspace->database,
-                                  .key = c->argv[list.keys[i].position],
-                                  .type = c->block.awaited_type,
-                                  .is_shared =
-                                      c->block.awaited_type != TYPE_STREAM || c->block.awaits_group,
-                                  .group = c->block.awaited_group,
-                                  .is_claim = c->block.awaits_claims};
+        struct awaited awaited = {
+            .database = command_uses_queues(c->command) ? HOT_QUEUES : c->shard.keyspace->database,
+            .key = c->argv[list.keys[i].position],
+            .type = c->block.awaited_type,
+            .is_shared = c->block.awaited_type != TYPE_STREAM || c->block.awaits_group,
+            .group = c->block.awaited_group,
+            .is_claim = c->block.awaits_claims};
         if ((list.keys[i].flags & KEY_INSERT) == 0)
             waiters_add(es->waiters, waiter, &awaited);
     }
@@ -239,7 +239,8 @@ enum exec_result exec_block_request(struct exec_shard *es, struct request *reque
         block->shard = es->id;
         block->timeout_us = block->deadline_us = UINT64_MAX;
         waiter_init(&block->waiter);
-        if (request->wait.txn == NULL) /* Otherwise its parts have left waiters. */
+        /* The parts of a transaction leave waiters themselves, except in queues. */
+        if (request->wait.txn == NULL || command_uses_queues(c->command))
             exec_join_key_queues(es, &block->waiter, c);
         uint64_t wait_ms = (uint64_t)c->block.timeout_ms, now_us = es->exec->now.boot_us;
         uint64_t waited_us = NODE_MUTANT(timeouts_begin_again) ? 0 : request->waited_us;

@@ -29,13 +29,20 @@ struct txn_lock exec_lock_of_key(int keyspace, struct bytes key, bool is_exclusi
 {
     return (struct txn_lock){.keyspace = keyspace < HOT_DATABASES ? 0 : (uint8_t)keyspace,
                              .is_exclusive = is_exclusive,
-                             .key = keyspace == HOT_QUEUES ? BYTES_LITERAL("") : key};
+                             .key = keyspace == HOT_QUEUES ? slot_subject_of_queue_key(key) : key};
 }
 
 void exec_append_locks(struct buf *out, const struct queued *command, bool is_exclusive)
 {
     if (command_uses_queues(command->command)) {
-        txn_lock_append(out, exec_lock_of_key(HOT_QUEUES, BYTES_LITERAL(""), true));
+        struct command_key key;
+        bool has_queue =
+            command_find_keys(command->command, command->argv, command->argc, &key, 1) > 0;
+        /* Even a read may remove expired messages. The empty name is that of no queue. */
+        txn_lock_append(
+            out,
+            exec_lock_of_key(HOT_QUEUES,
+                             has_queue ? command->argv[key.position] : BYTES_LITERAL(""), true));
         return;
     }
     struct command_key_list list;

@@ -5,7 +5,8 @@
  * those of the applied P rows.
  *
  * A key is locked in all databases together, because SELECT, MOVE and COPY name further databases
- * while they run. The queues of a shard have one lock, because their commands derive their keys. */
+ * while they run. The lock of a queue also covers the keys of the catalog about it. An action of
+ * SQS checks the locks of its further keys while it runs. */
 #pragma once
 
 #include "exec/exec.h"

@@ -102,6 +102,11 @@ bool exec_request_runs_scripts(const struct request *request)
                                  : has_matching_command(request, runs_lua);
 }
 
+bool exec_request_uses_queues(const struct request *request)
+{
+    return has_matching_command(request, command_uses_queues);
+}
+
 bool exec_request_uses_shards(const struct request *request)
 {
     return has_matching_command(request, uses_shards);

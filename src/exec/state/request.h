@@ -313,6 +313,7 @@ bool exec_request_lists_keys(const struct request *request);
 
 /* Returns whether a command of the request runs a script. Its fiber then needs a larger stack. */
 bool exec_request_runs_scripts(const struct request *request);
+bool exec_request_uses_queues(const struct request *request);
 
 /* ---- for exec/: the result and the wait state ---- */
 
@@ -400,4 +401,5 @@ static inline void request_require_coordinator(struct request *request)
 static inline void request_set_txn(struct request *request, struct txn *txn)
 {
     request->wait.txn = txn;
+    request->wait.needs_coordinator = false; /* From now on, `txn` decides. */
 }
