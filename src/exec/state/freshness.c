@@ -1,7 +1,6 @@
 #include "exec/state/freshness.h"
 
 #include "base/mutants.h"
-#include "base/version.h"
 #include "exec/state/state.h"
 
 enum {
@@ -79,20 +78,20 @@ void exec_note_snapshot_for_replicas(struct exec *exec)
 }
 
 /* Like needed_us, for the transactions whose other parts the client may have read (L15). All their
- * entries were committed before the request arrived. A snapshot, or the rows that a start has
- * found, may have parts of any earlier transaction. */
+ * entries were committed before the request arrived. A snapshot may have parts of any earlier
+ * transaction. So may the rows that a start has found, but the first read needs a round anyway. The
+ * cluster version does not matter, because a leader may use a new one before this node does. */
 static uint64_t needed_for_transactions_us(const struct exec_shard *es,
                                            const struct request *request)
 {
     const struct freshness *freshness = &es->freshness;
     uint64_t arrived_us = request->wait.replica_since_us;
-    if (es->exec->shard_count == 1 || es->exec->limits.cluster_version < VERSION_0_4 ||
-        NODE_MUTANT(txn_replicas_do_not_wait))
+    if (es->exec->shard_count == 1 || NODE_MUTANT(txn_replicas_do_not_wait))
         return 0;
     if (freshness->needed_index > shard_applied_index(es->shard) ||
         freshness->snapshot_us > arrived_us)
         return arrived_us;
-    return later_of(freshness->snapshot_us, 1);
+    return freshness->snapshot_us;
 }
 
 enum freshness_verdict exec_check_freshness(struct exec_shard *es, struct request *request)

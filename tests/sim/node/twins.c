@@ -32,6 +32,8 @@ static void receive(struct twin_client *client, struct cluster *cluster)
     uint64_t value;
     while (talk_next_reply(&client->talk, &reply)) {
         client->missing_replies--;
+        cluster_trace(cluster, "node %d: twins, read %llu: %.*s", client->talk.home + 1,
+                      (unsigned long long)client->reads, (int)reply.size - 2, reply.data);
         if (reply.data[0] != '$' || !talk_parse_number(reply, &value))
             continue;
         if (value < client->highest)
@@ -51,12 +53,12 @@ static void send_next(struct twins *twins, struct twin_client *client, struct pr
         if (client->reads++ == 0)
             buf_append_string(out, "READONLY\r\n");
         else
-            buf_printf(out, "GET %s\r\n", twins->counters[client->reads % 2].key);
+            buf_printf(out, "GET {%s}twin\r\n", twins->counters[client->reads % 2].key);
     } else if (prng_chance(prng, WRITE_CHANCE)) {
         uint64_t first = prng_below(prng, 2);
         client->missing_replies = 4;
-        buf_printf(out, "MULTI\r\nINCR %s\r\nINCR %s\r\nEXEC\r\n", twins->counters[first].key,
-                   twins->counters[1 - first].key);
+        buf_printf(out, "MULTI\r\nINCR {%s}twin\r\nINCR {%s}twin\r\nEXEC\r\n",
+                   twins->counters[first].key, twins->counters[1 - first].key);
     }
 }
 

@@ -17,7 +17,7 @@ struct twin_client {
 
 struct twins {
     bool are_drawn;
-    struct counter counters[2];                   /* only for their keys */
+    struct counter counters[2];                   /* Their keys are the hash tags. */
     struct twin_client clients[1 + TWIN_READERS]; /* The first one is the writer. */
 };
 
