@@ -6,6 +6,7 @@
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
 #include "exec/coordinator/coordinators.h"
+#include "exec/coordinator/steps.h"
 #include "exec/paging/paging.h"
 #include "exec/part/parts.h"
 #include "exec/records/functions.h"

@@ -202,14 +202,6 @@ static uint32_t next_included_shard(const struct run *run, uint32_t shard)
     return shard;
 }
 
-uint32_t exec_shard_of_cursor(const struct exec *exec, struct bytes cursor)
-{
-    uint64_t number;
-    if (!collection_parse_cursor(cursor, &number) || number >> 48 >= SLOT_COUNT)
-        return 0;
-    return router_shard_of_slot(exec->shard_count, (uint16_t)(number >> 48));
-}
-
 /* A cursor contains the slot and the hash of the next key, so it has the same meaning on every node
  * and after a restart. Each shard has a contiguous range of slots, so the cursor continues from one
  * shard to the next. */

@@ -5,7 +5,6 @@
 
 #include "base/mutants.h"
 #include "codec/fields.h"
-#include "commands/call_run.h"
 #include "exec/coordinator/txn.h"
 #include "exec/run/suspend.h"
 #include "exec/run/undo.h"

@@ -4,7 +4,6 @@
 #pragma once
 
 #include "base/histogram.h"
-#include "exec/coordinator/attempts.h"
 #include "exec/part/parts.h"
 
 struct coordinators;

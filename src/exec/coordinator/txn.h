@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/hash_index.h"
+#include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/coordinator/steps.h"
 #include "exec/run/run.h"

@@ -4,6 +4,7 @@
 #include "codec/change_writer.h"
 #include "codec/gather.h"
 #include "commands/call_run.h"
+#include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
 #include "exec/request/once.h"
 #include "exec/request/prepare.h"

@@ -2,7 +2,6 @@
 
 #include "base/endian.h"
 #include "base/mutants.h"
-#include "commands/call_run.h"
 #include "exec/coordinator/attempts.h"
 #include "keyspace/signals/watch.h"
 
