@@ -378,10 +378,11 @@ static void handle_raft_output(struct node *node, uint32_t id)
  * another shard. Otherwise a shard with many entries could prevent the others from sending. */
 void node_handle_raft_output(struct node *node)
 {
-    for (uint32_t id = agenda_next_ticking(node->agenda, node->first_shard); id < node->shard_count;
+    uint32_t first = node->agenda == NULL ? 0 : node->agenda->first;
+    for (uint32_t id = agenda_next_ticking(node->agenda, first); id < node->shard_count;
          id = agenda_next_ticking(node->agenda, id + 1))
         handle_raft_output(node, id);
-    for (uint32_t id = agenda_next_ticking(node->agenda, 0); id < node->first_shard;
+    for (uint32_t id = agenda_next_ticking(node->agenda, 0); id < first;
          id = agenda_next_ticking(node->agenda, id + 1))
         handle_raft_output(node, id);
 }
@@ -390,7 +391,6 @@ void node_handle_raft_output(struct node *node)
  * each write to a socket is a system call. */
 void node_flush_links(struct node *node)
 {
-    node->first_shard = (node->first_shard + 1) % node->shard_count;
     if (node->peers != NULL)
         peers_flush(node->peers);
 }

@@ -111,7 +111,6 @@ struct node {
     struct health *health;
     struct resident *resident;
     struct shard_published *published; /* one for each shard */
-    uint32_t first_shard;              /* the shard whose Raft output comes first in this turn */
 
     struct turn_time now;
     struct node_timings timings;

@@ -10,9 +10,9 @@
 #include "node/address.h"
 #include "node/descriptors.h"
 #include "node/internal.h"
-#include "node/shard_opening.h"
 #include "peers/peers_metrics.h"
 #include "server/resp/tls_settings.h"
+#include "shard/openings.h"
 #include "transfer/transfer_metrics.h"
 #include "wal/wal_metrics.h"
 

@@ -35,31 +35,6 @@ struct agenda *shard_agenda(const struct shard *shard)
     return shard->agenda;
 }
 
-/* ---- wake-ups ---- */
-
-void shard_request_turn(struct shard *shard)
-{
-    if (shard->agenda == NULL)
-        return;
-    agenda_activate(shard->agenda, shard->id);
-    shard_set_add(&shard->agenda->requested, shard->id);
-}
-
-void agenda_request_turn_of_all(struct agenda *agenda)
-{
-    for (uint32_t id = 0; agenda != NULL && id < agenda->count; id++)
-        shard_request_turn(agenda->shards[id]);
-}
-
-void shard_note_core_input(struct shard *shard)
-{
-    if (shard->agenda == NULL)
-        return;
-    shard_set_add(&shard->agenda->ticking, shard->id);
-    if (shard_applied_index(shard) < shard_commit_index(shard))
-        agenda_activate(shard->agenda, shard->id);
-}
-
 /* ---- the beginning of a turn ---- */
 
 /* All heartbeats are due at the same time, and so this scan is rare. */
@@ -130,6 +105,7 @@ void agenda_end_turn(struct agenda *agenda)
             agenda->deadline_us = deadline_us;
         shard_set_remove(&agenda->ticking, id);
     }
+    agenda->first = (agenda->first + 1) % agenda->count;
 }
 
 void agenda_check_quiet(const struct agenda *agenda, uint32_t id)

@@ -27,6 +27,7 @@ struct agenda {
     uint64_t synced_batch;      /* of the WAL, at the beginning of this turn */
     uint64_t deadline_us;       /* no shard outside of `ticking` has an earlier Raft deadline */
     uint64_t review_us;
+    uint32_t first; /* advances in each turn, for resources that the shards must get in turn */
 };
 
 /* Creates the agenda of these shards, which are all active at first. Borrows the array.

@@ -40,6 +40,16 @@ struct shard_recovery {
     uint64_t reinstall_us; /* time from the start until a snapshot had replaced the lost rows */
 };
 
+/* Whether clients may read the rows of this follower (replica.c). */
+struct shard_catch_up {
+    /* This follower has caught up since the start, or since its rows were lost. */
+    bool has_caught_up;
+    /* Until has_caught_up is true: the term of the current leader, and the commit index in its
+     * first message. */
+    uint64_t leader_term;
+    uint64_t leader_commit;
+};
+
 struct shard {
     uint32_t id;
     uint64_t node_id, store_id;
@@ -79,12 +89,7 @@ struct shard {
     bool is_frozen;           /* a snapshot is being published (shard_set_frozen) */
     uint64_t refused_entries; /* append messages that were dropped: malformed, or the log is full */
 
-    /* This follower has caught up since the start, or since its rows were lost (replica.c). */
-    bool has_caught_up;
-    /* Until has_caught_up is true: the term of the current leader, and the commit index in its
-     * first message. */
-    uint64_t leader_term;
-    uint64_t leader_commit;
+    struct shard_catch_up catch_up;
     uint64_t announced_commit; /* see shard_announce_new_commit */
 
     /* newest time of an applied entry, or newest time given to a new entry (L10) */
@@ -99,7 +104,7 @@ struct shard {
 /* ---- shard.c ---- */
 void shard_note_truncation(struct shard *shard, uint64_t first);
 
-/* ---- agenda.c ---- */
+/* ---- wake.c ---- */
 
 /* Call this after the Raft core has received input that may cause output or commit entries. */
 void shard_note_core_input(struct shard *shard);

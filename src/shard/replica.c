@@ -11,14 +11,15 @@
 
 void shard_update_caught_up(struct shard *shard)
 {
-    if (shard->has_caught_up || shard->has_lost_rows)
+    if (shard->catch_up.has_caught_up || shard->has_lost_rows)
         return;
     struct store_meta applied = store_applied(shard->fsm.store);
     bool leads = shard->lead_term != 0 && applied.applied_term == shard->lead_term;
-    bool follows = shard->leader_term != 0 && applied.applied_term >= shard->leader_term &&
-                   applied.applied_index >= shard->leader_commit;
+    bool follows = shard->catch_up.leader_term != 0 &&
+                   applied.applied_term >= shard->catch_up.leader_term &&
+                   applied.applied_index >= shard->catch_up.leader_commit;
     ASSERT(applied.applied_index <= raft_commit_index(shard->raft));
-    shard->has_caught_up = leads || follows;
+    shard->catch_up.has_caught_up = leads || follows;
 }
 
 void shard_note_leader_message(struct shard *shard, const struct raft_message *message)
@@ -29,17 +30,17 @@ void shard_note_leader_message(struct shard *shard, const struct raft_message *m
         return;
     uint64_t commit =
         message->kind == RAFT_APPEND ? message->append.commit : message->heartbeat.commit;
-    if (shard->has_caught_up || message->term == shard->leader_term)
+    if (shard->catch_up.has_caught_up || message->term == shard->catch_up.leader_term)
         return;
-    shard->leader_term = message->term;
-    shard->leader_commit = commit;
+    shard->catch_up.leader_term = message->term;
+    shard->catch_up.leader_commit = commit;
     shard_update_caught_up(shard);
 }
 
 bool shard_is_readable(const struct shard *shard)
 {
-    ASSERT(!shard->has_caught_up || !shard->has_lost_rows);
-    bool has_caught_up = shard->has_caught_up || NODE_MUTANT(replicas_answer_at_once);
+    ASSERT(!shard->catch_up.has_caught_up || !shard->has_lost_rows);
+    bool has_caught_up = shard->catch_up.has_caught_up || NODE_MUTANT(replicas_answer_at_once);
     if (!has_caught_up || shard->has_lost_rows)
         return false;
     return members_find(&shard->members, shard->node_id) != NULL;

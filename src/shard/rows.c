@@ -137,8 +137,8 @@ static bool discard_rows(struct shard *shard)
         return false;
     shard->first_members = members;
     shard->has_lost_rows = true;
-    shard->has_caught_up = false;
-    shard->leader_term = 0;
+    shard->catch_up.has_caught_up = false;
+    shard->catch_up.leader_term = 0;
     raft_set_rows_lost(shard->raft);
     shard_request_turn(shard);
     return true;

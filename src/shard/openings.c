@@ -1,4 +1,4 @@
-#include "node/shard_opening.h"
+#include "shard/openings.h"
 
 #include "base/mem.h"
 
