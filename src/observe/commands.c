@@ -68,6 +68,8 @@ static void observe_help(struct call *c)
         "    Return how often they have used each range of slots. Samples for a minute.",
         "BIGKEYS",
         "    Return the biggest keys that were found so far. Searches for a minute.",
+        "CONFLICTS",
+        "    Return the keys at which requests over several shards had to start again.",
         "NODE <node> <command> [<argument> ...]",
         "    Run a command that shows the state of a node, such as INFO, on that node.",
         NULL,
@@ -119,6 +121,8 @@ static const char *const varying_tips[] = {"nondeterministic_output", NULL};
 static const struct command observe_subcommands[] = {
     {KEYS_ROW("bigkeys", 2, observe_bigkeys_command), .complexity = "O(1)",
      .summary = "Returns the biggest keys, which a search in the background finds."},
+    {KEYS_ROW("conflicts", 2, observe_conflicts_command), .complexity = "O(1)",
+     .summary = "Returns the keys at which requests over several shards had to start again."},
     {KEYS_ROW("hotkeys", 2, observe_hotkeys_command), .complexity = "O(1)",
      .summary = "Returns the keys that the clients of this node use most."},
     {KEYS_ROW("slots", -2, observe_slots), .arguments = history_arguments,

@@ -11,13 +11,19 @@
 
 enum { HOT_KEYS_SHOWN = 50 };
 
-/* Writes the three fields that name a key. `name` may be the beginning of a name of name_size. */
-static void reply_key_fields(struct reply *reply, struct bytes name, size_t name_size, int database)
+/* Writes the two fields of a name. `name` may be the beginning of a name of name_size. */
+static void reply_name_fields(struct reply *reply, struct bytes name, size_t name_size)
 {
     name.size = name.size < TOP_KEYS_NAME_MAX ? name.size : TOP_KEYS_NAME_MAX;
     field_text(reply, "key", name);
     reply_bulk_string(reply, "cut");
     reply_bool(reply, name.size < name_size);
+}
+
+/* Writes the three fields that name a key. */
+static void reply_key_fields(struct reply *reply, struct bytes name, size_t name_size, int database)
+{
+    reply_name_fields(reply, name, name_size);
     field_number(reply, "db", (uint64_t)database);
 }
 
@@ -50,6 +56,27 @@ void observe_hotkeys_command(struct call *c)
         reply_key_fields(reply, key->name, key->name_size, key->database);
         field_number(reply, "slot", key->slot);
         reply_rate_field(reply, key->weight, window_ms);
+    }
+}
+
+void observe_conflicts_command(struct call *c)
+{
+    const struct observe *observe = call_context(c);
+    struct requests *requests = observe->requests;
+    struct top_key keys[TOP_KEYS_MAX];
+    size_t count = key_names_list_visible(
+        c->session, conflicts_keys(&requests->conflicts, requests->sessions->now.boot_us), keys);
+    count = count < HOT_KEYS_SHOWN ? count : HOT_KEYS_SHOWN;
+    struct reply *reply = &c->reply;
+    reply_map(reply, 2);
+    field_number(reply, "node", observe->cluster.identity->node_id);
+    reply_bulk_string(reply, "keys");
+    reply_array(reply, count);
+    for (const struct top_key *key = keys; key < keys + count; key++) {
+        reply_map(reply, 4);
+        reply_name_fields(reply, key->name, key->name_size);
+        field_number(reply, "slot", key->slot);
+        field_number(reply, "conflicts", key->weight);
     }
 }
 

@@ -229,6 +229,7 @@ def hot_keys_big_keys_and_the_heat_map_show_the_load(_):
                 "slots 15488–15615" in "".join(tab.texts(".readout"))
         wait_for(shows_the_load, SECONDS, "the hot key and its slots")
         tab.wait_for_text(f"{panel('Big keys')} tbody tr:first-child", "biggest", "list", "3,000")
+        tab.wait_for_text(panel("Conflicts"), "No request over several shards has had a conflict")
         tab.click(".area")
         tab.press("ArrowUp")
         tab.wait_for_text(".readout", "Slots ", "accesses/s")
@@ -244,7 +245,7 @@ def charts_show_the_cluster_and_each_node(_):
     with cluster_tab("charts") as tab:
         tab.wait_for_text(memory, "Used", "MiB")
         tab.wait("all('.plot:has(canvas) .dygraph-axis-label-y', 'MiB').length > 0")
-        tab.wait("all('.plot:has(canvas)').length === 13")
+        tab.wait("all('.plot:has(canvas)').length === 14")
 
         def shows_commits():
             cluster().execute(("INCR", "committed"))

@@ -244,7 +244,8 @@ def names_need_the_permission_to_read_the_key(_):
         ask(r, "ACL SETUSER app on nopass +@all -@admin ~*", "OK")
         ask(r, "ACL SETUSER own on nopass +@all ~own:*x %W~written", "OK")
         ask(user, "AUTH app x", "OK")
-        for request in ("HOTKEYS GET", "OBSERVE HOTKEYS", "OBSERVE BIGKEYS", "OBSERVE SLOTS"):
+        for request in ("HOTKEYS GET", "OBSERVE HOTKEYS", "OBSERVE BIGKEYS", "OBSERVE SLOTS",
+                        "OBSERVE CONFLICTS"):
             ask(user, request, E("NOPERM …"))
         ask(user, "AUTH own x", "OK")
         start(r, "METRICS 1 NET")

@@ -11,6 +11,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from nodes import Nodes, fields  # noqa: E402
+from observing import observe, plain  # noqa: E402
 from quoin import E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
 from resp import NULL_ARRAY, Error  # noqa: E402
 
@@ -232,6 +233,22 @@ def check_transfers(servers, rounds):
     run_threads(*[functools.partial(move, seed) for seed in range(6)])
     same(sum(calls_of(server.client(), "decr") + calls_of(server.client(), "decrby")
              for server in servers) - before, 6 * rounds)
+
+
+@quoin_test
+def the_keys_of_conflicts_are_shown_to_users_who_may_read_them(r, server):
+    def contended_keys():
+        check_transfers([server], 10)
+        return [key for node in server.nodes for key in observe(node, "CONFLICTS")["keys"]]
+    for key in wait_for(contended_keys, 120, "a conflict"):
+        assert key["conflicts"] > 0 and key["slot"] < 16384, key
+    assert {key["key"] for key in wait_for(contended_keys, 120, "a conflict")} & set(KEYS)
+    ask(r, "ACL SETUSER stranger on nopass +@all ~other", "OK")
+    for node in server.nodes:
+        with node.client(protocol=3) as user:
+            ask(user, "AUTH stranger x", "OK")
+            same(plain(user("OBSERVE", "CONFLICTS"))["keys"], [])
+    ask(r, "ACL DELUSER stranger", 1)
 
 
 @quoin_test

@@ -67,6 +67,7 @@ static const struct difference {
     {"observe|history", "row", "of Quoin alone"},
     {"observe|node", "row", "of Quoin alone"},
     {"observe|bigkeys", "row", "of Quoin alone"},
+    {"observe|conflicts", "row", "of Quoin alone"},
     {"observe|hotkeys", "row", "of Quoin alone"},
     {"observe|slots", "row", "of Quoin alone"},
     {"accesskey", "row", "of Quoin alone"},

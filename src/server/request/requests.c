@@ -52,6 +52,12 @@ static void handle_script(void *context, const struct exec_inner *inner)
     command_stats_show_script(inner);
 }
 
+static void handle_conflict(void *context, struct bytes key)
+{
+    struct requests *requests = context;
+    conflicts_record(&requests->conflicts, key, requests->sessions->now.boot_us);
+}
+
 static void handle_block(void *context, struct session *session, const struct exec_gate *gate)
 {
     (void)context;
@@ -69,6 +75,8 @@ void requests_init(struct requests *requests, const struct requests_options *opt
                                   .find_tls_port = options->find_tls_port,
                                   .context = options->context,
                                   .stopwatch = {.measure_us = options->measure_us}};
+    requests->conflicts =
+        (struct conflicts){.slot_rules = options->slot_rules, .hash_seed = options->seed};
     hot_keys_init(&requests->hot_keys, options->slot_rules, options->seed);
     requests->forwarding.watched_keys = watch_table_new(options->seed);
     pause_init(&requests->pause, options->sessions->exec, &options->sessions->waits);
@@ -86,12 +94,14 @@ void requests_init(struct requests *requests, const struct requests_options *opt
                                        .script = handle_script,
                                        .read = handle_read,
                                        .blocked = handle_block,
+                                       .conflict = handle_conflict,
                                        .context = requests};
     exec_set_callbacks(requests->sessions->exec, &callbacks);
 }
 
 void requests_fini(struct requests *requests)
 {
+    conflicts_fini(&requests->conflicts);
     hot_keys_fini(&requests->hot_keys);
     watch_table_free(requests->forwarding.watched_keys);
     buf_free(&requests->denial_text);

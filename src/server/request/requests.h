@@ -13,6 +13,7 @@
 #include "server/request/script_kill.h"
 #include "server/session/session.h"
 #include "server/stats/command_logs.h"
+#include "server/stats/conflicts.h"
 #include "server/stats/hot_keys.h"
 
 /* Returns the port on which clients with TLS connect to the leader of a shard; 0: unknown. */
@@ -51,6 +52,7 @@ struct requests {
     tls_port_fn *find_tls_port;
     void *context;
     struct stopwatch stopwatch; /* measures the duration of commands */
+    struct conflicts conflicts;
     struct hot_keys hot_keys;
     struct pause pause;
     struct forwarding forwarding;

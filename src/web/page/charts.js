@@ -31,6 +31,8 @@ const CHARTS = [
   { title: "Memory", combined: "fullest node", format: size, lines: { Used: highest("memory") } },
   { title: "Paging", combined: "all nodes", format: rate, unit: "/s",
     lines: { "Keys loaded from disk": sum("cold_loads_per_s") } },
+  { title: "Requests over several shards", combined: "all nodes", format: rate, unit: "/s",
+    lines: { Writes: sum("txn_writes_per_s"), Reads: sum("txn_reads_per_s"), Conflicts: sum("txn_conflicts_per_s") } },
   { title: "Eviction", combined: "all nodes", format: rate, unit: "/s", lines: { Keys: sum("evictions_per_s") } },
   { title: "Data", combined: "fullest node", format: size, lines: { Size: highest("data_size") } },
   { title: "Log", combined: "fullest node", format: size, lines: { Size: highest("wal_size") } },

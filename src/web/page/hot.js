@@ -1,4 +1,4 @@
-// Hot keys, big keys and the heat map. The nodes sample only while this view queries them.
+// Hot keys, big keys, conflicts and the heat map. The nodes sample only while this view queries them.
 import { queryNodes } from "./cluster.js";
 import { h } from "./dom.js";
 import { percent, rate, size } from "./format.js";
@@ -27,6 +27,16 @@ async function fetchHotKeys() {
   return { rows, gaps, empty: isStarting ? "The sampling has just begun." : "No key is being used." };
 }
 
+// Each node counts the conflicts of the requests that it coordinates.
+async function fetchConflicts() {
+  const { replies, gaps } = await queryNodes(() => ["OBSERVE", "CONFLICTS"]);
+  const merged = new Map();
+  for (const row of replies.flatMap(({ value }) => value.keys)) {
+    merged.set(row.key, { ...row, conflicts: row.conflicts + (merged.get(row.key)?.conflicts ?? 0) });
+  }
+  return { rows: [...merged.values()].sort((a, b) => b.conflicts - a.conflicts).slice(0, KEYS_SHOWN), gaps };
+}
+
 // Each node has the keys of all shards.
 async function fetchBigKeys() {
   const { keys, complete } = await query("OBSERVE", "BIGKEYS");
@@ -52,9 +62,17 @@ export function hotView() {
     columns: [KEY_COLUMN, numberColumn("DB", "db"), { title: "Type", cell: ({ type }) => typeBadge(type) },
       numberColumn("Elements", "elements"), numberColumn("Size", "bytes", size)],
   });
+  const contended = new Listing("Conflicts", {
+    hint: "Keys at which requests over several shards start again; the numbers are halved each minute",
+    sortedBy: "Conflicts",
+    empty: "No request over several shards has had a conflict.",
+    columns: [{ title: "Key", kind: "wide", cell: ({ key }) => h("span.data", keyName(key)) },
+      numberColumn("Slot", "slot", String), numberColumn("Conflicts", "conflicts")],
+  });
   return {
-    element: h("div.stack", heatMap.element, h("div.grid.broad", hot.element, big.element)),
-    refresh: () => Promise.all([heatMap.load(), hot.load(fetchHotKeys), big.load(fetchBigKeys)]),
+    element: h("div.stack", heatMap.element, h("div.grid.broad", hot.element, big.element), contended.element),
+    refresh: () => Promise.all([heatMap.load(), hot.load(fetchHotKeys), big.load(fetchBigKeys),
+      contended.load(fetchConflicts)]),
     redraw: () => heatMap.redraw(),
   };
 }
