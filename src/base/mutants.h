@@ -16,8 +16,6 @@
     X(failed_flush_counts)                                                                         \
     /* L2: LevelDB points to values that are not synced yet. */                                    \
     X(pointers_before_values)                                                                      \
-    /* A message of another member leaves its shard quiet (shard/agenda.h). */                     \
-    X(messages_wake_no_shard)                                                                      \
     /* A value file is deleted although a reader still needs it. */                                \
     X(value_files_ignore_readers)                                                                  \
     /* L7: After a value was replaced, its old position is still used. */                          \
@@ -49,6 +47,8 @@
     /* ---- bugs that only a cluster can show ---- */                                              \
     /* L9: After a lost leadership, memory keeps changes that are not committed. */                \
     X(step_down_keeps_ahead)                                                                       \
+    /* A message of another member leaves its shard quiet (shard/agenda.h). */                     \
+    X(messages_wake_no_shard)                                                                      \
     /* The leader deletes an evicted key only in memory, and its log entry has no delete. */       \
     X(evictions_are_not_logged)                                                                    \
     /* L7: Entries of another leader do not change the objects in memory. */                       \
