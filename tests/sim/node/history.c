@@ -167,6 +167,7 @@ static enum linearize_verdict check_thing(struct check *check)
                                         .count = thing->count,
                                         .state_size = sizeof(union thing_state),
                                         .steps_max = STEPS_MAX,
+                                        .unknown_max = SIZE_MAX,
                                         .step = step,
                                         .ctx = check};
     size_t stuck;

@@ -76,6 +76,7 @@ struct search {
     struct done *stack;
     size_t depth;
     size_t known_left; /* number of operations with a known outcome that are not completed */
+    size_t unknown_done;
     uint64_t done_hash;
     uint8_t *states; /* the state at each depth */
     size_t furthest; /* position of the latest return event that has stopped the search */
@@ -157,6 +158,8 @@ static bool try_op(struct search *search, size_t call, int choice)
     const struct linearize_op *op = &problem->ops[at];
     if (op->after != SIZE_MAX && !search->is_done[op->after])
         return false;
+    if (!is_known(op) && search->unknown_done == problem->unknown_max)
+        return false;
     uint8_t *next = search->states + (search->depth + 1) * problem->state_size;
     memcpy(next, next - problem->state_size, problem->state_size);
     search->steps++;
@@ -173,6 +176,7 @@ static bool try_op(struct search *search, size_t call, int choice)
         (struct done){.call = call, .choice = choice, .is_known = is_known(op)};
     search->done_hash = key.done;
     search->known_left -= is_known(op);
+    search->unknown_done += !is_known(op);
     search->is_done[at] = true;
     take_event(search, call);
     take_event(search, search->return_of[at]);
@@ -189,6 +193,7 @@ static struct done undo(struct search *search)
     search->done_hash -= hash_of_op(at);
     search->is_done[at] = false;
     search->known_left += done->is_known;
+    search->unknown_done -= !done->is_known;
     return *done;
 }
 

@@ -21,6 +21,7 @@ struct linearize_problem {
     size_t count;
     size_t state_size; /* The first state is all zero. Equal states must have equal bytes. */
     uint64_t steps_max;
+    size_t unknown_max; /* At most so many operations without a result take effect. */
     /* Applies an operation to the state. Returns false if that contradicts its result. */
     bool (*step)(void *ctx, size_t op, int choice, void *state);
     void *ctx;

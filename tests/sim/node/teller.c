@@ -11,7 +11,7 @@ enum {
     /* The search tries all orders of the lost writes. So from this number on, all writes have
      * tokens, and are repeated until their outcome is known. */
     LOST_MAX = 3,
-    STEPS_MAX = 10000000,
+    STEPS_MAX = 5000000,
     OVERTAKEN_MAX = 300,
     LEAVE_CHANCE = 500,
     FIRST_TOKEN = 1000000000, /* above the tokens of the callers */
@@ -382,7 +382,12 @@ void tellers_check(struct tellers *tellers, struct cluster *cluster)
                                         .step = execute,
                                         .ctx = tellers};
     size_t stuck;
-    enum linearize_verdict verdict = linearize(&problem, &stuck);
+    enum linearize_verdict verdict = LINEARIZE_IMPOSSIBLE;
+    /* Each wrong turn of the search is tried with all orders of the lost writes that may still
+     * take effect. So it first assumes that few of them have. */
+    for (; verdict == LINEARIZE_IMPOSSIBLE && problem.unknown_max <= tellers->lost_count;
+         problem.unknown_max++)
+        verdict = linearize(&problem, &stuck);
     mem_free(ops);
     if (verdict == LINEARIZE_FOUND)
         return;
