@@ -73,6 +73,8 @@ FORWARD_TRACE_CALLS := home_new home_send home_receive home_forget_client home_s
 cluster_trace  = $(call programs,faults,tests/faults/$1.c,steps,$(call objects,tests/faults/trace/events.c,steps) \
                      $(call objects,$(SIM_SRC)) $(STEPS_OBJ) $(TESTLIB),$(call wrap,$2) $(TEST_LIBS))
 FORWARD_TRACE := $(call cluster_trace,forward_trace,$(FORWARD_TRACE_CALLS))
+TXN_TRACE_CALLS := node_turn txn_wire_send parts_commit
+TXN_TRACE     := $(call cluster_trace,txn_trace,$(TXN_TRACE_CALLS))
 
 COUNTING_CALLS := node_open $(shell sed -n 's/^COUNTED[A-Z_]*.\([a-z_]*\),.*/\1/p' tests/counting/steps.c)
 COUNTING := $(call program,$(BUILD)/counting/quoin-server,$(call objects,$(SRC) src/node/main.c,counting) \
@@ -153,7 +155,8 @@ COMPUTING    := tests/tidy/tidy.py tests/faults/linearizability.py $(BUILD)/unit
                 $(BUILD)/unit/exec_changes_test
 # The models of tla/ are checked by tla/check; models.txt says what each must find.
 TLA_RUN      := $(if $(wildcard tla/models.txt),tla/tlc_test.mjs tla/check \
-                "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace" "tla/trace Forwarding $(FORWARD_TRACE)")
+                "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace" "tla/trace Forwarding $(FORWARD_TRACE)" \
+                "tla/trace Transactions $(TXN_TRACE)")
 
 FAULTS_BUILT := $(SERVER) $(COUNTING) $(ADMIN) $(TRAPS) $(STEPS) $(TOOLS) $(PRELOAD)
 
@@ -170,7 +173,7 @@ check: deps-test ## a first verdict in three minutes: style, a short simulation,
 # The packages that the compiler does not need are installed while it works.
 test: ## everything that must hold before a commit; ends with "N passed, N failed"
 	@deps/install headers
-	@$(MAKE) -s deps-clients $(FAULTS_BUILT) $(UNIT) $(FUZZ) $(SIM) $(FORWARD_TRACE) $(BENCH)
+	@$(MAKE) -s deps-clients $(FAULTS_BUILT) $(UNIT) $(FUZZ) $(SIM) $(FORWARD_TRACE) $(TXN_TRACE) $(BENCH)
 	@echo "This run includes: make follower SHARE=$(call share_number,6); make shards SHARE=$(call share_number,12)"
 	@$(RUN) $(filter-out $(COMPUTING),$(TIDY_RUN) $(UNIT) $(PROTOCOL_RUN) $(CLIENTS_RUN) $(FAULTS_RUN)) \
 	    $(MEMORY_ONLY_RUN) $(PAGED_DIFF) $(PAGED_LIVES) $(call via_follower,$(FOLLOWER_SHARE)) \
@@ -191,7 +194,7 @@ sim-mutants: $(SIM_RAFT) $(SIM_FORWARD) $(SIM_NODE) ## the simulators must find 
 	    "$(SIM_NODE) --mutants --seeds 1:2400" $(OR_NAME)
 
 tla: deps-test ## the models in tla/, and traces of the C against them
-	@$(MAKE) -s $(BUILD)/faults/durable_trace $(FORWARD_TRACE)
+	@$(MAKE) -s $(BUILD)/faults/durable_trace $(FORWARD_TRACE) $(TXN_TRACE)
 	@$(RUN) $(TLA_RUN) $(OR_NAME)
 
 protocol: $(SERVER) $(ADMIN) $(COUNTING) ## the protocol and every command against a running server
@@ -232,7 +235,7 @@ upgrade-test: deps-test ## build the previous release from the history, and upgr
 	@$(RUN) --timeout 7200 tests/upgrade/rolling_upgrade.py
 
 soak: deps-clients ## the fault tests at full size, more seeds, a long comparison, `make follower shards upgrade-test`
-	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(SIM) $(BUILD)/unit/exec_changes_test
+	@$(MAKE) -s $(FAULTS_BUILT) $(FORWARD_TRACE) $(TXN_TRACE) $(SIM) $(BUILD)/unit/exec_changes_test
 	@$(MAKE) -s lintian
 	@$(RUN) $(call via_follower,$(FOLLOWER_ALL)) $(call with_shards,$(FOLLOWER_ALL)) $(OR_NAME)
 	@QUOIN_SOAK=1 $(RUN) --timeout 7200 $(FAULTS_RUN) $(MATRIX_RUN) tests/protocol/churn.py \
@@ -241,7 +244,9 @@ soak: deps-clients ## the fault tests at full size, more seeds, a long compariso
 	    tests/protocol/changes_replay.py $(BUILD)/unit/exec_changes_test \
 	    "tests/protocol/connections_differential.py --cases $(CASES)" \
 	    "tla/trace SnapshotOrdering $(BUILD)/faults/durable_trace 3:40" "tla/trace Forwarding $(FORWARD_TRACE) 7:200" \
-	    $(foreach program,$(SIM),"$(program) --seeds 1:20000") $(OR_NAME)
+	    "tla/trace Transactions $(TXN_TRACE) 4:200" \
+	    $(foreach program,$(SIM),"$(program) --seeds 1:20000") \
+	    "$(BUILD)/sim/sim_node --transactions --seeds 1:5000" $(OR_NAME)
 	@$(MAKE) -s upgrade-test
 
 # --- Targets in whole variants: each has a second target that runs inside the variant -----------

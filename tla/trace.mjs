@@ -21,8 +21,9 @@ import { findWithChecker } from './checker.mjs';
 import * as forwarding from './trace_forwarding.mjs';
 import { judgePart, writePart } from './trace_module.mjs';
 import * as ordering from './trace_ordering.mjs';
+import * as transactions from './trace_transactions.mjs';
 
-const TRANSLATORS = [ordering, forwarding];
+const TRANSLATORS = [ordering, forwarding, transactions];
 const OUTPUT_MAX = 1 << 28;
 
 class Tracer {
