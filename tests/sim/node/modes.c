@@ -109,22 +109,27 @@ static void prepare_transactions(struct cluster *cluster)
     bool is_storm = cluster->storm.is_drawn;
     uint64_t drawn = prng_below(&modes->prng, 8);
     enum teller_reach reach = (enum teller_reach)prng_below(&modes->prng, TELLER_REACHES);
-    forbid_evictions(cluster);
     if (!is_storm && drawn < 5)
         remove_random_faults(cluster);
     if (!is_storm && drawn == 0 && bystander_init(&modes->bystander, cluster))
         reach = TELLER_KEYS; /* A request for whole shards may delay all others. */
     else if (!is_storm)
         aimer_init(&modes->aimer);
+    cluster->caller_count = 1; /* The other clients take the place of the callers. */
+    historian_init(&modes->historian, cluster->seed % 3 == 0);
+    if (drawn % 3 == 1 && !is_storm) {
+        jugglers_init(&modes->jugglers);
+        if (cluster->history.has_evictions)
+            return; /* The model of the tellers has no evictions. */
+    }
+    forbid_evictions(cluster);
     if (is_storm && reach == TELLER_EVERYTHING)
         reach = TELLER_DATABASES;
     /* For the other clients, FLUSHALL is an eviction. */
     cluster->history.has_evictions = reach == TELLER_EVERYTHING;
-    cluster->caller_count = 1; /* The tellers take the place of the others. */
     tellers_init(&modes->tellers, cluster, reach);
     if (reach != TELLER_EVERYTHING)
         porters_init(&modes->porters);
-    historian_init(&modes->historian, cluster->seed % 3 == 0);
     if (reach != TELLER_EVERYTHING && cluster->seed % 3 == 1 && cluster->shards > 1)
         twins_init(&modes->twins, cluster);
 }
@@ -174,6 +179,7 @@ void modes_step(struct cluster *cluster)
     bystander_step(&modes->bystander, cluster);
     historian_step(&modes->historian, cluster);
     twins_step(&modes->twins, cluster);
+    jugglers_step(&modes->jugglers, cluster);
     aimer_step(&modes->aimer, cluster);
 }
 
@@ -194,6 +200,7 @@ void modes_hang_up(struct cluster *cluster, int node)
     tellers_hang_up(&modes->tellers, node);
     porters_hang_up(&modes->porters, node);
     twins_hang_up(&modes->twins, node);
+    jugglers_hang_up(&modes->jugglers, node);
     bystander_hang_up(&modes->bystander, node);
 }
 
@@ -206,11 +213,13 @@ bool modes_are_idle(const struct cluster *cluster)
         is_waiting |= modes->readers[i].due_count > 0;
     for (int i = 0; i < MODES_CACHES; i++)
         is_waiting |= modes->caches[i].replies > 0;
-    return !is_waiting && tellers_are_idle(&modes->tellers) && porters_are_idle(&modes->porters);
+    return !is_waiting && jugglers_are_idle(&modes->jugglers) &&
+           tellers_are_idle(&modes->tellers) && porters_are_idle(&modes->porters);
 }
 
 void modes_read_back(struct cluster *cluster)
 {
+    jugglers_read_back(&cluster->modes.jugglers);
     tellers_read_back(&cluster->modes.tellers);
 }
 

@@ -8,6 +8,7 @@
 #include "counter.h"
 #include "porter.h"
 #include "historian.h"
+#include "juggler.h"
 #include "messenger.h"
 #include "reader.h"
 #include "repeater.h"
@@ -36,6 +37,7 @@ struct modes {
     struct tellers tellers;
     struct porters porters;
     struct bystander bystander;
+    struct jugglers jugglers;
     struct aimer aimer;
     struct historian historian;
     struct twins twins;
