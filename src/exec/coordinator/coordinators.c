@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/mutants.h"
 #include "codec/fields.h"
 #include "exec/coordinator/txn.h"
 
@@ -124,9 +125,11 @@ static void check_participants(struct txn *txn, uint64_t lost_node)
         const struct participant *part = &txn->participants[i];
         if (!part->is_started || !is_lost(txn->coordinators, part->shard, part->leader, lost_node))
             continue;
+        bool is_trusted = NODE_MUTANT(txn_new_leader_prepares) ||
+                          (NODE_MUTANT(txn_deposed_reader_votes) && !part->has_changes);
         if (part->has_voted)
             txn_wake_waiters(txn);
-        else
+        else if (!is_trusted || part->is_awaited)
             txn_end_attempt(txn, TXN_END_NO_LEADER, part->shard);
     }
 }
