@@ -31,7 +31,7 @@
 #include "node/alone.h"
 #include "node/cluster.h"
 
-enum { ALONE_PER_MILLION = 300000, STORM_PER_MILLION = 300000 };
+enum { ALONE_PER_MILLION = 300000, STORM_PER_MILLION = 300000, TRANSACTIONS_PER_MILLION = 250000 };
 
 static uint64_t first_seed;
 static uint64_t *seed_under_way =
@@ -90,7 +90,8 @@ static enum mode draw_mode(uint64_t seed)
     struct prng prng = prng_init(seed * 0x9e3779b97f4a7c15 + 5);
     static const enum mode eighths[] = {MODE_REPLICAS, MODE_REPLICAS, MODE_REPLICAS, MODE_EVICTION,
                                         MODE_QUEUES,   MODE_QUEUES,   MODE_NONE,     MODE_NONE};
-    return eighths[prng_below(&prng, COUNT_OF(eighths))];
+    enum mode mode = eighths[prng_below(&prng, COUNT_OF(eighths))];
+    return prng_chance(&prng, TRANSACTIONS_PER_MILLION) ? MODE_TRANSACTIONS : mode;
 }
 
 static void run_seed(uint64_t seed, bool is_traced, bool has_transactions)

@@ -41,7 +41,7 @@ static void write_to_others(struct bystander *bystander, struct cluster *cluster
     for (uint32_t distance = 1; distance < SHARDS; distance++) {
         struct counter in_shard;
         counter_init(&in_shard, cluster, (bystander->shard + distance) % SHARDS);
-        buf_printf(&bystander->talk.unsent, " %s 1", in_shard.key);
+        buf_printf(&bystander->talk.unsent, " {%s}bystander 1", in_shard.key);
     }
     buf_append_string(&bystander->talk.unsent, "\r\n");
     bystander->sent_us = cluster->now_us;

@@ -89,11 +89,27 @@ static void ask_something(struct juggler *juggler, struct prng *prng)
     buf_append_string(out, count > 1 ? "EXEC\r\n" : "");
 }
 
+/* DBSIZE includes expired keys that are not deleted yet, so the keys with a TTL are deleted first.
+ */
+static void ask_counts(struct juggler *juggler)
+{
+    struct buf *out = &juggler->talk.unsent;
+    juggler->is_counting = true;
+    juggler->missing_replies = 5;
+    buf_append_string(out, "MULTI\r\nDEL");
+    for (const char *type = "sehzxl"; *type != '\0'; type++) {
+        for (int name = 0; name < NAMES; name++)
+            buf_printf(out, " j%c%d", *type, name);
+    }
+    buf_append_string(out, "\r\nDBSIZE\r\nKEYS *\r\nEXEC\r\n");
+}
+
 static bool counts_agree(struct bytes reply)
 {
-    int64_t replies, size, keys;
-    return reply_starts(reply, "*2\r\n:") && reply_take_count(&reply, &replies) &&
-           reply_take_count(&reply, &size) && reply_take_count(&reply, &keys) && size == keys;
+    int64_t replies, deleted, size, keys;
+    return reply_starts(reply, "*3\r\n:") && reply_take_count(&reply, &replies) &&
+           reply_take_count(&reply, &deleted) && reply_take_count(&reply, &size) &&
+           reply_take_count(&reply, &keys) && size == keys;
 }
 
 /* Returns false if the client must connect again. */
@@ -103,7 +119,7 @@ static bool receive(struct jugglers *jugglers, struct juggler *juggler, struct c
     while (talk_next_reply(&juggler->talk, &reply)) {
         if (memmem(reply.data, reply.size, "CROSSSLOT", 9) != NULL)
             cluster_violation(cluster, "L13: a juggler gets CROSSSLOT");
-        if (reply_starts(reply, "-CLUSTERDOWN "))
+        if (memmem(reply.data, reply.size, "CLUSTERDOWN ", 12) != NULL)
             return false; /* The node may have been removed. */
         if (--juggler->missing_replies == 0 && juggler->is_counting && counts_agree(reply))
             jugglers->needs_count = false;
@@ -123,9 +139,7 @@ void jugglers_step(struct jugglers *jugglers, struct cluster *cluster)
             continue;
         }
         if (juggler->missing_replies == 0 && jugglers->needs_count && i == 0) {
-            juggler->is_counting = true;
-            juggler->missing_replies = 4;
-            buf_append_string(&juggler->talk.unsent, "MULTI\r\nDBSIZE\r\nKEYS *\r\nEXEC\r\n");
+            ask_counts(juggler);
         } else if (juggler->missing_replies == 0 && !cluster->is_quiet &&
                    prng_chance(prng, SEND_CHANCE)) {
             ask_something(juggler, prng);

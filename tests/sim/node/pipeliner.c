@@ -153,8 +153,10 @@ static void note_disturbances(struct cluster *cluster, int at)
     bool is_disturbed = node->home->last_epoch != pipeliners->all[at].last_epoch ||
                         cluster->wires.breaks != pipeliners->breaks ||
                         server_view_has_silent_link(node_server(node));
+    /* A write that gets INDETERMINATE at a stalled leader may be committed after later ones. */
     for (uint32_t id = 0; id < cluster->shards; id++)
-        is_disturbed |= !node->home->shards[id].is_entered;
+        is_disturbed |=
+            !node->home->shards[id].is_entered || node->exec->shards[id].stall.is_commit;
     pipeliners->all[at].last_epoch = node->home->last_epoch;
     pipeliners->breaks = cluster->wires.breaks;
     if (is_disturbed)

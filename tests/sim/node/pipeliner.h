@@ -11,7 +11,7 @@
  * writes are committed, unless they were refused or the client has received an error for them.
  *   - The message of PUBLISH is not delivered if an earlier write has failed for lack of a leader.
  *   - Each subscriber receives the messages and events of a round in their order, if no leader and
- *     no link has changed meanwhile.
+ *     no link has changed meanwhile, and no commit was overdue.
  *   - In a storm, all writes of a connection are committed before the server closes it.
  *   - WAIT gets no error, and reports no more copies than exist. */
 #pragma once
