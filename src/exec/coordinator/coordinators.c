@@ -122,14 +122,14 @@ static bool is_lost(const struct coordinators *coordinators, uint32_t shard,
 static void check_participants(struct txn *txn, uint64_t lost_node)
 {
     for (uint32_t i = 0; i < txn->count && txn->stage != TXN_IDLE; i++) {
-        const struct participant *part = &txn->participants[i];
+        struct participant *part = &txn->participants[i];
+        if (NODE_MUTANT(txn_new_leader_prepares) && !part->is_awaited)
+            part->leader = txn->coordinators->leaders[part->shard];
         if (!part->is_started || !is_lost(txn->coordinators, part->shard, part->leader, lost_node))
             continue;
-        bool is_trusted = NODE_MUTANT(txn_new_leader_prepares) ||
-                          (NODE_MUTANT(txn_deposed_reader_votes) && !part->has_changes);
         if (part->has_voted)
             txn_wake_waiters(txn);
-        else if (!is_trusted || part->is_awaited)
+        else if (!NODE_MUTANT(txn_deposed_reader_votes) || part->has_changes || part->is_awaited)
             txn_end_attempt(txn, TXN_END_NO_LEADER, part->shard);
     }
 }

@@ -70,7 +70,7 @@ static bool check_step(struct txn *txn, struct participant *part)
                                     "shards"));
         return false;
     }
-    if (!part->is_started || NODE_MUTANT(txn_new_leader_prepares))
+    if (!part->is_started)
         part->leader = coordinators_find_leader(txn->coordinators, part->shard);
     if (part->leader.node == 0)
         txn_end_attempt(txn, TXN_END_NO_LEADER, part->shard);

@@ -78,6 +78,9 @@ static bool handle_step(struct parts *parts, uint64_t node, const struct txn_mes
 static void handle_prepare(struct parts *parts, uint64_t node, const struct txn_message *message)
 {
     struct part *part = part_find(parts, message->id, message->shard);
+    if (NODE_MUTANT(txn_new_leader_prepares) && part == NULL &&
+        exec_leads(&parts->exec->shards[message->shard]))
+        part = create_part(parts, node, message);
     if (!is_addressed(part, node, message)) {
         answer(parts, node, message, TXN_VOTE,
                NODE_MUTANT(txn_deposed_reader_votes) ? TXN_OK : TXN_LOST);

@@ -115,6 +115,8 @@ static void prepare_transactions(struct cluster *cluster)
         reach = TELLER_KEYS; /* A request for whole shards may delay all others. */
     else if (!is_storm)
         aimer_init(&modes->aimer);
+    if (!is_storm && drawn == 2) /* Leaders change between two steps of one part. */
+        cluster->options.transfer = 50000;
     cluster->caller_count = 1; /* The other clients take the place of the callers. */
     historian_init(&modes->historian, cluster->seed % 3 == 0);
     if (drawn % 3 == 1 && !is_storm) {
