@@ -13,6 +13,7 @@
 
 struct call;
 struct exec;
+struct gather_plan;
 struct object;
 struct record_owner;
 struct stored_scripts;
@@ -265,9 +266,10 @@ struct exec_redirect exec_find_redirect(struct exec *exec, const struct command 
  * the election. */
 void exec_enable_forwarding(struct exec *exec);
 
-/* Returns the shard in which SCAN continues with this cursor. Returns 0 if the cursor is
- * invalid. */
-uint32_t exec_shard_of_cursor(const struct exec *exec, struct bytes cursor);
+/* Returns to which shards a command with RUN_ALL_SHARDS must be sent, and how their replies are
+ * merged (placement/gather.h). The arguments may be invalid; the first shard then replies the
+ * error. */
+struct gather_plan exec_plan_gather(struct exec *exec, const struct queued *command);
 
 /* Finds the only shard that the request uses. Returns false if it uses several shards or none. A
  * request without keys that uses a shard, such as ACL SETUSER, uses the first one. */

@@ -20,7 +20,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 from programs import balanced_cluster, find  # noqa: E402
-from quoin import main, same, shorten, test  # noqa: E402
+from quoin import SEVERAL_SHARDS, main, same, shorten, test  # noqa: E402
 
 SECONDS = 20
 COLORS = re.compile(r"\x1b\[[0-9;]*[mKHJ]")
@@ -143,10 +143,11 @@ def a_person_works_at_the_prompt(server, r):
 
 @test
 def requests_are_read_from_pipes_and_files(server, r):
+    count = 2000 if SEVERAL_SHARDS else 50_000
     requests = "".join(f"*3\r\n$3\r\nSET\r\n$6\r\nk{number:05}\r\n$1\r\n{number % 10}\r\n"
-                       for number in range(50_000))
-    same("errors: 0, replies: 50000" in cli(server, "--pipe", stdin=requests), True)
-    same(r("DBSIZE"), 50_000)
+                       for number in range(count))
+    same(f"errors: 0, replies: {count}" in cli(server, "--pipe", stdin=requests), True)
+    same(r("DBSIZE"), count)
     same(cli(server, stdin="SET a 1\nINCR a\nLPUSH a x\n").splitlines()[:2], ["OK", "2"])
     same(cli(server, "-x", "SET", "a", stdin="from a pipe"), "OK\n")
     same(cli(server, "-r", 3, "-i", 0.01, "INCR", "n"), "1\n2\n3\n")

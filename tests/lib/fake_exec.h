@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "commands/call_run.h"
 #include "exec/exec.h"
+#include "placement/gather.h"
 #include "exec/executor.h"
 #include "exec/records/stored_scripts.h"
 #include "script/engine.h"
@@ -529,10 +530,10 @@ bool exec_find_shard(const struct exec *exec, const struct request *request, uin
     return true;
 }
 
-uint32_t exec_shard_of_cursor(const struct exec *exec, struct bytes cursor)
+struct gather_plan exec_plan_gather(struct exec *exec, const struct queued *command)
 {
-    (void)exec, (void)cursor;
-    return 0;
+    (void)exec, (void)command;
+    return (struct gather_plan){.count = FAKE_SHARDS, .shard_count = FAKE_SHARDS};
 }
 
 uint32_t exec_shard_count(const struct exec *exec)

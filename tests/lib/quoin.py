@@ -542,6 +542,8 @@ def read_options():
 OPTIONS_REST = []
 OPTIONS = read_options()
 SEVERAL_SHARDS = (OPTIONS.shards or 1) > 1
+# Directives for a server that gets long pipelines of independent commands.
+PARALLEL_PIPELINES = {"pipeline_order": "shard"} if SEVERAL_SHARDS else {}
 
 
 def main(**directives):

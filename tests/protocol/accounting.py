@@ -142,7 +142,7 @@ def resetstat_begins_all_statistics_anew(server, r):
     fields = ("expired_keys", "keyspace_hits", "keyspace_misses", "total_error_replies",
               "total_connections_received", "total_net_output_bytes")
     before = parse_info(r("INFO", "stats"))
-    before["expired_keys"] = server.leader.info("stats")["expired_keys"]
+    before["expired_keys"] = server.total("expired_keys")
     assert min(int(before[field]) for field in fields if "error" not in field) > 0, before
     r("NOSUCH")
     ask(r, "CONFIG RESETSTAT", "OK")

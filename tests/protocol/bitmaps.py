@@ -205,11 +205,11 @@ def a_bit_of_a_long_string_logs_its_chunk_only(r, server):
         return
     size = 20 << 20
     r("SET", "k", random.Random(1).randbytes(size))
-    before = int(server.leader.info()["wal_bytes_written"])
+    before = int(server.leader_of("k").info()["wal_bytes_written"])
     for i in range(10):
         r("SETBIT", "k", i * 1000003, 1 - r("GETBIT", "k", i * 1000003))
         r("BITFIELD", "k", "INCRBY", "u16", i * 2000003, 1)
-    grown = int(server.leader.info()["wal_bytes_written"]) - before
+    grown = int(server.leader_of("k").info()["wal_bytes_written"]) - before
     assert grown < 20 * 3 * 4096 + 65536, grown
 
 

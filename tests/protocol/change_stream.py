@@ -97,10 +97,12 @@ def slots_divide_the_changes_of_several_shards(_):
         ask(r, "FLUSHALL", "OK")
         everything = read(r, start)
         same([words[1].decode() for _, _, words in everything[:40]], keys)
-        same([words[0] for _, _, words in everything[40:]], [b"EVAL"] * 4)
+        same([words for _, _, words in everything[40:]], [[b"FLUSHALL"]])
         low, high = read(r, start, "SLOTS", 0, 8191), read(r, start, "SLOTS", 8192, 16383)
         assert len(low) > 2 and len(high) > 2
-        same(sorted(low + high), sorted(everything))
+        same(sorted(low[:-1] + high[:-1]), sorted(everything[:40]))
+        same([(part[-1][0], part[-1][2][0]) for part in (low, high)],
+             [(everything[40][0], b"EVAL")] * 2)
 
 
 @test

@@ -342,7 +342,7 @@ def the_data_does_not_change_while_writes_are_paused(server, r):
     reads = "#!lua flags=no-writes\nreturn redis.call('EXISTS', KEYS[1])"
 
     def expired():
-        return int(server.leader.info("stats")["expired_keys"])
+        return server.total("expired_keys")
 
     before = expired()
     same(r.pipeline(("SET", "kept", 1), ("SET", "brief", 1, "PX", 300),

@@ -68,6 +68,17 @@ def a_digest_includes_keys_that_are_not_in_memory(_):
             same(digest(r), first)
 
 
+@test(only="quoin")
+def digests_do_not_depend_on_the_number_of_shards(r):
+    requests = [("DEBUG", "DIGEST"), ("DEBUG", "DIGEST-VALUE", "s", "l", "nosuch", "u", "z")]
+    r.pipeline(*DATA)
+    expected = r.pipeline(*requests)
+    with Server(shards=5) as other, other.client() as client:
+        client.pipeline(*DATA)
+        same(client.pipeline(*requests), expected)
+        same(client.pipeline(("MULTI",), *requests, ("EXEC",))[-1], expected)
+
+
 @test
 def populate_creates_strings(r):
     asks(r, ("SET key:1 mine", "OK"), ("DEBUG POPULATE 3", "OK"), ("DBSIZE", 3),
@@ -77,7 +88,7 @@ def populate_creates_strings(r):
          ("DEBUG POPULATE x", E("ERR value is out of range, must be positive")))
 
 
-@test(only="quoin", single_node="DEBUG")
+@test(only="quoin")
 def populate_fills_several_shards(_):
     with Server(shards=4, entry_max="1mb") as server, server.client() as r:
         asks(r, ("DEBUG POPULATE 1 k 2000000", E("ERR the change does not fit…")),
@@ -124,9 +135,9 @@ def a_large_populate_does_not_block_the_loop(server, r):
 @test(only="quoin")
 def long_work_decides_which_commands_move_to_a_helper_thread(_):
     def moves(r):
-        before = server.leader.info("stats")["suspended_runs"]
+        before = server.leader_of("set").info("stats")["suspended_runs"]
         same(len(r("SMEMBERS", "set")), 50)
-        return server.leader.info("stats")["suspended_runs"] != before
+        return server.leader_of("set").info("stats")["suspended_runs"] != before
 
     with Server() as server, server.client() as r:
         r("SADD", "set", *range(50))

@@ -7,10 +7,11 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import Server, ask, free_port, main, same, test  # noqa: E402
+from quoin import OPTIONS, Server, ask, free_port, main, same, test  # noqa: E402
 from resp import ConnectionClosed, Error  # noqa: E402
 
 LIMIT = 1024
+FILES_PER_SHARD = 8
 
 
 class FewDescriptors(Server):
@@ -49,7 +50,8 @@ def idle_clients_cannot_take_the_files_that_the_server_needs(_):
         first = server.client()
         most = int(first("CONFIG", "GET", "maxclients")[1])
         # A member of a cluster also reserves descriptors for the links to other nodes.
-        assert (300 if server.companions else 500) < most < LIMIT, most
+        least = (300 if server.companions else 500) - FILES_PER_SHARD * ((OPTIONS.shards or 1) - 1)
+        assert least < most < LIMIT, most
         assert f"maxclients has been reduced from 10000 to {most}" in server.log(), server.log()
         others = [server.client() for _ in range(1100)]
         refused = [text for text in map(said, others) if text != b"PONG"]

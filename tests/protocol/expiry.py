@@ -106,7 +106,7 @@ def keys_die_by_themselves(server, r):
     ask(r, "SET stays v", "OK")
     wait_for(lambda: r("DBSIZE") == 1, 10, "the death of 2000 keys")
     ask(r, "GET stays", b"v")
-    assert int(server.leader.info("stats")["expired_keys"]) >= 2000
+    assert server.total("expired_keys") >= 2000
 
 
 @test

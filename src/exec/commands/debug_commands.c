@@ -154,6 +154,7 @@ static void debug_segfault(struct call *c)
 
 static void debug_help(struct call *c);
 
+/* exec/request/gather_plan.c names the subcommands that need more than shard 0. */
 static const struct subcommand {
     const char *name;
     int argc_min, argc_max;

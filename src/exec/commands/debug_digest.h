@@ -16,5 +16,5 @@ enum { DIGEST_TEXT_SIZE = 41 };
 struct digest digest_of_value(const struct object *object);
 void digest_add_key(struct digest *sum, int database, struct bytes key,
                     const struct object *object);
-/* Writes 40 hexadecimal digits and a NUL byte. */
+/* Writes 40 hexadecimal digits and a NUL byte. placement/gather.c adds such texts up. */
 void digest_format(const struct digest *digest, char text[static DIGEST_TEXT_SIZE]);

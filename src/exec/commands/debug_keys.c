@@ -9,6 +9,7 @@
 #include "exec/run/key_walk.h"
 #include "exec/run/outcome.h"
 #include "exec/run/run.h"
+#include "exec/run/shards.h"
 #include "exec/run/suspend.h"
 #include "exec/state/counters.h"
 #include "exec/state/entry.h"
@@ -58,6 +59,12 @@ static struct exec_shard *shard_of_key(const struct exec *exec, struct bytes key
     struct exec_shard *es = &exec->shards[exec_shard_of_key(exec, key)];
     exec_take_shard_back(es);
     return es;
+}
+
+/* A request that is limited to one shard leaves the other keys to the requests for their shards. */
+static bool includes_key(const struct run *run, struct bytes key)
+{
+    return request_includes_shard(run->request, exec_shard_of_key(run->exec, key));
 }
 
 static void close_entries(const struct run *run)
@@ -287,8 +294,10 @@ void debug_digest_value(struct call *c)
     struct buf digests = {0};
     for (int i = 2; i < c->argc && !c->is_aborted && !c->has_failed; i++) {
         struct digest digest = {0};
-        struct exec_shard *es = shard_of_key(run->exec, c->argv[i]);
-        struct object *object = find_or_load_object(run, es, c->database, c->argv[i]);
+        struct exec_shard *es =
+            includes_key(run, c->argv[i]) ? shard_of_key(run->exec, c->argv[i]) : NULL;
+        struct object *object =
+            es == NULL ? NULL : find_or_load_object(run, es, c->database, c->argv[i]);
         if (object != NULL && begin_reading_value(run, es, object))
             digest = digest_of_value(object);
         else if (object != NULL)
@@ -310,13 +319,15 @@ void debug_digest_value(struct call *c)
 
 /* Returns whether new entries must wait: a shard has too many unflushed rows, or its leadership is
  * being transferred, and the next leader would not have them. */
-static bool must_pause(const struct exec *exec)
+static bool must_pause(const struct run *run)
 {
+    const struct exec *exec = run->exec;
     bool must_pause = false;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         const struct shard *shard = exec->shards[id].shard;
-        must_pause |=
-            shard_backlog_bytes(shard) >= exec->limits.backlog_max || shard_is_transferring(shard);
+        must_pause |= exec->shards[id].holder == run &&
+                      (shard_backlog_bytes(shard) >= exec->limits.backlog_max ||
+                       shard_is_transferring(shard));
     }
     return must_pause;
 }
@@ -330,7 +341,7 @@ static void propose_created_keys(struct run *run)
     enum run_wake wake = RUN_WOKEN;
     do {
         wake = exec_wait_for_next_turn(run, RUN_KEEPS_NOTHING);
-    } while (wake == RUN_WOKEN && exec->refusal.error == NULL && must_pause(exec));
+    } while (wake == RUN_WOKEN && exec->refusal.error == NULL && must_pause(run));
 }
 
 /* Creates a key, unless it exists. */
@@ -363,7 +374,8 @@ static const char *find_populate_error(const struct run *run)
         return "ERR DEBUG POPULATE is not possible inside a transaction";
     for (uint32_t id = 0; id < run->exec->shard_count; id++) {
         const struct exec_shard *es = &run->exec->shards[id];
-        if (es->holder != run || !exec_leads(es)) /* A READONLY client holds the replicas. */
+        /* A READONLY client holds the replicas. */
+        if (request_includes_shard(run->request, id) && (es->holder != run || !exec_leads(es)))
             return "ERR DEBUG POPULATE needs a node that leads all shards";
     }
     return run->exec->refusal.error;
@@ -390,7 +402,7 @@ void debug_populate(struct call *c)
     }
     /* Each key must fit into an entry. With several shards, the call has none of its own. */
     struct call first;
-    exec_prepare_call(&run->exec->shards[0], &first, run->request);
+    exec_prepare_call(exec_next_shard_of_run(run, 0), &first, run->request);
     if (!call_check_entry_size(&first, prefix.size + (size_t)size)) {
         call_note_error(c);
         return;
@@ -403,6 +415,8 @@ void debug_populate(struct call *c)
         buf_clear(&value);
         buf_append(&key, prefix);
         buf_printf(&key, ":%lld", (long long)i);
+        if (!includes_key(run, buf_bytes(&key)))
+            continue;
         buf_printf(&value, "value:%lld", (long long)i);
         if (size > (int64_t)value.size)
             memset(buf_extend(&value, (size_t)size - value.size), 0, (size_t)size - value.size);

@@ -14,13 +14,12 @@
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "keyspace/slot.h"
+#include "placement/gather.h"
 #include "placement/router.h"
 #include "types/all/types.h"
 
 enum {
     KEYS_SLICE = 4096,
-    SCAN_COUNT_DEFAULT = 10,
-    SCAN_COUNT_MAX = 100000, /* limit for COUNT; a larger COUNT has the same effect as this one */
     RANDOM_SLICE = 64, /* RANDOMKEY reads this many neighbouring keys and chooses one of them. */
     /* After this many attempts without a key, RANDOMKEY replies nil, because all keys may be
      * expired. */
@@ -44,6 +43,12 @@ struct key_list {
     struct buf out;
     size_t count;
 };
+
+static void init_key_list(struct key_list *list, const struct call *c)
+{
+    *list = (struct key_list){.reply = c->reply};
+    list->reply.out = &list->out;
+}
 
 /* Adds the keys of the slice that match the pattern to the list. Skips keys that have expired, but
  * are not deleted yet. */
@@ -86,9 +91,8 @@ static void keys_command(struct call *c)
 {
     ASSERT(run_of(c) != NULL && !run_of(c)->is_aborted);
     struct exec *exec = run_of(c)->exec;
-    struct key_list list = {0};
-    list.reply = c->reply;
-    list.reply.out = &list.out;
+    struct key_list list;
+    init_key_list(&list, c);
     const struct exec_shard *failed = NULL;
     for (uint32_t id = 0; id < exec->shard_count && failed == NULL; id++) {
         struct exec_shard *es = &exec->shards[id];
@@ -149,7 +153,7 @@ static bool parse_scan_options(struct call *c, struct scan *scan,
                                bool (*parse)(struct call *c, int at, struct scan *scan))
 {
     *scan = (struct scan){
-        .count = SCAN_COUNT_DEFAULT, .type = TYPE_NONE, .slot = -1, .end = UINT64_MAX};
+        .count = GATHER_SCAN_COUNT_DEFAULT, .type = TYPE_NONE, .slot = -1, .end = UINT64_MAX};
     for (int at = 2; at < c->argc; at += 2) {
         if (at + 1 >= c->argc) {
             call_error_syntax(c);
@@ -158,8 +162,8 @@ static bool parse_scan_options(struct call *c, struct scan *scan,
         if (!parse(c, at, scan))
             return false;
     }
-    if (scan->count > SCAN_COUNT_MAX)
-        scan->count = SCAN_COUNT_MAX;
+    if (scan->count > GATHER_SCAN_COUNT_MAX)
+        scan->count = GATHER_SCAN_COUNT_MAX;
     ASSERT(scan->count > 0);
     return true;
 }
@@ -173,22 +177,26 @@ static bool scan_includes_key(const struct call *c, const struct scan *scan,
            (!scan->has_pattern || glob_match(scan->pattern, key->key, false));
 }
 
-/* Replies with the next cursor and the matching keys. The number of keys comes before the keys, so
- * the slice is read twice. */
-static void reply_scan(struct call *c, const struct scan *scan, const struct key_slice *slice,
-                       struct bytes next)
+static void add_scanned_keys(const struct call *c, const struct scan *scan,
+                             const struct key_slice *slice, struct key_list *list)
 {
     ASSERT(slice->keys != NULL || slice->count == 0);
+    for (size_t i = 0; i < slice->count; i++) {
+        if (!scan_includes_key(c, scan, &slice->keys[i]))
+            continue;
+        reply_bulk(&list->reply, slice->keys[i].key);
+        list->count++;
+    }
+}
+
+/* Replies with the next cursor and the keys, and frees the list. */
+static void reply_scan(struct call *c, struct key_list *list, struct bytes next)
+{
     reply_array(&c->reply, 2);
     reply_bulk(&c->reply, next);
-    size_t count = 0;
-    for (size_t i = 0; i < slice->count; i++)
-        count += scan_includes_key(c, scan, &slice->keys[i]);
-    reply_array(&c->reply, count);
-    for (size_t i = 0; i < slice->count; i++) {
-        if (scan_includes_key(c, scan, &slice->keys[i]))
-            reply_bulk(&c->reply, slice->keys[i].key);
-    }
+    reply_array(&c->reply, list->count);
+    reply_append(&c->reply, buf_bytes(&list->out));
+    buf_free(&list->out);
 }
 
 /* Returns the next shard that the run includes, starting with `shard`. Returns shard_count if there
@@ -202,12 +210,54 @@ static uint32_t next_included_shard(const struct run *run, uint32_t shard)
     return shard;
 }
 
+/* Returns shard_count for a cursor behind the last slot. */
+static uint32_t shard_of_cursor(const struct exec *exec, uint64_t cursor)
+{
+    return cursor >> 48 >= SLOT_COUNT
+               ? exec->shard_count
+               : router_shard_of_slot(exec->shard_count, (uint16_t)(cursor >> 48));
+}
+
+/* Examines about scan->count keys of the shards of the run, and advances the cursor. Returns false
+ * after it has replied an error. */
+static bool scan_shards(struct call *c, const struct scan *scan, uint64_t *cursor,
+                        struct key_list *list)
+{
+    struct run *run = run_of(c);
+    struct exec *exec = run->exec;
+    uint32_t first = shard_of_cursor(exec, *cursor), shard = next_included_shard(run, first);
+    uint64_t from = shard == first ? *cursor : 0;
+    for (size_t examined = 0; shard < exec->shard_count && examined < (size_t)scan->count;) {
+        struct key_slice slice;
+        if (!key_slice_read(run, &exec->shards[shard], c->database,
+                            from != 0 ? from : first_order_number(exec, shard),
+                            (size_t)scan->count - examined, &slice)) {
+            key_slice_reply_error(c, &exec->shards[shard]);
+            return false;
+        }
+        add_scanned_keys(c, scan, &slice, list);
+        examined += slice.count;
+        bool is_complete = slice.is_complete;
+        *cursor = slice.next;
+        key_slice_free(&slice);
+        if (!is_complete)
+            return true;
+        from = 0;
+        if (request_only_shard(run->request) != SHARD_ALL) { /* Another run has the next shard. */
+            shard++;
+            break;
+        }
+        shard = next_included_shard(run, shard + 1);
+    }
+    *cursor = shard < exec->shard_count ? first_order_number(exec, shard) : 0;
+    return true;
+}
+
 /* A cursor contains the slot and the hash of the next key, so it has the same meaning on every node
  * and after a restart. Each shard has a contiguous range of slots, so the cursor continues from one
  * shard to the next. */
 static void scan_command(struct call *c)
 {
-    struct exec *exec = run_of(c)->exec;
     struct scan scan;
     uint64_t cursor;
     char text[NUMBER_INTEGER_SIZE_MAX];
@@ -217,28 +267,12 @@ static void scan_command(struct call *c)
     }
     if (!parse_scan_options(c, &scan, parse_scan_option))
         return;
-    uint64_t slot = cursor >> 48;
-    uint32_t shard = router_shard_of_slot(exec->shard_count, (uint16_t)(slot % SLOT_COUNT));
-    struct key_slice slice = {0};
-    uint64_t next = 0;
-    uint32_t led = slot < SLOT_COUNT ? next_included_shard(run_of(c), shard) : exec->shard_count;
-    if (led < exec->shard_count) {
-        uint64_t from = led == shard ? cursor : first_order_number(exec, led);
-        if (!key_slice_read(run_of(c), &exec->shards[led], c->database, from, (size_t)scan.count,
-                            &slice)) {
-            key_slice_reply_error(c, &exec->shards[led]);
-            return;
-        }
-        /* If this run uses only one shard, another run continues with the next one. */
-        bool is_part = request_only_shard(run_of(c)->request) != SHARD_ALL;
-        uint32_t after = is_part ? led + 1 : next_included_shard(run_of(c), led + 1);
-        if (!slice.is_complete)
-            next = slice.next;
-        else if (after < exec->shard_count)
-            next = first_order_number(exec, after);
-    }
-    reply_scan(c, &scan, &slice, bytes_of(text, number_format_u64(text, next)));
-    key_slice_free(&slice);
+    struct key_list list;
+    init_key_list(&list, c);
+    if (scan_shards(c, &scan, &cursor, &list))
+        reply_scan(c, &list, bytes_of(text, number_format_u64(text, cursor)));
+    else
+        buf_free(&list.out);
 }
 
 /* ---- CLUSTERSCAN, a command of Valkey 9.1 (valkey.io/commands/clusterscan) ---- */
@@ -316,8 +350,10 @@ static void scan_one_shard(struct call *c, const struct scan *scan, uint64_t fro
         return;
     }
     uint64_t next = slice.is_complete ? order_number_after_shard(exec, es) : slice.next;
-    reply_scan(c, scan, &slice,
-               next >= scan->end ? CURSOR_LIMIT : format_cluster_cursor(next, text));
+    struct key_list list;
+    init_key_list(&list, c);
+    add_scanned_keys(c, scan, &slice, &list);
+    reply_scan(c, &list, next >= scan->end ? CURSOR_LIMIT : format_cluster_cursor(next, text));
     key_slice_free(&slice);
 }
 
@@ -334,7 +370,7 @@ static void cluster_scan_command(struct call *c)
         return;
     if (is_start) {
         from = scan.slot < 0 ? 0 : (uint64_t)scan.slot << 48;
-        reply_scan(c, &scan, &(struct key_slice){0}, format_cluster_cursor(from, text));
+        reply_scan(c, &(struct key_list){0}, format_cluster_cursor(from, text));
         return;
     }
     if (!parse_cluster_cursor(c->argv[1], &from)) {

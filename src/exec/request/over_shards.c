@@ -1,8 +1,6 @@
 #include "exec/request/over_shards.h"
 
-#include "base/number.h"
 #include "codec/change_writer.h"
-#include "codec/gather.h"
 #include "commands/call_run.h"
 #include "exec/coordinator/attempts.h"
 #include "exec/coordinator/coordinators.h"
@@ -18,6 +16,7 @@
 #include "exec/state/events.h"
 #include "exec/state/queue.h"
 #include "forward/report.h"
+#include "placement/gather.h"
 
 /* A round of queued commands ends at this size, because each round copies its commands. */
 enum { ROUND_SIZE_MAX = 4 << 20 };
@@ -97,68 +96,59 @@ static bool includes_shard(const struct run *run, uint32_t shard)
     return txn_has_part(exec_txn_of_run(run), shard);
 }
 
-/* The shards are taken from a random one on, because RANDOMKEY replies the first key. */
-static void run_on_all_shards(struct run *run, const struct queued *command)
+/* Returns the calls for the shards of the plan that the transaction includes. If there is none,
+ * the first shard of the request executes the command: it finds no keys, or replies a redirect. */
+static size_t make_calls_of_plan(struct run *run, const struct queued *command,
+                                 struct gather_plan plan, struct txn_call *calls)
+{
+    size_t count = 0;
+    for (uint32_t i = 0; i < plan.count; i++) {
+        if (includes_shard(run, gather_plan_shard(plan, i)))
+            calls[count++] = make_call(run, gather_plan_shard(plan, i), command);
+    }
+    if (count == 0)
+        calls[count++] = make_call(run, run->shard->id, command);
+    return count;
+}
+
+/* SCAN seldom needs more than one shard, so it has a round for each of them. */
+static bool gather_replies(struct txn *txn, struct txn_call *calls, size_t count,
+                           struct gather *gather)
+{
+    size_t round = gather->plan.rule == GATHER_CURSORS ? 1 : count;
+    for (size_t i = 0; i < count; i++) {
+        if (i % round == 0 && !txn_execute(txn, calls + i, round))
+            return false;
+        if (gather_add(gather, calls[i].shard, calls[i].result.reply))
+            break;
+    }
+    return true;
+}
+
+static void run_on_database(struct run *run, const struct queued *command)
 {
     struct txn *txn = exec_txn_of_run(run);
     struct call *c = &run->call;
-    uint32_t shard_count = run->exec->shard_count;
-    struct txn_call *calls = txn_allocate(txn, shard_count * sizeof(*calls));
-    size_t count = 0, changes_begin = txn_changes(txn)->size, reply_begin = c->reply.out->size;
-    for (uint32_t i = 0; i < shard_count; i++) {
-        uint32_t shard = (uint32_t)((c->random % shard_count + i) % shard_count);
-        if (includes_shard(run, shard))
-            calls[count++] = make_call(run, shard, command);
-    }
-    if (!txn_execute(txn, calls, count))
+    const uint32_t sorts_slots = RUN_IN_CLUSTER | RUN_INTERLEAVED; /* CLUSTER SLOT-STATS */
+    if ((command->command->runs & sorts_slots) == sorts_slots) {
+        call_error(c, "ERR With several shards, this command is not allowed inside MULTI");
         return;
-    struct gather gather = {0};
-    for (size_t i = 0; i < count && !gather_add(&gather, calls[i].result.reply); i++)
-        continue;
+    }
+    if (!txn_require_all_shards(txn))
+        return;
+    struct gather gather = {.plan = exec_plan_gather(run->exec, command)};
+    struct txn_call *calls = txn_allocate(txn, gather.plan.count * sizeof(*calls));
+    size_t changes_begin = txn_changes(txn)->size, reply_begin = c->reply.out->size;
+    size_t count = make_calls_of_plan(run, command, gather.plan, calls);
+    if (!gather_replies(txn, calls, count, &gather)) {
+        gather_free(&gather);
+        return;
+    }
     gather_finish(&gather, &c->reply);
     if (c->reply.out->size > reply_begin && c->reply.out->data[reply_begin] == '-')
         call_note_error(c);
     if (exec_command_writes(c->command))
         replace_changes(run, changes_begin);
-}
-
-/* Returns the only shard that a command for the whole database uses, or SHARD_ALL. SCAN continues
- * at its cursor. CLUSTER COUNTKEYSINSLOT names a slot, and DEBUG may name a key. For a shard
- * without a part, these two run in the first shard, which replies a redirect or an error. */
-static uint32_t find_named_shard(const struct run *run, const struct queued *command)
-{
-    const struct exec *exec = run->exec;
-    uint32_t shard = run->shard->id;
-    uint64_t slot;
-    if (command_has_trait(command->command, TRAIT_CURSOR)) {
-        shard = exec_shard_of_cursor(exec, command->argv[1]);
-        while (shard < exec->shard_count && !includes_shard(run, shard))
-            shard++;
-    } else if ((command->command->runs & RUN_IN_CLUSTER) != 0) {
-        if (number_parse_u64(command->argv[2], &slot) && slot < SLOT_COUNT)
-            shard = router_shard_of_slot(exec->shard_count, (uint16_t)slot);
-    } else if ((command->command->flags & CMD_ADMIN) == 0) {
-        return SHARD_ALL;
-    } else if (command->argc > 2) {
-        shard = exec_shard_of_key(exec, command->argv[2]);
-    }
-    return includes_shard(run, shard) ? shard : run->shard->id;
-}
-
-static void run_on_database(struct run *run, const struct queued *command)
-{
-    const uint32_t sorts_slots = RUN_IN_CLUSTER | RUN_INTERLEAVED; /* CLUSTER SLOT-STATS */
-    if ((command->command->runs & sorts_slots) == sorts_slots) {
-        call_error(&run->call, "ERR With several shards, this command is not allowed inside MULTI");
-        return;
-    }
-    if (!txn_require_all_shards(exec_txn_of_run(run)))
-        return;
-    uint32_t shard = find_named_shard(run, command);
-    if (shard == SHARD_ALL)
-        run_on_all_shards(run, command);
-    else
-        run_on_shard(run, shard, command);
 }
 
 void exec_run_command_over_shards(struct run *run)

@@ -1,7 +1,6 @@
 #include "exec/request/route.h"
 
 #include "codec/txn_rows.h"
-#include "commands/collection.h"
 #include "exec/records/functions.h"
 #include "exec/records/stored_scripts.h"
 #include "exec/request/watched_keys.h"
@@ -80,14 +79,6 @@ int exec_slot_of_request(const struct exec *exec, const struct request *request)
         slot = exec_slot_of_command(exec, queued->command, queued->argv, queued->argc);
     }
     return slot;
-}
-
-uint32_t exec_shard_of_cursor(const struct exec *exec, struct bytes cursor)
-{
-    uint64_t number;
-    if (!collection_parse_cursor(cursor, &number) || number >> 48 >= SLOT_COUNT)
-        return 0;
-    return router_shard_of_slot(exec->shard_count, (uint16_t)(number >> 48));
 }
 
 /* The state of the check that all watched keys of a transaction belong to its shard. */

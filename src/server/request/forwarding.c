@@ -29,6 +29,11 @@ static struct forwarded *forwarded_of(const struct session *session)
     return &pipeline_of(session)->forwarded;
 }
 
+static bool is_gathering(const struct forwarded *forwarded)
+{
+    return forwarded->gather.plan.count != 0;
+}
+
 void forwarding_set_home(struct requests *requests, struct home *home)
 {
     ASSERT(requests->forwarding.home == NULL && requests->sessions->count == 0);
@@ -285,7 +290,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
         .flags = (uint8_t)((only_reads ? FORWARD_IS_READ : 0) |
                            (is_transaction ? FORWARD_IS_TRANSACTION : 0) |
                            (request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
-                           (forwarded->gather_end != 0 ? FORWARD_ONE_SHARD : 0) |
+                           (is_gathering(forwarded) ? FORWARD_ONE_SHARD : 0) |
                            (session->login.is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN) |
                            (is_sent_only_once(request->command) ? FORWARD_IS_SENT_ONCE : 0)),
         .is_parallel = is_order_per_shard(session),
@@ -425,16 +430,15 @@ void forwarding_send_next(struct session *session)
     send_without_waiting(session, shard);
 }
 
-/* Sends a command for the whole database to the leader of each shard, one after the other. Each
- * leader executes it only for that shard. SCAN reads only the shard of its cursor. */
+/* Sends a command for the whole database to the leaders of the shards that it needs, one after the
+ * other. Each leader executes it only for that shard. */
 static void begin_gathering(struct session *session)
 {
     const struct request *request = session->request;
-    const struct exec *exec = session->sessions->exec;
-    bool is_scan = command_has_trait(request->command, TRAIT_CURSOR);
-    uint32_t first = is_scan ? exec_shard_of_cursor(exec, request->argv[1]) : 0;
-    forwarded_of(session)->gather_end = is_scan ? first + 1 : exec_shard_count(exec);
-    send_and_wait(session, first);
+    struct gather *gather = &forwarded_of(session)->gather;
+    gather->plan = exec_plan_gather(
+        session->sessions->exec, &(struct queued){request->command, request->argv, request->argc});
+    send_and_wait(session, gather->plan.first);
 }
 
 /* Adds the reply of a shard, and sends the command to the next one. Returns false if the result is
@@ -442,11 +446,9 @@ static void begin_gathering(struct session *session)
 static bool continue_gathering(struct session *session, const struct home_answer *answer)
 {
     struct forwarded *forwarded = forwarded_of(session);
-    bool is_complete = gather_add(&forwarded->gather, reply_of_answer(answer)) ||
-                       forwarded->shard + 1 == forwarded->gather_end;
-    if (is_complete)
+    if (gather_add(&forwarded->gather, forwarded->shard, reply_of_answer(answer)))
         return false;
-    send_and_wait(session, forwarded->shard + 1);
+    send_and_wait(session, (forwarded->shard + 1) % forwarded->gather.plan.shard_count);
     return true;
 }
 
@@ -714,15 +716,14 @@ static void complete_request(struct session *session, const struct home_answer *
     session_end_wait(session);
     if (is_watch_over_shards(session) && continue_watching(session, answer))
         return;
-    if (forwarded->gather_end == 0)
+    if (!is_gathering(forwarded))
         output_delay_pushes(&session->output); /* Messages about the request follow its reply. */
     if (request->queue == NULL)
         results_record_awaited(session, answer);
-    if (forwarded->gather_end != 0 && continue_gathering(session, answer))
+    if (is_gathering(forwarded) && continue_gathering(session, answer))
         return;
     struct reply reply = session_begin_reply(session);
-    if (forwarded->gather_end != 0) {
-        forwarded->gather_end = 0;
+    if (is_gathering(forwarded)) {
         gather_finish(&forwarded->gather, &reply);
         session_finish_delayed_reply(session);
         return;
@@ -817,8 +818,7 @@ void forwarding_forget_client(struct session *session)
     read_batch_drop(session);
     forwarded->count = 0;
     forwarded->awaited_number = 0;
-    buf_free(&forwarded->gather.elements);
-    buf_free(&forwarded->gather.last);
+    gather_free(&forwarded->gather);
     mem_free(forwarded->address);
     forwarded->address = NULL;
 }

@@ -22,7 +22,7 @@
  */
 #pragma once
 
-#include "codec/gather.h"
+#include "placement/gather.h"
 #include "server/request/watches.h"
 #include "server/session/session.h"
 
@@ -62,10 +62,9 @@ struct forwarded {
     uint64_t awaited_number; /* the request for which the client waits; 0: none */
     bool has_withheld_reply; /* The last awaited request gets no reply, because this node stops. */
     uint32_t shard;          /* the shard of that request */
-    /* A command for the whole database is sent to one shard after the other, up to this id. 0: the
+    /* A command for the whole database is sent to one shard after the other. plan.count is 0 if the
      * client waits for no such command. */
-    uint32_t gather_end;
-    struct gather gather; /* the replies of these shards */
+    struct gather gather;
     /* exec_lost_leaderships when the last reply with a gate followed no waiting reply. */
     uint64_t lost_leaderships;
     uint64_t watch;       /* The client watches keys at another node under this number; 0: none. */
