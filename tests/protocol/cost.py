@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import cost_cases  # noqa: E402
 import work  # noqa: E402
-from quoin import IS_SANITIZED, main, parse_info, test, wait_for  # noqa: E402
+from quoin import IS_SANITIZED, PARALLEL_PIPELINES, main, parse_info, test, wait_for  # noqa: E402
 from resp import RECEIVE_SIZE  # noqa: E402
 
 SCALE = 5 if os.environ.get("QUOIN_SOAK") else 1
@@ -184,4 +184,4 @@ def many_clients_cost_no_more_than_linear(server):
 
 
 # SCRIPT FLUSH waits until thousands of earlier scripts are stored.
-main(counting=True, client_query_buffer_limit="1gb", forward_timeout=120000)
+main(counting=True, client_query_buffer_limit="1gb", forward_timeout=120000, **PARALLEL_PIPELINES)

@@ -8,7 +8,8 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-from quoin import OPTIONS, E, Server, ask, asks, main, same, test, wait_for  # noqa: E402
+from quoin import (OPTIONS, PARALLEL_PIPELINES, SEVERAL_SHARDS, E, Server, ask, asks,  # noqa: E402
+                   main, same, test, wait_for)
 
 OOM = E("OOM command not allowed when used memory > 'maxmemory'.")
 NOTE = (" Please note that when switching between policies at runtime LRU and LFU data will take "
@@ -32,17 +33,26 @@ def figure(server, name):
     return int(server.info("everything")[name])
 
 
+def wait_until_sizes_agree(server):
+    """A leader counts the writes of the other leaders when it has applied them."""
+    if SEVERAL_SHARDS:
+        server.settle()
+        wait_for(lambda: len({figure(node, "data_size") for node in server.nodes}) == 1,
+                 what="the same size on all nodes")
+
+
 @test
 def each_policy_keeps_the_data_at_the_limit(_):
     for policy in ["allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu",
                    "volatile-random", "volatile-ttl"]:
-        with Server(maxmemory="6mb", maxmemory_policy=policy) as server, server.client() as r:
+        with Server(maxmemory="6mb", maxmemory_policy=policy, **PARALLEL_PIPELINES) as server, \
+                server.client() as r:
             same(fill(r, 8000, "k", "EX", "1000"), 0)
             keys = r("DBSIZE")
             # Quoin uses more than 85 % of the memory for the values themselves.
             least = 2000 if OPTIONS.target == "redis" else 5400
             assert least < keys < (6 << 20) / len(VALUE), (policy, keys)
-            assert figure(server.leader, "evicted_keys") >= 8000 - keys
+            assert server.total("evicted_keys") >= 8000 - keys
             same(server.info("memory")["maxmemory_policy"], policy)
 
 
@@ -62,12 +72,12 @@ def mixed_values(key, number):
 def the_size_is_right_after_cold_keys_were_evicted(_):
     # The second prefix puts all keys into one cluster slot.
     for policy, prefix in [("allkeys-lru", "k"), ("allkeys-lhd", "{k}")]:
-        with Server(maxmemory="2mb", maxdata="6mb", maxmemory_policy=policy) as server, \
-                server.client() as r:
+        with Server(maxmemory="2mb", maxdata="6mb", maxmemory_policy=policy,
+                    **PARALLEL_PIPELINES) as server, server.client() as r:
             for begin in range(0, 12000, 100):
                 r.pipeline(*[one for number in range(begin, begin + 100)
                              for one in mixed_values(f"{prefix}{number}", number)])
-            assert figure(server.leader, "evicted_keys") > 2000
+            assert server.total("evicted_keys") > 2000
             # The writes of the last log entry may exceed the limit until the next eviction.
             assert figure(server.leader, "data_size") < (7 << 20) + 6000
             wait_for(lambda: figure(server.leader, "data_size") <= 6 << 20, what="the limit")
@@ -75,15 +85,17 @@ def the_size_is_right_after_cold_keys_were_evicted(_):
             same(r("CONFIG", "SET", "maxmemory-policy", "noeviction"), b"OK")
             for begin in range(0, 12000, 1000):
                 r("DEL", *[f"{prefix}{number}" for number in range(begin, begin + 1000)])
+            wait_until_sizes_agree(server)
             same((figure(server.leader, "data_size"), r("DBSIZE")), (0, 0))
 
 
 @contextlib.contextmanager
-def full(r):
+def full(server, r):
     """Inside the block, the limit is reached and no key may be evicted."""
     asks(r, ("CONFIG SET maxmemory-policy volatile-lru", "OK"), ("SET k v", "OK"),
-         ("SET n 5", "OK"), ("DEL list", 0), ("RPUSH list a b c", 3),
-         ("CONFIG SET maxmemory 1", "OK"))
+         ("SET n 5", "OK"), ("DEL list", 0), ("RPUSH list a b c", 3))
+    wait_until_sizes_agree(server)
+    ask(r, "CONFIG SET maxmemory 1", "OK")
     try:
         yield
     finally:
@@ -100,8 +112,8 @@ def policy_of(r, policy):
 
 
 @test
-def commands_that_need_memory_are_refused(r):
-    with full(r):
+def commands_that_need_memory_are_refused(server, r):
+    with full(server, r):
         asks(r, ("SET x y", OOM), ("INCR n", OOM), ("APPEND k v", OOM), ("LPUSH list a", OOM),
              ("SETBIT b 1 1", OOM), ("COPY k j", OOM), ("HSET h f v", OOM), ("BITOP NOT d k", OOM),
              ("GET k", b"v"), ("PERSIST k", 0), ("LPOP list", b"a"), ("RENAME list l", "OK"),
@@ -109,10 +121,20 @@ def commands_that_need_memory_are_refused(r):
     ask(r, "SET x y", "OK")
 
 
+@test(only="quoin")
+def a_shard_without_keys_refuses_writes_if_no_other_shard_can_evict(_):
+    with Server(shards=2) as server, server.client() as r:
+        ask(r, "SET {a}k v", "OK")
+        wait_for(lambda: all(figure(node, "data_size") > 0 for node in server.nodes))
+        asks(r, ("CONFIG SET maxdata 1", "OK"), ("SET {b}k v", OOM),
+             ("CONFIG SET maxmemory-policy volatile-lru", "OK"), ("SET {b}k v", OOM),
+             ("CONFIG SET maxmemory-policy allkeys-lru", "OK"), ("SET {b}k v", "OK"))
+
+
 @test(single_node="Only the leader refuses")
-def a_write_is_refused_when_it_is_queued(r):
+def a_write_is_refused_when_it_is_queued(server, r):
     discarded = E("EXECABORT Transaction discarded because of previous errors.")
-    with full(r):
+    with full(server, r):
         asks(r, ("MULTI", "OK"), ("SET x y", OOM), ("EXEC", discarded),
              ("MULTI", "OK"), ("GET k", "QUEUED"), ("EXEC", [b"v"]))
 
@@ -120,15 +142,15 @@ def a_write_is_refused_when_it_is_queued(r):
 @test
 def a_transaction_gets_the_error_as_well(server, r):
     asks(r, ("MULTI", "OK"), ("SET x y", "QUEUED"), ("GET k", "QUEUED"))
-    with server.client() as other, full(other):
+    with server.client() as other, full(server, other):
         ask(r, "EXEC", E("EXECABORT Transaction discarded because of: " + OOM))
     ask(r, "EXISTS x", 0)
 
 
 @test
-def the_flags_of_a_script_decide_whether_it_may_write_at_the_limit(r):
+def the_flags_of_a_script_decide_whether_it_may_write_at_the_limit(server, r):
     write = "return redis.call('SET', KEYS[1], 'v')"
-    with full(r):
+    with full(server, r):
         same(r("EVAL", "return redis.call('GET', KEYS[1])", 1, "k"), b"v")
         same(r("EVAL", write, 1, "x").split(b" script:")[0], OOM.encode())
         same(r("EVAL", "redis.call('DEL', KEYS[1]) " + write, 1, "k"), b"OK")
@@ -167,8 +189,8 @@ def restore_sets_the_frequency_or_the_idle_time(r):
 
 @test
 def an_eviction_is_an_event(_):
-    with Server(maxmemory="4mb", maxmemory_policy="allkeys-lru", notify_keyspace_events="Ee") as \
-            server, server.client() as r, server.client() as listener:
+    with Server(maxmemory="4mb", maxmemory_policy="allkeys-lru", notify_keyspace_events="Ee",
+                **PARALLEL_PIPELINES) as server, server.client() as r, server.client() as listener:
         same(listener("SUBSCRIBE", "__keyevent@0__:evicted")[0], b"subscribe")
         fill(r, 6000)
         message = listener.read()

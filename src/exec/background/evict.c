@@ -331,6 +331,26 @@ static bool evict_from_other_shards(const struct exec_shard *es, const struct us
     return has_victims;
 }
 
+/* Includes the shards that other nodes lead. */
+static bool has_evictable_keys(const struct exec *exec, const struct hot_policy *policy)
+{
+    for (uint32_t id = 0; id < exec->shard_count && policy->is_evicting; id++) {
+        for (int database = 0; database < HOT_DATABASES; database++) {
+            struct exec_database_counts counts =
+                exec_database_counts_of_shard(&exec->shards[id], database);
+            if ((policy->only_expiring ? counts.expiring : counts.keys) > 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* An empty shard has no share of the excess, so the other shards must make room for it. */
+static bool is_filled_by_other_shards(const struct exec_shard *es, const struct usage *usage)
+{
+    return exceeds_limits(es->exec, usage, 0) && !has_evictable_keys(es->exec, &es->hot->policy);
+}
+
 enum exec_room exec_make_room(struct exec_shard *es)
 {
     ASSERT(exec_may_change_shard(es) || NODE_MUTANT(holder_is_ignored));
@@ -342,8 +362,9 @@ enum exec_room exec_make_room(struct exec_shard *es)
     uint64_t reserve = part_of_limit(es->exec, RESERVE_SHARE, RESERVE_MAX);
     struct usage usage = measure_usage(es->exec);
     struct excess excess = find_excess(es, &usage, 0);
-    background_of(es)->is_full = is_over(excess) && !evict_some(es, excess, reserve) &&
-                                 !evict_from_other_shards(es, &usage, reserve);
+    background_of(es)->is_full = is_over(excess) ? !evict_some(es, excess, reserve) &&
+                                                       !evict_from_other_shards(es, &usage, reserve)
+                                                 : is_filled_by_other_shards(es, &usage);
     if (background_of(es)->is_full)
         return ROOM_NONE;
     if (is_over(excess)) {
@@ -369,7 +390,8 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
     uint64_t reserve = searches ? part_of_limit(exec, COLD_RESERVE_SHARE, COLD_RESERVE_MAX) : 0;
     struct excess excess = find_excess(es, usage, reserve);
     bool has_reached_limit = is_over(find_excess(es, usage, 0));
-    background_of(es)->is_full = is_over(excess) && !evict_some(es, excess, 0) && has_reached_limit;
+    background_of(es)->is_full = is_over(excess) ? !evict_some(es, excess, 0) && has_reached_limit
+                                                 : is_filled_by_other_shards(es, usage);
     if (is_over(excess) && get_eviction(es)->left == 0)
         exec_wake_now(exec);
 }
