@@ -36,7 +36,8 @@ def figure(server, name):
 def wait_until_sizes_agree(server):
     """A leader counts the writes of the other leaders when it has applied them."""
     if SEVERAL_SHARDS:
-        server.settle()
+        with server.client() as client:
+            client("DBSIZE")  # It waits for the prepared parts of all shards.
         wait_for(lambda: len({figure(node, "data_size") for node in server.nodes}) == 1,
                  what="the same size on all nodes")
 

@@ -71,7 +71,7 @@ def commands_for_the_whole_database_work_inside_transactions_and_scripts(r):
     replies = transact(r, "SET d 4", "DBSIZE", "KEYS *", "FLUSHDB", "RANDOMKEY", "SET c 5",
                        "RANDOMKEY", "SCAN 0")
     same((replies[1], sorted(replies[2]), replies[4], replies[6], replies[7][1]),
-         (4, [b"a", b"b", b"c", b"d"], None, b"c", []))
+         (4, [b"a", b"b", b"c", b"d"], None, b"c", [b"c"]))
     ask(r, ["EVAL", "redis.call('SET', 'a', 1) return redis.call('DBSIZE')", 0], 2)
     asks(r, ("SWAPDB 0 1", "OK"), ("DBSIZE", 0), ("SELECT 1", "OK"), ("MGET a c", [b"1", b"5"]),
          ("SWAPDB 0 99", E("ERR DB index is out of range")), ("FLUSHALL", "OK"), ("DBSIZE", 0))
