@@ -303,10 +303,10 @@ static void store_refuses_unknown_formats_and_missing_meta(void **state)
     store_free(fixture->store);
     uint8_t identity[16] = {0};
     put_le64(identity + 8, 7);
-    put_le32(identity, 9);
+    put_le32(identity, 10);
     tamper(fixture, "Midentity", identity, 16);
     assert_int_equal(open_store(fixture, true), STORE_UNKNOWN_FORMAT);
-    assert_error_has(fixture, "gen-00000001: format 9 is newer");
+    assert_error_has(fixture, "gen-00000001: format 10 is newer");
     put_le32(identity, 4);
     tamper(fixture, "Midentity", identity, 16);
     assert_int_equal(open_store(fixture, true), STORE_UNKNOWN_FORMAT);
