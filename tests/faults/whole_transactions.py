@@ -289,12 +289,10 @@ def a_node_without_a_part_hides_the_old_value_and_its_recovery_names_the_shard(_
         same(values[LOW], b"1")
 
 
-@test
-def a_recovery_commits_a_prepared_part_whose_decision_is_deleted(_):
+def recover_between_prepare_and_finish(large):
     """The vote is slow, so node 3 can be cut off between the P row and the finish."""
-    large = os.urandom(200000)
     with cluster_with_two_leaders() as (cluster, r):
-        cluster.links.slow(2, 1, 0.3)
+        cluster.links.slow(2, 1, 0.05)
         r.send("MSET", LOW, 1, HIGH, large, b"{a}new", 2)
         wait_for(lambda: int(cluster.shard(3, 1)["log_bytes"]) > len(large), 30)
         cluster.links.cut_one_way(2, 3)
@@ -304,7 +302,19 @@ def a_recovery_commits_a_prepared_part_whose_decision_is_deleted(_):
         same(r("SET", LOW, 3), b"OK")
         cluster.transfer(1, shard=0)
         cluster.wait_until_caught_up(3, shard=0)
-        same(recover(cluster), ([], {LOW: b"3", HIGH: large, b"{a}new": b"2"}))
+        return recover(cluster)
+
+
+@test
+def a_recovery_commits_a_prepared_part_whose_decision_is_deleted(_):
+    """If a late heartbeat ends the first attempt, node 3 lacks the P row of the second one."""
+    large = os.urandom(200000)
+    for _ in range(8):
+        gaps, values = recover_between_prepare_and_finish(large)
+        if not gaps:
+            break
+        same(values, {LOW: b"3", HIGH: b"0"})
+    same((gaps, values), ([], {LOW: b"3", HIGH: large, b"{a}new": b"2"}))
 
 
 main()
