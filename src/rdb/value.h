@@ -12,6 +12,7 @@
 struct rdb_source {
     const struct value *value; /* NULL for a string */
     struct bytes text;         /* the value of a string */
+    bool is_lossless;          /* see struct rdb_style */
 };
 
 /* A value that was read. The caller owns both fields; rdb_result_free frees them. */

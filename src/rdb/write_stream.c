@@ -1,4 +1,5 @@
-/* Writes streams in the format RDB_STREAM_2, which stream.c describes.
+/* Writes streams in the format RDB_STREAM_2, or in RDB_STREAM_4 for the lossless style.
+ * stream.c describes the formats.
  *
  * The format lists the pending entries of a group twice, by id and by consumer, and each list
  * begins with its length. There may be more of them than fit into memory, so they are read in
@@ -193,28 +194,31 @@ static bool put_pending(struct rdb_stream_group *state, const struct stream_pend
     return true;
 }
 
-static void put_owner(const struct owner *owner, struct buf *out)
+static void put_owner(const struct rdb_writer *writer, const struct owner *owner, struct buf *out)
 {
     const struct stream_consumer *consumer = owner->consumer;
     rdb_put_string(out, consumer != NULL ? buf_bytes(&consumer->name) : bytes_of(NULL, 0));
     put_le64(buf_extend(out, 8), consumer != NULL ? (uint64_t)consumer->seen_ms : 0);
+    if (writer->style.is_lossless)
+        put_le64(buf_extend(out, 8), consumer != NULL ? (uint64_t)consumer->active_ms : 0);
     rdb_put_size(out, owner->left);
 }
 
 /* Begins the pass for the next owners. Returns false if no owner with pending entries is left. */
-static bool begin_batch(struct rdb_stream_group *state, struct buf *out)
+static bool begin_batch(struct rdb_writer *writer, struct buf *out)
 {
+    struct rdb_stream_group *state = &writer->group;
     size_t at = state->batch_to, count = count_owners(state);
     for (; at < count && owner_at(state, at)->left == 0; at++)
-        put_owner(owner_at(state, at), out);
+        put_owner(writer, owner_at(state, at), out);
     if (at == count)
         return false;
-    put_owner(owner_at(state, at), out);
+    put_owner(writer, owner_at(state, at), out);
     state->batch_from = at;
     while (++at < count &&
            state->held.size + owner_at(state, at)->left * ID_SIZE <= HELD_SIZE_MAX) {
         struct owner *owner = owner_at(state, at);
-        put_owner(owner, &state->held);
+        put_owner(writer, owner, &state->held);
         owner->held_at = state->held.size;
         (void)buf_extend(&state->held, owner->left * ID_SIZE);
     }
@@ -224,8 +228,9 @@ static bool begin_batch(struct rdb_stream_group *state, struct buf *out)
 }
 
 /* Writes what follows a pass, and begins the next one. Returns false if the group is complete. */
-static bool continue_group(struct rdb_stream_group *state, struct buf *out)
+static bool continue_group(struct rdb_writer *writer, struct buf *out)
 {
+    struct rdb_stream_group *state = &writer->group;
     if (state->pass == RDB_PASS_COUNT) {
         rdb_put_size(out, state->pending_count);
         state->pass = RDB_PASS_LIST;
@@ -239,7 +244,32 @@ static bool continue_group(struct rdb_stream_group *state, struct buf *out)
     }
     buf_append(out, buf_bytes(&state->held));
     buf_clear(&state->held);
-    return begin_batch(state, out);
+    return begin_batch(writer, out);
+}
+
+/* ---- the message history ---- */
+
+/* The reader accepts a producer any number of times, so each message repeats its producer. */
+static void put_message(void *ctx, struct bytes producer, struct bytes name, struct stream_id id)
+{
+    struct buf *out = ctx;
+    rdb_put_string(out, producer);
+    rdb_put_size(out, 1);
+    rdb_put_string(out, name);
+    put_id_as_sizes(out, id);
+}
+
+static void put_history(const struct value *value, struct buf *out)
+{
+    struct stream_message_history_info info = stream_message_history_info(value, 0);
+    struct buf messages = {0};
+    rdb_put_size(out, info.duration_s);
+    rdb_put_size(out, info.size_max);
+    rdb_put_size(out, stream_visit_messages(value, put_message, &messages));
+    buf_append(out, buf_bytes(&messages));
+    rdb_put_size(out, info.added);
+    rdb_put_size(out, info.duplicates);
+    buf_free(&messages);
 }
 
 /* ---- the encoder ---- */
@@ -253,7 +283,7 @@ static uint8_t begin(struct rdb_writer *writer, struct buf *out)
     rdb_put_size(out, (count + writer->node.count_max - 1) / writer->node.count_max);
     if (writer->head != NULL)
         stream_append_pending_prefix(NULL, &writer->to);
-    return RDB_STREAM_2;
+    return writer->style.is_lossless ? RDB_STREAM_4 : RDB_STREAM_2;
 }
 
 static void put_elements(struct rdb_writer *writer, struct buf *out)
@@ -304,7 +334,7 @@ static const struct stream_group *begin_next_pass(struct rdb_writer *writer, str
     struct stream_info info = stream_info(writer->value);
     if (state->pass == RDB_PASS_NONE)
         end_entries(writer, info, out);
-    else if (continue_group(state, out))
+    else if (continue_group(writer, out))
         return stream_group_at(writer->value, state->index);
     else
         state->index++;
@@ -331,6 +361,8 @@ static void end(struct rdb_writer *writer, struct buf *out)
     const struct stream_group *group;
     while ((group = begin_next_pass(writer, out)) != NULL && writer->head == NULL)
         put_pending_entries(writer, group, out);
+    if (group == NULL && writer->style.is_lossless)
+        put_history(writer->value, out);
     if (group == NULL)
         return;
     buf_clear(&writer->to);

@@ -38,7 +38,8 @@ void rdb_write_payload(const struct rdb_source *source, struct buf *out)
     if (source->value == NULL)
         rdb_put_string(out, source->text);
     else
-        format = rdb_write_value(&(struct rdb_style){0}, source->value, out);
+        format = rdb_write_value(&(struct rdb_style){.is_lossless = source->is_lossless},
+                                 source->value, out);
     out->data[0] = format;
     rdb_put_footer(out, format == RDB_HASH_DUE ? RDB_VERSION_DUE : RDB_VERSION_WRITTEN);
 }
@@ -47,7 +48,7 @@ uint8_t rdb_writer_begin(struct rdb_writer *writer, const struct rdb_style *styl
                          struct value *head, uint64_t memory, const struct type_env *env,
                          struct buf *out)
 {
-    ASSERT(writer->value == NULL && head->form == VALUE_FORM_HEAD);
+    ASSERT(writer->value == NULL && head->form == VALUE_FORM_HEAD && !style->is_lossless);
     *writer = (struct rdb_writer){
         .style = *style, .value = head, .head = head, .env = env, .memory = memory};
     writer->format = ENCODERS[head->type]->begin(writer, out);

@@ -19,6 +19,9 @@ enum rdb_field_ttl {
 struct rdb_style {
     bool compresses; /* LZF for each text that becomes shorter */
     enum rdb_field_ttl field_ttl;
+    /* A stream keeps its message history and the active times of its consumers. Only Quoin reads
+     * such a value. Not for a value that is written row by row. */
+    bool is_lossless;
 };
 
 /* Appends a key, an element, or the value of a string. */

@@ -117,6 +117,7 @@ static bool check_size(struct call *c, uint64_t size)
 static void reply_source(struct call *c, const struct object *object, struct rdb_source source)
 {
     struct buf excerpt = {0};
+    source.is_lossless = true;
     rdb_write_payload(&source, &excerpt);
     put_u64(&excerpt, (uint64_t)call_expire_ms(c, object));
     put_u8(&excerpt, object->type);

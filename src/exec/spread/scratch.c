@@ -189,6 +189,7 @@ static void save_key(struct hot *hot, struct scratch_key *key)
                  HOT_VALUE, &object) != HOT_PRESENT)
         return;
     struct rdb_source source = dump_source_of(object, text);
+    source.is_lossless = true;
     rdb_write_payload(&source, &key->payload);
     key->expire_ms = object_expire_ms(object);
 }

@@ -252,7 +252,8 @@ static void put_position(const struct dump_options *options, struct buf *out)
 
 static bool write_head(struct dump *dump, struct buf *out)
 {
-    struct rdb_style style = {dump->options.compresses, RDB_FIELD_TTL_UNUSED};
+    struct rdb_style style = {.compresses = dump->options.compresses,
+                              .field_ttl = RDB_FIELD_TTL_UNUSED};
     if (dump->version >= RDB_VERSION_DUE)
         style.field_ttl = dump->options.is_for_valkey ? RDB_FIELD_TTL_VALKEY : RDB_FIELD_TTL_REDIS;
     dump_value_init(&dump->value, &style);

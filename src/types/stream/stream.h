@@ -316,6 +316,12 @@ struct stream_message_history_info stream_message_history_info(const struct valu
 bool stream_message_find(const struct edit *edit, struct bytes producer, struct bytes name,
                          int64_t now_ms, struct stream_id *id);
 
+/* Visits all messages of the history, also expired ones, oldest first. Returns their number. */
+uint64_t stream_visit_messages(const struct value *value,
+                               void (*visit)(void *ctx, struct bytes producer, struct bytes name,
+                                             struct stream_id id),
+                               void *ctx);
+
 /* Adds a new message and the id of its entry to the message history. The names must not be empty,
  * and stream_message_find must not find the message. Also removes expired messages, and the
  * oldest message of the producer if it has too many. */

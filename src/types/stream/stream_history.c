@@ -438,6 +438,23 @@ bool stream_message_find(const struct edit *edit, struct bytes producer, struct 
     return true;
 }
 
+uint64_t stream_visit_messages(const struct value *value,
+                               void (*visit)(void *ctx, struct bytes producer, struct bytes name,
+                                             struct stream_id id),
+                               void *ctx)
+{
+    if (!stream_load_history(value) || as_stream(value)->history == NULL)
+        return 0;
+    const struct message_history *history = as_stream(value)->history;
+    struct list *node, *after;
+    LIST_FOR_EACH(node, after, &history->messages)
+    {
+        const struct message *message = OF_ALL(node);
+        visit(ctx, buf_bytes(&message->producer->name), message_name(message), message->id);
+    }
+    return history->count;
+}
+
 void stream_message_add(struct edit *edit, struct bytes producer, struct bytes name,
                         struct stream_id id, int64_t now_ms)
 {
